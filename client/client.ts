@@ -295,12 +295,12 @@ export class Client implements Keyspace, AsyncDisposable {
     this.close()
   }
 
-  #createPipeline({ mode, sessionTtlSeconds }: PipelineOptions): PipelinedCalls | undefined {
+  #createPipeline({ mode, ...options }: PipelineOptions): PipelinedCalls | undefined {
     if (mode === 'off') return undefined
     const connection = this.#connection
     const keepAlive: LeaseClient['keepAlive'] = (lease, listener) =>
       this.lease.keepAlive(lease, listener)
-    return new PipelinedCalls({ connection, mode, sessionTtlSeconds, keepAlive })
+    return new PipelinedCalls({ ...options, connection, mode, keepAlive })
   }
 
   #createNamespaceDeps(): NamespaceDependencies {

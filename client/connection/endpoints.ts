@@ -15,7 +15,7 @@ export interface EndpointsOptions extends EndpointOptions {
  *
  * A client uses the same endpoint as long as it responds, so that a read does not return older data
  * than the previous one. After a failure, it uses the next healthy endpoint, or else the one whose
- * back-off ends first.
+ * back-off ends first. The pipeline may also switch to the leader, which has the newest data.
  */
 export class Endpoints {
   readonly #options: EndpointsOptions
@@ -65,6 +65,11 @@ export class Endpoints {
       this.#options.telemetry.recordFailover(this.#current.address, best.address)
     this.#current = best
     return best
+  }
+
+  /** Makes an endpoint the one in use, unless it has been removed. */
+  prefer(endpoint: Endpoint): void {
+    if (this.#all.includes(endpoint)) this.#current = endpoint
   }
 
   /**

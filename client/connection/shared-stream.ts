@@ -1,7 +1,7 @@
 /** A long-lived stream that many callers share, such as all of a client's watches. */
 
 import type { Timer } from '../host/clock.js'
-import type { MessageStream } from '../host/stream.js'
+import type { MessageStream, Receiver } from '../host/stream.js'
 import type { CallOptions } from '../host/transport.js'
 import type { PartialHeader } from '../store/monitor.js'
 import type { Init } from '../wire/codec.js'
@@ -24,6 +24,21 @@ export interface SharedStreamListener<In> {
   isEndpointFault?(error: RpcError): boolean
 }
 
+/** Options for {@link SharedStream.move}. */
+export interface StreamMove<Out, In> {
+  readonly endpoint: Endpoint
+  /** First message of the new stream. */
+  readonly request: Init<Out>
+  /** Time limit for the first response, in milliseconds. */
+  readonly timeoutMs: number
+  /** Whether a stream with this first response may replace the current one. */
+  accepts(response: In): boolean
+  /** Called instead of `onOpen`, before the listener receives the first response. */
+  onMoved(): void
+  /** Called if the current stream stays in use. */
+  onFailed(): void
+}
+
 /**
  * Keeps a stream open while it is needed. A broken stream is replaced after a back-off, on another
  * endpoint if possible.
@@ -41,6 +56,8 @@ export class SharedStream<Out, In> {
   #isIdentifying = false
   /** Cluster id of the open stream; 0 before its first header. */
   #clusterId = 0n
+  /** Stream that may replace the open one, and the time limit for its first response. */
+  #candidate: { readonly stream: MessageStream<In, Init<Out>>; readonly timer: Timer } | undefined
 
   constructor(
     connection: Connection,
@@ -82,7 +99,48 @@ export class SharedStream<Out, In> {
     this.#backoffTimer = undefined
     const stream = this.#stream
     this.#stream = undefined
-    stream?.fail(new RpcError(Status.CANCELLED, 'the stream is no longer needed'))
+    this.#closeCandidate()
+    stream?.fail(createReleaseError())
+  }
+
+  /**
+   * Opens a stream on another endpoint. If its first response is accepted, it replaces the open
+   * stream, and the client uses that endpoint from then on. If the open stream closes first, the
+   * move ends without a callback.
+   */
+  move({ endpoint, request, timeoutMs, accepts, onMoved, onFailed }: StreamMove<Out, In>): void {
+    const { clock, endpoints } = this.#connection
+    const previous = this.#stream
+    if (!previous || this.#candidate || !endpoints.all.includes(endpoint)) {
+      onFailed()
+      return
+    }
+    const stream = this.#createStream(endpoint)
+    const isCandidate = () => this.#candidate?.stream === stream
+    const fail = () => {
+      this.#closeCandidate()
+      onFailed()
+    }
+    const timer = clock.after(timeoutMs, fail)
+    this.#candidate = { stream, timer }
+    const receiver = this.#createReceiver(endpoint, stream)
+    stream.receive({
+      ...receiver,
+      message: (message) => {
+        if (isCandidate()) {
+          if (readHeader(message).clusterId !== this.#clusterId || !accepts(message)) return fail()
+          timer.cancel()
+          this.#candidate = undefined
+          this.#use(endpoint, stream)
+          endpoints.prefer(endpoint)
+          previous.fail(createReleaseError())
+          onMoved()
+        }
+        receiver.message(message)
+      },
+      close: (error) => (isCandidate() ? fail() : receiver.close(error)),
+    })
+    stream.send(request)
   }
 
   /** Sends a message. It is lost if no stream is open. */
@@ -151,13 +209,26 @@ export class SharedStream<Out, In> {
   }
 
   #open(endpoint: Endpoint): void {
+    const stream = this.#createStream(endpoint)
+    this.#use(endpoint, stream)
+    stream.receive(this.#createReceiver(endpoint, stream))
+    this.#listener.onOpen()
+  }
+
+  #createStream(endpoint: Endpoint): MessageStream<In, Init<Out>> {
     const metadata = this.#connection.createMetadata(this.#options)
     const options = { ...this.#options, ...(metadata !== undefined && { metadata }) }
-    const stream = endpoint.channel.stream(this.#method, options)
+    return endpoint.channel.stream(this.#method, options)
+  }
+
+  #use(endpoint: Endpoint, stream: MessageStream<In, Init<Out>>): void {
     this.#stream = stream
     this.#endpoint = endpoint
     this.#clusterId = 0n
-    stream.receive({
+  }
+
+  #createReceiver(endpoint: Endpoint, stream: MessageStream<In, Init<Out>>): Receiver<In> {
+    return {
       message: (message) => {
         if (this.#stream !== stream) return
         const header = readHeader(message)
@@ -172,8 +243,14 @@ export class SharedStream<Out, In> {
         if (this.#stream === stream) this.#listener.onDrain?.()
       },
       close: (error) => this.#handleClose(stream, toStreamError(error)),
-    })
-    this.#listener.onOpen()
+    }
+  }
+
+  #closeCandidate(): void {
+    const candidate = this.#candidate
+    this.#candidate = undefined
+    candidate?.timer.cancel()
+    candidate?.stream.fail(createReleaseError())
   }
 
   /** Abandons the stream if its first header comes from a cluster other than the client's. */
@@ -199,6 +276,7 @@ export class SharedStream<Out, In> {
   #handleClose(stream: MessageStream<In, Init<Out>>, error: RpcError): void {
     if (this.#stream !== stream) return
     this.#stream = undefined
+    this.#closeCandidate()
     if (this.#clusterId !== 0n) this.#connection.store.onStreamBroken()
     const endpoint = this.#endpoint
     if (this.#listener.isEndpointFault?.(error) ?? true) endpoint?.recordFailure(error)
@@ -220,6 +298,10 @@ export class SharedStream<Out, In> {
     if (!this.#connection.isUnrecoverable(error)) return error
     return new RpcError(Status.UNAUTHENTICATED, error.details, true, { cause: error.cause })
   }
+}
+
+function createReleaseError(): RpcError {
+  return new RpcError(Status.CANCELLED, 'the stream is no longer needed')
 }
 
 /** Returns the header of a message. Pipeline messages have the header's fields at the top level. */

@@ -22,6 +22,7 @@ const OPTIONS: Known<keyof ConnectOptions> = {
   requireLeader: true,
   pipeline: true,
   sessionTtlSeconds: true,
+  preferLeader: true,
   namespace: true,
   log: true,
   transport: true,
@@ -67,6 +68,7 @@ export function checkConnectOptions(options: ConnectOptions): void {
   checkGroup(options.retry, RETRY, 'retry')
   if (typeof options.tls !== 'boolean') checkTlsSettings(options.tls)
   checkType(options.requireLeader, 'boolean', 'requireLeader')
+  checkType(options.preferLeader, 'boolean', 'preferLeader')
   checkGroup(options.env, undefined, 'env')
   for (const [name, methods] of Object.entries(REQUIRED_METHODS))
     checkMethods(options[name as keyof typeof REQUIRED_METHODS], name, methods)

@@ -109,6 +109,11 @@ export interface ConnectOptions {
   /** TTL in seconds of the lease that identifies this client on the pipeline. Default 60. */
   readonly sessionTtlSeconds?: number
   /**
+   * Whether a client that keeps writing on the pipeline switches from a follower to the leader, if
+   * the leader is one of its endpoints. Saves a round trip between members per call. Default true.
+   */
+  readonly preferLeader?: boolean
+  /**
    * Limits the client to keys with this prefix, which is then left out of all keys; see
    * `Client.namespace`. `rpc`, `stream`, `cluster` and `maintenance` still apply to the whole
    * cluster.
@@ -151,6 +156,7 @@ const PIPELINE_MODES: readonly PipelineMode[] = ['auto', 'off', 'require']
 export interface PipelineOptions {
   readonly mode: PipelineMode
   readonly sessionTtlSeconds: number
+  readonly preferLeader: boolean
 }
 
 /** Checked options, with defaults for those that were not set. */
@@ -335,11 +341,15 @@ function resolveRetry({ attemptsMax, backoffMinMs, backoffMaxMs }: RetryOptions)
   return bounds
 }
 
-function resolvePipeline({ pipeline: mode = 'auto', sessionTtlSeconds }: ConnectOptions) {
+function resolvePipeline({
+  pipeline: mode = 'auto',
+  sessionTtlSeconds,
+  preferLeader = true,
+}: ConnectOptions) {
   if (!PIPELINE_MODES.includes(mode))
     throw invalidArgument(
       `pipeline must be one of ${PIPELINE_MODES.join(', ')}, not ${describeValue(mode)}.`,
     )
   const ttlSeconds = sessionTtlSeconds ?? SESSION_TTL_SECONDS
-  return { mode, sessionTtlSeconds: checkTtlSeconds(ttlSeconds, 'sessionTtlSeconds') }
+  return { mode, preferLeader, sessionTtlSeconds: checkTtlSeconds(ttlSeconds, 'sessionTtlSeconds') }
 }

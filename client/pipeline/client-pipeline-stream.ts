@@ -15,6 +15,8 @@ import { Pipeline } from '../wire/methods.js'
 import { RpcError, Status } from '../wire/status.js'
 import { CallQueue } from './call-queue.js'
 import { DeadlineTimer } from './deadline-timer.js'
+import { moveToLeader } from './leader-move.js'
+import type { LeaderPreference } from './leader-preference.js'
 import type { PendingCall } from './pending-call.js'
 import { PipelineBatcher } from './pipeline-batcher.js'
 import {
@@ -82,6 +84,8 @@ export class ClientPipelineStream
   readonly #queue = new CallQueue()
   readonly #deadlineTimer: DeadlineTimer
   readonly #responseTimeout: ResponseTimeout
+  /** Undefined if the stream stays on a follower. */
+  readonly #leaderPreference: LeaderPreference | undefined
   /** Session of the open stream. */
   #session: PipelineSession | undefined
   /** Undefined until the server has accepted the stream. */
@@ -104,7 +108,9 @@ export class ClientPipelineStream
     connection: Connection,
     listener: PipelineStreamListener,
     session: Pick<PipelineSessionManagerOptions, 'ttlSeconds' | 'keepAlive'>,
+    leaderPreference: LeaderPreference | undefined,
   ) {
+    this.#leaderPreference = leaderPreference
     this.#connection = connection
     this.#listener = listener
     this.#sessionManager = new PipelineSessionManager({ ...session, connection, listener: this })
@@ -199,8 +205,7 @@ export class ClientPipelineStream
   onMessage(response: PipelineResponse): void {
     this.#responseTimeout.restart()
     if (response.welcome !== undefined) this.#handleWelcome(response.welcome)
-    else if (this.#batcher?.handleResponse(response)) this.#responseTimeout.resetDuration()
-    else this.#stream.restart('unexpected response')
+    else this.#handleAnswers(response)
   }
 
   onDrain(): void {
@@ -268,6 +273,25 @@ export class ClientPipelineStream
     for (const call of this.#queue.remove(({ sequence }) => sequence !== 0))
       call.failUnanswered(why)
     if (this.#isStreamNeeded) this.ensureOpen()
+  }
+
+  #handleAnswers(response: PipelineResponse): void {
+    const batcher = this.#batcher
+    const session = this.#session
+    const answeredBefore = session?.answeredSequence
+    if (!batcher?.handleResponse(response)) {
+      this.#stream.restart('unexpected response')
+      return
+    }
+    this.#responseTimeout.resetDuration()
+    // Reads do not move the stream: followers take the work of reading off the leader.
+    if (session === undefined || session.answeredSequence === answeredBefore) return
+    if (!this.#leaderPreference?.recordWrites(response)) return
+    const stream = this.#stream
+    void this.#leaderPreference.findLeader(stream.address, response).then((leader) => {
+      if (leader === undefined) return
+      moveToLeader({ leader, stream, batcher, session, onMoved: () => this.#requeueCalls() })
+    })
   }
 
   #handleWelcome({ applied, callsMax, bytesMax, grantedIndex }: PipelineWelcome): void {

@@ -46,6 +46,9 @@ export class PipelineBatcher {
   #isFull = false
   #isFlushScheduled = false
   #isEnded = false
+  #isPaused = false
+  /** Callback of {@link pause}, until it has been called. */
+  #onIdle: (() => void) | undefined
   /** Number of bytes in responses that have not been acknowledged. */
   #unacknowledgedBytes = 0
 
@@ -58,6 +61,25 @@ export class PipelineBatcher {
   /** Called when the stream has closed. */
   end(): void {
     this.#isEnded = true
+  }
+
+  /**
+   * Stops sending calls, but still acknowledges responses. Has no effect if already paused.
+   *
+   * @param onIdle called once all sent calls have responses, unless the stream closes first.
+   */
+  pause(onIdle: () => void): void {
+    if (this.#isPaused) return
+    this.#isPaused = true
+    this.#onIdle = onIdle
+    this.#notifyIfIdle()
+  }
+
+  /** Sends calls again after {@link pause}. */
+  resume(): void {
+    this.#isPaused = false
+    this.#onIdle = undefined
+    this.flush()
   }
 
   /** Called when the stream has room again. */
@@ -81,7 +103,7 @@ export class PipelineBatcher {
     const { queue, window, session, onSessionNeeded } = this.#options
     if (this.#isEnded) return
     const numbering = () => session?.nextSequence() ?? 0
-    while (!this.#isFull) {
+    while (!this.#isFull && !this.#isPaused) {
       const batch = queue.take(window, numbering)
       if (batch.length === 0) break
       this.#send(batch)
@@ -113,7 +135,15 @@ export class PipelineBatcher {
       }
     }
     if (queue.waitingCount > 0 || this.#shouldAcknowledge) this.scheduleFlush()
+    this.#notifyIfIdle()
     return true
+  }
+
+  #notifyIfIdle(): void {
+    const onIdle = this.#onIdle
+    if (onIdle === undefined || this.#isEnded || this.#options.queue.sentCount > 0) return
+    this.#onIdle = undefined
+    onIdle()
   }
 
   #send(batch: readonly PendingCall[]): void {

@@ -16,6 +16,7 @@ import { type CallKind, findCallKind } from './call-kinds.js'
 import { CALLS_BYTES_MAX } from './call-queue.js'
 import { ClientPipelineStream, type PipelineStreamListener } from './client-pipeline-stream.js'
 import { type Guarantees, PIPELINED, type PipelineMode, UNARY, UNSETTLED } from './guarantees.js'
+import { LeaderPreference } from './leader-preference.js'
 import { PendingCall } from './pending-call.js'
 
 /** Options for {@link PipelinedCalls}. */
@@ -24,6 +25,8 @@ export interface PipelinedCallsOptions {
   readonly mode: Exclude<PipelineMode, 'off'>
   /** TTL of the session in seconds. */
   readonly sessionTtlSeconds: number
+  /** Whether the stream moves from a follower to the leader. */
+  readonly preferLeader: boolean
   /** Renews a lease. */
   readonly keepAlive: (lease: Lease, listener: KeepAliveListener) => KeepAlive
 }
@@ -48,7 +51,8 @@ export class PipelinedCalls implements Calls, PipelineStreamListener {
     const { connection, sessionTtlSeconds: ttlSeconds, keepAlive } = options
     this.#options = options
     this.#connection = connection
-    this.#stream = new ClientPipelineStream(connection, this, { ttlSeconds, keepAlive })
+    const preference = options.preferLeader ? new LeaderPreference(connection) : undefined
+    this.#stream = new ClientPipelineStream(connection, this, { ttlSeconds, keepAlive }, preference)
     connection.registerClosable({ close: () => this.#close() })
   }
 

@@ -144,7 +144,8 @@ function createPipelineClient(member: Member, stream: Stream, caller: Caller): P
   return {
     send(answers) {
       const { clusterId, memberId, raftTerm } = member.header()
-      return stream.send({ answers, clusterId, memberId, raftTerm })
+      const leaderId = member.isLeader ? 0n : member.raft.leader
+      return stream.send({ answers, clusterId, memberId, raftTerm, leaderId })
     },
     pause: () => stream.pause(),
     resume: () => stream.resume(),

@@ -39,7 +39,13 @@ class Writer {
   /** Connects to one endpoint, and learns the others from the cluster. */
   static async start(endpoint: string, isUnary: boolean): Promise<Writer> {
     const pipeline = isUnary ? 'off' : 'auto'
-    const client = connect({ endpoints: endpoint, pipeline, timeoutMs: TIMEOUT_MS })
+    // The writer on the follower must stay there.
+    const client = connect({
+      endpoints: endpoint,
+      pipeline,
+      timeoutMs: TIMEOUT_MS,
+      preferLeader: false,
+    })
     await client.cluster.sync()
     const writer = new Writer(client)
     void writer.#run(`failover/${endpoint}`)

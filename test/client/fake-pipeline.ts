@@ -17,6 +17,7 @@ import {
   type PipelineRequest,
   type PipelineResponse,
 } from '../../client/wire/generated/pipeline.js'
+import type { StatusResponse } from '../../client/wire/generated/rpc.js'
 import { KV, Lease, Maintenance, Pipeline } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { SeededRandom } from '../model/random.js'
@@ -130,6 +131,9 @@ export interface OpenStream {
 /** A fake member. */
 export class PipelineMember {
   isUp = true
+  /** Header fields of the messages on a pipeline. By default, the welcome has none. */
+  header: Init<PipelineResponse> = {}
+  onStatus: () => Init<StatusResponse> | Promise<Init<StatusResponse>> = () => ({})
   behavior: PipelineBehavior = 'answers'
   window = { callsMax: 1_000, bytesMax: 1_000_000 }
   /**
@@ -189,7 +193,7 @@ export class PipelineMember {
     }),
     unary(Maintenance.status, () => {
       this.unaryCalls.push('status')
-      return {}
+      return this.onStatus()
     }),
     unary(Lease.leaseGrant, async ({ ID, TTL }) => {
       this.unaryCalls.push(`grant ${ID}`)
@@ -239,7 +243,7 @@ export class PipelineMember {
     if (session !== 0n && !sessions.has(session))
       sessions.set(session, { applied: 0, acknowledged: 0, answers: new Map() })
     const applied = this.applied(sessions.get(session)?.applied ?? 0)
-    stream.send({ welcome: { applied, ...this.window } })
+    stream.send({ welcome: { applied, ...this.window }, ...this.header })
   }
 
   #handleCalls(open: OpenStream, { calls, acknowledged }: PipelineRequest): void {
@@ -254,7 +258,7 @@ export class PipelineMember {
   }
 
   #send({ stream }: OpenStream, answers: Uint8Array[]): void {
-    stream.send({ answers, clusterId: 7n, memberId: 8n, raftTerm: 9 })
+    stream.send({ answers, clusterId: 7n, memberId: 8n, raftTerm: 9, ...this.header })
   }
 }
 

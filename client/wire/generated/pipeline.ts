@@ -386,6 +386,11 @@ export interface PipelineResponse {
   clusterId: bigint
   memberId: bigint
   raftTerm: number
+  /**
+   * Sent with answers: id of the leader to which this member forwards writes; 0 if this member is
+   * the leader or knows none.
+   */
+  leaderId: bigint
 }
 /** Codec for `conclavepb.PipelineResponse`. */
 export const PipelineResponse: Codec<PipelineResponse> = {
@@ -397,6 +402,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
       clusterId: init.clusterId ?? 0n,
       memberId: init.memberId ?? 0n,
       raftTerm: init.raftTerm ?? 0,
+      leaderId: init.leaderId ?? 0n,
     }
   },
   encode(message: Init<PipelineResponse>, w: Writer = Writer.create()): Writer {
@@ -406,6 +412,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
     if (message.clusterId) writeBigint(w.uint32(24), message.clusterId)
     if (message.memberId) writeBigint(w.uint32(32), message.memberId)
     if (message.raftTerm) writeNumber(w.uint32(40), message.raftTerm)
+    if (message.leaderId) writeBigint(w.uint32(48), message.leaderId)
     return w
   },
   decode(
@@ -424,6 +431,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
         clusterId: 0n,
         memberId: 0n,
         raftTerm: 0,
+        leaderId: 0n,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -447,6 +455,9 @@ export const PipelineResponse: Codec<PipelineResponse> = {
             break
           case 40:
             message.raftTerm = readUint53(reader)
+            break
+          case 48:
+            message.leaderId = readUint64(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -1,0 +1,35 @@
+/** Tests the pipeline's move to the leader with real members, in virtual time. */
+
+import { expect, test } from '@jest/globals'
+import { connect } from '../../client/index.js'
+import { SeededRandom } from '../model/random.js'
+import { ClusterSimulation } from '../sim/cluster-simulation.js'
+
+test('overlapping reads and writes keep their order while the client moves', async () => {
+  const sim = await ClusterSimulation.start(3)
+  const leader = await sim.leader()
+  const machines = [...sim.machines.filter((machine) => machine !== leader), leader]
+  const countStreams = () => machines.map(({ member }) => member!.pipelines.size)
+  const seeded = new SeededRandom(1)
+  const client = connect({
+    endpoints: machines.map(({ clientUrl }) => clientUrl),
+    transport: sim.network.createView('client'),
+    clock: sim.clock,
+    random: { next: () => 0, bytes: (length) => seeded.bytes(length) },
+  })
+  try {
+    await sim.runUntilSettled(client.kv.put('first', ''))
+    expect(countStreams()).toEqual([1, 0, 0])
+    const pairs = []
+    for (let i = 0; i < 300; i++) {
+      pairs.push(Promise.all([client.kv.put('k', `${i}`), client.kv.get('k')]))
+      await sim.run(1)
+    }
+    const results = await sim.runUntilSettled(Promise.all(pairs))
+    expect(results.map(([, read]) => read?.version)).toEqual(pairs.map((_, i) => i + 1))
+    expect(countStreams()).toEqual([0, 0, 1])
+  } finally {
+    client.close()
+    await sim.stop()
+  }
+})
