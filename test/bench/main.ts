@@ -1,6 +1,7 @@
 /** `npm run bench -- NAME [options]`: runs a benchmark. The default is `unary`. */
 
 import { orUsage, printUsage, UsageError } from '../command-line.js'
+import { benchAbuse } from './abuse/bench.js'
 import { benchClient } from './client-bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
@@ -17,6 +18,7 @@ const BENCHMARKS = {
   recipes: benchRecipes,
   large: benchLarge,
   failover: benchFailover,
+  abuse: benchAbuse,
 }
 
 const NAMES = Object.keys(BENCHMARKS)
