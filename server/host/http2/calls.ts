@@ -1,11 +1,11 @@
 /** Passes the messages of calls to their handlers, and sends what the handlers return. */
 
 import { toRpcError } from '../../../client/host/failure.js'
-import { GrpcStream } from '../../../client/host/stream-grpc.js'
-import { type Codec, Reader } from '../../../client/wire/codec.js'
+import { Reader } from '../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../client/wire/encoded-message.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { Call } from './call.js'
+import { CallStream } from './call-stream.js'
 import type { RequestHeaders } from './request-headers.js'
 import { UnreadMessages } from './unread-messages.js'
 
@@ -77,12 +77,12 @@ export class RejectedCall extends Call {
 export class StreamCall extends Call {
   readonly #unread = new UnreadMessages()
   #isReading = false
-  #stream: ServerStream | undefined
+  #stream: CallStream | undefined
 
   /** Passes the stream to the handler. Called before the first message. */
   start(): void {
     const { method, streaming } = this.headers.route!
-    const stream = new ServerStream(this, method.response)
+    const stream = new CallStream(this, method.response)
     this.#stream = stream
     try {
       streaming!(stream, this)
@@ -115,12 +115,13 @@ export class StreamCall extends Call {
     this.connection.send(this, [bytes], onWritten)
   }
 
-  /** Ends the call. */
-  finish(error: RpcError | undefined): void {
-    if (error !== undefined) {
-      this.connection.finish(this, error)
-      return
-    }
+  /** Ends the call with an error. */
+  cancel(error: RpcError): void {
+    this.connection.finish(this, error)
+  }
+
+  /** Ends the call successfully. */
+  end(): void {
     // Deferred, because etcd's `KeepAliveOnce` half-closes and resets its stream in one packet.
     // Once the reset has been read, no trailers are needed.
     this.isEnding = true
@@ -139,7 +140,7 @@ export class StreamCall extends Call {
     if (!this.#isReading || stream === undefined) return
     const bytes = this.#unread.shift()
     if (bytes === undefined) {
-      if (this.hasClientEnded) stream.onClientEnd()
+      if (this.hasClientEnded) stream.onPeerEnd()
       return
     }
     this.#isReading = false
@@ -151,46 +152,7 @@ export class StreamCall extends Call {
       stream.fail(invalidMessage(error))
       return
     }
-    stream.onRequest(message)
-  }
-}
-
-/** The stream that is passed to a handler. */
-class ServerStream extends GrpcStream<unknown, unknown> {
-  readonly #call: StreamCall
-
-  constructor(call: StreamCall, codec: Codec<unknown>) {
-    super(codec)
-    this.#call = call
-  }
-
-  onRequest(message: unknown): void {
-    this.onMessage(message)
-  }
-
-  onClientEnd(): void {
-    this.onPeerEnd()
-  }
-
-  onCallClosed(error: RpcError | undefined): void {
-    // Deferred, because the handler may still be running the function that ended the call.
-    queueMicrotask(() => this.onClose(error))
-  }
-
-  protected override startRead(): void {
-    this.#call.read()
-  }
-
-  protected override write(bytes: Buffer, done: () => void): void {
-    this.#call.write(bytes, done)
-  }
-
-  protected override finish(): void {
-    this.#call.finish(undefined)
-  }
-
-  protected override abort(error: RpcError): void {
-    this.#call.finish(error)
+    stream.onMessage(message)
   }
 }
 

@@ -1,10 +1,9 @@
 /** Unary calls and streams of a client. */
 
-import { GrpcStream } from '../../../client/host/stream-grpc.js'
 import type { CallOptions } from '../../../client/host/transport.js'
-import type { Codec } from '../../../client/wire/codec.js'
 import type { Method } from '../../../client/wire/method.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
+import { CallStream } from './call-stream.js'
 import { type CallOpener, ClientCall, createDecodeError } from './client-call.js'
 import { UnreadMessages } from './unread-messages.js'
 
@@ -62,7 +61,7 @@ interface WaitingMessage {
 /** A call with a stream of requests or responses. */
 export class StreamClientCall extends ClientCall {
   /** The stream that the caller uses. */
-  readonly stream: ClientStream
+  readonly stream: CallStream
   #waiting: WaitingMessage[] = []
   readonly #unread = new UnreadMessages()
   #isReading = false
@@ -74,7 +73,7 @@ export class StreamClientCall extends ClientCall {
     onClosed: (call: ClientCall) => void,
   ) {
     super(method, options, onClosed)
-    this.stream = new ClientStream(this, method.request)
+    this.stream = new CallStream(this, method.request)
   }
 
   override get unreadBytes(): number {
@@ -139,41 +138,6 @@ export class StreamClientCall extends ClientCall {
       else this.cancel(createDecodeError(error))
       return
     }
-    this.stream.onResponse(message)
-  }
-}
-
-/** The stream that a caller uses. */
-class ClientStream extends GrpcStream<unknown, unknown> {
-  readonly #call: StreamClientCall
-
-  constructor(call: StreamClientCall, codec: Codec<unknown>) {
-    super(codec)
-    this.#call = call
-  }
-
-  onResponse(message: unknown): void {
-    this.onMessage(message)
-  }
-
-  onCallClosed(error: RpcError | undefined): void {
-    // Deferred, because the caller may still be running the function that closed the call.
-    queueMicrotask(() => this.onClose(error))
-  }
-
-  protected override startRead(): void {
-    this.#call.read()
-  }
-
-  protected override write(bytes: Buffer, done: () => void): void {
-    this.#call.write(bytes, done)
-  }
-
-  protected override finish(): void {
-    this.#call.end()
-  }
-
-  protected override abort(error: RpcError): void {
-    this.#call.cancel(error)
+    this.stream.onMessage(message)
   }
 }
