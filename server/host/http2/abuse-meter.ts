@@ -16,7 +16,7 @@ const RESPONSE_CREDIT = 4
 
 /** How much each frame adds to the score, depending on what it costs the server. */
 export const FrameScore = {
-  /** PING, PRIORITY and WINDOW_UPDATE frames, empty DATA frames, and frames of unknown types. */
+  /** Other control frames, acknowledgements, empty DATA frames, and frames of unknown types. */
   CHEAP: 1,
   /** SETTINGS and CONTINUATION frames, and resets of calls that had no response yet. */
   EXPENSIVE: 10,
@@ -25,14 +25,21 @@ export const FrameScore = {
 /** The score of one connection. */
 export class AbuseMeter {
   #score = 0
+  /**
+   * Recent work without a result, in the unit of the score. It slows a connection down but never
+   * closes it, so it also counts what honest clients may cause, such as rejected requests.
+   */
+  waste = 0
 
   add(score: number): void {
     this.#score += score
+    this.waste += score
   }
 
   /** Lowers the score after a message was sent to the client. */
   recordResponse(): void {
     this.#score = Math.max(0, this.#score - RESPONSE_CREDIT)
+    this.waste = Math.max(0, this.waste - RESPONSE_CREDIT)
   }
 
   /** Halves the score. Called at regular intervals. */

@@ -26,6 +26,11 @@ export const CALLS_MAX = 10_000
 const INCOMPLETE_BYTES_MAX = 64 * 1024 * 1024
 /** New calls are refused if more response bytes than this wait for the client. */
 const UNSENT_BYTES_MAX = 256 * 1024 * 1024
+/** This many rejected or discarded bytes count as much as one cheap frame. */
+const BYTES_PER_WASTE = 160
+/** A new call counts as waste if the one that was opened this many calls earlier has no data yet. */
+const CALLS_AHEAD_MAX = 1_000
+const CALL_AHEAD_WASTE = 4
 
 /** Options for {@link ConnectionCalls}. */
 export interface ConnectionCallsOptions {
@@ -126,7 +131,10 @@ export class ConnectionCalls implements CallConnection {
     const isFull = this.#streams.size + this.#abandonedHandlers >= CALLS_MAX
     if (isFull || this.sender.unsentBytes > UNSENT_BYTES_MAX)
       throw new StreamError(id, ErrorCode.REFUSED_STREAM, 'too many open calls')
+    if (this.#streams.get(id - 2 * CALLS_AHEAD_MAX)?.contentBytes === 0)
+      this.#recordWaste(CALL_AHEAD_WASTE, 0)
     const { rejection } = headers
+    if (rejection !== undefined) this.#recordWaste(FrameScore.EXPENSIVE, end - from)
     if (rejection?.kind === 'malformed')
       throw new StreamError(id, ErrorCode.PROTOCOL_ERROR, rejection.reason)
     this.#start(id, headers, (flags & Flag.END_STREAM) !== 0)
@@ -146,6 +154,7 @@ export class ConnectionCalls implements CallConnection {
     const call = this.#streams.get(id)
     if (call === undefined) {
       this.#streams.checkLateFrame(id)
+      this.#recordWaste(FrameScore.CHEAP, stop - start)
       return
     }
     if (call.hasClientEnded)
@@ -185,7 +194,10 @@ export class ConnectionCalls implements CallConnection {
 
   /** Cancels all calls, because the connection has been closed. */
   onConnectionClosed(): void {
-    for (const call of [...this.#streams.calls]) this.#cancel(call, cancelled())
+    if (this.isIdle) return
+    // Shared, because thousands of stack traces would block the event loop.
+    const error = cancelled()
+    for (const call of [...this.#streams.calls]) this.#cancel(call, error)
   }
 
   // From the handlers.
@@ -255,8 +267,14 @@ export class ConnectionCalls implements CallConnection {
       this.#receiver.receive(call, bytes, from, end)
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
+      this.#recordWaste(FrameScore.EXPENSIVE, end - from)
       this.finish(call, error)
     }
+  }
+
+  /** Counts a frame that has caused work without a result. */
+  #recordWaste(score: number, bytes: number): void {
+    this.#connection.meter.waste += score + Math.floor(bytes / BYTES_PER_WASTE)
   }
 
   #endClientSide(call: Call): void {

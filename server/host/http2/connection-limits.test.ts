@@ -1,10 +1,10 @@
 /** The limits that protect a member's memory from its clients. */
 
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { type ServiceTable, unary } from '../../../client/host/service.js'
+import { type ServiceTable, streaming, unary } from '../../../client/host/service.js'
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { PutRequest } from '../../../client/wire/generated/rpc.js'
-import { KV } from '../../../client/wire/methods.js'
+import { KV, Watch } from '../../../client/wire/methods.js'
 import { Status } from '../../../client/wire/status.js'
 import { FrameType, frame, grpcMessage } from '../../../test/fuzz/http2-bytes.js'
 import type { ListenOptions } from '../listener.js'
@@ -71,6 +71,29 @@ test('refuses the newest call if a connection has too many incomplete messages',
   expect(await statusOf(client, 1)).toBe(Status.INTERNAL)
 })
 
+test('does not count the messages of failed calls as incomplete', async () => {
+  const { connect } = await listen([echo])
+  const client = connect()
+  // Zeros are not a valid request, so each call fails with its last frame.
+  const data = grpcMessage(Buffer.alloc(MiB / 2))
+  for (let stream = 1; stream < 2 * 140; stream += 2) {
+    client.send(openStream(stream, KV.put.path))
+    for (let at = 0; at < data.length; at += 16_384)
+      client.send(frame(FrameType.DATA, 0, stream, data.subarray(at, at + 16_384)))
+    expect(await statusOf(client, stream)).toBe(Status.INTERNAL)
+  }
+})
+
+test('applies flow control to empty messages that the handler does not read', async () => {
+  const { connect } = await listen([echo, streaming(Watch.watch, () => {})])
+  const client = connect()
+  const emptyMessages = frame(FrameType.DATA, 0, 1, Buffer.alloc(5 * 3_000))
+  client.send(openStream(1, Watch.watch.path), ...Array<Buffer>(36).fill(emptyMessages))
+  client.send(request(3, KV.put.path, EMPTY))
+  await client.response(3)
+  expect(client.frames.filter(isUpdate)).toEqual([])
+})
+
 const isUpdate = ({ type, stream }: ReceivedFrame) =>
   type === FrameType.WINDOW_UPDATE && stream === 1
 
@@ -123,7 +146,8 @@ test('disconnects a client that does not read its responses', async () => {
     expect((await reader.response(2 * i + 1)).length).toBeGreaterThan(8 * MiB)
     jest.advanceTimersByTime(20_000)
   }
-  expect(reads).toBe(9)
+  // The server may have stopped reading after the first request of the stalled client.
+  expect(reads).toBeGreaterThan(5)
   stalled.socket.resume()
   await stalled.closed
   reader.send(request(99, KV.put.path, EMPTY))

@@ -192,6 +192,9 @@ describe('closes a connection that sends', () => {
     ['streams that it resets immediately', Buffer.concat(resets)],
     ['pings', many(frame(FrameType.PING, 0, 0, Buffer.alloc(8)), 10_100)],
     ['settings', many(frame(FrameType.SETTINGS, 0, 0, EMPTY), 1_100)],
+    ['ping acknowledgements', many(frame(FrameType.PING, 1, 0, Buffer.alloc(8)), 10_100)],
+    ['settings acknowledgements', many(frame(FrameType.SETTINGS, 1, 0, EMPTY), 10_100)],
+    ['GOAWAY frames', many(frame(FrameType.GOAWAY, 0, 0, Buffer.alloc(8)), 10_100)],
     ['unknown frames', many(frame(99, 0, 0, EMPTY), 10_100)],
   ])('many %s', async (_what, bytes) => {
     client.send(bytes)

@@ -1,7 +1,7 @@
 /**
  * The life of one HTTP/2 connection: it opens, dispatches the client's frames, and closes.
  *
- *     socket -> FrameReader -> HeaderBlocks -> ConnectionCalls
+ *     socket -> PacedReader -> HeaderBlocks -> ConnectionCalls
  *                           -> ControlFrames
  */
 
@@ -15,7 +15,6 @@ import {
 } from './connection-calls.js'
 import { ControlFrames } from './control-frames.js'
 import type { FlushScheduler } from './flush-scheduler.js'
-import { FrameReader } from './frame-reader.js'
 import {
   ConnectionError,
   ErrorCode,
@@ -29,6 +28,7 @@ import {
 } from './frames.js'
 import { HeaderBlocks } from './header-blocks.js'
 import { HEADER_LIST_BYTES_MAX } from './hpack-decoder.js'
+import { PacedReader } from './paced-reader.js'
 import { STREAM_WINDOW_BYTES } from './receive-windows.js'
 import { ResponseWriter } from './response-writer.js'
 import type { ServedConnection } from './served-connection.js'
@@ -39,8 +39,6 @@ export interface ConnectionOptions extends ConnectionCallsOptions {
   readonly scheduler: FlushScheduler
 }
 
-/** No more requests are read while the socket has buffered more response bytes than this. */
-const SOCKET_BYTES_MAX = 4 * 1024 * 1024
 /** Number of unread response bytes from which a client must make progress. */
 const STALLED_BYTES_MIN = 1024 * 1024
 /**
@@ -66,7 +64,7 @@ const SERVER_SETTINGS = encodeSettings([
 export class Connection implements ServedConnection, CallsConnection {
   readonly #socket: Socket
   readonly #options: ConnectionOptions
-  readonly #reader = new FrameReader((bytes, at, end) => this.#onFrame(bytes, at, end))
+  readonly #reader: PacedReader
   readonly #headerBlocks: HeaderBlocks
   readonly #calls: ConnectionCalls
   readonly #controlFrames: ControlFrames
@@ -103,10 +101,14 @@ export class Connection implements ServedConnection, CallsConnection {
         if (this.#isClosing && payload.equals(SHUTDOWN_PING)) this.#stopAccepting()
       },
     })
+    this.#reader = new PacedReader(socket, {
+      meter: this.meter,
+      sender: calls.sender,
+      onFrame: (bytes, at, end) => this.#onFrame(bytes, at, end),
+    })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => {
       this.#hasDrained = true
-      socket.resume()
     })
     socket.on('error', () => socket.destroy())
     socket.on('end', () => socket.destroy())
@@ -199,7 +201,10 @@ export class Connection implements ServedConnection, CallsConnection {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#hasFailed) return
+    if (this.#hasFailed) {
+      this.#reader.skip()
+      return
+    }
     this.#hasReceived = true
     try {
       this.#reader.read(chunk)
@@ -207,7 +212,6 @@ export class Connection implements ServedConnection, CallsConnection {
     } catch (error) {
       this.#fail(error)
     }
-    if (this.#socket.writableLength > SOCKET_BYTES_MAX) this.#socket.pause()
   }
 
   #onFrame(bytes: Buffer, at: number, end: number): void {

@@ -54,7 +54,8 @@ export class ControlFrames {
       case FrameType.SETTINGS:
         assertProtocol(streamId === 0)
         assertLength(length % 6 === 0 && (length === 0 || !(flags & Flag.ACK)))
-        if (!(flags & Flag.ACK)) this.#onSettings(payload)
+        if (flags & Flag.ACK) meter.add(FrameScore.CHEAP)
+        else this.#onSettings(payload)
         break
       case FrameType.RST_STREAM:
         assertLength(length === 4)
@@ -68,6 +69,7 @@ export class ControlFrames {
         break
       case FrameType.GOAWAY:
         assertProtocol(streamId === 0)
+        meter.add(FrameScore.CHEAP)
         break
       case FrameType.PUSH_PROMISE:
         assertProtocol(false)
@@ -89,11 +91,11 @@ export class ControlFrames {
 
   #onPing(flags: number, payload: Buffer): void {
     const { writer, sender, meter, onPingAcknowledged } = this.#connection
+    meter.add(FrameScore.CHEAP)
     if (flags & Flag.ACK) {
       onPingAcknowledged(payload)
       return
     }
-    meter.add(FrameScore.CHEAP)
     if (sender.sentBytes - this.#sentBytesAtPing >= PROMPT_PING_BYTES)
       writer.writeFrame(FrameType.PING, Flag.ACK, 0, payload)
     else writer.acknowledgePing(Buffer.from(payload))

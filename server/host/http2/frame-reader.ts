@@ -19,16 +19,24 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
-  /** Reads the next bytes of the socket. @throws {ConnectionError} if a frame is too large. */
-  read(chunk: Buffer): void {
+  /**
+   * Reads the next bytes of the socket.
+   *
+   * @param shouldStop called between frames. Default: reads all bytes.
+   * @returns the number of bytes that were read.
+   * @throws {ConnectionError} if a frame is too large.
+   */
+  read(chunk: Buffer, shouldStop?: () => boolean): number {
     let at = this.#partialBytes > 0 ? this.#fillPartial(chunk, 0) : 0
     while (chunk.length - at >= FRAME_HEADER_BYTES) {
       const end = at + FRAME_HEADER_BYTES + readPayloadLength(chunk, at)
       if (end > chunk.length) break
       this.#onFrame(chunk, at, end)
       at = end
+      if (shouldStop?.()) return at
     }
     while (at < chunk.length) at = this.#fillPartial(chunk, at)
+    return at
   }
 
   /** Adds bytes to the incomplete frame. Returns the offset after them. */

@@ -67,6 +67,11 @@ export class MessageAssembler {
   #filled = 0
   /** Size in bytes of the message and its prefix; undefined until the prefix is complete. */
   #total: number | undefined
+  /**
+   * Bytes that count against the connection's limit. Differs from `bufferedBytes` if the call ends
+   * in the middle of a frame.
+   */
+  countedBytes = 0
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax

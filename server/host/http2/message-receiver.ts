@@ -51,19 +51,19 @@ export class MessageReceiver {
     }
     stream.assembler ??= new MessageAssembler(this.#messageBytesMax)
     const { assembler } = stream
-    const before = assembler.bufferedBytes
     assembler.add(bytes.subarray(from, end), (message) =>
       this.#pass(stream, message, 0, message.length),
     )
     if (stream.isClosed) return
-    this.#incompleteBytes += assembler.bufferedBytes - before
+    this.#incompleteBytes += assembler.bufferedBytes - assembler.countedBytes
+    assembler.countedBytes = assembler.bufferedBytes
     if (this.#incompleteBytes > this.#incompleteBytesMax)
       throw new RpcError(Status.RESOURCE_EXHAUSTED, 'too many incomplete messages')
   }
 
   /** Drops the incomplete message of a closed stream. */
   remove(stream: IncomingStream): void {
-    this.#incompleteBytes -= stream.assembler?.bufferedBytes ?? 0
+    this.#incompleteBytes -= stream.assembler?.countedBytes ?? 0
     stream.assembler = undefined
   }
 

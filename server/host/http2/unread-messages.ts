@@ -1,9 +1,11 @@
 /** Messages of a stream that its receiver has not asked for yet. */
 
+import { MESSAGE_PREFIX_BYTES } from './frame-writer.js'
+
 /** A queue of encoded messages. Flow control limits its size. */
 export class UnreadMessages {
   readonly #messages: Buffer[] = []
-  /** Total size in bytes. */
+  /** Total size in bytes, including prefixes, so that empty messages count too. */
   bytes = 0
 
   /** Number of messages. */
@@ -18,13 +20,13 @@ export class UnreadMessages {
     // keep the socket's whole buffer in memory.
     const message = view.length * 4 < view.buffer.byteLength ? Buffer.from(view) : view
     this.#messages.push(message)
-    this.bytes += message.length
+    this.bytes += MESSAGE_PREFIX_BYTES + message.length
   }
 
   /** Removes the oldest message. */
   shift(): Buffer | undefined {
     const message = this.#messages.shift()
-    if (message !== undefined) this.bytes -= message.length
+    if (message !== undefined) this.bytes -= MESSAGE_PREFIX_BYTES + message.length
     return message
   }
 

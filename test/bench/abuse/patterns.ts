@@ -27,7 +27,7 @@ export interface Pattern {
   readonly neverReads?: boolean
 }
 
-/** The key that `unread-responses` requests. The benchmark stores it first. */
+/** The key that patterns read to get large responses. The benchmark stores it first. */
 export const LARGE_ENTRY = { key: Buffer.from('large'), value: Buffer.alloc(64 * 1024) }
 
 const EMPTY = Buffer.alloc(0)
@@ -43,6 +43,7 @@ const LARGE_RANGE = encodeBytes(RangeRequest, { key: LARGE_ENTRY.key })
 const join = (...parts: Buffer[]) => Buffer.concat(parts)
 const open = (stream: number) => frame(FrameType.HEADERS, Flag.END_HEADERS, stream, HEADERS)
 const range = (stream: number) => request(stream, KV.range.path, SMALL_RANGE)
+const largeRange = (stream: number) => request(stream, KV.range.path, LARGE_RANGE)
 const data = (stream: number, payload: Buffer) => frame(FrameType.DATA, 0, stream, payload)
 const windowUpdate = (stream: number, bytes: number) =>
   frame(FrameType.WINDOW_UPDATE, 0, stream, encodeUint32(bytes))
@@ -88,9 +89,10 @@ export const PATTERNS: Readonly<Record<string, Pattern>> = {
       settings([Setting.INITIAL_WINDOW_SIZE, 2 ** 30]),
       windowUpdate(0, 2 ** 30),
     ),
-    repeated: (stream) => request(stream, KV.range.path, LARGE_RANGE),
+    repeated: largeRange,
     neverReads: true,
   },
+  'closed-window': { repeated: largeRange },
   silence: { connections: 1_000, opening: EMPTY },
   connections: { connections: 10_100, opening: join(OPENING, range(1)) },
 }
