@@ -197,7 +197,8 @@ export class Connection implements ServedConnection, CallsConnection {
     const code = isClientError ? error.code : ErrorCode.INTERNAL_ERROR
     this.#sendGoAway(this.#calls.lastStreamId, code, isClientError ? error.message : '')
     this.#end()
-    setTimeout(() => this.#socket.destroy(), CLOSE_TIMEOUT_MS).unref()
+    const timer = setTimeout(() => this.#socket.destroy(), CLOSE_TIMEOUT_MS).unref()
+    this.#socket.once('close', () => clearTimeout(timer))
   }
 
   #onData(chunk: Buffer): void {

@@ -88,3 +88,12 @@ test('reads the window update that large responses wait for', async () => {
   await runTurns(500)
   expect(countCalls()).toBe(501)
 })
+
+test('no timer keeps a failed connection in memory after it has closed', async () => {
+  const { socket } = serve([frame(FrameType.DATA, 0, 0, EMPTY)])
+  await runTurns(2)
+  expect(jest.getTimerCount()).toBe(1)
+  socket.destroy()
+  await runTurns(2)
+  expect(jest.getTimerCount()).toBe(0)
+})
