@@ -22,8 +22,8 @@ export interface FailoverGaps {
   readonly failures: number
 }
 
-/** Writes before a kill, so that connections are open and code is compiled. */
-const WARM_UP_WRITES = 200
+/** Writes before a kill, so that connections and sessions are open. */
+const WARM_UP_WRITES = 20
 /** Longer than any server takes, so that the gap shows the server's behaviour. */
 const TIMEOUT_MS = 30_000
 
