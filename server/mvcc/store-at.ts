@@ -1,7 +1,9 @@
 /** A view of the store at a fixed revision, for reads that run later. */
 
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
+import type { Interval } from './interval.js'
 import type { RangeSource } from './range-query.js'
+import type { RangeQuery, RangeResult } from './version-reader.js'
 
 /** The part of a store that reads use. */
 export interface ReadableStore extends RangeSource {
@@ -16,15 +18,30 @@ export interface ReadableStore extends RangeSource {
  * has been compacted.
  */
 export function storeAt(store: ReadableStore, revision: number): ReadableStore {
-  return {
-    revision,
-    get compactRevision() {
-      return store.compactRevision
-    },
-    range(interval, query) {
-      const { revision: wanted = 0 } = query
-      if (wanted > revision) throw etcdErrors.futureRev.error()
-      return store.range(interval, { ...query, revision: wanted > 0 ? wanted : revision })
-    },
+  return new StoreAtRevision(store, revision)
+}
+
+/** A class, because V8 is slow to create an object literal that has a getter. */
+class StoreAtRevision implements ReadableStore {
+  readonly revision: number
+  readonly #store: ReadableStore
+
+  constructor(store: ReadableStore, revision: number) {
+    this.#store = store
+    this.revision = revision
+  }
+
+  get compactRevision(): number {
+    return this.#store.compactRevision
+  }
+
+  range(interval: Interval, query: RangeQuery): RangeResult {
+    const { revision: wanted = 0 } = query
+    if (wanted > this.revision) throw etcdErrors.futureRev.error()
+    const needsRevision = wanted <= 0 && this.#store.revision !== this.revision
+    return this.#store.range(
+      interval,
+      needsRevision ? { ...query, revision: this.revision } : query,
+    )
   }
 }
