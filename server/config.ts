@@ -86,6 +86,11 @@ export interface MemberOptions {
    */
   readonly autoCompactionRetention?: string | number
   /**
+   * Type of the users' tokens and its options, as for etcd's `--auth-token`: `simple` (default) or
+   * `jwt,sign-method=…,priv-key=…`.
+   */
+  readonly authToken?: string
+  /**
    * Milliseconds without use after which a user's token expires. 0 means the default, 300,000.
    */
   readonly authTokenTtlMs?: number
@@ -126,6 +131,7 @@ export interface MemberConfig {
   readonly autoCompactionRetentionMs: number
   /** Revisions to keep; 0 if off or in mode `periodic`. */
   readonly autoCompactionRetentionRevisions: number
+  readonly authToken: string
   readonly authTokenTtlMs: number
   readonly bcryptCost: number
   readonly socketReusePort: boolean
@@ -178,6 +184,7 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
     maxLearners: options.maxLearners ?? limits.LEARNERS_MAX,
     watchProgressNotifyIntervalMs: options.watchProgressNotifyIntervalMs ?? 600_000,
     ...resolveAutoCompaction(options),
+    authToken: options.authToken ?? 'simple',
     authTokenTtlMs: options.authTokenTtlMs || limits.TOKEN_TTL_MS_DEFAULT,
     bcryptCost: options.bcryptCost ?? limits.BCRYPT_COST_DEFAULT,
     socketReusePort: options.socketReusePort ?? false,

@@ -68,6 +68,7 @@ export const SHARED_OPTION_TYPES: OptionTypes<SharedOptions> = {
   watchProgressNotifyIntervalMs: 'number',
   autoCompactionMode: 'string',
   autoCompactionRetention: 'stringOrNumber',
+  authToken: 'string',
   authTokenTtlMs: 'number',
   bcryptCost: 'number',
   socketReusePort: 'boolean',

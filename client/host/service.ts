@@ -10,6 +10,11 @@ export interface CallContext {
   readonly metadata: Metadata
   /** Address of the caller, for logs. */
   readonly peer: string
+  /**
+   * Common name (CN) of the caller's verified TLS certificate. Set only if the server treats it as
+   * the name of a user: on a client listener with `clientCertAuth`.
+   */
+  readonly commonName?: string | undefined
   /** Aborted when the caller disconnects, the call's deadline passes, or the stream closes. */
   readonly signal: AbortSignal
 }

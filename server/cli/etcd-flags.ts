@@ -32,9 +32,6 @@ const TLS_VERSIONS = ['', 'TLS1.2', 'TLS1.3']
 
 /** Flags by name. */
 export const ETCD_FLAGS: Readonly<Record<string, EtcdFlag>> = {
-  // All tokens are simple tokens.
-  'auth-token': TUNING('text'),
-
   'backend-batch-interval': TUNING('duration'),
   'backend-batch-limit': TUNING('int'),
   'backend-bbolt-freelist-type': TUNING('text'),

@@ -87,6 +87,7 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
     'History to keep: a duration such as 5m, a number of hours, or a number of revisions; 0: as much as the quota allows (default 0)',
     'text',
   ],
+  'auth-token': ['simple|jwt,…', "Type of tokens, and its options (default 'simple')", 'text'],
   'auth-token-ttl': ['s', 'Time without use after which a token expires (default 300)', 'uint'],
   'bcrypt-cost': ['4…31', 'Cost of hashing a password (default 10)', 'uint'],
   'socket-reuse-port': ['bool', 'Set SO_REUSEPORT on listeners (default false)', 'bool'],

@@ -85,7 +85,6 @@ describe('accepts', () => {
     expect(logLevel).toBe('info')
     expect(warnings).toEqual([
       'unrecognized environment variables: ETCD_ON_K8S, ETCD_PORT, ETCD_START_FROM_SNAPSHOT',
-      '--auth-token has no effect: this version supports only simple tokens',
     ])
   })
 

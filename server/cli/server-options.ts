@@ -75,6 +75,7 @@ function readMemberOptions(reader: FlagReader): MemberOptions {
     watchProgressNotifyIntervalMs: readProgressIntervalMs(reader),
     autoCompactionMode: reader.getFlag('auto-compaction-mode'),
     autoCompactionRetention: reader.getFlag('auto-compaction-retention'),
+    authToken: reader.getFlag('auth-token'),
     authTokenTtlMs: readTokenTtlMs(reader),
     bcryptCost: readBcryptCost(reader),
     socketReusePort: reader.getFlag('socket-reuse-port'),
@@ -95,9 +96,6 @@ function readProgressIntervalMs(reader: FlagReader): number | undefined {
 
 /** Converts seconds to milliseconds. Zero means the default, as in etcd. */
 function readTokenTtlMs(reader: FlagReader): number | undefined {
-  const type = reader.getFlag('auth-token')
-  if (type && type !== 'simple')
-    reader.warnings.push('--auth-token has no effect: this version supports only simple tokens')
   const seconds = reader.getUnlessZero('auth-token-ttl')
   return seconds && Math.min(seconds * 1000, Number.MAX_SAFE_INTEGER)
 }
