@@ -120,8 +120,8 @@ async function hashChangedPassword(
 async function hashPassword(
   member: Member,
   password: string,
-  { metadata }: CallContext,
+  context: CallContext,
 ): Promise<string> {
-  await authorizeRead(member, metadata, ADMIN)
+  await authorizeRead(member, context, ADMIN)
   return member.authentication.hashPassword(password)
 }

@@ -7,9 +7,9 @@
  * a change to the caller's permissions. As in etcd, the call then fails, and the client repeats it.
  */
 
-import type { Metadata } from '../../client/host/transport.js'
 import { type EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
 import { RpcError } from '../../client/wire/status.js'
+import type { Credentials } from '../member/authentication.js'
 import type { Member } from '../member/member.js'
 import { runInTurns } from '../mvcc/steps.js'
 import { type Caller, findRejection, findRejectionSteps } from '../state/authorize.js'
@@ -57,11 +57,11 @@ const MAYBE_OUTDATED: readonly EtcdStatus[] = [etcdErrors.permissionDenied, etcd
  */
 export async function authorizeRead(
   member: Member,
-  metadata: Metadata,
+  credentials: Credentials,
   effects: readonly Effect[],
 ): Promise<ReadPermit> {
   for (let isUpToDate = false; ; isUpToDate = true) {
-    const caller = await member.authentication.identify(metadata)
+    const caller = await member.authentication.identify(credentials)
     const permit = new ReadPermit(member, caller, effects)
     const steps = findRejectionSteps(member.machine, caller, effects)
     const rejection = await runInTurns(steps, () => member.nextTurn())
@@ -82,8 +82,8 @@ export async function authorizeRead(
  *
  * @throws invalidAuthToken, userEmpty (no token)
  */
-export async function identifyUser(member: Member, metadata: Metadata): Promise<Caller> {
-  const caller = await member.authentication.identify(metadata)
+export async function identifyUser(member: Member, credentials: Credentials): Promise<Caller> {
+  const caller = await member.authentication.identify(credentials)
   const rejection = findRejection(member.machine, caller, USER)
   if (rejection !== undefined) throw rejection.error()
   return caller

@@ -36,9 +36,9 @@ export function createCheckedUnaryRoute<Request, Response>(
   handler: UnaryHandler<Request, Response>,
 ): Route {
   const access = getAccessRule(method)
-  const authorize = async (request: Request, { metadata }: CallContext) => {
+  const authorize = async (request: Request, context: CallContext) => {
     const effects = typeof access === 'function' ? access(request, member) : access
-    return typeof effects === 'object' ? authorizeRead(member, metadata, effects) : undefined
+    return typeof effects === 'object' ? authorizeRead(member, context, effects) : undefined
   }
   return unary(method, async (request, context) => {
     member.calls.begin()
@@ -94,7 +94,7 @@ export function createCheckedStreamRoute<Request, Response>(
     const served = withCloseCallback(stream, release)
     if (effects === undefined) handler(served, context)
     else
-      authorizeRead(member, context.metadata, effects).then(
+      authorizeRead(member, context, effects).then(
         () => handler(served, context),
         (error) => fail(toRpcError(error)),
       )

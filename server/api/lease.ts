@@ -5,7 +5,6 @@ import { toRpcError } from '../../client/host/failure.js'
 import { type Random, randomId } from '../../client/host/random.js'
 import type { CallContext, ServiceTable } from '../../client/host/service.js'
 import type { MessageStream } from '../../client/host/stream.js'
-import type { Metadata } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
 import { findEtcdErrorName } from '../../client/wire/etcd-errors.js'
 import type {
@@ -20,6 +19,7 @@ import type {
 import { Lease } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { KEEP_ALIVES_WAITING_MAX } from '../limits.js'
+import type { Credentials } from '../member/authentication.js'
 import type { Member } from '../member/member.js'
 import { encodeKey } from '../mvcc/interval.js'
 import { USER } from '../state/effects.js'
@@ -37,8 +37,8 @@ export function createLeaseService(member: Member, clock: Clock, random: Random)
     createCheckedUnaryRoute(member, Lease.leaseRevoke, ({ ID }, context) =>
       proposeCommand<LeaseRevokeResponse>(member, { leaseRevoke: { ID } }, context),
     ),
-    createCheckedStreamRoute(member, clock, Lease.leaseKeepAlive, (stream, { metadata }) =>
-      keepAlive(member, stream, metadata),
+    createCheckedStreamRoute(member, clock, Lease.leaseKeepAlive, (stream, credentials) =>
+      keepAlive(member, stream, credentials),
     ),
     createCheckedUnaryRoute(member, Lease.leaseTimeToLive, (request) =>
       timeToLive(member, request),
@@ -86,7 +86,7 @@ async function timeToLive(
 function keepAlive(
   member: Member,
   stream: MessageStream<LeaseKeepAliveRequest, Init<LeaseKeepAliveResponse>>,
-  metadata: Metadata,
+  credentials: Credentials,
 ): void {
   let pendingCount = 0
   let hasEnded = false
@@ -94,7 +94,7 @@ function keepAlive(
 
   stream.receive({
     message({ ID }) {
-      const renewal = renew(member, metadata, ID)
+      const renewal = renew(member, credentials, ID)
       renewal.catch(() => {})
       if (++pendingCount === KEEP_ALIVES_WAITING_MAX) stream.pause()
       tail = tail.then(async () => {
@@ -118,12 +118,12 @@ function keepAlive(
 /** Renews a lease. Returns TTL 0 for a missing lease, since an error would end the stream. */
 async function renew(
   member: Member,
-  metadata: Metadata,
+  credentials: Credentials,
   ID: bigint,
 ): Promise<Init<LeaseKeepAliveResponse>> {
   const header = member.header()
   if (member.authentication.isEnabled)
-    await authorizeRead(member, metadata, [...USER, { access: 'write', lease: ID }])
+    await authorizeRead(member, credentials, [...USER, { access: 'write', lease: ID }])
   try {
     return { header, ID, TTL: await member.leaseCalls.renew(ID) }
   } catch (error) {

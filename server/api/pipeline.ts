@@ -7,7 +7,6 @@ import type { Clock } from '../../client/host/clock.js'
 import { toRpcError } from '../../client/host/failure.js'
 import type { ServiceTable } from '../../client/host/service.js'
 import type { MessageStream } from '../../client/host/stream.js'
-import type { Metadata } from '../../client/host/transport.js'
 import { encodeBytes, type Init, InvalidMessage } from '../../client/wire/codec.js'
 import { type EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
 import {
@@ -20,6 +19,7 @@ import {
 import { Pipeline } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { PIPELINE_CALLS_MAX } from '../limits.js'
+import type { Credentials } from '../member/authentication.js'
 import type { Member } from '../member/member.js'
 import type { QueuedCall } from '../member/pipeline-call-queue.js'
 import {
@@ -43,13 +43,13 @@ type Stream = MessageStream<PipelineRequest, Init<PipelineResponse>>
 /** Creates the route for the Pipeline service. */
 export function createPipelineService(member: Member, clock: Clock): ServiceTable {
   return [
-    createCheckedStreamRoute(member, clock, Pipeline.open, (stream, { metadata }) =>
-      serve(member, stream, metadata),
+    createCheckedStreamRoute(member, clock, Pipeline.open, (stream, credentials) =>
+      serve(member, stream, credentials),
     ),
   ]
 }
 
-function serve(member: Member, stream: Stream, metadata: Metadata): void {
+function serve(member: Member, stream: Stream, credentials: Credentials): void {
   let pipeline: ServerPipelineStream | undefined
   let hasHello = false
   let hasEnded = false
@@ -73,7 +73,7 @@ function serve(member: Member, stream: Stream, metadata: Metadata): void {
   stream.receive({
     message(request) {
       if (pipeline !== undefined) {
-        checkToken(member, stream, metadata)
+        checkToken(member, stream, credentials)
         return handleRequest(member, stream, pipeline, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
@@ -87,7 +87,7 @@ function serve(member: Member, stream: Stream, metadata: Metadata): void {
       const isCurrent = member.pipelines.isCurrent(hello)
       const ready = isCurrent ? Promise.resolve() : member.readBarrier()
       ready
-        .then(() => identifyUser(member, metadata))
+        .then(() => identifyUser(member, credentials))
         .then((caller) => open(hello, caller))
         .catch((error: unknown) => stream.fail(toRpcError(error)))
     },
@@ -108,9 +108,9 @@ function serve(member: Member, stream: Stream, metadata: Metadata): void {
  * Fails the stream if its token has expired. The calls in the current message are still authorized:
  * their user had a valid token when the stream was opened.
  */
-function checkToken(member: Member, stream: Stream, metadata: Metadata): void {
+function checkToken(member: Member, stream: Stream, credentials: Credentials): void {
   if (!member.authentication.isEnabled) return
-  identifyUser(member, metadata).catch((error: unknown) => stream.fail(toRpcError(error)))
+  identifyUser(member, credentials).catch((error: unknown) => stream.fail(toRpcError(error)))
 }
 
 function handleRequest(

@@ -1,9 +1,9 @@
 /** Proposes commands on behalf of callers. */
 
-import type { CallContext } from '../../client/host/service.js'
 import type { Init } from '../../client/wire/codec.js'
 import type { Command } from '../../client/wire/generated/command.js'
 import type { ResponseHeader } from '../../client/wire/generated/rpc.js'
+import type { Credentials } from '../member/authentication.js'
 import type { Member } from '../member/member.js'
 import { ANONYMOUS } from '../state/authorize.js'
 import { identifyUser } from './authorize-read.js'
@@ -18,9 +18,11 @@ import { identifyUser } from './authorize-read.js'
 export async function proposeCommand<Response extends { header: ResponseHeader | undefined }>(
   member: Member,
   command: Init<Command>,
-  { metadata }: Pick<CallContext, 'metadata'>,
+  credentials: Credentials,
 ): Promise<Init<Response>> {
-  const caller = member.authentication.isEnabled ? await identifyUser(member, metadata) : ANONYMOUS
+  const caller = member.authentication.isEnabled
+    ? await identifyUser(member, credentials)
+    : ANONYMOUS
   const response = (await member.propose(command, caller)) as { header?: Init<ResponseHeader> }
   return { ...response, header: member.header(response.header?.revision) } as Init<Response>
 }

@@ -62,13 +62,13 @@ async function serve(
   clock: Clock,
   request: RangeRequest,
   stream: RangeMessageStream,
-  { metadata, signal }: CallContext,
+  context: CallContext,
   waitForDrain: () => Promise<void>,
 ): Promise<void> {
   checkRange(request)
   assertStreamable(request)
   if (!request.serializable) await member.readBarrier()
-  const permit = await authorizeRead(member, metadata, callEffects({ range: request }))
+  const permit = await authorizeRead(member, context, callEffects({ range: request }))
   member.assertReadable()
   const { store } = member.machine
   // Get the revision before the first page, so that a watch from the next one on misses no change.
@@ -86,10 +86,10 @@ async function serve(
     const rangeResponse =
       last === undefined ? { kvs } : { header: member.header(revision), kvs, ...last }
     const mayContinue = stream.send({ rangeResponse })
-    if (last !== undefined || signal.aborted) break
+    if (last !== undefined || context.signal.aborted) break
     if (mayContinue) await new Promise<void>((resolve) => clock.soon(resolve))
     else await waitForDrain()
-    if (signal.aborted) break
+    if (context.signal.aborted) break
   }
   stream.end()
 }

@@ -4,7 +4,6 @@ import type { Clock } from '../../client/host/clock.js'
 import { toRpcError } from '../../client/host/failure.js'
 import type { ServiceTable } from '../../client/host/service.js'
 import type { MessageStream } from '../../client/host/stream.js'
-import type { Metadata } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type {
@@ -14,6 +13,7 @@ import type {
 } from '../../client/wire/generated/rpc.js'
 import { Watch } from '../../client/wire/methods.js'
 import { formatStatus, type RpcError } from '../../client/wire/status.js'
+import type { Credentials } from '../member/authentication.js'
 import type { Member } from '../member/member.js'
 import { ANONYMOUS, type Caller, findRejection, renewCaller } from '../state/authorize.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
@@ -21,8 +21,8 @@ import { createCheckedStreamRoute } from './checked-routes.js'
 /** Creates the route for the Watch service. */
 export function createWatchService(member: Member, clock: Clock): ServiceTable {
   return [
-    createCheckedStreamRoute(member, clock, Watch.watch, (stream, { metadata }) =>
-      serve(member, stream, metadata),
+    createCheckedStreamRoute(member, clock, Watch.watch, (stream, credentials) =>
+      serve(member, stream, credentials),
     ),
   ]
 }
@@ -30,7 +30,7 @@ export function createWatchService(member: Member, clock: Clock): ServiceTable {
 function serve(
   member: Member,
   stream: MessageStream<WatchRequest, Init<WatchResponse>>,
-  metadata: Metadata,
+  credentials: Credentials,
 ): void {
   /** The user of the last watch. */
   let caller = ANONYMOUS
@@ -83,7 +83,7 @@ function serve(
   /** Finds the user for each watch, because the token may have expired since the last one. */
   const receiveCreateRequest = (request: WatchCreateRequest) => {
     try {
-      const user = member.authentication.identify(metadata)
+      const user = member.authentication.identify(credentials)
       if (user instanceof Promise) void createLater(request, user)
       else create(request, user)
     } catch (error) {

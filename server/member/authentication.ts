@@ -20,6 +20,14 @@ import { ANONYMOUS, type Caller } from '../state/authorize.js'
 import { PasswordVerifier } from './password-verifier.js'
 import type { SimpleTokens } from './simple-tokens.js'
 
+/** What identifies a caller. The context of a call has these fields. */
+export interface Credentials {
+  /** May contain a token. */
+  readonly metadata: Metadata
+  /** Common name of the client's verified certificate. */
+  readonly commonName?: string | undefined
+}
+
 /** Options for {@link Authentication}. */
 export interface AuthenticationOptions {
   readonly random: Random
@@ -66,15 +74,19 @@ export class Authentication {
   }
 
   /**
-   * Returns the caller that the token in the metadata belongs to; `ANONYMOUS` without a token.
-   * Waits only if the token is newer than the state of this member.
+   * Returns the caller that the token belongs to. Without a token, returns the user that the
+   * certificate names, or `ANONYMOUS`. Waits only if the token is newer than the state of this member.
    *
    * @throws invalidAuthToken
    */
-  identify(metadata: Metadata): Caller | Promise<Caller> {
+  identify({ metadata, commonName }: Credentials): Caller | Promise<Caller> {
     if (!this.isEnabled) return ANONYMOUS
     const text = metadata['token'] ?? metadata['authorization']
-    if (text === undefined) return ANONYMOUS
+    if (text === undefined) {
+      // A JSON gateway sets this header, and its certificate is not that of its caller.
+      if (!commonName || 'grpcgateway-accept' in metadata) return ANONYMOUS
+      return { username: commonName, revision: this.#options.auth().revision }
+    }
     const token = text.replace(/^Bearer /, '')
     const caller = this.#findCaller(token)
     if (caller !== undefined) return caller
