@@ -95,6 +95,8 @@ export class RequestHeaderReader {
 
   /** Reads trailers, which this server ignores. Returns whether they are valid. */
   readTrailers(block: Buffer): boolean {
+    // Trailers may change the table that cached blocks refer to.
+    this.#cache = []
     return this.#decoder.decode(block).every(({ name }) => !name.startsWith(':'))
   }
 
