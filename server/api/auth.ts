@@ -36,8 +36,8 @@ export function createAuthService(member: Member): ServiceTable {
       read(({ isEnabled, revision }) => ({ enabled: isEnabled, authRevision: revision })),
     ),
     createCheckedUnaryRoute(member, Auth.authenticate, async (request, { signal }) => {
-      const { header, token } = await member.authentication.login(request, signal)
-      return { header: member.header(header?.revision), token }
+      const token = await member.authentication.login(request, signal)
+      return { header: member.header(), token }
     }),
     createCheckedUnaryRoute(member, Auth.authEnable, (enable, context) =>
       change({ enable }, context),

@@ -28,7 +28,13 @@ import {
   type ServerPipelineStream,
 } from '../member/server-pipeline-stream.js'
 import { storeAt } from '../mvcc/store-at.js'
-import { type Caller, findRejection, renewCaller } from '../state/authorize.js'
+import {
+  ANONYMOUS,
+  type Caller,
+  findRejection,
+  isRevoked,
+  renewCaller,
+} from '../state/authorize.js'
 import { callEffects } from '../state/effects.js'
 import type { StateMachine } from '../state/machine.js'
 import { encodeRefusal } from '../state/pipeline-answer.js'
@@ -51,6 +57,7 @@ export function createPipelineService(member: Member, clock: Clock): ServiceTabl
 
 function serve(member: Member, stream: Stream, credentials: Credentials): void {
   let pipeline: ServerPipelineStream | undefined
+  let user = ANONYMOUS
   let hasHello = false
   let hasEnded = false
   let isClosed = false
@@ -62,6 +69,7 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
     const client = createPipelineClient(member, stream, caller)
     const opened = member.pipelines.open(session, client, expectedIndex, caller)
     pipeline = opened.stream
+    user = caller
     const { applied, grantedIndex } = opened
     const welcome = { applied, grantedIndex, ...member.pipelines.window }
     const { clusterId, memberId, raftTerm } = member.header()
@@ -73,7 +81,7 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
   stream.receive({
     message(request) {
       if (pipeline !== undefined) {
-        checkToken(member, stream, credentials)
+        checkCredentials(member, stream, credentials, user)
         return handleRequest(member, stream, pipeline, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
@@ -105,12 +113,23 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
 }
 
 /**
- * Fails the stream if its token has expired. The calls in the current message are still authorized:
- * their user had a valid token when the stream was opened.
+ * Fails the stream if its token has expired, or if the user of its certificate has been replaced, so
+ * that the client opens a new one. The calls in the current message are still authorized for the
+ * caller that opened the stream.
  */
-function checkToken(member: Member, stream: Stream, credentials: Credentials): void {
+function checkCredentials(
+  member: Member,
+  stream: Stream,
+  credentials: Credentials,
+  caller: Caller,
+): void {
   if (!member.authentication.isEnabled) return
-  identifyUser(member, credentials).catch((error: unknown) => stream.fail(toRpcError(error)))
+  identifyUser(member, credentials).then(
+    () => {
+      if (isRevoked(member.machine.auth, caller)) stream.fail(etcdErrors.authOldRevision.error())
+    },
+    (error: unknown) => stream.fail(toRpcError(error)),
+  )
 }
 
 function handleRequest(

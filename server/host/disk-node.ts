@@ -1,7 +1,7 @@
 /** The machine's file system. Creates directories with mode 0700 and files with mode 0600. */
 
 import * as fs from 'node:fs'
-import { mkdir, readdir, rename, unlink } from 'node:fs/promises'
+import { mkdir, readdir, rename, stat, unlink } from 'node:fs/promises'
 import { type Log, silentLog } from '../../client/host/log.js'
 import type { Disk, File, OpenMode, Release } from './disk.js'
 import { DiskError } from './disk-error.js'
@@ -153,6 +153,10 @@ export class NodeDisk implements Disk {
     } finally {
       await toPromise<void>((done) => fs.close(fd, done))
     }
+  }
+
+  async readMode(path: string): Promise<number | undefined> {
+    return process.platform === 'win32' ? undefined : (await stat(path)).mode & 0o777
   }
 
   lock(directory: string): Promise<Release> {

@@ -46,6 +46,8 @@ export interface Disk {
   makeDirectory(directory: string): Promise<void>
   /** Makes all changes to the names in a directory durable. */
   syncDirectory(directory: string): Promise<void>
+  /** Returns the permission bits of a path, such as 0o700; undefined if the system has none. */
+  readMode?(path: string): Promise<number | undefined>
   /** Locks a directory for this process. Fails with code `ELOCKED` if it is already locked. */
   lock(directory: string): Promise<Release>
 }

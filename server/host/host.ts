@@ -7,6 +7,7 @@ import type { Transport } from '../../client/host/transport.js'
 import type { Databases } from './database.js'
 import type { Disk } from './disk.js'
 import type { HostNames } from './host-names.js'
+import type { LoadJwtKeys } from './jwt.js'
 import type { Listener } from './listener.js'
 import type { Passwords } from './passwords.js'
 
@@ -22,6 +23,8 @@ export interface Host {
   readonly listener: Listener
   readonly log: Log
   readonly passwords: Passwords
+  /** If omitted, a member cannot use JSON web tokens. */
+  readonly loadJwtKeys?: LoadJwtKeys
   /** Resolves the host names of peers. If omitted, host names are compared as text. */
   readonly names?: HostNames
   /**

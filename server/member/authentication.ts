@@ -1,16 +1,14 @@
 /**
- * Authentication: logs users in, and finds the user that a call's token belongs to.
+ * Authentication: logs users in, and finds the user of a call.
  *
- *     login   verify the password -> propose the login -> applied: all members accept the token
- *     call    token -> caller, whose permissions the authorizer checks
+ *     login   verify the password -> issue a token, which all members accept
+ *     call    token or certificate -> caller, whose permissions the authorizer checks
  */
 
-import { type Random, randomLetters } from '../../client/host/random.js'
+import type { Random } from '../../client/host/random.js'
 import type { Metadata } from '../../client/host/transport.js'
-import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors, findEtcdErrorName } from '../../client/wire/etcd-errors.js'
-import type { Command } from '../../client/wire/generated/command.js'
-import type { AuthenticateRequest, AuthenticateResponse } from '../../client/wire/generated/rpc.js'
+import type { AuthenticateRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { type Passwords, PasswordTooLong } from '../host/passwords.js'
 import type { AppliedLogin } from '../state/apply-auth.js'
@@ -18,7 +16,7 @@ import { authErrors } from '../state/auth-errors.js'
 import type { AuthStore } from '../state/auth-store.js'
 import { ANONYMOUS, type Caller } from '../state/authorize.js'
 import { PasswordVerifier } from './password-verifier.js'
-import type { SimpleTokens } from './simple-tokens.js'
+import type { TokenProvider } from './token-provider.js'
 
 /** What identifies a caller. The context of a call has these fields. */
 export interface Credentials {
@@ -32,12 +30,9 @@ export interface Credentials {
 export interface AuthenticationOptions {
   readonly random: Random
   readonly passwords: Passwords
-  readonly tokens: SimpleTokens
+  readonly tokens: TokenProvider
   readonly auth: () => AuthStore
-  readonly appliedIndex: () => number
   readonly readBarrier: () => Promise<void>
-  /** Proposes a command. Rejects with etcd's errors. */
-  readonly propose: (command: Init<Command>) => Promise<unknown>
   /** Cost of the hashes of new passwords. */
   readonly bcryptCost: number
   /** Called when users, roles or permissions have changed. */
@@ -45,9 +40,6 @@ export interface AuthenticationOptions {
   /** Called when authentication has been enabled. */
   readonly onEnabled: () => void
 }
-
-/** Length of the random part of a token, as in etcd. */
-const TOKEN_LETTERS = 16
 
 /** How often a password is verified again because users have changed in the meantime. */
 const LOGIN_ATTEMPTS_MAX = 5
@@ -75,9 +67,9 @@ export class Authentication {
 
   /**
    * Returns the caller that the token belongs to. Without a token, returns the user that the
-   * certificate names, or `ANONYMOUS`. Waits only if the token is newer than the state of this member.
+   * certificate names, or `ANONYMOUS`.
    *
-   * @throws invalidAuthToken
+   * @throws the errors of {@link TokenProvider.identify}
    */
   identify({ metadata, commonName }: Credentials): Caller | Promise<Caller> {
     if (!this.isEnabled) return ANONYMOUS
@@ -87,24 +79,17 @@ export class Authentication {
       if (!commonName || 'grpcgateway-accept' in metadata) return ANONYMOUS
       return { username: commonName, revision: this.#options.auth().revision }
     }
-    const token = text.replace(/^Bearer /, '')
-    const caller = this.#findCaller(token)
-    if (caller !== undefined) return caller
-    if (this.#isFromFuture(token)) return this.#identifyLater(token)
-    throw etcdErrors.invalidAuthToken.error()
+    return this.#options.tokens.identify(text.replace(/^Bearer /, ''))
   }
 
   /**
    * Verifies a password and returns a token.
    *
    * @param signal aborted when the caller has gone.
-   * @throws authNotEnabled, authFailed, noPasswordUser, requestTooManyRequests
+   * @throws authNotEnabled, authFailed, noPasswordUser, verifyOnly, requestTooManyRequests
    */
-  async login(
-    { name, password }: AuthenticateRequest,
-    signal: AbortSignal,
-  ): Promise<Init<AuthenticateResponse>> {
-    const { auth, readBarrier, random, propose } = this.#options
+  async login({ name, password }: AuthenticateRequest, signal: AbortSignal): Promise<string> {
+    const { auth, readBarrier, tokens } = this.#options
     await readBarrier()
     for (let attempt = 1; ; attempt++) {
       if (!auth().isEnabled) throw etcdErrors.authNotEnabled.error()
@@ -113,9 +98,8 @@ export class Authentication {
       const { revision } = auth()
       if (!(await this.#verifier.verify(user, password, signal)))
         throw etcdErrors.authFailed.error()
-      const login = { name, tokenPrefix: randomLetters(random, TOKEN_LETTERS), revision }
       try {
-        return (await propose({ auth: { login } })) as Init<AuthenticateResponse>
+        return await tokens.issue(name, revision)
       } catch (error) {
         const mayRetry = attempt < LOGIN_ATTEMPTS_MAX && isOldRevision(error)
         if (!mayRetry) throw error
@@ -136,7 +120,7 @@ export class Authentication {
 
   /** Accepts the token of an applied login. */
   onLogin(login: AppliedLogin): void {
-    this.#options.tokens.add(login)
+    this.#options.tokens.onLogin?.(login)
   }
 
   /** Reports changes. Called after log entries or a snapshot have been applied. */
@@ -147,32 +131,9 @@ export class Authentication {
     const isNew = isEnabled && !this.#wasEnabled
     this.#wasEnabled = isEnabled
     this.#revision = revision
-    if (!isEnabled) tokens.clear()
+    if (!isEnabled) tokens.clear?.()
     if (isNew) onEnabled()
     onChanged()
-  }
-
-  #findCaller(token: string): Caller | undefined {
-    const { tokens, auth } = this.#options
-    const login = tokens.find(token)
-    if (login === undefined) return undefined
-    const { username } = login
-    const user = auth().findUser(username)
-    const isValid = user !== undefined && login.revision >= user.revision
-    return isValid ? { username, revision: auth().revision } : undefined
-  }
-
-  /** Whether the log entry of a token's login has not been applied yet. */
-  #isFromFuture(token: string): boolean {
-    const [, index] = /^[A-Za-z]+\.(\d+)$/.exec(token) ?? []
-    return index !== undefined && Number(index) > this.#options.appliedIndex()
-  }
-
-  async #identifyLater(token: string): Promise<Caller> {
-    await this.#options.readBarrier()
-    const caller = this.#findCaller(token)
-    if (caller === undefined) throw etcdErrors.invalidAuthToken.error()
-    return caller
   }
 }
 

@@ -78,6 +78,7 @@ export async function boot(
   await assertNoEtcdData(host, config)
   const directory = await DataDirectory.open(host.disk, config.dataDir, onLocked)
   try {
+    await warnIfAccessible(host, directory)
     const known = await Wal.exists(host.disk, directory.walDirectory)
     return known
       ? await bootFromLog(host, config, directory, tuning)
@@ -101,6 +102,16 @@ async function assertNoEtcdData({ disk }: Host, { dataDir }: MemberConfig): Prom
       ? `${dataDir} holds data of both etcd (${found.path}) and conclave. The data of conclave is intact: to use it, move the directories member/wal and member/snap of etcd elsewhere`
       : `${dataDir} holds data of etcd (${found.path}), which conclave cannot read. Choose another \`dataDir\`. To copy the data, run both servers and "etcdctl make-mirror"`,
   )
+}
+
+/** Only warns, as etcd does: the mode of a mounted volume often cannot be changed. */
+async function warnIfAccessible({ disk, log }: Host, { path }: DataDirectory): Promise<void> {
+  const mode = (await disk.readMode?.(path)) ?? 0
+  if ((mode & 0o077) === 0) return
+  log.warn('other users can access the data directory; restrict it with chmod 700', {
+    path,
+    mode: mode.toString(8),
+  })
 }
 
 function createWalOptions(host: Host, directory: DataDirectory, tuning: Tuning) {

@@ -23,6 +23,7 @@ import { AutoCompaction } from './auto-compaction.js'
 import type { BootResult } from './boot.js'
 import { HistoryUse } from './history-use.js'
 import { InFlightCalls } from './in-flight-calls.js'
+import { JwtTokens } from './jwt-tokens.js'
 import { LeaderAbsenceWarning } from './leader-absence-warning.js'
 import { LeaderFailover } from './leader-failover.js'
 import { LeaderTracker } from './leader-tracker.js'
@@ -40,6 +41,8 @@ import { SimpleTokens } from './simple-tokens.js'
 import { SnapshotTransfers } from './snapshot-transfers.js'
 import { SpaceAlarm } from './space-alarm.js'
 import { SpaceManager } from './space-manager.js'
+import { NO_TOKENS, type TokenProvider } from './token-provider.js'
+import type { TokenSettings } from './token-settings.js'
 
 /** The dependencies from which a member's components are created. */
 export interface MemberDependencies {
@@ -47,6 +50,7 @@ export interface MemberDependencies {
   readonly config: MemberConfig
   readonly booted: BootResult
   readonly tuning: Tuning
+  readonly tokenSettings: TokenSettings
   readonly observer: MemberObserver | undefined
   /** Whether the member is running. Not called before all components exist. */
   readonly isRunning: () => boolean
@@ -253,11 +257,9 @@ export class MemberComponents {
     this.authentication = new Authentication({
       random: host.random,
       passwords: host.passwords,
-      tokens: new SimpleTokens(clock, config.authTokenTtlMs),
+      tokens: this.#createTokenProvider(),
       auth: () => this.machine.auth,
-      appliedIndex: () => this.machine.appliedIndex,
       readBarrier,
-      propose: (command) => this.proposals.submit(command),
       bcryptCost: config.bcryptCost,
       onChanged: () => void this.watchHub.checkPermissions(),
       onEnabled: () => this.pipelines.detach(etcdErrors.userEmpty.error()),
@@ -326,6 +328,25 @@ export class MemberComponents {
 
   get isLeader(): boolean {
     return this.raft.status.leader === this.id
+  }
+
+  #createTokenProvider(): TokenProvider {
+    const { host, config, tokenSettings: settings } = this.deps
+    const shared = {
+      clock: host.clock,
+      auth: () => this.machine.auth,
+      readBarrier: () => this.reads.barrier(),
+    }
+    if (settings.type === 'none') return NO_TOKENS
+    if (settings.type === 'jwt')
+      return new JwtTokens(settings.keys, { ...shared, ttlMs: settings.ttlMs })
+    return new SimpleTokens({
+      ...shared,
+      ttlMs: config.authTokenTtlMs,
+      random: host.random,
+      appliedIndex: () => this.machine.appliedIndex,
+      propose: (command) => this.proposals.submit(command),
+    })
   }
 }
 

@@ -32,6 +32,7 @@ import { createPeerTarget } from './peer-requests.js'
 import type { Pipelines } from './pipelines.js'
 import type { ApplyResponse } from './proposals.js'
 import type { SpaceAlarm } from './space-alarm.js'
+import { loadTokenSettings } from './token-settings.js'
 
 /** Hooks for the program that runs the member, and for the simulation. */
 export interface MemberHooks {
@@ -70,12 +71,20 @@ export class Member {
    * Opens the data directory and starts the member. Resolves when it is running, possibly before a
    * leader is known.
    *
-   * @throws {ConclaveError} if the data directory cannot be used.
+   * @throws {ConclaveError} if the data directory or the keys for tokens cannot be used.
    */
   static async open(host: Host, config: MemberConfig, hooks: MemberHooks = {}): Promise<Member> {
     const tuning = { ...DEFAULT_TUNING, ...hooks.tuning }
+    const tokenSettings = await loadTokenSettings(host, config.authToken)
     const booted = await boot(host, config, tuning, hooks.onDirectoryLocked)
-    const member = new Member({ host, config, booted, tuning, observer: hooks.observer })
+    const member = new Member({
+      host,
+      config,
+      booted,
+      tuning,
+      tokenSettings,
+      observer: hooks.observer,
+    })
     member.#lifecycle.start()
     return member
   }

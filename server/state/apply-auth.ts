@@ -72,7 +72,10 @@ function formatToken({ tokenPrefix }: Login, index: number): string {
  * @throws authNotEnabled, authFailed (the user has been deleted), authOldRevision (the password has
  *   changed: it must be verified again)
  */
-function checkLogin(auth: AuthStore, { name, revision }: Login): void {
+export function checkLogin(
+  auth: AuthStore,
+  { name, revision }: Pick<Login, 'name' | 'revision'>,
+): void {
   if (!auth.isEnabled) throw etcdErrors.authNotEnabled.error()
   const user = auth.findUser(name)
   if (user === undefined || user.hasNoPassword) throw etcdErrors.authFailed.error()

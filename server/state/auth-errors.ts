@@ -10,4 +10,6 @@ export const authErrors = {
     Status.UNKNOWN,
     'auth: authentication failed, password was given for no password user',
   ),
+  /** The member has only the public key for JSON web tokens. */
+  verifyOnly: new EtcdStatus(Status.UNKNOWN, 'auth: token signing attempted with verify-only key'),
 } as const

@@ -95,6 +95,11 @@ export function renewCaller(auth: AuthStore, caller: Caller): Caller {
   return revision === 0 || isOutdated ? caller : { username, revision: auth.revision }
 }
 
+/** Whether the caller's user has been deleted, created or given a new password since its revision. */
+export function isRevoked(auth: AuthStore, { username, revision }: Caller): boolean {
+  return revision > 0 && revision < (auth.findUser(username) ?? auth).revision
+}
+
 /**
  * Checks a write before it is applied.
  *
