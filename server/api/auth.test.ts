@@ -143,7 +143,12 @@ describe('with authentication', () => {
     for (const { method, unary } of routes) {
       if (unary === undefined) continue
       const unaryMethod = method as Method<object, object, 'unary'>
-      const request = { key: bytesOf('a'), name: 'root', role: 'root' }
+      const request = {
+        key: bytesOf('a'),
+        name: 'root',
+        role: 'root',
+        leader: { key: bytesOf('a') },
+      }
       const outcome = await cluster.outcome(undefined, unaryMethod, request)
       if (outcome !== userEmpty.text) open.push(`${method.path}: ${outcome}`)
     }
