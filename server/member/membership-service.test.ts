@@ -100,7 +100,7 @@ describe('add', () => {
     expect(ids).toEqual([expected, computeMemberId([NEW_MEMBER_URL], '', seconds + 1)])
   })
 
-  test.each(['', 'junk', 'http://h', 'http://h:1/', 'https://h:1', 'http://u@h:1', 'http://h:x'])(
+  test.each(['', 'junk', 'http://h', 'http://h:1/', 'ftp://h:1', 'http://u@h:1', 'http://h:x'])(
     'refuses the URL %j',
     async (url) => {
       const request = { peerURLs: [NEW_MEMBER_URL, url], isLearner: false }

@@ -2,14 +2,14 @@
 
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 
-const HOST_AND_PORT = /^http:\/\/[^/?#@]+:\d+$/
-const SOCKET_PATH = /^unix:\/\/.+$/
+const HOST_AND_PORT = /^https?:\/\/[^/?#@]+:\d+$/
+const SOCKET_PATH = /^unixs?:\/\/.+$/
 
 /**
  * Trims and sorts peer URLs. As in etcd, each must have a scheme, host and port, or be the path of
  * a Unix socket.
  *
- * @throws {RpcError} `memberBadURLs`: the list is empty or has a URL that this version cannot use.
+ * @throws {RpcError} `memberBadURLs`: the list is empty or has an invalid URL.
  */
 export function parsePeerUrls(texts: readonly string[]): string[] {
   const urls = texts.map((text) => text.trim())
