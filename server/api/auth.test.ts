@@ -20,6 +20,7 @@ import { AuthCluster, toMetadata } from '../../test/member/auth-cluster.js'
 import { SeededRandom } from '../../test/model/random.js'
 import { bytesOf, op, put, range, txn } from '../../test/model/requests.js'
 import type { MemberMachine } from '../../test/sim/cluster-simulation.js'
+import { createCheckedUnaryRoute } from './checked-routes.js'
 import { createClientServices } from './services.js'
 
 const { userEmpty, permissionDenied, invalidAuthToken, authFailed } = etcdErrors
@@ -76,6 +77,20 @@ describe('a token', () => {
     await cluster.sim.leader()
     expect(await read(cluster.rootToken)).toBe(invalidAuthToken.text)
     expect(await read(await cluster.login('ann'))).toBe('ok')
+  })
+
+  test('cannot be taken from the log', async () => {
+    cluster = await AuthCluster.start(1)
+    const [letters, index] = cluster.rootToken.split('.')
+    const log = (await cluster.sim.runUntilSettled(readLog(cluster.machines[0]!))).toString(
+      'latin1',
+    )
+    expect(log.includes(letters!)).toBe(false)
+    const digest = log.match(/[0-9a-f]{64}/g)!.at(-1)
+    expect(await cluster.outcome(`${digest}.${index}`, KV.range, range('a'))).toBe(
+      invalidAuthToken.text,
+    )
+    expect(await cluster.outcome(cluster.rootToken, KV.range, range('a'))).toBe('ok')
   })
 
   test('can be sent like an HTTP bearer token', async () => {
@@ -157,6 +172,29 @@ describe('with authentication', () => {
       `/etcdserverpb.Auth/Authenticate: ${authFailed.text}`,
       '/grpc.health.v1.Health/Check: ok',
     ])
+  })
+
+  test('a method without an access rule cannot be served', () => {
+    const method = { ...KV.range, path: '/etcdserverpb.KV/New' }
+    expect(() => createCheckedUnaryRoute(cluster.machines[0]!.member!, method, () => ({}))).toThrow(
+      'has no access rule',
+    )
+  })
+
+  test('the certificate of a JSON gateway is not the user of its calls', () => {
+    const { authentication } = cluster.machines[0]!.member!
+    const identify = (metadata = {}) => authentication.identify({ metadata, commonName: 'root' })
+    expect(identify()).toMatchObject({ username: 'root' })
+    expect(identify({ 'grpcgateway-accept': '*/*' })).toEqual({ username: '', revision: 0 })
+  })
+
+  test('a transaction cannot attach a key to a lease that has keys of other users', async () => {
+    await cluster.asRoot(Lease.leaseGrant, { ID: 5n, TTL: 60 })
+    const ann = await cluster.login('ann')
+    const attach = txn([], [op.txn([], [op.put('a', '', { lease: 5n })])])
+    expect(await cluster.outcome(ann, KV.txn, attach)).toBe('ok')
+    await cluster.asRoot(KV.put, put('x', '', { lease: 5n }))
+    expect(await cluster.outcome(ann, KV.txn, attach)).toBe(permissionDenied.text)
   })
 
   test('a call with an invalid token is rejected, even if it needs no permission', async () => {
@@ -316,6 +354,23 @@ describe('a watch', () => {
     await cluster.asRoot(Auth.userDelete, { name: 'ann' })
     await cluster.sim.run(10)
     expect(responses.at(-1)).toMatchObject({ watchId: 0, canceled: true, cancelReason: DENIED })
+  })
+
+  test('gets no event of a write that is applied together with the deletion of its user', async () => {
+    open(await cluster.login('ann'))
+    await create('a')
+    const channel = cluster.sim.client(cluster.machines[0]!)
+    const options = { metadata: toMetadata(cluster.rootToken) }
+    await cluster.asRoot(Lease.leaseGrant, { ID: 5n, TTL: 60 })
+    await cluster.asRoot(KV.put, put('a', '1', { lease: 5n }))
+    await cluster.sim.runUntilSettled(
+      Promise.all([
+        channel.call(Auth.userDelete, { name: 'ann' }, options),
+        channel.call(Lease.leaseRevoke, { ID: 5n }, options),
+      ]),
+    )
+    await cluster.sim.run(10)
+    expect(responses.slice(2)).toMatchObject([{ canceled: true, cancelReason: DENIED }])
   })
 
   test('without a user is canceled when authentication is enabled', async () => {

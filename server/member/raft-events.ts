@@ -49,6 +49,8 @@ export class MemberRaftEvents implements RaftEvents {
     if (applied === undefined) return
     if (applied.raiseNoSpace) this.#components.space.raise()
     if (applied.login !== undefined) this.#components.authentication.onLogin(applied.login)
+    // Watches that have lost their permission must not get the events of the next entry.
+    this.#components.authentication.onApplied()
     proposals.settle(applied)
   }
 

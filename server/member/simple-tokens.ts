@@ -1,10 +1,11 @@
 /**
  * Simple tokens, like those of etcd: random text that each member keeps in memory.
  *
- * All members learn a token from the log entry of its login. A token expires on a member that has
- * not received it for some time, and when the member restarts. Clients then log in again.
+ * All members learn the digest of a token from the log entry of its login. A token expires on a
+ * member that has not received it for some time, and when the member restarts.
  */
 
+import { createHash } from 'node:crypto'
 import { type Random, randomLetters } from '../../client/host/random.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
@@ -34,7 +35,7 @@ interface Token {
 /** The tokens that one member accepts. */
 export class SimpleTokens implements TokenProvider {
   readonly #options: SimpleTokensOptions
-  /** By text. The tokens that expire first come first. */
+  /** By digest until their first use, then by text. The tokens that expire first come first. */
   readonly #tokens = new Map<string, Token>()
 
   constructor(options: SimpleTokensOptions) {
@@ -43,8 +44,10 @@ export class SimpleTokens implements TokenProvider {
 
   async issue(name: string, revision: number): Promise<string> {
     const { random, propose } = this.#options
-    const login = { name, tokenPrefix: randomLetters(random, TOKEN_LETTERS), revision }
-    return ((await propose({ auth: { login } })) as AuthenticateResponse).token
+    const letters = randomLetters(random, TOKEN_LETTERS)
+    const login = { name, tokenPrefix: toDigest(letters), revision }
+    const { token } = (await propose({ auth: { login } })) as AuthenticateResponse
+    return token.replace(login.tokenPrefix, letters)
   }
 
   identify(token: string): Caller | Promise<Caller> {
@@ -95,10 +98,12 @@ export class SimpleTokens implements TokenProvider {
   /** Returns the login that a token belongs to, and renews the token. */
   #renew(text: string): AppliedLogin | undefined {
     this.#dropExpired()
-    const token = this.#tokens.get(text)
-    if (token === undefined) return undefined
+    const key = this.#tokens.has(text) ? text : toDigest(text)
+    const token = this.#tokens.get(key)
+    // The digest, which can be read from the log, is not a valid token.
+    if (token === undefined || token.login.token === text) return undefined
     token.expiresAtMs = this.#options.clock.now() + this.#options.ttlMs
-    this.#tokens.delete(text)
+    this.#tokens.delete(key)
     this.#tokens.set(text, token)
     return token.login
   }
@@ -110,4 +115,9 @@ export class SimpleTokens implements TokenProvider {
       this.#tokens.delete(text)
     }
   }
+}
+
+/** Replaces the random part of a token with its SHA-256. */
+function toDigest(token: string): string {
+  return token.replace(/^[^.]*/, (letters) => createHash('sha256').update(letters).digest('hex'))
 }

@@ -14,6 +14,7 @@ export type AuthCommandResponse = Init<AuthEnableResponse> | Init<AuthenticateRe
 /** A login that has been applied. Every member accepts its token. */
 export interface AppliedLogin {
   readonly username: string
+  /** The token, with a digest in place of its random part. */
   readonly token: string
   /** Auth revision at the login. */
   readonly revision: number
@@ -61,7 +62,7 @@ export function toAppliedLogin(
   return { username: login.name, token, revision: auth.revision }
 }
 
-/** Formats a simple token like etcd: a random prefix and the index of the log entry. */
+/** Formats a simple token like etcd: a prefix and the index of the log entry. */
 function formatToken({ tokenPrefix }: Login, index: number): string {
   return `${tokenPrefix}.${index}`
 }

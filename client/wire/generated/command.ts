@@ -738,7 +738,7 @@ export const AuthCommand: Codec<AuthCommand> = {
 /** Gives a user a token, once a member has verified the password. The members keep tokens in memory. */
 export interface Login {
   name: string
-  /** Random part of the token. The index of the log entry follows it. */
+  /** SHA-256 of the random part of the token, in hex. The log never contains the token itself. */
   tokenPrefix: string
   /** Auth revision at which the password was verified. */
   revision: number
