@@ -9,9 +9,11 @@ import type { Method, MethodKind } from '../../client/wire/method.js'
 import {
   Auth,
   Cluster,
+  Election,
   Health,
   KV,
   Lease,
+  Lock,
   Maintenance,
   Pipeline,
   Watch,
@@ -27,6 +29,8 @@ export type AccessRule<Request> =
   | 'public'
   /** Each message on the stream is authorized by the handler. */
   | 'by message'
+  /** The handler calls other methods with the caller's context, and their rules apply. */
+  | 'delegated'
   /**
    * The method proposes a command for the caller, and all members authorize it when they apply it.
    */
@@ -76,6 +80,14 @@ const RULES: ReadonlyMap<string, AnyRule> = new Map([
     ...USER,
     ...machine.lessor.list().map((lease) => ({ access: 'read', lease }) as const),
   ]),
+
+  rule(Lock.lock, 'delegated'),
+  rule(Lock.unlock, 'delegated'),
+  rule(Election.campaign, 'delegated'),
+  rule(Election.proclaim, 'delegated'),
+  rule(Election.leader, 'delegated'),
+  rule(Election.resign, 'delegated'),
+  rule(Election.observe, 'by message'),
 
   rule(Cluster.memberAdd, ADMIN),
   rule(Cluster.memberRemove, ADMIN),

@@ -6,6 +6,7 @@ import type { Member } from '../member/member.js'
 import { getAccessRule } from './access-rules.js'
 import { createAuthService } from './auth.js'
 import { createClusterService } from './cluster.js'
+import { createConcurrencyServices } from './concurrency/routes.js'
 import { createHealthService } from './health.js'
 import { createKvService } from './kv.js'
 import { createLeaseService } from './lease.js'
@@ -23,10 +24,14 @@ export function createClientServices(
   host: Pick<Host, 'clock' | 'random'>,
 ): ServiceTable {
   const { clock, random } = host
-  const routes = [
+  const storeRoutes = [
     ...createKvService(member, clock),
-    ...createWatchService(member, clock),
     ...createLeaseService(member, clock, random),
+  ]
+  const routes = [
+    ...storeRoutes,
+    ...createConcurrencyServices(member, clock, storeRoutes),
+    ...createWatchService(member, clock),
     ...createAuthService(member),
     ...createClusterService(member),
     ...createMaintenanceService(member),

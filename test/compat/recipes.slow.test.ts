@@ -4,7 +4,7 @@
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
-import { type Client, connect, LockService } from '../../client/index.js'
+import { type Client, connect, ElectionService, LockService } from '../../client/index.js'
 import {
   Election,
   ElectionObserver,
@@ -199,7 +199,41 @@ function suite(title: string, start: () => Promise<RunningCluster>, binary: stri
       await other.close()
     })
 
-    if (title !== 'on etcd') return
+    test('etcdctl lock and the lock service wait for each other', async () => {
+      const request = { name: Buffer.from(name), lease: session.id }
+      const { key } = await client.rpc(LockService.lock, request)
+      const theirs = ctl('lock', name)
+      await queued(2)
+      expect(theirs.lines).toEqual([])
+      await client.rpc(LockService.unlock, { key })
+      await theirs.waitForLines(1)
+      const again = client.rpc(LockService.lock, request)
+      await queued(2)
+      await theirs.interrupt()
+      const { kvs } = await client.kv.getAll(`${name}/`, {
+        revision: (await again).header!.revision,
+      })
+      expect(kvs).toHaveLength(1)
+    })
+
+    test('the election service takes turns with our election and etcdctl elect', async () => {
+      const other = await Session.create(client)
+      const ours = await new Election(session, name).campaign('recipe')
+      const request = { name: Buffer.from(name), lease: other.id, value: Buffer.from('service') }
+      const campaign = client.rpc(ElectionService.campaign, request)
+      await queued(2)
+      const theirs = ctl('elect', name, 'etcdctl')
+      await queued(3)
+      expect(await Promise.race([campaign, 'waiting'])).toBe('waiting')
+      await ours.resign()
+      const { leader } = await campaign
+      expect((await new ElectionObserver(client, name).leader())?.text()).toBe('service')
+      expect(theirs.lines).toEqual([])
+      await client.rpc(ElectionService.resign, { leader })
+      expect((await theirs.waitForLines(2))[1]).toBe('etcdctl')
+      await other.close()
+    })
+
     test("the server's own lock service shares the queue", async () => {
       const other = await Session.create(client)
       const request = { name: Buffer.from(name), lease: other.id }
