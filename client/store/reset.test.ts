@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { createFakeMembers, flushPromises } from '../../test/client/fake-members.js'
 import { ReplaceableStore } from '../../test/client/replaceable-store.js'
+import { addUser, enableAuth } from '../../test/client/users.js'
 import {
   type Client,
   ConclaveError,
@@ -134,6 +135,31 @@ describe.each(KINDS)('%s, when the store is replaced by an empty one', (_name, o
     const { value } = await watcher[Symbol.asyncIterator]().next()
     expect(value!.kv.text()).toBe('new')
   })
+})
+
+test.each([
+  ['only watches', false],
+  ['has last written a key that it may not read', true],
+])('a reset is reported to a user with few permissions who %s', async (_, writes) => {
+  const createUser = async (admin: Client) => {
+    const user = await addUser(admin, 'app', [
+      ['read', 'watched'],
+      ['write', 'written'],
+    ])
+    await enableAuth(admin)
+    return user
+  }
+  await using store = await ReplaceableStore.start()
+  const admin = store.connect()
+  await fill(admin, 20, 'old')
+  const client = store.connect({ auth: await createUser(admin), pipeline: 'off' })
+  admin.close()
+  const watcher = client.watch('watched')
+  await watcher.created
+  if (writes) await client.kv.put('written', '1')
+  const failure = new Promise((resolve) => watcher.on('error', resolve))
+  await store.replace(createUser)
+  expect(await failure).toBeInstanceOf(StoreResetError)
 })
 
 describe('no reset is reported', () => {

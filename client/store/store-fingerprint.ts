@@ -43,7 +43,7 @@ const VALUE_BYTES_MAX = 256
 /** Pause before a failed read is retried, in milliseconds. */
 const RETRY_MS = 500
 
-/** Key to read if the client has not read any other. */
+/** Key to read if the client has not read or watched any other. */
 const DEFAULT_KEY = Uint8Array.of(0)
 
 /**
@@ -136,7 +136,7 @@ export class StoreFingerprint {
    * @throws {ConclaveError} `closed`, `permission-denied`.
    */
   async check(): Promise<FingerprintResult | undefined> {
-    const seen = this.#seen
+    let seen = this.#seen
     if (seen !== undefined)
       try {
         const { key, modRevision: revision } = seen
@@ -144,13 +144,15 @@ export class StoreFingerprint {
         return header && { header, isSame: isSame(seen, kvs[0]) }
       } catch (error) {
         const { code } = error as ConclaveError
+        // The user may have permission only to write this key.
+        if (code === 'permission-denied') seen = undefined
         // An error has no header with the store's revision, so the latest state is read as well.
-        if (code !== 'compacted' && code !== 'future-revision') throw error
+        else if (code !== 'compacted' && code !== 'future-revision') throw error
       }
     const { header, kvs } = await this.#read({ key: seen?.key ?? this.#readableKey })
     // If the key has been changed or deleted since then, the read proves nothing.
     const isOlder = seen !== undefined && kvs[0] && kvs[0].modRevision <= seen.modRevision
-    return header && { header, isSame: isOlder ? isSame(seen, kvs[0]) : undefined }
+    return header && { header, isSame: seen && isOlder ? isSame(seen, kvs[0]) : undefined }
   }
 
   #rememberPut(

@@ -1,5 +1,6 @@
 /** Manages all of a client's watches on one stream. A feed is the client's record of one watch. */
 
+import { explainDenial } from '../calls/explain-denial.js'
 import type { Connection } from '../connection/connection.js'
 import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
@@ -134,7 +135,7 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     else {
       if (feed.id !== undefined) this.#byId.delete(feed.id)
       feed.id = undefined
-      feed.fail(error)
+      feed.fail(explainDenial(error, Watch.watch.path, feed.request))
     }
   }
 
@@ -209,6 +210,7 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     }
     feed.id = watchId
     this.#byId.set(watchId, feed)
+    this.#connection.store.fingerprint.setReadableKey(feed.request.key)
     const type = feed.hasOpened ? 'resumed' : 'opened'
     this.#connection.telemetry.recordWatchStart(type, feed.nextRevision)
     feed.onCreated(header?.revision ?? 0, this.#connection.store.revision)
