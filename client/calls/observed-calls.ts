@@ -9,6 +9,7 @@ import type { ResponseHeader } from '../wire/generated/rpc.js'
 import type { Method } from '../wire/method.js'
 import type { CallTrace } from './call-trace.js'
 import type { Calls, InternalRequestOptions } from './calls.js'
+import { explainDenial } from './explain-denial.js'
 import { isLinearizable } from './linearizable.js'
 import type { MethodCounter, Telemetry } from './telemetry.js'
 
@@ -43,10 +44,12 @@ export class ObservedCalls implements Calls {
     const result = channel.hasSubscribers
       ? this.#traceCall(method, counter.name, request, intent, options)
       : this.#calls.call(method, request, intent, options)
+    const fail = (error: unknown) =>
+      counter.recordFailure(explainDenial(error, method.path, request))
     const store = this.#store
     // An endpoint that the caller chose may belong to another cluster.
     if (store === undefined || options?.endpoint !== undefined)
-      return result.then<Response, never>(counter.recordSuccess, counter.recordFailure)
+      return result.then<Response, never>(counter.recordSuccess, fail)
     const { epoch, revision } = store
     return result.then<Response, never>((response) => {
       const { header } = response as { readonly header?: ResponseHeader }
@@ -55,7 +58,7 @@ export class ObservedCalls implements Calls {
       else if (epoch === store.epoch) store.checkHeader(header)
       if (epoch === store.epoch) store.fingerprint.rememberResponse(method, request, response)
       return counter.recordSuccess(response)
-    }, counter.recordFailure)
+    }, fail)
   }
 
   #traceCall<Request, Response>(

@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { expectFailure, takeEvents } from './outcome.js'
 import { subject } from './subject.js'
+import { enableAuth, ROOT, removeAuth } from './users.js'
 
-const ROOT = { username: 'root', password: 'secret' }
 const READER = { username: 'reader', password: 'quiet' }
 
 subject(
@@ -12,24 +12,18 @@ subject(
   (server) => {
     beforeAll(async () => {
       const { auth } = server.client
-      await auth.users.add('root', ROOT.password)
-      await auth.roles.add('root')
-      await auth.users.grantRole('root', 'root')
       await auth.roles.add('reading')
       await auth.roles.grant('reading', 'read', { prefix: 'open/' })
       await auth.users.add(READER.username, READER.password)
       await auth.users.grantRole(READER.username, 'reading')
-      await auth.enable()
+      await enableAuth(server.client)
     })
     const as = (auth: { username: string; password: string }) => server.connect({ auth })
     const asRoot = () => as(ROOT)
     afterAll(async () => {
       await using root = as(ROOT)
-      const { auth } = root
-      await auth.disable()
       // Another kind of client uses the same server next.
-      for (const name of await auth.users.list()) await auth.users.delete(name)
-      for (const name of await auth.roles.list()) await auth.roles.delete(name)
+      await removeAuth(root)
     })
 
     test('root may do everything and read all users and roles', async () => {
