@@ -16,6 +16,8 @@ export interface ViewListener {
   /** The given key has changed. Undefined if any key may have changed. */
   changed(parts: KeyParts | undefined): void
   failed(error: unknown): void
+  /** Called instead of `failed` if the user has never had permission to read the records. */
+  denied(error: unknown): void
 }
 
 const RETRY_MS = 5_000
@@ -29,6 +31,7 @@ export class LiveView {
   readonly #controller = new AbortController()
   #cache: Cache | undefined
   #isFilled = false
+  #wasFilled = false
   /** Closes the current cache. */
   #endCache: () => void = () => {}
   #isRestarting = false
@@ -85,7 +88,10 @@ export class LiveView {
       cache.on('change', ({ keyString, after }) => {
         if (this.#isFilled && this.#cache === cache) this.#change(keyString, after)
       })
-      cache.on('error', (error) => this.#listener.failed(error))
+      cache.on('error', (error) => {
+        if (error.code === 'permission-denied' && !this.#wasFilled) this.#listener.denied(error)
+        else this.#listener.failed(error)
+      })
       cache.on('end', () => resolve())
     })
   }
@@ -95,6 +101,7 @@ export class LiveView {
     this.index.clear()
     for (const [, kv] of cache.entries()) this.index.put(kv)
     this.#isFilled = true
+    this.#wasFilled = true
     this.#listener.changed(undefined)
   }
 

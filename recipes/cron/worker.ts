@@ -124,7 +124,15 @@ export class Worker {
       this.#registration.put().catch(failed)
     }
     this.#groupClock = new GroupClock(node, client.clock, put)
-    const listener = { changed: (parts: KeyParts | undefined) => this.#handleChange(parts), failed }
+    const listener = {
+      changed: (parts: KeyParts | undefined) => this.#handleChange(parts),
+      failed,
+      denied: (error: unknown) => {
+        this.#fail(error)
+        // If this node stayed registered, the others would wait for it to claim its ticks.
+        this.stop(0).catch(failed)
+      },
+    }
     this.#view = new LiveView(client, keys, listener, () => this.#groupClock.wall())
     this.#sessionSource = new SessionSource(client, { ttlSeconds, owner: node })
     this.#sessionSource.failureReporter.addListener(reports.listener)
