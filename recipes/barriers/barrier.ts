@@ -154,10 +154,8 @@ export class Barrier implements AsyncDisposable {
     }
     for (;;) {
       try {
-        return await ConfirmedCommits.forClient(this.#client, MARKER_PREFIX).commit(
-          transaction,
-          waiting,
-        )
+        const commits = ConfirmedCommits.forClient(this.#client, MARKER_PREFIX)
+        return await commits.commitWithOptionalMarker(transaction, waiting)
       } catch (error) {
         if (isOutcomeUnknown(error)) throw error
         waiting.throwIfEnded()

@@ -43,6 +43,8 @@ export const MARKER_OPS = 1
 const RESOLVE_TIMEOUT_MS = 1_000
 /** Upper bound on marker leases that may expire during one commit. */
 const LOST_LEASES_MAX = 3
+/** How long optional markers are left out after they were denied, in milliseconds. */
+const DENIED_MARKERS_SKIP_MS = 60_000
 
 const instances = new WeakMap<Keyspace, Map<string, ConfirmedCommits>>()
 
@@ -71,9 +73,13 @@ const instances = new WeakMap<Keyspace, Map<string, ConfirmedCommits>>()
 export class ConfirmedCommits {
   readonly #client: Keyspace
   readonly #markers: CommitMarkers
+  readonly #prefix: string
+  #skipMarkersUntilMs = Number.NEGATIVE_INFINITY
+  #hasWarned = false
 
   private constructor(client: Keyspace, prefix: string) {
     this.#client = client
+    this.#prefix = prefix
     this.#markers = new CommitMarkers(client, prefix)
   }
 
@@ -100,9 +106,49 @@ export class ConfirmedCommits {
    */
   async commit(transaction: TransactionSpec, waiting: WaitContext): Promise<CommitResult> {
     waiting.throwIfEnded()
-    if (this.#client.guarantees.writes === 'exactly-once')
-      return commitWithoutMarker(this.#client, transaction, waiting)
+    if (!this.#needsMarker) return commitWithoutMarker(this.#client, transaction, waiting)
     return awaitCommit(this.#commit(transaction, waiting), waiting)
+  }
+
+  /**
+   * Like {@link commit}, but leaves out the marker if the user has no permission for it, and logs
+   * one warning. For marker prefixes outside the keys that the program has chosen.
+   *
+   * @throws {ConclaveError} same as {@link commit}; without a marker, `outcome-unknown` after any
+   *   lost response.
+   */
+  async commitWithOptionalMarker(
+    transaction: TransactionSpec,
+    waiting: WaitContext,
+  ): Promise<CommitResult> {
+    const client = this.#client
+    waiting.throwIfEnded()
+    if (!this.#needsMarker || client.clock.now() < this.#skipMarkersUntilMs)
+      return commitWithoutMarker(client, transaction, waiting)
+    try {
+      return await this.commit(transaction, waiting)
+    } catch (error) {
+      if (!hasCode(error, 'permission-denied') || error.outcomeUnknown) throw error
+    }
+    waiting.throwIfEnded()
+    // If this request is denied too, the user lacks a permission for the transaction itself.
+    const result = await commitWithoutMarker(client, transaction, waiting)
+    this.#recordDeniedMarker()
+    return result
+  }
+
+  get #needsMarker(): boolean {
+    return this.#client.guarantees.writes !== 'exactly-once'
+  }
+
+  #recordDeniedMarker(): void {
+    this.#skipMarkersUntilMs = this.#client.clock.now() + DENIED_MARKERS_SKIP_MS
+    // A client's first commit has a marker even on the pipeline, which is not yet open then.
+    if (this.#hasWarned || !this.#needsMarker) return
+    this.#hasWarned = true
+    this.#client.log?.warn(
+      `The user has no permission for the marker keys under '${this.#prefix}/', so a write whose response is lost fails with outcome-unknown. Grant readwrite on that prefix.`,
+    )
   }
 
   async #commit(transaction: TransactionSpec, waiting: WaitContext): Promise<CommitResult> {

@@ -63,7 +63,8 @@ export interface StmOptions extends WaitOptions {
   /**
    * Prefix of the marker keys that show whether a commit with a lost response was applied. Clients
    * that use etcd or have `pipeline: 'off'` need these keys, and must be allowed to write under
-   * `<markPrefix>/`. If false, such a commit fails with `outcome-unknown`. Default: `stm-marks`.
+   * `<markPrefix>/`. If false, such a commit fails with `outcome-unknown`. Default: `stm-marks`,
+   * or false if the user has no permission for that prefix.
    */
   readonly markPrefix?: string | false
   /**
@@ -154,7 +155,7 @@ class TransactionRunner<T> {
   readonly #level: IsolationLevel
   readonly #attemptsMax: number
   readonly #opsMax: number
-  readonly #markPrefix: string | false
+  readonly #markPrefix: string | false | undefined
   readonly #onConflict: ((attempt: number) => void) | undefined
   /** Reads of the current attempt while its body runs. */
   #bodyReads: ReadSet | undefined
@@ -172,7 +173,7 @@ class TransactionRunner<T> {
     this.#level = ISOLATION_LEVELS[options.isolation ?? 'serializable-snapshot']
     this.#attemptsMax = options.attemptsMax ?? ATTEMPTS_MAX
     this.#opsMax = options.opsMax ?? OPS_MAX
-    this.#markPrefix = options.markPrefix ?? MARK_PREFIX
+    this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
   }
 
@@ -285,17 +286,20 @@ class TransactionRunner<T> {
     }
   }
 
+  #sendCommit(transaction: TransactionSpec): Promise<CommitResult> {
+    const prefix = this.#markPrefix
+    if (prefix === false) return commitWithoutMarker(this.#client, transaction, this.#waiting)
+    const commits = ConfirmedCommits.forClient(this.#client, prefix ?? MARK_PREFIX)
+    return prefix === undefined
+      ? commits.commitWithOptionalMarker(transaction, this.#waiting)
+      : commits.commit(transaction, this.#waiting)
+  }
+
   /** Sends the commit before it returns. */
   async #commit(reads: ReadSet, writes: WriteSet): Promise<PositionedResult> {
     if (writes.size === 0) return { ...(await this.#confirmReads(reads)), position: 0 }
     const transaction = { ...this.#createTransactionSpec(reads, writes), writes: writes.ops() }
-    const committing =
-      this.#markPrefix === false
-        ? commitWithoutMarker(this.#client, transaction, this.#waiting)
-        : ConfirmedCommits.forClient(this.#client, this.#markPrefix).commit(
-            transaction,
-            this.#waiting,
-          )
+    const committing = this.#sendCommit(transaction)
     const pending = this.#findPendingCommits()
     const settle = pending?.add(writes.keys, (key) => writes.getState(key) ?? reads.getState(key))
     const position = pending?.position ?? 0
