@@ -6,10 +6,11 @@
 import { ConclaveError } from '../client/errors.js'
 import { parseDurationMs } from './go-values.js'
 import * as limits from './limits.js'
+import type { MemberTlsOptions } from './tls-options.js'
 import { InvalidUrlError, isIpAddress, type MemberUrl, parseMemberUrl } from './urls.js'
 
 /** Options for a member. All have defaults. */
-export interface MemberOptions {
+export interface MemberOptions extends MemberTlsOptions {
   /** Name of the member, which must be a key in `initialCluster`. Default `default`. */
   readonly name?: string
   /** Data directory. Default `<name>.conclave`. */
@@ -306,7 +307,7 @@ function checkUrl(option: keyof MemberOptions, text: string): MemberUrl {
 
 function checkListenUrl(option: keyof MemberOptions, text: string): void {
   const url = checkUrl(option, text)
-  if (url.scheme === 'http' && url.host !== 'localhost' && !isIpAddress(url.host))
+  if ('host' in url && url.host !== 'localhost' && !isIpAddress(url.host))
     throw new ConfigError(`\`${option}\`: expected IP in URL for binding (${text})`)
 }
 

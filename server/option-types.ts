@@ -3,6 +3,7 @@
 import { describeValue } from '../client/describe-value.js'
 import { rejectUnknownOptions } from '../client/options/known-names.js'
 import { ConfigError, type MemberOptions } from './config.js'
+import { TLS_OPTION_TYPES } from './tls-options.js'
 
 interface Type {
   readonly description: string
@@ -22,6 +23,7 @@ const TYPES = {
     description: 'a string or a number',
     matches: (value) => typeof value === 'string' || typeof value === 'number',
   },
+  strings: { description: 'a list of strings', matches: isStringList },
   urls: { description: 'a list of URLs', matches: isStringList },
   initialCluster: {
     description: "an object such as { m1: ['http://10.0.0.1:2380'] }",
@@ -54,6 +56,7 @@ type SharedOptions = Omit<
 
 /** Types of the options that are the same for all members of a cluster. */
 export const SHARED_OPTION_TYPES: OptionTypes<SharedOptions> = {
+  ...TLS_OPTION_TYPES,
   initialClusterToken: 'string',
   heartbeatIntervalMs: 'number',
   electionTimeoutMs: 'number',

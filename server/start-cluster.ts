@@ -62,7 +62,8 @@ export interface Cluster extends AsyncDisposable {
 /**
  * Starts a cluster and waits for its leader.
  *
- * No member writes data until all of them have bound their ports.
+ * No member writes data until all of them have bound their ports. Client URLs use https if
+ * `certFile` or `autoTls` is set, and peer URLs if `peerCertFile` or `peerAutoTls` is set.
  *
  * @example
  * const cluster = await startCluster({ size: 3, storage: 'memory' })
@@ -86,8 +87,10 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
       ? await findFreePorts(2 * size)
       : Array.from({ length: 2 * size }, (_, i) => from + i)
   const names = Array.from({ length: size }, (_, i) => `m${i + 1}`)
-  const clientUrl = (i: number): string => `http://127.0.0.1:${ports[2 * i]}`
-  const peerUrl = (i: number): string => `http://127.0.0.1:${ports[2 * i + 1]}`
+  const clientScheme = sockets && (rest.certFile || rest.autoTls) ? 'https' : 'http'
+  const peerScheme = sockets && (rest.peerCertFile || rest.peerAutoTls) ? 'https' : 'http'
+  const clientUrl = (i: number): string => `${clientScheme}://127.0.0.1:${ports[2 * i]}`
+  const peerUrl = (i: number): string => `${peerScheme}://127.0.0.1:${ports[2 * i + 1]}`
   const initialCluster = Object.fromEntries(names.map((name, i) => [name, [peerUrl(i)]]))
 
   const members: Server[] = []

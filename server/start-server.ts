@@ -17,6 +17,9 @@ import type { Host } from './host/host.js'
 import { createNodeHost } from './host/host-node.js'
 import type { HttpHandler, ListeningServer, ListenOptions } from './host/listener.js'
 import type { InProcessNetwork } from './host/network-inprocess.js'
+import { resolveTlsConfig } from './host/tls/config.js'
+import { warnAboutExposure } from './host/tls/exposure.js'
+import { loadMemberTls, type MemberTls } from './host/tls/member-tls.js'
 import { createHttpHandler } from './http/http-handler.js'
 import {
   FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
@@ -28,6 +31,7 @@ import {
 import { Member } from './member/member.js'
 import { MemberRemoved } from './member/removals.js'
 import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './option-types.js'
+import { isTlsUrl, withoutTls } from './urls.js'
 
 /** Interval between attempts to lock a data directory that is in use. */
 const LOCK_RETRY_MS = 200
@@ -104,7 +108,7 @@ export interface Server extends AsyncDisposable {
  * const server = await startServer({ name: 'a', dataDir: 'data/a' })
  * await server.ready()
  *
- * @throws {ConfigError} `CONFIG_INVALID`: an option has an invalid value.
+ * @throws {ConfigError} `CONFIG_INVALID`: an option has an invalid value, or names an invalid file.
  * @throws {BootError} `BOOT_REFUSED`: the data directory is damaged or belongs to another member.
  * @throws {Error} with `code`: `ELOCKED` (another server uses the data directory, see
  *   {@link ServerOptions.lockWaitMs}), `EADDRINUSE` (a port is in use), `WAL_DAMAGED`.
@@ -125,15 +129,19 @@ export async function startServerAfter(
 ): Promise<Server> {
   checkOptionTypes(options, OPTION_TYPES)
   const config = resolveConfig(options)
+  const tlsConfig = resolveTlsConfig(options, config)
   const { storage = 'disk', lockWaitMs = 0 } = options
   if (storage !== 'disk' && storage !== 'memory')
     throw new ConfigError(`\`storage\` must be 'disk' or 'memory', not '${storage}'`)
   if (!(lockWaitMs >= 0))
     throw new ConfigError(`\`lockWaitMs\` must be 0 or more milliseconds, not ${lockWaitMs}`)
   const fatalErrorHandler = new FatalErrorHandler()
+  // Loaded once the data directory is locked, before the member connects to any peer.
+  let tls: MemberTls
   const host = await createNodeHost({
     storage,
     network: options.network,
+    tlsConnector: (name) => tls.peerConnector(name),
     log: options.log && toLog(options.log),
     exit: (reason) => {
       if (!(reason instanceof MemberRemoved))
@@ -143,7 +151,8 @@ export async function startServerAfter(
   })
   const listeners = new MemberListeners(host, config)
   const onDirectoryLocked = async (): Promise<void> => {
-    await listeners.listen()
+    tls = await loadMemberTls(host, config, tlsConfig)
+    await listeners.listen(tls)
     await beforeOpen()
   }
   let member: Member | undefined
@@ -152,6 +161,13 @@ export async function startServerAfter(
       Member.open(host, config, { onDirectoryLocked }),
     )
     fatalErrorHandler.attach(member)
+    const { authentication } = member
+    // Until it is ready, the member may not know that the cluster has users.
+    if (options.network === undefined)
+      member
+        .ready()
+        .then(() => warnAboutExposure(host.log, config, tlsConfig, authentication.isEnabled))
+        .catch(() => {})
     return new RunningServer(host, member, fatalErrorHandler, listeners)
   } catch (error) {
     await member?.stop().catch(() => {})
@@ -242,15 +258,17 @@ class MemberListeners {
   }
 
   /** Binds all ports. Connections are closed immediately until {@link serve} is called. */
-  async listen(): Promise<void> {
+  async listen(tls: MemberTls): Promise<void> {
     const { listenPeerUrls, listenClientUrls, maxRequestBytes } = this.#config
     await this.#listenOn(this.peers, listenPeerUrls, this.#peerServices, {
       requestBytesMax: PEER_MESSAGE_BYTES_MAX,
       filesKept: FILE_DESCRIPTORS_KEPT_FROM_PEERS,
+      tls: tls.peers,
     })
     await this.#listenOn(this.clients, listenClientUrls, this.#clientServices, {
       requestBytesMax: maxRequestBytes + REQUEST_OVERHEAD_BYTES,
       filesKept: FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
+      tls: tls.clients,
       http: (request, response) => this.#handleHttp!(request, response),
     })
   }
@@ -272,8 +290,18 @@ class MemberListeners {
     options: Omit<ListenOptions, 'url'>,
   ): Promise<void> {
     const reusePort = this.#config.socketReusePort
-    for (const url of urls)
-      opened.push(await this.#host.listener.listen({ url, reusePort, ...options }, services))
+    // As in etcd, an address that is listed with and without TLS serves both.
+    const shared = urls
+      .filter(isTlsUrl)
+      .map(withoutTls)
+      .filter((url) => urls.includes(url) && !/:0\/?$/.test(url))
+    for (const url of urls.filter((each) => !shared.includes(each))) {
+      const allowsPlainText = shared.includes(withoutTls(url))
+      opened.push(
+        await this.#host.listener.listen({ url, reusePort, allowsPlainText, ...options }, services),
+      )
+      if (allowsPlainText) opened.push({ url: withoutTls(url), close: async () => {} })
+    }
   }
 }
 

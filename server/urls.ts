@@ -2,8 +2,8 @@
 
 /** A parsed URL: a TCP address or the path of a Unix socket. */
 export type MemberUrl =
-  | { readonly scheme: 'http'; readonly host: string; readonly port: number }
-  | { readonly scheme: 'unix'; readonly path: string }
+  | { readonly scheme: 'http' | 'https'; readonly host: string; readonly port: number }
+  | { readonly scheme: 'unix' | 'unixs'; readonly path: string }
 
 /** The text is not a URL that a member can use. The message contains the reason and the text. */
 export class InvalidUrlError extends Error {
@@ -11,30 +11,40 @@ export class InvalidUrlError extends Error {
 }
 
 const HTTP_PORT = 80
+const HTTPS_PORT = 443
 const HAS_PORT = /:\d+\/?$/
 
 /**
- * Parses `http://host:port` or `unix:///path`.
+ * Parses `http://host:port` or `unix:///path`, and the same with `https` or `unixs`.
  *
  * The returned host is in lowercase. An IPv6 address is in its short form, with brackets.
  *
- * @throws {InvalidUrlError} for any other text, including TLS URLs.
+ * @throws {InvalidUrlError} for any other text.
  */
 export function parseMemberUrl(text: string): MemberUrl {
-  if (/^(https|unixs):/i.test(text))
-    throw new InvalidUrlError(
-      `URL scheme must be http or unix: ${text} (TLS is not supported by this version)`,
-    )
-  const [, path] = /^unix:(?:\/\/)?(.+)$/i.exec(text) ?? []
-  if (path !== undefined) return { scheme: 'unix', path }
+  const isTls = isTlsUrl(text)
+  const [, path] = /^unixs?:(?:\/\/)?(.+)$/i.exec(text) ?? []
+  if (path !== undefined) return { scheme: isTls ? 'unixs' : 'unix', path }
   if (!URL.canParse(text))
     throw new InvalidUrlError(`"${text}" is not a URL: write http://host:port or unix:///path`)
   const { protocol, hostname, port, pathname, search, hash } = new URL(text)
-  if (protocol !== 'http:') throw new InvalidUrlError(`URL scheme must be http or unix: ${text}`)
+  if (protocol !== 'http:' && protocol !== 'https:')
+    throw new InvalidUrlError(`URL scheme must be http, https, unix, or unixs: ${text}`)
   if ((pathname !== '/' && pathname !== '') || search || hash)
     throw new InvalidUrlError(`URL must not contain a path: ${text}`)
   if (!HAS_PORT.test(text)) throw new InvalidUrlError(`missing port in address: ${text}`)
-  return { scheme: 'http', host: hostname, port: port === '' ? HTTP_PORT : Number(port) }
+  const defaultPort = isTls ? HTTPS_PORT : HTTP_PORT
+  return { scheme: isTls ? 'https' : 'http', host: hostname, port: Number(port || defaultPort) }
+}
+
+/** Whether a URL begins with `https:` or `unixs:`. */
+export function isTlsUrl(text: string): boolean {
+  return /^(https|unixs):/i.test(text)
+}
+
+/** Changes the scheme of a URL to the one without TLS. */
+export function withoutTls(text: string): string {
+  return text.replace(/^(http|unix)s:/i, '$1:')
 }
 
 /** Whether a host is written as an IPv4 address, or as an IPv6 address in brackets. */

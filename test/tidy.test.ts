@@ -37,6 +37,7 @@ const SERVER_SHARED = [
   'server/go-values.ts',
   'server/limits.ts',
   'server/option-types.ts',
+  'server/tls-options.ts',
   'server/tuning.ts',
   'server/urls.ts',
   'server/version.ts',

@@ -24,11 +24,7 @@ const UNSUPPORTED = (kind: FlagKind, acceptedValue: string, feature: string): Et
   acceptedValue,
   feature,
 })
-const TLS = (kind: FlagKind, acceptedValue = ''): EtcdFlag =>
-  UNSUPPORTED(kind, acceptedValue, 'TLS')
 const DISCOVERY = (kind: FlagKind): EtcdFlag => UNSUPPORTED(kind, '', 'discovery')
-
-const TLS_VERSIONS = ['', 'TLS1.2', 'TLS1.3']
 
 /** Flags by name. */
 export const ETCD_FLAGS: Readonly<Record<string, EtcdFlag>> = {
@@ -71,32 +67,6 @@ export const ETCD_FLAGS: Readonly<Record<string, EtcdFlag>> = {
   'force-new-cluster': UNSUPPORTED('bool', 'false', 'a forced new cluster'),
   'memory-mlock': UNSUPPORTED('bool', 'false', 'locking memory'),
   'wal-dir': UNSUPPORTED('text', '', 'a separate log directory'),
-
-  'auto-tls': TLS('bool', 'false'),
-  'cert-file': TLS('text'),
-  'client-cert-allowed-hostname': TLS('list'),
-  'client-cert-auth': TLS('bool', 'false'),
-  'client-cert-file': TLS('text'),
-  'client-crl-file': TLS('text'),
-  'client-key-file': TLS('text'),
-  'key-file': TLS('text'),
-  'peer-auto-tls': TLS('bool', 'false'),
-  'peer-cert-allowed-cn': TLS('list'),
-  'peer-cert-allowed-hostname': TLS('list'),
-  'peer-cert-file': TLS('text'),
-  'peer-client-cert-auth': TLS('bool', 'false'),
-  'peer-client-cert-file': TLS('text'),
-  'peer-client-key-file': TLS('text'),
-  'peer-crl-file': TLS('text'),
-  'peer-key-file': TLS('text'),
-  'peer-trusted-ca-file': TLS('text'),
-  'trusted-ca-file': TLS('text'),
-  // These configure TLS connections, which this version does not support.
-  'cipher-suites': TUNING('list'),
-  'peer-skip-client-san-verification': TUNING('bool'),
-  'self-signed-cert-validity': TUNING('uint'),
-  'tls-max-version': TUNING(TLS_VERSIONS),
-  'tls-min-version': TUNING(TLS_VERSIONS),
 
   'discovery-endpoints': DISCOVERY('list'),
   'discovery-srv': DISCOVERY('text'),

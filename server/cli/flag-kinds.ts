@@ -67,14 +67,10 @@ function toSafeInteger(value: bigint): number {
   return value < BigInt(Number.MIN_SAFE_INTEGER) ? Number.MIN_SAFE_INTEGER : Number(value)
 }
 
-/**
- * Sorts the URLs and removes duplicates, like etcd. Does not check https URLs, because
- * `resolveConfig` rejects them.
- */
+/** Sorts the URLs and removes duplicates, like etcd. */
 function parseUrls(text: string): readonly string[] {
   const urls = splitList(text)
   for (const url of urls) {
-    if (/^(https|unixs):/i.test(url)) continue
     try {
       parseMemberUrl(url)
     } catch (error) {

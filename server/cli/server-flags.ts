@@ -2,6 +2,7 @@
 
 import { LOG_FORMATS, LOG_LEVELS } from '../host/log-pino.js'
 import type { FlagKind } from './flag-kinds.js'
+import { TLS_FLAGS } from './tls-flags.js'
 
 /** Placeholder for the value, help text, and type of the value. */
 export type ServerFlag = readonly [value: string, help: string, kind: FlagKind]
@@ -87,6 +88,7 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
     'History to keep: a duration such as 5m, a number of hours, or a number of revisions; 0: as much as the quota allows (default 0)',
     'text',
   ],
+  ...TLS_FLAGS,
   'auth-token': ['simple|jwt,…', "Type of tokens, and its options (default 'simple')", 'text'],
   'auth-token-ttl': ['s', 'Time without use after which a token expires (default 300)', 'uint'],
   'bcrypt-cost': ['4…31', 'Cost of hashing a password (default 10)', 'uint'],
@@ -102,12 +104,17 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
   ],
 }
 
+/** Returns the flag for an option, without dashes in front. Flags have no unit in their name. */
+export function toFlagName(option: string): string {
+  return option.replace(/(Ms|Years)$/, '').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+}
+
 /**
  * Replaces option names in backticks with flags: `electionTimeoutMs` becomes --election-timeout.
  */
 export function toFlagNames(message: string): string {
   return message.replace(/`([A-Za-z]+)`/g, (quoted, option: string) => {
-    const flag = option.replace(/Ms$/, '').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+    const flag = toFlagName(option)
     return Object.hasOwn(SERVER_FLAGS, flag) ? `--${flag}` : quoted
   })
 }

@@ -88,13 +88,18 @@ describe('accepts', () => {
     ])
   })
 
-  test('no flags or URLs that need TLS', () => {
-    expect(failure(['--cert-file=/etc/kubernetes/pki/etcd/server.crt'])).toEqual({
-      message:
-        "--cert-file is not supported by this version: '/etc/kubernetes/pki/etcd/server.crt' enables TLS; leave it out",
-      exitCode: 2,
+  test('TLS flags and their environment variables', () => {
+    const flags = [
+      '--cert-file=a.crt',
+      '--peer-cert-allowed-cn=a,b',
+      '--self-signed-cert-validity=3',
+    ]
+    expect(read(flags, { ETCD_CLIENT_CERT_AUTH: 'true' }).options).toEqual({
+      certFile: 'a.crt',
+      peerCertAllowedCn: ['a', 'b'],
+      selfSignedCertValidityYears: 3,
+      clientCertAuth: true,
     })
-    expect(failure(['--listen-peer-urls=https://10.0.0.1:2380'])?.message).toMatch(/TLS/)
   })
 })
 
@@ -120,12 +125,12 @@ describe('parses', () => {
       { listenPeerUrls: ['http://127.0.0.1:1', 'http://127.0.0.1:2'] },
     ],
     ['--initial-cluster=nonsense', { initialCluster: { nonsense: [''] } }],
-    ['--auto-tls=0', {}],
-    ['--client-cert-auth=F', {}],
+    ['--auto-tls=0', { autoTls: false }],
+    ['--client-cert-auth=F', { clientCertAuth: false }],
     ['--corrupt-check-time=0h', {}],
     ['--experimental-corrupt-check-time=0', {}],
     ['--enable-v2=false', {}],
-    ['--peer-auto-tls=false', {}],
+    ['--peer-auto-tls=false', { peerAutoTls: false }],
     ['--force-new-cluster=False', {}],
   ])('%s', (flag, options) => expect(read([flag]).options).toEqual(options))
 

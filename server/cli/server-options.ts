@@ -9,8 +9,10 @@
 import { type MemberOptions, parseInitialCluster } from '../config.js'
 import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from '../host/log-pino.js'
 import { BCRYPT_COST_DEFAULT, BCRYPT_COST_MAX, BCRYPT_COST_MIN } from '../limits.js'
+import { TLS_OPTION_TYPES } from '../tls-options.js'
 import { quoteForMessage } from './flag-kinds.js'
 import { CommandLineError, FlagReader } from './flag-reader.js'
+import { toFlagName } from './server-flags.js'
 
 export { CommandLineError } from './flag-reader.js'
 export { SERVER_FLAGS } from './server-flags.js'
@@ -80,7 +82,8 @@ function readMemberOptions(reader: FlagReader): MemberOptions {
     bcryptCost: readBcryptCost(reader),
     socketReusePort: reader.getFlag('socket-reuse-port'),
   }
-  const defined = Object.entries(options).filter(([, value]) => value !== undefined)
+  const tls = Object.keys(TLS_OPTION_TYPES).map((name) => [name, reader.getFlag(toFlagName(name))])
+  const defined = [...Object.entries(options), ...tls].filter(([, value]) => value !== undefined)
   return Object.fromEntries(defined) as MemberOptions
 }
 

@@ -60,12 +60,12 @@ export class PeerUrlComparer {
 
   async #resolveComparisonKey(url: MemberUrl): Promise<string> {
     // Like etcd, does not resolve localhost.
-    if (url.scheme === 'unix' || isIpAddress(url.host) || url.host === 'localhost')
+    if ('path' in url || isIpAddress(url.host) || url.host === 'localhost')
       return toComparisonKey(url)
     const address = await this.#resolveAddress(url.host)
     if (address === undefined) return toComparisonKey(url)
     const host = address.includes(':') ? `[${address}]` : address
-    return toComparisonKey(parseMemberUrl(`http://${host}:${url.port}`))
+    return toComparisonKey(parseMemberUrl(`${url.scheme}://${host}:${url.port}`))
   }
 
   #resolveAddress(name: string): Promise<string | undefined> {
@@ -112,7 +112,7 @@ export class PeerUrlComparer {
   }
 }
 
-/** Parses a URL. If members cannot use it, as with https, it is compared as text. */
+/** Parses a URL. If it is invalid, it is compared as text. */
 function parseOrKeep(text: string): MemberUrl {
   try {
     return parseMemberUrl(text)
@@ -122,7 +122,7 @@ function parseOrKeep(text: string): MemberUrl {
 }
 
 function toComparisonKey(url: MemberUrl): string {
-  return url.scheme === 'unix' ? `unix:${url.path}` : `${url.host}:${url.port}`
+  return 'path' in url ? `${url.scheme}:${url.path}` : `${url.scheme}://${url.host}:${url.port}`
 }
 
 function isSameSet(a: readonly string[], b: readonly string[]): boolean {

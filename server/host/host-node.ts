@@ -12,6 +12,7 @@ import { Http2Transport } from './http2/client-transport.js'
 import { Http2Listener } from './http2/listener.js'
 import type { InProcessNetwork } from './network-inprocess.js'
 import { bcryptPasswords } from './passwords-bcrypt.js'
+import type { TlsConnector } from './tls/member-tls.js'
 
 /** Options for {@link createNodeHost}. */
 export interface NodeHostOptions {
@@ -19,6 +20,8 @@ export interface NodeHostOptions {
   readonly storage: 'disk' | 'memory'
   /** Connects members in this process without sockets. Default: gRPC over sockets. */
   readonly network?: InProcessNetwork | undefined
+  /** TLS settings for connections to peers. Default: those of Node.js. */
+  readonly tlsConnector?: TlsConnector
   readonly log?: Log | undefined
   readonly exit: (reason: Error) => void
 }
@@ -48,7 +51,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
           historyBytesMax: MEMORY_HISTORY_BYTES_MAX,
         }),
     isVolatile: !onDisk,
-    transport: network ?? new Http2Transport(),
+    transport: network ?? new Http2Transport(options.tlsConnector, log),
     listener: network ?? new Http2Listener({ log }),
     log,
     passwords: bcryptPasswords,

@@ -1,6 +1,8 @@
 /** Interface for listening on an address. */
 
+import type { X509Certificate } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import type { SecureContext } from 'node:tls'
 import type { ServiceTable } from '../../client/host/service.js'
 
@@ -29,6 +31,14 @@ export interface ListenTlsOptions {
    * whether `clientCa` is set.
    */
   readonly requireClientCertificate?: boolean
+  /**
+   * Checks a required certificate after its authority and dates have been verified. Resolves with
+   * the `commonName` of the connection's calls. If it rejects, the connection is closed.
+   */
+  readonly verifyClient?: (
+    certificate: X509Certificate,
+    socket: Socket,
+  ) => Promise<string | undefined>
 }
 
 /** Options for {@link Listener.listen}. */
@@ -39,7 +49,9 @@ export interface ListenOptions {
    */
   readonly url: string
   /** Required for a URL with TLS, and ignored for others. */
-  readonly tls?: ListenTlsOptions
+  readonly tls?: ListenTlsOptions | undefined
+  /** Whether a URL with TLS also serves clients without it. Default false. */
+  readonly allowsPlainText?: boolean
   /**
    * Maximum size of a request in bytes. Larger ones fail with RESOURCE_EXHAUSTED before they are
    * read.

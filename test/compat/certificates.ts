@@ -31,6 +31,20 @@ export interface Certificates {
   readonly client: Certificate
   /** Certificate for a client, signed by an authority other than `ca`. */
   readonly untrusted: Certificate
+  /** The temporary directory with all files. */
+  readonly directory: string
+  /**
+   * Creates another certificate.
+   *
+   * @param name its common name, and the name of its files.
+   * @param hosts as for openssl: `IP:127.0.0.1,DNS:localhost`, which is the default.
+   * @param by default `ca`.
+   */
+  issue(name: string, hosts?: string, by?: Certificate): Certificate
+  /** Creates an intermediate authority under `ca`. */
+  issueAuthority(name: string): Certificate
+  /** Creates a revocation list of `ca`, and returns the paths of its two formats. */
+  revoke(name: string, revoked: readonly Certificate[]): { pemFile: string; derFile: string }
   remove(): void
 }
 
@@ -53,10 +67,13 @@ export function makeCertificates(openssl: string): Certificates {
     run('req', '-x509', ...key, ...out, '-subj', `/CN=${name}`, '-days', String(VALID_DAYS))
     return load(name)
   }
-  const signed = (name: string, by: Certificate, hosts: string, days = VALID_DAYS) => {
+  const signed = (name: string, by: Certificate, hosts: string, days = VALID_DAYS, more = '') => {
     const request = path(`${name}.csr`)
     const extensions = path(`${name}.ext`)
-    writeFileSync(extensions, `subjectAltName=${hosts}\nextendedKeyUsage=serverAuth,clientAuth\n`)
+    writeFileSync(
+      extensions,
+      `subjectAltName=${hosts}\nextendedKeyUsage=serverAuth,clientAuth\n${more}`,
+    )
     run('req', ...key, '-keyout', path(`${name}.key`), '-out', request, '-subj', `/CN=${name}`)
     const signer = ['-CA', by.certFile, '-CAkey', by.keyFile, '-CAcreateserial']
     const out = ['-out', path(`${name}.pem`), '-days', String(days), '-extfile', extensions]
@@ -72,6 +89,34 @@ export function makeCertificates(openssl: string): Certificates {
     other: signed('other', ca, 'DNS:other.example'),
     client: signed('client', ca, 'DNS:client'),
     untrusted: signed('untrusted', authority('other-ca'), 'DNS:client'),
+    directory,
+    issue: (name, hosts = here, by = ca) => signed(name, by, hosts),
+    issueAuthority: (name) => signed(name, ca, here, VALID_DAYS, 'basicConstraints=CA:TRUE\n'),
+    revoke(name, revoked) {
+      const [config, index] = [path(`${name}.cnf`), path(`${name}.index`)]
+      const [pemFile, derFile] = [path(`${name}.crl.pem`), path(`${name}.crl`)]
+      writeFileSync(index, '')
+      // The extension makes it a list of version 2, which etcd requires.
+      writeFileSync(
+        config,
+        `[own]\ndatabase=${index}\ndefault_md=sha256\n[v2]\nauthorityKeyIdentifier=keyid\n`,
+      )
+      const command = [
+        'ca',
+        '-config',
+        config,
+        '-name',
+        'own',
+        '-cert',
+        ca.certFile,
+        '-keyfile',
+        ca.keyFile,
+      ]
+      for (const { certFile } of revoked) run(...command, '-revoke', certFile)
+      run(...command, '-gencrl', '-crlexts', 'v2', '-crldays', String(VALID_DAYS), '-out', pemFile)
+      run('crl', '-in', pemFile, '-outform', 'DER', '-out', derFile)
+      return { pemFile, derFile }
+    },
     remove: () => rmSync(directory, { recursive: true, force: true }),
   }
 }

@@ -70,7 +70,7 @@ describe('`conclave server` rejects', () => {
     ],
     [['--listen-client-urls=http://127.0.0.1:1'], /--advertise-client-urls is required/, 1],
     [['--listen-peer-urls=http://example.com:2380'], /expected IP in URL for binding/, 1],
-    [['--listen-peer-urls=https://127.0.0.1:2380'], /TLS is not supported/, 1],
+    [['--listen-peer-urls=https://127.0.0.1:2380'], /set --peer-cert-file and --peer-key-file/, 1],
   ])('invalid URLs: %j', async (flags, message, exitCode) => {
     const { code, stderr } = await run([
       'server',

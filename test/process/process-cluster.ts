@@ -215,6 +215,8 @@ export interface ProcessClusterOptions {
   readonly addresses?: AddressMapping
   /** TLS options for connections to the members. Their certificates must be named in `flags`. */
   readonly tls?: TlsOptions
+  /** Whether peer URLs use https. `flags` must name certificates or have `--peer-auto-tls`. */
+  readonly peerTls?: boolean
   /** Names of the members. Default: m1, m2, … */
   readonly names?: readonly string[]
 }
@@ -322,14 +324,14 @@ export class ProcessCluster implements RunningCluster {
   }
 
   async #allocateAddresses(count: number): Promise<MemberAddresses[]> {
-    const { addresses: mapping = DIRECT_ADDRESSES, names = [], tls } = this.#options
+    const { addresses: mapping = DIRECT_ADDRESSES, names = [], tls, peerTls } = this.#options
     const ports = await findFreePorts(2 * count)
     return Promise.all(
       Array.from({ length: count }, async (_, i) => {
         const number = this.#members.length + i
         const name = names[number] ?? `m${number + 1}`
         const client = `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${ports[i]}`
-        const peer = `http://127.0.0.1:${ports[count + i]}`
+        const peer = `${peerTls ? 'https' : 'http'}://127.0.0.1:${ports[count + i]}`
         const advertisedClient = await mapping.client(name, client)
         return {
           ...{ name, client, peer, advertisedClient },

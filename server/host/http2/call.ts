@@ -11,6 +11,7 @@ import type { RequestHeaders } from './request-headers.js'
 export interface CallConnection {
   /** Address of the client, for logs. */
   readonly peer: string
+  readonly commonName?: string | undefined
   /** Sends the response to a unary call, which ends the call. */
   respond(call: Call, message: Uint8Array): void
   /** Sends one message in pieces. Calls `onWritten` when the operating system has accepted it. */
@@ -66,6 +67,10 @@ export abstract class Call implements CallContext {
 
   get metadata(): Metadata {
     return this.headers.metadata
+  }
+
+  get commonName(): string | undefined {
+    return this.connection.commonName
   }
 
   get peer(): string {

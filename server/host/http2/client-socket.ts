@@ -6,26 +6,34 @@ import type { GrpcAddress } from '../../../client/host/address-grpc.js'
 import { secureContextOptions } from '../../../client/host/environment-node.js'
 import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
 import type { TlsOptions } from '../../../client/host/transport.js'
+import type { TlsConnector } from '../tls/member-tls.js'
 
 /** Opens sockets to one address. */
 export class ClientSockets {
   readonly #address: { readonly path: string } | TcpNetConnectOpts
   /** Undefined for connections without TLS. */
-  readonly #tls: ConnectionOptions | undefined
+  readonly #getTlsOptions: (() => ConnectionOptions) | undefined
 
   /** @throws {Error} if the certificates or the key are not valid. */
-  constructor({ target, secure, name, host, port }: GrpcAddress, tls: TlsOptions = {}) {
+  constructor(
+    { target, secure, name, host, port }: GrpcAddress,
+    tls: TlsOptions | TlsConnector = {},
+  ) {
     this.#address = target.startsWith('unix:') ? { path: name } : { host, port, noDelay: true }
     if (!secure) return
+    if (typeof tls === 'function') {
+      this.#getTlsOptions = () => tls(host)
+      return
+    }
     const context = createSecureContext(secureContextOptions(tls))
-    this.#tls = createTlsConnectOptions(context, tls, host)
+    this.#getTlsOptions = () => createTlsConnectOptions(context, tls, host)
   }
 
   /** Starts to connect. Data that is written in the meantime is sent afterwards. */
   open(): Socket {
     const socket = connectTcp(this.#address)
-    if (this.#tls === undefined) return socket
-    const secured = connectTls({ ...this.#tls, socket })
+    if (this.#getTlsOptions === undefined) return socket
+    const secured = connectTls({ ...this.#getTlsOptions(), socket })
     socket.on('error', (error) => secured.destroy(error))
     return secured
   }

@@ -3,7 +3,9 @@
 import { type GrpcAddress, parseAddress } from '../../../client/host/address-grpc.js'
 import { failedStream } from '../../../client/host/failed-stream.js'
 import { cancelled, channelClosed } from '../../../client/host/failure.js'
+import { type Log, silentLog } from '../../../client/host/log.js'
 import type { MessageStream } from '../../../client/host/stream.js'
+import { isTlsFailure } from '../../../client/host/tls-failure.js'
 import { TlsMismatch } from '../../../client/host/tls-mismatch.js'
 import type {
   CallOptions,
@@ -15,6 +17,8 @@ import { encodeBytes, type Init } from '../../../client/wire/codec.js'
 import type { Method, MethodKind } from '../../../client/wire/method.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { refusesConnections } from '../refusal.js'
+import { RepeatedWarning } from '../repeated-warning.js'
+import type { TlsConnector } from '../tls/member-tls.js'
 import type { ClientCall } from './client-call.js'
 import { StreamClientCall, UnaryClientCall } from './client-calls.js'
 import { ClientConnection, type ClientConnectionOptions } from './client-connection.js'
@@ -32,6 +36,14 @@ const WAITING_CALLS_MAX = 10_000
 /** Connects to any gRPC server over TCP, TLS or a Unix socket. */
 export class Http2Transport implements Transport {
   readonly #scheduler = new FlushScheduler()
+  readonly #tlsConnector: TlsConnector | undefined
+  readonly #tlsFailures: RepeatedWarning
+
+  /** @param tlsConnector TLS settings for channels that have none of their own. */
+  constructor(tlsConnector?: TlsConnector, log: Log = silentLog) {
+    this.#tlsFailures = new RepeatedWarning(log, 'cannot connect to a peer with TLS')
+    this.#tlsConnector = tlsConnector
+  }
 
   /**
    * Opens a channel.
@@ -40,7 +52,11 @@ export class Http2Transport implements Transport {
    * @throws {Error} if the certificates or the key are not valid.
    */
   connect(address: string, options: ChannelOptions = {}): Channel {
-    return new Http2Channel(parseAddress(address), options, this.#scheduler)
+    const parsed = parseAddress(address)
+    const sockets = new ClientSockets(parsed, options.tls ?? this.#tlsConnector)
+    return new Http2Channel(parsed, sockets, options, this.#scheduler, (reason) =>
+      this.#tlsFailures.report({ url: address, reason }),
+    )
   }
 
   refusesConnections(address: string, timeoutMs: number): Promise<boolean> {
@@ -56,6 +72,7 @@ class Http2Channel implements Channel {
   readonly #sockets: ClientSockets
   readonly #options: ClientConnectionOptions
   readonly #tlsMismatch: TlsMismatch
+  readonly #onTlsFailure: (reason: string) => void
   readonly #openCalls = new Set<ClientCall>()
   /** Calls that wait for a connection, oldest first. */
   readonly #waitingCalls = new Set<ClientCall>()
@@ -69,9 +86,16 @@ class Http2Channel implements Channel {
     this.#waitingCalls.delete(call)
   }
 
-  constructor(address: GrpcAddress, options: ChannelOptions, scheduler: FlushScheduler) {
+  constructor(
+    address: GrpcAddress,
+    sockets: ClientSockets,
+    options: ChannelOptions,
+    scheduler: FlushScheduler,
+    onTlsFailure: (reason: string) => void,
+  ) {
     const { target, secure, name, host } = address
-    this.#sockets = new ClientSockets(address, options.tls)
+    this.#sockets = sockets
+    this.#onTlsFailure = onTlsFailure
     this.#tlsMismatch = new TlsMismatch(target, secure)
     this.#options = {
       scheduler,
@@ -170,6 +194,7 @@ class Http2Channel implements Channel {
     this.#waitingCalls.clear()
     const error = new RpcError(Status.UNAVAILABLE, reason, true)
     this.#tlsMismatch.explain(error, (explained) => {
+      if (isTlsFailure(explained)) this.#onTlsFailure(explained.details)
       for (const call of calls) call.close(explained)
     })
   }

@@ -34,6 +34,8 @@ const CALL_AHEAD_WASTE = 4
 
 /** Options for {@link ConnectionCalls}. */
 export interface ConnectionCallsOptions {
+  /** The user that the client's certificate names. */
+  readonly commonName?: string | undefined
   readonly routes: ReadonlyMap<string, Route>
   /** Maximum size of a request message in bytes. */
   readonly requestBytesMax: number
@@ -76,6 +78,10 @@ export class ConnectionCalls implements CallConnection {
       if (!call.hasClientEnded) this.#reset(call.id, ErrorCode.NO_ERROR)
       this.#close(call, error)
     })
+  }
+
+  get commonName(): string | undefined {
+    return this.#options.commonName
   }
 
   get peer(): string {

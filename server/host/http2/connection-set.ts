@@ -51,6 +51,7 @@ export class ConnectionSet {
   readonly #limiter: ConnectionLimiter
   readonly #http1: Http1Server
   readonly #tls: TlsAcceptor | undefined
+  readonly #allowsPlainText: boolean
   readonly #protocolMismatches: RepeatedWarning
   /** Keyed by TCP connection, oldest first. */
   readonly #clients = new Map<Socket, Client>()
@@ -64,11 +65,12 @@ export class ConnectionSet {
     this.#options = { routes: new Map(), requestBytesMax, log, scheduler: new FlushScheduler() }
     this.#limiter = new ConnectionLimiter(filesKept, log, connectionsMax)
     this.#http1 = new Http1Server(options.http ?? rejectHttpRequest)
+    this.#allowsPlainText = !isSecure || options.allowsPlainText === true
     if (isSecure)
-      this.#tls = new TlsAcceptor(tls!, log, (socket, tcpSocket) => {
+      this.#tls = new TlsAcceptor(tls!, log, (socket, tcpSocket, commonName) => {
         const client = this.#clients.get(tcpSocket)
         if (client === undefined) socket.destroy()
-        else detectProtocol(socket, (protocol) => this.#serve(socket, client, protocol))
+        else detectProtocol(socket, (protocol) => this.#serve(socket, client, protocol, commonName))
       })
     this.#protocolMismatches = new RepeatedWarning(
       log,
@@ -115,9 +117,9 @@ export class ConnectionSet {
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS)
     if (client.isRefused) destroyAfter(socket, REFUSAL_TIMEOUT_MS)
     detectProtocol(socket, (protocol) => {
-      if ((protocol === 'tls') !== (this.#tls !== undefined)) this.#rejectMismatch(socket, protocol)
-      else if (this.#tls !== undefined) this.#tls.accept(socket)
-      else this.#serve(socket, client, protocol)
+      if (protocol === 'tls' && this.#tls !== undefined) this.#tls.accept(socket)
+      else if (protocol !== 'tls' && this.#allowsPlainText) this.#serve(socket, client, protocol)
+      else this.#rejectMismatch(socket, protocol)
     })
   }
 
@@ -140,12 +142,12 @@ export class ConnectionSet {
     clearInterval(this.#checks)
   }
 
-  #serve(socket: Socket, client: Client, protocol: Protocol): void {
+  #serve(socket: Socket, client: Client, protocol: Protocol, commonName?: string): void {
     const { isRefused } = client
     clearTimeout(client.openingTimeout)
     if (protocol === 'http2') {
       const refusal = isRefused ? new RpcError(Status.UNAVAILABLE, REFUSAL_TEXT) : undefined
-      client.connection = new Connection(socket, { ...this.#options, refusal })
+      client.connection = new Connection(socket, { ...this.#options, refusal, commonName })
     } else if (isRefused) respondHttp1(socket, '503 Service Unavailable', REFUSAL_TEXT)
     else {
       client.connection = this.#http1

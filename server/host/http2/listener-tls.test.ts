@@ -11,9 +11,10 @@ import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { KV } from '../../../client/wire/methods.js'
 import { type Certificates, makeCertificates } from '../../../test/compat/certificates.js'
 import { findTool } from '../../../test/compat/find-tool.js'
+import { waitFor } from '../../../test/process/process-cluster.js'
 import type { ListenOptions } from '../listener.js'
+import { createTlsContext } from '../tls/context.js'
 import { Http2Listener } from './listener.js'
-import { createTlsContext } from './tls-acceptor.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 const describeWithOpenssl = openssl === undefined ? describe.skip : describe
@@ -149,6 +150,24 @@ describeWithOpenssl('a listener with TLS (needs openssl)', () => {
     await expect(put(url.replace('http:', 'https:'))).rejects.toThrow(/begins with http:/)
     expect(await warnings.first()).toContain(`a client with TLS connected to http:`)
     expect(await put(url)).toBe(100_000)
+  })
+
+  test('limits the unfinished handshakes of one address', async () => {
+    // Keeps the handshakes from timing out.
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask', 'performance'] })
+    cleanups.push(() => jest.useRealTimers())
+    const { url, port, warnings } = await listen()
+    const sockets: Socket[] = []
+    while (sockets.length <= 1000) {
+      const socket = openSocket(port)
+      sockets.push(socket)
+      await once(socket, 'connect')
+    }
+    for (const socket of sockets) socket.write(Buffer.of(0x16))
+    expect(await warnings.first()).toContain('already has 1000 unfinished handshakes')
+    for (const socket of sockets) socket.destroy()
+    jest.useRealTimers()
+    await waitFor('a call to succeed', async () => (await put(url).catch(() => 0)) > 0)
   })
 
   test('closes connections whose handshake does not finish', async () => {

@@ -1,0 +1,127 @@
+/** Loads the certificates of a member, for its listeners and for its connections to peers. */
+
+import { X509Certificate } from 'node:crypto'
+import { join } from 'node:path'
+import type { ConnectionOptions, SecureContext } from 'node:tls'
+import { parseAddress } from '../../../client/host/address-grpc.js'
+import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
+import type { MemberConfig } from '../../config.js'
+import { isTlsUrl } from '../../urls.js'
+import type { Host } from '../host.js'
+import type { ListenTlsOptions } from '../listener.js'
+import { CertificateRules, isValidForHost, readCommonName } from './certificate-rules.js'
+import type { TlsConfig, TlsSide } from './config.js'
+import { createTlsContext } from './context.js'
+import { readKeyPair } from './files.js'
+import { checkPeerAddress } from './peer-address.js'
+import { createReloadingContext } from './reloading-context.js'
+
+/** Returns the TLS options for a new connection to a host. */
+export type TlsConnector = (host: string) => ConnectionOptions
+
+/** The loaded TLS settings of a member. */
+export interface MemberTls {
+  /** Undefined if no client URL uses TLS. */
+  readonly clients: ListenTlsOptions | undefined
+  readonly peers: ListenTlsOptions
+  readonly peerConnector: TlsConnector
+}
+
+/**
+ * Reads the files, and creates self-signed certificates. The data directory must be locked.
+ *
+ * @throws {ConfigError} if a file is invalid.
+ */
+export async function loadMemberTls(
+  host: Host,
+  member: MemberConfig,
+  config: TlsConfig,
+): Promise<MemberTls> {
+  for (const warning of config.warnings) host.log.warn(warning)
+  const { outgoingKeyPair, ca, isSelfSigned, requiresCertificate } = config.peer
+  const rules = new CertificateRules(config.peer)
+  const getContext = await loadContext('peer', host, member, config)
+  const getOutgoingContext = outgoingKeyPair
+    ? createReloadingContext(outgoingKeyPair, ca, config.protocol, host.log)
+    : getContext
+  return {
+    clients: await loadClientTls(host, member, config),
+    peers: {
+      certificate: getContext,
+      requireClientCertificate: requiresCertificate,
+      async verifyClient(certificate, socket) {
+        rules.check(certificate)
+        if (config.checksPeerAddress) await checkPeerAddress(certificate, socket)
+        return undefined
+      },
+    },
+    peerConnector: (name) => ({
+      ...createTlsConnectOptions(getOutgoingContext(), { insecureSkipVerify: isSelfSigned }, name),
+      checkServerIdentity: (_, { raw }) => findPeerError(new X509Certificate(raw), name, rules),
+    }),
+  }
+}
+
+async function loadClientTls(
+  host: Host,
+  member: MemberConfig,
+  config: TlsConfig,
+): Promise<ListenTlsOptions | undefined> {
+  if (!member.listenClientUrls.some(isTlsUrl)) return undefined
+  const { outgoingKeyPair, requiresCertificate } = config.client
+  if (outgoingKeyPair !== undefined) readKeyPair(outgoingKeyPair)
+  const rules = new CertificateRules(config.client)
+  return {
+    certificate: await loadContext('client', host, member, config),
+    requireClientCertificate: requiresCertificate,
+    async verifyClient(certificate) {
+      rules.check(certificate)
+      return config.isCommonNameUser ? readCommonName(certificate) : undefined
+    },
+  }
+}
+
+async function loadContext(
+  side: TlsSide,
+  { log, isVolatile }: Host,
+  member: MemberConfig,
+  config: TlsConfig,
+): Promise<() => SecureContext> {
+  const { protocol, selfSignedYears } = config
+  const { isSelfSigned, keyPair, ca } = config[side]
+  if (!isSelfSigned) return createReloadingContext(keyPair, ca, protocol, log)
+  const { createSelfSigned, ensureSelfSignedFiles } = await import('./self-signed.js')
+  const urls =
+    side === 'client'
+      ? [...member.listenClientUrls, ...member.advertiseClientUrls]
+      : [...member.listenPeerUrls, ...member.initialAdvertisePeerUrls]
+  const hosts = [...new Set(urls.map((url) => parseAddress(url).host))]
+  if (isVolatile) {
+    const context = createTlsContext(createSelfSigned(hosts, selfSignedYears), protocol)
+    return () => context
+  }
+  const toFile = (name: string) => ({
+    option: 'dataDir',
+    path: join(member.dataDir, 'fixtures', side, name),
+  })
+  const files = { cert: toFile('cert.pem'), key: toFile('key.pem') }
+  await ensureSelfSignedFiles(files, hosts, selfSignedYears)
+  return createReloadingContext(files, undefined, protocol, log)
+}
+
+/** Returns why the member must not send to a peer with this certificate, if there is a reason. */
+function findPeerError(
+  certificate: X509Certificate,
+  host: string,
+  rules: CertificateRules,
+): Error | undefined {
+  try {
+    rules.check(certificate)
+    if (isValidForHost(certificate, host)) return undefined
+    return new Error(
+      `the peer's certificate is valid for ${certificate.subjectAltName ?? 'no host'}, not ${host}`,
+    )
+  } catch (error) {
+    return error as Error
+  }
+}
