@@ -10,6 +10,7 @@ import type { Host } from './host.js'
 import { nodeHostNames } from './host-names-node.js'
 import { Http2Transport } from './http2/client-transport.js'
 import { Http2Listener } from './http2/listener.js'
+import { loadJwtKeys } from './jwt-jose.js'
 import type { InProcessNetwork } from './network-inprocess.js'
 import { bcryptPasswords } from './passwords-bcrypt.js'
 import type { TlsConnector } from './tls/member-tls.js'
@@ -55,6 +56,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
     listener: network ?? new Http2Listener({ log }),
     log,
     passwords: bcryptPasswords,
+    loadJwtKeys,
     ...(network === undefined ? { names: nodeHostNames } : {}),
     exit,
   }
