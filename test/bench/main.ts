@@ -2,6 +2,7 @@
 
 import { orUsage, printUsage, UsageError } from '../command-line.js'
 import { benchAbuse } from './abuse/bench.js'
+import { benchAuthorize } from './authorize.js'
 import { benchClient } from './client-bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
@@ -19,6 +20,7 @@ const BENCHMARKS = {
   large: benchLarge,
   failover: benchFailover,
   abuse: benchAbuse,
+  authorize: benchAuthorize,
 }
 
 const NAMES = Object.keys(BENCHMARKS)
