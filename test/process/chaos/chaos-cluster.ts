@@ -32,9 +32,16 @@ export class ChaosCluster {
   readonly #cluster: ProcessCluster
   readonly #links: Map<string, Link>
 
-  /** Runs `work` on a new cluster and stops the cluster afterwards. */
-  static async use<T>(work: (cluster: ChaosCluster) => Promise<T>): Promise<T> {
-    const cluster = await ChaosCluster.#start()
+  /**
+   * Runs `work` on a new cluster and stops the cluster afterwards.
+   *
+   * @param peerTlsFlags flags for TLS between the members. Default: plain text.
+   */
+  static async use<T>(
+    work: (cluster: ChaosCluster) => Promise<T>,
+    peerTlsFlags: readonly string[] = [],
+  ): Promise<T> {
+    const cluster = await ChaosCluster.#start(peerTlsFlags)
     try {
       return await work(cluster)
     } finally {
@@ -42,7 +49,8 @@ export class ChaosCluster {
     }
   }
 
-  static async #start(): Promise<ChaosCluster> {
+  static async #start(peerTlsFlags: readonly string[]): Promise<ChaosCluster> {
+    const peerTls = peerTlsFlags.length > 0
     const proxies: TcpProxy[] = []
     const links = new Map<string, Link>()
     let members: readonly ProcessMember[] = []
@@ -55,14 +63,18 @@ export class ChaosCluster {
           return owner === undefined ? undefined : getLink(links, owner, name)
         })
         proxies.push(proxy)
-        return proxy.url
+        return peerTls ? proxy.url.replace('http:', 'https:') : proxy.url
       },
       onMembersCreated: (all) => {
         members = all
       },
     }
     try {
-      const cluster = await ProcessCluster.start(SIZE, { flags: FLAGS, addresses })
+      const cluster = await ProcessCluster.start(SIZE, {
+        flags: [...FLAGS, ...peerTlsFlags],
+        addresses,
+        peerTls,
+      })
       return new ChaosCluster(cluster, proxies, links)
     } catch (error) {
       for (const proxy of proxies) await proxy.close()

@@ -24,11 +24,14 @@ import { ChangeObserver } from './change-observer.js'
 import { ChaosCluster } from './chaos-cluster.js'
 import { FaultDriver } from './fault-driver.js'
 import { checkLeaseExpirations } from './lease-expirations.js'
+import { withPeerCertificates } from './peer-certificates.js'
 
 /** Options for {@link runChaosRound}. */
 export interface ChaosOptions extends RoundOptions {
   /** Number of operations that all clients together start per second. Default 60. */
   readonly stepsPerSecond?: number
+  /** Whether the members connect to each other with TLS. Default false. */
+  readonly peerTls?: boolean
   /** Called every 5 s. */
   readonly onProgress?: (progress: Progress) => void
 }
@@ -61,7 +64,9 @@ const POLL_INTERVAL_MS = 200
 
 /** Runs a round on a new cluster. */
 export function runChaosRound(options: ChaosOptions): Promise<ChaosResult> {
-  return ChaosCluster.use((cluster) => new ChaosRound(cluster, options).run())
+  const run = (flags?: string[]) =>
+    ChaosCluster.use((cluster) => new ChaosRound(cluster, options).run(), flags)
+  return options.peerTls ? withPeerCertificates(run) : run()
 }
 
 class ChaosRound {

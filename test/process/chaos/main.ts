@@ -4,12 +4,19 @@ import { command } from '../../command-line.js'
 import { formatCounts, ROUND_FLAGS, roundUsage, runRounds } from '../fault-rounds.js'
 import { type Progress, runChaosRound } from './chaos-round.js'
 
-process.exitCode = await command(roundUsage('chaos'), ROUND_FLAGS, (values) =>
+const USAGE = roundUsage(
+  'chaos',
+  '\nIn rounds with an odd seed, the members connect to each other with TLS.',
+)
+
+process.exitCode = await command(USAGE, ROUND_FLAGS, (values) =>
   runRounds(values, [
     async (options) => {
-      const result = await runChaosRound({ ...options, onProgress })
+      const peerTls = options.seed % 2 === 1
+      const result = await runChaosRound({ ...options, peerTls, onProgress })
       const { outcomes, longestGapMs, leasesExpired, revisions } = result
       const lines = [
+        `peers: ${peerTls ? 'TLS' : 'plain text'}`,
         `operations: ${formatCounts(outcomes)}`,
         `revisions: ${revisions}, expired leases: ${leasesExpired}`,
         `longest time without an acknowledged write: ${Math.round(longestGapMs)} ms`,
