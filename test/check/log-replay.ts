@@ -7,6 +7,7 @@
  *   those that need space are rejected;
  * - a revocation by a leader (`leader_term`) takes effect only in that leader's term, and only on
  *   the lease that existed at `applied_index`, not on a later one with the same id;
+ * - users and roles: a write is executed if and only if its caller has permission at its log index;
  * - checkpoints, member attributes and the cluster version do not change keys;
  * - a pipeline batch is replaced by its calls, except for those that had already been applied or
  *   come after a gap (test/model/sessions.ts), so that other checkers do not need to know about
@@ -19,13 +20,14 @@
  */
 
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import { Command } from '../../client/wire/generated/command.js'
+import { type AuthCommand, Command } from '../../client/wire/generated/command.js'
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { SESSION_ANSWERS_MAX, SESSION_REFUSALS_MAX } from '../../server/limits.js'
 import type { ApplyResult } from '../../server/state/applied.js'
 import type { Call, Outcome } from '../model/call.js'
 import { Model } from '../model/model.js'
 import { isReadOnlyCall, ModelSessions } from '../model/sessions.js'
+import { ModelUsers } from '../model/users.js'
 import { AlarmModel } from './alarm-model.js'
 import { findAnswerDifference, toApplyResult } from './batch-answers.js'
 import { collectPuts } from './call-parts.js'
@@ -33,6 +35,7 @@ import type { CommittedEntry } from './committed.js'
 import { describeValue } from './describe-value.js'
 import { findDifference } from './difference.js'
 import type { Violation } from './operation.js'
+import { findDenial } from './replay-access.js'
 import type { Compaction, StoreHistory } from './store-history.js'
 
 /** Maximum number of reported violations, because one difference can cause many. */
@@ -69,6 +72,7 @@ class LogReplayer {
    */
   readonly #model = new Model({ txnOpsMax: Number.POSITIVE_INFINITY, leaseTtlSecondsMin: 1 })
   readonly #alarms = new AlarmModel()
+  readonly #users = new ModelUsers()
   readonly #compactions: Compaction[] = []
   /** Index of the last grant of each lease. */
   readonly #grants = new Map<bigint, number>()
@@ -91,6 +95,8 @@ class LogReplayer {
     if (command === undefined || command.memberAttributes !== undefined) return undefined
     const expected = this.#run(command, term)
     if (result === undefined) return 'has no result'
+    // The model does not create tokens.
+    if (command.auth?.login && result.ok && expected.ok) return undefined
     if (!overQuota) return compareResults(result, expected)
     if (!expected.ok)
       return `was rejected because of the quota, but should have been rejected as ${expected.error}`
@@ -111,7 +117,7 @@ class LogReplayer {
   #replayBatch(entry: CommittedEntry): string | undefined {
     const { command, result } = entry
     const batch = command!.pipeline!
-    const ran = this.#sessions.run(batch, (call) => this.#runNumbered(call))
+    const ran = this.#sessions.run(batch, (call) => this.#runNumbered(command!, call))
     const { session: id, grantedIndex } = batch
     for (const { sequence, call, answer } of ran ?? [])
       this.#log.push({
@@ -129,16 +135,17 @@ class LogReplayer {
   }
 
   /** Executes a session's write. Returns undefined if the call is not a write. */
-  #runNumbered(call: Call | undefined): Outcome | undefined {
-    const rejection = this.#rejectForAlarm(call)
+  #runNumbered(command: Command, call: Call | undefined): Outcome | undefined {
+    const rejection = this.#rejectForAlarm(call) ?? this.#rejectCaller(command, call)
     if (rejection !== undefined) return rejection
     return call === undefined || isReadOnlyCall(call) ? undefined : this.#execute(call)
   }
 
   #run(command: Command, term: number): Outcome<object> {
     const call = toCall(command)
+    if (command.auth) return this.#runAuth(command, command.auth)
     if (call === undefined) return this.#runOther(command)
-    const rejection = this.#rejectForAlarm(call)
+    const rejection = this.#rejectForAlarm(call) ?? this.#rejectCaller(command, call)
     if (rejection !== undefined) return rejection
     const leaderTerm = command.leaseRevoke?.leaderTerm ?? 0
     if (leaderTerm !== 0 && leaderTerm !== term) return { ok: false, error: 'notLeader' }
@@ -155,6 +162,19 @@ class LogReplayer {
     const isFull =
       this.#alarms.isActive(AlarmType.NOSPACE) && call !== undefined && needsSpace(call)
     return isFull ? { ok: false, error: 'noSpace' } : undefined
+  }
+
+  #rejectCaller(command: Command, call: Call | undefined): Outcome | undefined {
+    const error = findDenial(this.#users, this.#model, command, call)
+    return error && { ok: false, error }
+  }
+
+  #runAuth(command: Command, auth: AuthCommand): Outcome<object> {
+    const rejection = auth.login ? undefined : this.#rejectCaller(command, undefined)
+    if (rejection !== undefined) return rejection
+    const error = this.#users.execute(auth)
+    if (error !== undefined) return { ok: false, error }
+    return { ok: true, response: { header: { revision: this.#model.revision } } }
   }
 
   #execute(call: Call): Outcome {

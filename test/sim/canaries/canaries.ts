@@ -1,5 +1,6 @@
 /** All canaries. `npm run sim -- --canary all` checks that the simulation finds each of them. */
 
+import { AUTH_CANARIES } from './auth-canaries.js'
 import type { Canary } from './canary.js'
 import { CLIENT_CANARIES } from './client-canaries.js'
 import { LEASE_CANARIES } from './lease-canaries.js'
@@ -20,6 +21,7 @@ export const CANARIES: readonly Canary[] = [
   ...WATCH_CANARIES,
   ...CLIENT_CANARIES,
   ...PIPELINE_CANARIES,
+  ...AUTH_CANARIES,
 ]
 
 /** @throws {Error} if no canary has this name. */

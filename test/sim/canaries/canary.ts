@@ -6,7 +6,7 @@
  * the environment variable `CONCLAVE_CANARY` do this; production code has no switch for it.
  */
 
-import { drawPlan, type Plan } from '../swarm/plan.js'
+import { drawBasePlan, type Plan } from '../swarm/plan.js'
 import { applyFocus, type Focus } from './focus.js'
 
 /** Replaces a text in a compiled file. */
@@ -36,7 +36,7 @@ export interface Canary {
 
 /** Creates the plan for a seed in the search for a canary. */
 export function createCanaryPlan({ focus }: Canary, seed: number): Plan {
-  const plan = drawPlan(seed)
+  const plan = drawBasePlan(seed)
   return focus === undefined ? plan : applyFocus(plan, focus)
 }
 

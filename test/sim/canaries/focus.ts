@@ -8,15 +8,19 @@
 import type { Tuning } from '../../../server/tuning.js'
 import type { FaultSettings, Faults } from '../swarm/fault-kinds.js'
 import type { DisksPlan, LinksPlan, MemberPlan, Plan } from '../swarm/plan.js'
+import type { AuthPlan } from '../users/auth-plan.js'
 import type { WorkPlan } from '../workloads/work-plan.js'
 
 /** Overrides for a drawn plan. */
 export interface Focus {
   readonly members?: number
+  readonly safetyMs?: number
   readonly member?: Partial<MemberPlan>
   readonly tuning?: Partial<Tuning>
   readonly links?: LinksPlan
   readonly disks?: DisksPlan
+  /** Enables authentication. */
+  readonly auth?: AuthPlan
   readonly work?: Partial<Omit<WorkPlan, 'weights'>>
   /** Workloads that are not listed are disabled. */
   readonly weights?: Partial<WorkPlan['weights']>
@@ -53,6 +57,7 @@ export function applyFocus(plan: Plan, focus: Focus): Plan {
   return {
     ...plan,
     members,
+    safetyMs: focus.safetyMs ?? plan.safetyMs,
     links,
     disks,
     member: { ...plan.member, ...focus.member },
@@ -64,6 +69,7 @@ export function applyFocus(plan: Plan, focus: Focus): Plan {
     },
     faults: focus.faults ? onlyOf(plan.faults, focus.faults, null) : plan.faults,
     beyondPromise: null,
+    ...(focus.auth && { auth: focus.auth }),
   }
 }
 

@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../command-line.js'
-import { drawPlan, type Plan } from '../swarm/plan.js'
+import { drawBasePlan, type Plan } from '../swarm/plan.js'
 import type { Job } from './job.js'
 import type { Subject } from './options.js'
 
@@ -36,7 +36,7 @@ export function readPlan(file: string): Plan {
   const hint = 'create one with npm run sim -- --seed 1 --print-plan'
   if (!(isRecord(plan) && 'seed' in plan && 'faults' in plan))
     throw new UsageError(`${file} has no plan: ${hint}`)
-  const wrong = [...findMissingFields(plan, drawPlan(1))]
+  const wrong = [...findMissingFields(plan, drawBasePlan(1))]
   if (wrong.length === 0) return plan as unknown as Plan
   const named = wrong.slice(0, NAMED_MAX).join(', ')
   const rest = wrong.length > NAMED_MAX ? ` and ${wrong.length - NAMED_MAX} more` : ''

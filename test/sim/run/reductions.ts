@@ -38,6 +38,8 @@ const WORK_LEAST = {
 export const REDUCTIONS: readonly Reduction[] = [
   { name: 'faults', smaller: fewerFaults },
   { name: 'faults beyond the guarantees', smaller: whenNot('beyondPromise', null) },
+  { name: 'users', smaller: ({ auth, ...plan }) => (auth ? [plan] : []) },
+  { name: 'TLS', smaller: ({ peerTls, ...plan }) => (peerTls ? [plan] : []) },
   { name: 'workloads', smaller: fewerWorkloads },
   { name: 'work', smaller: lessWork },
   { name: 'fault rates', smaller: rarerFaults },

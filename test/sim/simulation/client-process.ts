@@ -35,9 +35,11 @@ export class ClientProcess {
     endpoints: readonly string[] = this.#simulation.machines.map(({ clientUrl }) => clientUrl),
     options: Partial<ConnectOptions> = {},
   ): Client {
+    const { credentials } = this.#simulation.options
     return connect({
       // Operators and tests send unary requests. Workloads enable the pipeline explicitly.
       pipeline: 'off',
+      ...(credentials && { auth: credentials }),
       ...options,
       endpoints,
       transport: this.transport,

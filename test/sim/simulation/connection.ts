@@ -2,7 +2,7 @@
  * A simulated connection between two processes, with the semantics of TCP and HTTP/2.
  *
  *     connecting --accepted--> open --broken, reset, ping timeout, closed--> over
- *         \--refused or timeout--> over: nothing was sent
+ *         \--refused, timeout, invalid certificate--> over: nothing was sent
  *
  * Requests, responses and stream messages share the connection's two pipes, so they stay in order.
  * If the link is cut, messages wait, and the connection breaks after a random time. When one
@@ -174,7 +174,23 @@ export class SimConnection {
       }
       this.#server = server
       server.connections.add(this)
-      this.down.send(() => clock.run(() => this.#accepted()))
+      this.down.send(() => clock.run(() => this.#connected()))
+    })
+  }
+
+  #connected(): void {
+    if (!this.address.startsWith('https://')) {
+      this.#accepted()
+      return
+    }
+    this.network.tls.handshake(this, (result) => {
+      if (result === 'server rejected') {
+        this.#endServerCalls()
+        this.#fail(`the certificate of ${this.address} is invalid`)
+        return
+      }
+      this.#accepted()
+      if (result === 'caller rejected') this.serverLeft()
     })
   }
 

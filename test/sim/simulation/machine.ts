@@ -46,7 +46,8 @@ export class Machine {
     this.#simulation = simulation
     this.name = `m${number}`
     this.clientUrl = `http://127.0.0.1:${1000 + number}`
-    this.peerUrl = `http://127.0.0.1:${2000 + number}`
+    const peerScheme = simulation.options.peerTls ? 'https' : 'http'
+    this.peerUrl = `${peerScheme}://127.0.0.1:${2000 + number}`
     this.#random = simulation.fork(this.name)
     this.#isFounder = isFounder
     this.#clock = new SimClock({

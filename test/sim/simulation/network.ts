@@ -19,6 +19,7 @@ import { Link, type LinkSettings, QUIET_LINK } from './link.js'
 import { refusesConnections } from './refusal.js'
 import type { SimClock } from './sim-clock.js'
 import { SimListener } from './sim-listener.js'
+import { SimTls } from './sim-tls.js'
 import type { StreamEnd } from './stream-end.js'
 
 export type { SimListener } from './sim-listener.js'
@@ -53,6 +54,7 @@ export class SimNetwork {
   readonly defaults: LinkSettings = { ...QUIET_LINK }
   /** Mean time until a connection over a cut link breaks, in milliseconds. */
   breakMsMean = 8_000
+  readonly tls = new SimTls()
   readonly connections = new Set<SimConnection>()
   /** The server's end of the newest Raft stream on each link. */
   readonly raftStreams = new Map<Link, StreamEnd<unknown, unknown> | StreamEnd<never, never>>()

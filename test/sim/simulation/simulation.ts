@@ -7,6 +7,7 @@
  * may advance the time.
  */
 
+import type { Credentials } from '../../../client/connection/tokens.js'
 import type { MemberOptions } from '../../../server/config.js'
 import type { MemberObserver } from '../../../server/member/observer.js'
 import type { Tuning } from '../../../server/tuning.js'
@@ -28,6 +29,10 @@ export interface SimulationConfig {
   readonly members: number
   readonly memberOptions: MemberOptions
   readonly tuning: Partial<Tuning>
+  /** Gives the members `https://` peer URLs. Default: plain text. */
+  readonly peerTls?: { readonly handshakeMsMean: number } | undefined
+  /** The user of clients that do not name their own. Default: none. */
+  readonly credentials?: Credentials | undefined
   /** Creates the observer for each new member process. */
   readonly observer?: (machine: Machine) => MemberObserver
 }
@@ -57,6 +62,7 @@ export class Simulation {
       log: (subject, event) => this.log.add(subject, event),
       crashed: (error) => this.reportCrash(error),
     })
+    this.network.tls.handshakeMsMean = options.peerTls?.handshakeMsMean ?? 0
     for (let i = 0; i < options.members; i++) this.#add(true)
   }
 

@@ -7,6 +7,7 @@ import { FAULT_KINDS } from './fault-kinds.js'
 import type { Fleet } from './fleet.js'
 import { membershipFaults } from './membership-faults.js'
 import { networkFaults } from './network-faults.js'
+import { invalidCertificateFault } from './peer-tls.js'
 import type { Plan } from './plan.js'
 import { processFaults } from './process-faults.js'
 
@@ -24,7 +25,9 @@ export function startFaults(fleet: Fleet, plan: Plan, onCrash: (error: unknown) 
     const settings = plan.faults[kind]
     if (settings) episodes.begin(kind, settings, kinds[kind])
   }
-  const { beyondPromise } = plan
+  const { beyondPromise, peerTls } = plan
+  if (peerTls?.invalidCertificate)
+    episodes.begin('invalidCertificate', peerTls.invalidCertificate, invalidCertificateFault(fleet))
   if (beyondPromise !== null)
     episodes.begin(beyondPromise, BEYOND_SETTINGS, BEYOND_PROMISE_FAULTS[beyondPromise](fleet))
   return episodes

@@ -19,7 +19,7 @@ const EPISODE_MS_MAX = 60_000
 
 /** Settings and functions for an episode. */
 export interface EpisodeContext {
-  readonly kind: FaultKind | BeyondPromise
+  readonly kind: FaultKind | BeyondPromise | 'invalidCertificate'
   readonly settings: FaultSettings
   /** Random source for this kind of fault. */
   readonly random: SeededRandom
@@ -67,7 +67,7 @@ export class Episodes {
   }
 
   /** Starts a kind of fault. There is also a wait before the first episode. */
-  begin(kind: FaultKind | BeyondPromise, settings: FaultSettings, episode: Episode): void {
+  begin(kind: EpisodeContext['kind'], settings: FaultSettings, episode: Episode): void {
     const random = this.#simulation.fork(`fault ${kind}`)
     const wait = (ms: number) => this.#wait(ms)
     const count = (times: number) => {

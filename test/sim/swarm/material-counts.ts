@@ -32,6 +32,9 @@ export const MATERIAL_KINDS = [
   'items given out',
   'items acked',
   'cron runs',
+  'accesses by users',
+  'calls denied',
+  'TLS handshakes',
   'sessions',
   'session writes',
   'session writes answered',
@@ -68,6 +71,11 @@ export function countMaterial(
     reads: calls('range'),
     writes: calls('put', 'deleteRange', 'txn'),
     compactions: calls('compaction'),
+    'accesses by users': material.accesses.length,
+    'calls denied': operations.filter(
+      ({ answer }) =>
+        answer?.kind === 'failed' && ['permissionDenied', 'authFailed'].includes(answer.reason),
+    ).length,
     'watch traces': watchTraces.length,
     'watch events': sum(watchTraces, ({ responses }) =>
       sum(responses, ({ events }) => events.length),

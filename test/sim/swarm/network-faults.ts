@@ -52,6 +52,7 @@ const COUNTED = {
   replay: 'messagesReplayed',
   reorder: 'messagesReordered',
   refuse: 'connectionsRefusedByLink',
+  invalidCertificate: 'certificatesRejected',
 } as const
 
 /** Returns how often these faults took effect, by kind. */

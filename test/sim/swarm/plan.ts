@@ -7,13 +7,16 @@
 
 import type { Tuning } from '../../../server/tuning.js'
 import { SeededRandom } from '../../model/random.js'
+import { forkRandom } from '../simulation/fork.js'
 import type { Stutter } from '../simulation/sim-clock.js'
+import { type AuthPlan, drawAuth } from '../users/auth-plan.js'
 import type { WorkPlan } from '../workloads/work-plan.js'
 import { drawFaults } from './draw-faults.js'
 import { drawDisks, drawLinks } from './draw-machines.js'
 import { drawMemberOptions, drawTuning } from './draw-members.js'
 import { drawWorkFor } from './draw-work.js'
 import type { BeyondPromise, Faults } from './fault-kinds.js'
+import { drawPeerTls, type PeerTlsPlan } from './peer-tls.js'
 import type { ResetPlan } from './reset-run.js'
 
 /** Options of all members, named as in `MemberOptions`. */
@@ -75,8 +78,15 @@ export interface Plan {
   readonly beyondPromise: BeyondPromise | null
   /** Replacements of the whole store. A run that has them has no other faults. */
   readonly resets?: ResetPlan
+  /** Users and changes to their permissions. Without it, authentication is disabled. */
+  readonly auth?: AuthPlan
+  /** Without it, members connect to each other in plain text. */
+  readonly peerTls?: PeerTlsPlan
 }
 
+/** Percentages of runs with authentication and with TLS, among those whose store is never lost. */
+const AUTH_PERCENT = 20
+const PEER_TLS_PERCENT = 25
 /** Percentage of runs that replace the store. */
 const RESET_PERCENT = 8
 /** Percentage of runs with faults beyond the guarantees. */
@@ -92,6 +102,19 @@ const UNCOMMITTED_VALUES_MIN = 4
 
 /** Draws the plan for a seed. */
 export function drawPlan(seed: number): Plan {
+  const plan = drawBasePlan(seed)
+  if (plan.resets !== undefined || plan.beyondPromise !== null) return plan
+  const auth = forkRandom(seed, 'auth plan')
+  const tls = forkRandom(seed, 'peer TLS plan')
+  return {
+    ...plan,
+    ...(auth.chance(AUTH_PERCENT / 100) && { auth: drawAuth(auth) }),
+    ...(tls.chance(PEER_TLS_PERCENT / 100) && { peerTls: drawPeerTls(tls) }),
+  }
+}
+
+/** Draws the plan for a seed, without authentication and TLS. */
+export function drawBasePlan(seed: number): Plan {
   const random = new SeededRandom(seed)
   // Each part has its own random source, so that a new draw in one does not change the others.
   const fork = () => new SeededRandom(random.between(0, 2 ** 48))

@@ -1,5 +1,6 @@
 /** Passes the records of a completed run to all checkers, and returns the first violation. */
 
+import { checkAccesses } from '../../check/access-rules.js'
 import { checkDoubleBarriers } from '../../check/check-double-barriers.js'
 import { type ClockBounds, checkLossNotifications } from '../../check/check-loss-notifications.js'
 import { checkRevisions } from '../../check/check-revisions.js'
@@ -55,6 +56,7 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
   const pipeline = checkPipeline({ operations, log: storeHistory.log ?? [], pipelined })
   const checks: (() => readonly Violation[])[] = [
     () => material.violations,
+    () => checkAccesses(material.accesses, committed),
     () => replayed.violations,
     () => checkRevisions(operations, storeHistory),
     () => pipeline.violations,

@@ -4,8 +4,9 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
+import { REVOCATIONS } from '../users/auth-plan.js'
 import { FAULT_KINDS, type FaultKind, type FaultSettings, type Faults } from './fault-kinds.js'
-import { drawPlan, type Plan } from './plan.js'
+import { drawBasePlan, type Plan } from './plan.js'
 import { runPlan } from './run-plan.js'
 
 const NONE = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, null])) as Faults
@@ -13,7 +14,7 @@ const NONE = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, null])) as Faul
 /** Creates the plan of a short run on fast links with these kinds of faults. */
 function shortPlan(seed: number, kinds: readonly FaultKind[], more: Partial<Plan> = {}): Plan {
   // A reset of the cluster is not one of the faults to test.
-  const { resets: _resets, ...drawn } = drawPlan(seed)
+  const { resets: _resets, ...drawn } = drawBasePlan(seed)
   const settings: FaultSettings = { everyMs: 700, forMs: 600, rate: 0.3 }
   const faults = { ...NONE, ...Object.fromEntries(kinds.map((kind) => [kind, settings])) }
   return {
@@ -29,6 +30,21 @@ function shortPlan(seed: number, kinds: readonly FaultKind[], more: Partial<Plan
     ...more,
   }
 }
+
+test('users are served and denied, and certificates accepted and rejected, alike in each run', async () => {
+  const plan = shortPlan(2, ['breakConnections'], {
+    safetyMs: 4_000,
+    auth: { users: 2, callsPerSecond: 10, changeEveryMs: 500, revocations: REVOCATIONS },
+    peerTls: { handshakeMsMean: 5, invalidCertificate: { everyMs: 1_500, forMs: 300, rate: 1 } },
+  })
+  const result = await runPlan(plan)
+  expect(result.violation).toBeUndefined()
+  expect(result.material['accesses by users']).toBeGreaterThan(0)
+  expect(result.material['calls denied']).toBeGreaterThan(0)
+  expect(result.material['TLS handshakes']).toBeGreaterThan(0)
+  expect(result.faults['invalidCertificate']).toBeGreaterThan(0)
+  expect(await runPlan(plan)).toEqual(result)
+}, 200_000)
 
 describe('the same plan', () => {
   test.each([1, 2, 3])(

@@ -17,6 +17,8 @@ import type { PipelineResult } from '../../check/pipeline-rules.js'
 import { checkSafeHalt } from '../../check/safe-halt.js'
 import { takeFirstBannedCall } from '../simulation/banned.js'
 import { Simulation } from '../simulation/simulation.js'
+import { ROOT_CREDENTIALS } from '../users/auth-plan.js'
+import { enableAuth, runUsers } from '../users/users.js'
 import { startWorkloads, type Workloads } from '../workloads/workloads.js'
 import { ClockSetup } from './clocks.js'
 import { startFaults } from './driver.js'
@@ -52,6 +54,9 @@ export class SimulationRun {
   readonly #firstViolation: FirstViolation
   readonly #fleet: Fleet
   readonly #clocks: ClockSetup
+  readonly #stoppingUsers = new AbortController()
+  /** Resolves once the users have stopped; undefined without authentication. */
+  #users: Promise<void> | undefined
   #workloads: Workloads | undefined
   #episodes: Episodes | undefined
   #longestUnavailableMs = 0
@@ -65,6 +70,8 @@ export class SimulationRun {
       members: plan.members,
       memberOptions: plan.member,
       tuning: plan.tuning,
+      peerTls: plan.peerTls,
+      credentials: plan.auth && ROOT_CREDENTIALS,
       observer: (machine) => this.#checkers.createObserver(machine),
     })
     this.#simulation.log.onLine = options.onLine
@@ -95,6 +102,7 @@ export class SimulationRun {
   async #runPhases(): Promise<void> {
     this.#configureNewNodes()
     await this.#simulation.runUntilSettled(this.#fleet.startFounders())
+    if (this.#plan.auth) await this.#enableAuth()
     const workloads = this.#startWork()
     const space = new SpaceReclaimer(this.#fleet, workloads.recorder, (error) =>
       this.#firstViolation.reportCrash(error),
@@ -116,6 +124,8 @@ export class SimulationRun {
     await this.#simulation.runUntilSettled(this.#episodes.end(), SHUTDOWN_TIMEOUT_MS)
     this.#simulation.network.healAll()
     this.#fleet.cancelRestartDelays()
+    this.#stoppingUsers.abort()
+    if (this.#users) await this.#simulation.runUntilSettled(this.#users, SHUTDOWN_TIMEOUT_MS)
     const calm = isWithinPromise(this.#plan)
       ? await this.#checkLiveness(workloads)
       : await this.#aftermath()
@@ -124,6 +134,13 @@ export class SimulationRun {
     await this.#simulation.runUntilSettled(workloads.close(), SHUTDOWN_TIMEOUT_MS)
     this.#fleet.stop()
     if (!this.#hasViolation()) await this.#runCheckers(workloads, calm)
+  }
+
+  async #enableAuth(): Promise<void> {
+    await this.#simulation.runUntilSettled(enableAuth(this.#fleet.operatorClient()))
+    await this.#simulation.until('all members to enable authentication', () =>
+      this.#simulation.machines.every(({ member }) => member?.authentication.isEnabled),
+    )
   }
 
   async #checkLiveness(workloads: Workloads): Promise<CalmPeriod | undefined> {
@@ -161,6 +178,14 @@ export class SimulationRun {
       },
     }
     this.#workloads = startWorkloads(workloadEnvironment, this.#plan.work)
+    const { auth } = this.#plan
+    if (auth)
+      this.#users = runUsers(
+        auth,
+        workloadEnvironment,
+        this.#workloads,
+        this.#stoppingUsers.signal,
+      ).catch((error: unknown) => this.#firstViolation.reportCrash(error))
     return this.#workloads
   }
 
@@ -249,6 +274,7 @@ export class SimulationRun {
       faults: { ...this.#episodes?.counts, ...countNetworkFaults(this.#simulation) },
       material: {
         ...(work && countMaterial(work.operations, work.material)),
+        'TLS handshakes': this.#simulation.network.counts.get('handshakes'),
         ...countSessionMaterial(this.#checkers, this.#pipeline),
       },
       lockOverlap: measureOverlap(work?.material.locks.grants ?? []),

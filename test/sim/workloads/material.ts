@@ -1,5 +1,6 @@
 /** What the workloads record for the checkers. */
 
+import type { AccessRecord } from '../../check/access-rules.js'
 import type { ClientWatchRecord } from '../../check/client-watch.js'
 import type { CronCall } from '../../check/cron-rules.js'
 import type { DoubleBarrierRecord } from '../../check/double-barrier-record.js'
@@ -64,6 +65,8 @@ export class Material {
   readonly groups = { stays: [] as GroupMemberRecord[], views: [] as GroupObserverRecord[] }
   /** Calls to cron handlers. */
   readonly cronCalls: CronCall[] = []
+  /** Successful calls and watch events of users with few permissions. */
+  readonly accesses: AccessRecord[] = []
   /** Violations found by the workloads themselves, such as a response without a request. */
   readonly violations: Violation[] = []
   /** Open watchers. */

@@ -35,7 +35,7 @@ export interface WorkloadEnvironment {
 
 /** A process that runs a client. */
 export interface WorkloadProcess {
-  connect(options: Pick<ConnectOptions, 'pipeline' | 'sessionTtlSeconds'>): Client
+  connect(options: Pick<ConnectOptions, 'pipeline' | 'sessionTtlSeconds' | 'auth'>): Client
   /** Kills the process; absent if that is not possible. */
   readonly kill?: () => void
 }
