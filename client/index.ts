@@ -30,6 +30,7 @@ export type {
 } from './calls/telemetry.js'
 export { Client, connect } from './client.js'
 export type { DiscoveryOptions } from './connection/discovery.js'
+export type { TokenCredentials } from './connection/fixed-token.js'
 export type { TlsSettings } from './connection/tls-settings.js'
 export type { Credentials } from './connection/tokens.js'
 export { ConclaveError, type ConclaveErrorOptions, type ErrorCode, type Intent } from './errors.js'

@@ -142,7 +142,8 @@ function createTokenTimeoutError(): RpcError {
   return new RpcError(Status.DEADLINE_EXCEEDED, 'the token request timed out', true)
 }
 
-function withToken(options: CallOptions, { text }: Token): CallOptions {
+/** Adds a token to the metadata of a call. */
+export function withToken(options: CallOptions, { text }: Token): CallOptions {
   return text === undefined
     ? options
     : { ...options, metadata: { ...options.metadata, token: text } }

@@ -1,6 +1,7 @@
 /** Checks the names and types of client options. */
 
 import type { DiscoveryOptions } from '../connection/discovery.js'
+import type { TokenCredentials } from '../connection/fixed-token.js'
 import type { TlsSettings } from '../connection/tls-settings.js'
 import type { Credentials } from '../connection/tokens.js'
 import { describeValue } from '../describe-value.js'
@@ -32,7 +33,11 @@ const OPTIONS: Known<keyof ConnectOptions> = {
   random: true,
 }
 const DISCOVERY: Known<keyof DiscoveryOptions> = { domain: true, name: true }
-const AUTH: Known<keyof Credentials> = { username: true, password: true }
+const AUTH: Known<keyof Credentials | keyof TokenCredentials> = {
+  username: true,
+  password: true,
+  token: true,
+}
 const RETRY: Known<keyof RetryOptions> = {
   attemptsMax: true,
   backoffMinMs: true,

@@ -5,6 +5,7 @@
 
 import type { ConnectionOptions } from '../connection/connection.js'
 import { Discovery, type DiscoveryOptions } from '../connection/discovery.js'
+import { type TokenCredentials, withFixedToken } from '../connection/fixed-token.js'
 import { RETRY_DEFAULT, type RetryBounds } from '../connection/retry.js'
 import {
   readTlsFromEnvironment,
@@ -65,8 +66,8 @@ export interface ConnectOptions {
   readonly discovery?: DiscoveryOptions
   /** Interval for updating the endpoints from the member list, in milliseconds. Default: never. */
   readonly syncIntervalMs?: number
-  /** Credentials, or false to ignore those in the environment. (`USER`, `PASSWORD`) */
-  readonly auth?: Credentials | false
+  /** Name and password, a token, or false to ignore the environment. (`USER`, `PASSWORD`) */
+  readonly auth?: Credentials | TokenCredentials | false
   /**
    * TLS options for `https` endpoints, or true for TLS with the CA certificates that Node trusts.
    * (`CACERT`, `CERT`, `KEY`, `INSECURE_SKIP_TLS_VERIFY`, `INSECURE_TRANSPORT`)
@@ -183,7 +184,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
   const tls =
     options.tls === undefined ? readTlsFromEnvironment(settings) : toTlsOptions(options.tls)
   const found = findEndpoints(options, settings, tls)
-  const transport = given ?? new GrpcTransport()
+  const { transport, credentials } = resolveAuth(options, given ?? new GrpcTransport(), settings)
   const time = (name: keyof ConnectOptions & `${string}Ms`, variable: string, defaultMs: number) =>
     checkPositiveMs(options[name] ?? settings.readDurationMs(variable) ?? defaultMs, name)
   if (options.tls && given === undefined && Array.isArray(found)) assertTlsIsUsed(found)
@@ -212,7 +213,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
       options.syncIntervalMs === undefined
         ? undefined
         : checkPositiveMs(options.syncIntervalMs, 'syncIntervalMs'),
-    credentials: resolveCredentials(options.auth, settings),
+    credentials,
     requireLeader: options.requireLeader ?? false,
     retry: resolveRetry(options.retry ?? {}),
     pipeline: resolvePipeline(options),
@@ -286,6 +287,18 @@ function describeEndpoints(endpoints: unknown): string {
 function assertTlsIsUsed(addresses: readonly string[]): void {
   if (addresses.some((address) => !parseAddress(address).secure))
     throw invalidArgument('With tls, every endpoint must begin with https:// or have no scheme.')
+}
+
+function resolveAuth(
+  { auth }: ConnectOptions,
+  transport: Transport,
+  settings: EnvironmentVariables,
+) {
+  if (!auth || !('token' in auth))
+    return { transport, credentials: resolveCredentials(auth, settings) }
+  if ('username' in auth || 'password' in auth)
+    throw invalidArgument('Set either auth.token, or auth.username and auth.password.')
+  return { transport: withFixedToken(transport, auth.token), credentials: undefined }
 }
 
 function resolveCredentials(auth: Credentials | false | undefined, settings: EnvironmentVariables) {
