@@ -1,8 +1,10 @@
 /** The context in which a client command runs: its flags, a client, printers and the terminal. */
 
+import type { Readable } from 'node:stream'
 import type { Client } from '../../client/index.js'
-import { CliError, ExitCode } from './cli-error.js'
+import { unsupportedFormat } from './cli-error.js'
 import { createClient } from './create-client.js'
+import { isPasswordMissing } from './credentials.js'
 import type { GlobalOptions } from './global-options.js'
 import type { ClusterPrinter, Line, Printer } from './output.js'
 import { fieldsPrinter } from './output-fields.js'
@@ -14,10 +16,11 @@ import {
 } from './output-membership.js'
 import { createSimplePrinter } from './output-simple.js'
 import { tablePrinter } from './output-table.js'
+import { promptForPassword } from './password-input.js'
 
 /** Standard streams and environment. `process` in production. */
 export interface Terminal {
-  readonly stdin: NodeJS.ReadableStream
+  readonly stdin: Readable
   readonly stdout: NodeJS.WritableStream
   readonly stderr: NodeJS.WritableStream
   readonly env: NodeJS.ProcessEnv
@@ -25,10 +28,10 @@ export interface Terminal {
 
 /** The context of one command. */
 export class CliContext {
-  readonly options: GlobalOptions
   readonly terminal: Terminal
   /** Words after `--`. Undefined if the command line has no `--`. */
   readonly afterDashes: readonly string[] | undefined
+  #options: GlobalOptions
   #client: Client | undefined
   #isClosed = false
 
@@ -37,9 +40,21 @@ export class CliContext {
     terminal: Terminal,
     afterDashes: readonly string[] | undefined,
   ) {
-    this.options = options
+    this.#options = options
     this.terminal = terminal
     this.afterDashes = afterDashes
+  }
+
+  /** The global flags. */
+  get options(): GlobalOptions {
+    return this.#options
+  }
+
+  /** Prompts for the password of `--user` if the flags have none. Call it before {@link client}. */
+  async askForMissingPassword(): Promise<void> {
+    if (!isPasswordMissing(this.#options)) return
+    const password = await promptForPassword(this.terminal, 'Password: ')
+    this.#options = { ...this.#options, password }
   }
 
   /** Client for `--endpoints`, created on first use. */
@@ -55,14 +70,16 @@ export class CliContext {
    * @throws {CliError} if the format is not supported.
    */
   get printer(): Printer {
-    if (this.options.writeOut === 'table')
-      throw new CliError(ExitCode.BAD_FEATURE, 'table not supported as output format')
-    return this.#printer()
+    const { writeOut, hex = false } = this.options
+    if (writeOut === 'simple') return createSimplePrinter(hex)
+    if (writeOut === 'fields') return fieldsPrinter
+    if (writeOut === 'json') return jsonPrinter
+    throw unsupportedFormat(writeOut)
   }
 
   /** Like {@link printer}, for lists of members and endpoints. */
   get clusterPrinter(): ClusterPrinter {
-    return this.options.writeOut === 'table' ? tablePrinter : this.#printer()
+    return this.options.writeOut === 'table' ? tablePrinter : this.printer
   }
 
   /** Like {@link printer}, for membership changes. */
@@ -70,9 +87,7 @@ export class CliContext {
     const { writeOut } = this.options
     if (writeOut === 'simple') return simpleMembershipPrinter
     if (writeOut === 'json') return jsonMembershipPrinter
-    if (writeOut === 'table' || writeOut === 'fields')
-      throw new CliError(ExitCode.BAD_FEATURE, `${writeOut} not supported as output format`)
-    throw new CliError(ExitCode.BAD_FEATURE, 'unsupported output format')
+    throw unsupportedFormat(writeOut)
   }
 
   /** Writes lines to standard output. */
@@ -101,14 +116,6 @@ export class CliContext {
   close(): void {
     this.#isClosed = true
     this.#client?.close()
-  }
-
-  #printer(): Printer {
-    const { writeOut, hex = false } = this.options
-    if (writeOut === 'simple') return createSimplePrinter(hex)
-    if (writeOut === 'fields') return fieldsPrinter
-    if (writeOut === 'json') return jsonPrinter
-    throw new CliError(ExitCode.BAD_FEATURE, 'unsupported output format')
   }
 
   #write(stream: NodeJS.WritableStream, lines: readonly Line[]): void {

@@ -33,11 +33,26 @@ export function badArguments(message: string): CliError {
   return new CliError(ExitCode.BAD_ARGUMENTS, message)
 }
 
+/** Creates the error for a value of `--write-out` that the command does not support. */
+export function unsupportedFormat(format: string): CliError {
+  const isKnown = format === 'table' || format === 'fields'
+  const message = isKnown ? `${format} not supported as output format` : 'unsupported output format'
+  return new CliError(ExitCode.BAD_FEATURE, message)
+}
+
+/** Whether the server has rejected the name and password. etcdctl exits with code 2 for this. */
+export function isLoginFailure({ etcd }: ConclaveError): boolean {
+  return /^(etcdserver|auth): authentication failed/.test(etcd?.text ?? '')
+}
+
 /** Converts an error from the client. Rethrows errors of any other kind. */
 export function toCliError(error: unknown, exitCode: number = ExitCode.ERROR): CliError {
   if (error instanceof CliError) return error
-  if (error instanceof ConclaveError) return new CliError(exitCode, formatError(error))
-  throw error
+  if (!(error instanceof ConclaveError)) throw error
+  return new CliError(
+    isLoginFailure(error) ? ExitCode.BAD_CONNECTION : exitCode,
+    formatError(error),
+  )
 }
 
 /** Formats an error with etcdctl's text, followed by details where that text is vague. */

@@ -4,21 +4,43 @@ import type { Command } from 'commander'
 import { parseCount } from '../go-values.js'
 import { CLUSTER_VERSION, CONCLAVE_VERSION } from '../version.js'
 import { alarmDisarm, alarmList } from './alarm.js'
+import { authDisable, authEnable, authStatus } from './auth.js'
 import type { Action } from './cli-context.js'
 import { ExitCode } from './cli-error.js'
 import { compaction } from './compaction.js'
 import { addDelFlags, del } from './del.js'
-import { createFlagParser } from './flag-values.js'
+import { createFlagParser, createSwitch } from './flag-values.js'
 import { addGetFlags, get } from './get.js'
 import { leaseGrant, leaseKeepAlive, leaseList, leaseRevoke, leaseTimeToLive } from './lease.js'
 import { memberAdd, memberList, memberPromote, memberRemove, memberUpdate } from './member.js'
 import { addPutFlags, put } from './put.js'
+import {
+  roleAdd,
+  roleDelete,
+  roleGet,
+  roleGrantPermission,
+  roleList,
+  roleRevokePermission,
+} from './role.js'
 import { txn } from './txn.js'
+import {
+  userAdd,
+  userDelete,
+  userGet,
+  userGrantRole,
+  userList,
+  userPasswd,
+  userRevokeRole,
+} from './user.js'
 import { addWatchFlags, watch } from './watch.js'
 
-/** Creates the handler that runs an action with the parsed command line. */
+/**
+ * Creates the handler that runs an action with the parsed command line. The handler first prompts
+ * for a missing password of `--user`, unless `skipsPrompt` is set.
+ */
 export type Runner = <Options>(
   action: Action<Options>,
+  settings?: { readonly skipsPrompt: boolean },
 ) => (words: string[], flags: unknown, command: Command) => Promise<void>
 
 const CLUSTER_FLAG = ['--cluster', 'Use all members of the cluster, not only --endpoints'] as const
@@ -61,7 +83,17 @@ export function addClientCommands(program: Command, run: Runner): void {
   const alarm = addGroup('alarm', 'Manage alarms')
   add(alarm, 'list', '[options]', 'List the alarms').action(run(alarmList))
   add(alarm, 'disarm', '[options]', 'Disarm all alarms').action(run(alarmDisarm))
-  add(program, 'version', '[options]', 'Print the version').action(run(version))
+  add(program, 'version', '[options]', 'Print the version').action(
+    run(version, { skipsPrompt: true }),
+  )
+
+  program.commandsGroup('Authentication:')
+  const auth = addGroup('auth', 'Enable or disable authentication')
+  add(auth, 'enable', '[options]', 'Enable authentication').action(run(authEnable))
+  add(auth, 'disable', '[options]', 'Disable authentication').action(run(authDisable))
+  add(auth, 'status', '[options]', 'Print whether it is enabled').action(run(authStatus))
+  addUserCommands(add, addGroup('user', 'Manage users'), run)
+  addRoleCommands(add, addGroup('role', 'Manage roles and their permissions'), run)
 }
 
 type AddSubcommand = (parent: Command, name: string, usage: string, text: string) => Command
@@ -130,6 +162,45 @@ function addEndpointCommands(add: AddSubcommand, endpoint: Command, run: Runner)
     .option(...CLUSTER_FLAG)
     .option('--rev <n>', 'Hash up to this revision', createFlagParser('rev', parseCount))
     .action(run(loadOnRun(async () => (await import('./endpoint.js')).endpointHashKv)))
+}
+
+function addUserCommands(add: AddSubcommand, user: Command, run: Runner): void {
+  const interactive = createSwitch(
+    '--interactive',
+    'With =false, read the password from standard input without prompts',
+  ).default(true, 'true')
+  add(user, 'add', '[options] <name[:password]>', 'Add a user')
+    .addOption(interactive)
+    .option('--new-user-password <password>', 'Password of the new user')
+    .addOption(createSwitch('--no-password', 'Allow authentication only by client certificate'))
+    .action(run(userAdd, { skipsPrompt: true }))
+  add(user, 'delete', '<name>', 'Delete a user').action(run(userDelete))
+  add(user, 'get', '[options] <name>', 'Print the roles of a user')
+    .option('--detail', 'Print the permissions of each role')
+    .action(run(userGet))
+  add(user, 'list', '[options]', 'List all users').action(run(userList))
+  add(user, 'passwd', '[options] <name>', 'Change the password of a user')
+    .addOption(interactive)
+    .action(run(userPasswd, { skipsPrompt: true }))
+  add(user, 'grant-role', '<name> <role>', 'Grant a role to a user').action(run(userGrantRole))
+  add(user, 'revoke-role', '<name> <role>', 'Revoke a role from a user').action(run(userRevokeRole))
+}
+
+function addRoleCommands(add: AddSubcommand, role: Command, run: Runner): void {
+  const addWithRange = (name: string, usage: string, text: string) =>
+    add(role, name, `[options] ${usage} <key> [range_end]`, text)
+      .option('--prefix', 'All keys that start with <key>')
+      .option('--from-key', 'All keys that are greater than or equal to <key>')
+  add(role, 'add', '<name>', 'Add a role').action(run(roleAdd))
+  add(role, 'delete', '<name>', 'Delete a role').action(run(roleDelete))
+  add(role, 'get', '<name>', 'Print the permissions of a role').action(run(roleGet))
+  add(role, 'list', '[options]', 'List all roles').action(run(roleList))
+  addWithRange('grant-permission', '<name> <type>', 'Grant read, write or readwrite').action(
+    run(roleGrantPermission),
+  )
+  addWithRange('revoke-permission', '<name>', 'Revoke a permission').action(
+    run(roleRevokePermission),
+  )
 }
 
 const version: Action<unknown> = async (context) => {

@@ -41,7 +41,11 @@ test.each([
   ],
   [
     ['get', 'foo', '--hex=true', '--prefix=false'],
-    ['get', 'foo', '--hex'],
+    ['get', 'foo', '--hex=true'],
+  ],
+  [
+    ['user', 'add', '--interactive', 'a', '--new-user-password', '-wx'],
+    ['user', 'add', '--interactive=true', 'a', '--new-user-password=-wx'],
   ],
   [
     ['ge', 'foo'],

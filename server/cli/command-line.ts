@@ -40,7 +40,9 @@ export function readCommandLine(root: Command, words: readonly string[]): Comman
       if (flag.needsValue) {
         i++
         if (i >= before.length) throw createMissingValueError(word)
-        args.push(before[i]!)
+        const value = before[i]!
+        // Commander would take a separate value such as the password `-wx` for a global flag.
+        args.push(value.startsWith('-') ? `${args.pop()}=${value}` : value)
       }
     } else if (word === 'help' && command === root && command.commands.length > 0) {
       args.push(word)
@@ -79,6 +81,7 @@ function readFlag(command: Command, word: string): Flag {
       : { args: [`${long}=${value}`], needsValue: false }
   }
   const isOn = value === undefined || createFlagParser(long.slice(2), parseBool)(value)
+  if (option.optional) return { args: [`${long}=${isOn}`], needsValue: false }
   return { args: isOn ? [long] : [], needsValue: false }
 }
 

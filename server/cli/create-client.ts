@@ -2,7 +2,8 @@
 
 import { readFileSync } from 'node:fs'
 import { type Client, ConclaveError, connect, type TlsOptions } from '../../client/index.js'
-import { CliError, ExitCode, formatError } from './cli-error.js'
+import { badArguments, CliError, ExitCode, formatError } from './cli-error.js'
+import { toCredentials } from './credentials.js'
 import type { GlobalOptions } from './global-options.js'
 
 /**
@@ -16,15 +17,13 @@ export function createClient(
 ): Client {
   if (endpoints.length === 0)
     throw new CliError(ExitCode.BAD_CONNECTION, 'etcdclient: no available endpoints')
-  const tls: TlsOptions = {
-    ...(options.cacert !== undefined && { ca: readPem(options.cacert) }),
-    ...(options.cert !== undefined && { cert: readPem(options.cert) }),
-    ...(options.key !== undefined && { key: readPem(options.key) }),
-  }
-  const isTls = Object.keys(tls).length > 0
+  const tls = readTlsOptions(options)
+  // As in etcdctl, the scheme `http` overrides the TLS flags.
+  const isTls = tls !== undefined && !endpoints.every((endpoint) => endpoint.startsWith('http://'))
   try {
     return connect({
-      endpoints: isTls ? endpoints.map(withHttps) : endpoints,
+      endpoints: isTls ? endpoints.map((one) => one.replace(/^unix:/, 'unixs:')) : endpoints,
+      auth: toCredentials(options),
       // Opening a pipeline costs more than the single call that most commands make.
       pipeline: 'off',
       timeoutMs: options.commandTimeout,
@@ -44,11 +43,19 @@ export function createClient(
   }
 }
 
-function withHttps(endpoint: string): string {
-  return endpoint.includes('://') ? endpoint : `https://${endpoint}`
+/** Returns undefined if no flag asks for TLS. */
+function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
+  const tls: TlsOptions = {
+    ...(options.cacert !== undefined && { ca: readPem('cacert', options.cacert) }),
+    ...(options.cert !== undefined && { cert: readPem('cert', options.cert) }),
+    ...(options.key !== undefined && { key: readPem('key', options.key) }),
+    ...(options.insecureSkipTlsVerify && { insecureSkipVerify: true }),
+  }
+  return Object.keys(tls).length > 0 || options.insecureTransport === false ? tls : undefined
 }
 
-function readPem(path: string): Uint8Array {
+function readPem(flag: string, path: string): Uint8Array {
+  if (path === '') throw badArguments(`empty string is passed to --${flag} option`)
   try {
     return readFileSync(path)
   } catch (error) {

@@ -12,7 +12,7 @@ import { AlarmAction } from '../../client/wire/generated/rpc.js'
 import type { Method } from '../../client/wire/method.js'
 import { Cluster, KV, Maintenance } from '../../client/wire/methods.js'
 import type { Action, CliContext } from './cli-context.js'
-import { CliError, ExitCode, formatError } from './cli-error.js'
+import { CliError, ExitCode, formatError, isLoginFailure } from './cli-error.js'
 import { createClient } from './create-client.js'
 import { ALARM_NAMES, type EndpointAnswer, type EndpointHealth } from './output.js'
 import { formatHealth } from './output-simple.js'
@@ -114,6 +114,7 @@ async function queryEndpoints<Request, Response>(
   )
   for (const [i, endpoint] of endpoints.entries()) {
     const result = results[i]!
+    if (result instanceof ConclaveError && isLoginFailure(result)) throw result
     if (result instanceof ConclaveError) errors.push([endpoint, formatError(result)])
     else answers.push({ endpoint, response: result as Response })
   }

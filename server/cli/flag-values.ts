@@ -1,6 +1,7 @@
 /** Parsers for the values of client flags, with etcdctl's error messages. */
 
-import { GoSyntaxError, parseDurationMs } from '../go-values.js'
+import { Option } from 'commander'
+import { GoSyntaxError, parseBool, parseDurationMs } from '../go-values.js'
 import { CliError, ExitCode } from './cli-error.js'
 
 /** Wraps a parser so that its errors name the flag and the value. */
@@ -14,6 +15,26 @@ export function createFlagParser<T>(name: string, parse: (text: string) => T): (
       throw new CliError(ExitCode.ERROR, message)
     }
   }
+}
+
+/**
+ * Creates a switch that keeps its value, so that `--flag=false` overrides a default or a variable.
+ * Commander's own switches can only be turned on, and it takes `--no-x` for the opposite of `--x`.
+ */
+export function createSwitch(flag: string, description: string): Option {
+  const option = new Option(flag, description)
+  option.optional = true
+  option.negate = false
+  return option.argParser((text) => {
+    try {
+      return parseBool(text)
+    } catch (error) {
+      if (!(error instanceof GoSyntaxError)) throw error
+      // Values from the command line have already been checked.
+      const message = `invalid value "${text}" for ${option.envVar}: ${error.message}`
+      throw new CliError(ExitCode.ERROR, message)
+    }
+  })
 }
 
 /** Parses a timeout or interval, in milliseconds. @throws {GoSyntaxError} */

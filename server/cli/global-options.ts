@@ -1,9 +1,12 @@
 /** The flags that all client commands accept. */
 
 import { type Command, Option } from 'commander'
-import { GoSyntaxError, parseBool } from '../go-values.js'
-import { CliError, ExitCode } from './cli-error.js'
-import { createFlagParser, parseEndpoints, parsePositiveDurationMs } from './flag-values.js'
+import {
+  createFlagParser,
+  createSwitch,
+  parseEndpoints,
+  parsePositiveDurationMs,
+} from './flag-values.js'
 
 /** The parsed flags. Times are in milliseconds. */
 export interface GlobalOptions {
@@ -17,14 +20,19 @@ export interface GlobalOptions {
   readonly cacert?: string
   readonly cert?: string
   readonly key?: string
+  readonly insecureTransport?: boolean
+  readonly insecureSkipTlsVerify?: boolean
+  readonly user?: string
+  readonly password?: string
+  readonly authJwtToken?: string
 }
 
 const ENDPOINTS = '127.0.0.1:2379'
 const DIAL_TIMEOUT_MS = 2_000
 const COMMAND_TIMEOUT_MS = 5_000
 
-/** Adds the flags to the program. Each is also read from `ETCDCTL_<FLAG>`. */
-export function addGlobalOptions(program: Command): void {
+/** Adds the flags to the program. Each is also read from `ETCDCTL_<FLAG>`, unless that is empty. */
+export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}): void {
   const duration = (name: string) => createFlagParser(name, parsePositiveDurationMs)
   const options = [
     new Option('--endpoints <list>', 'Comma-separated client URLs of members')
@@ -34,7 +42,7 @@ export function addGlobalOptions(program: Command): void {
       'simple',
       'simple',
     ),
-    new Option('--hex', 'Print keys and values as \\xNN'),
+    createSwitch('--hex', 'Print keys and values as \\xNN'),
     new Option('--dial-timeout <time>', 'Timeout for connecting')
       .argParser(duration('dial-timeout'))
       .default(DIAL_TIMEOUT_MS, '2s'),
@@ -52,21 +60,24 @@ export function addGlobalOptions(program: Command): void {
     new Option('--cacert <file>', 'CA certificates to verify servers with'),
     new Option('--cert <file>', 'Client certificate'),
     new Option('--key <file>', 'Private key of the client certificate'),
+    createSwitch(
+      '--insecure-transport',
+      'With =false, use TLS for endpoints without a scheme',
+    ).default(true, 'true'),
+    createSwitch('--insecure-skip-tls-verify', 'Use TLS, but accept any server certificate'),
+    new Option('--user <name[:password]>', 'User to log in as; prompts for a missing password'),
+    new Option('--password <password>', 'Password of --user, whose name may then contain colons'),
+    new Option('--auth-jwt-token <token>', 'Token to send instead of logging in'),
   ]
   for (const option of options) {
-    option.env(`ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`)
-    program.addOption(option)
+    const variable = `ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`
+    if (trimCarriageReturn(env[variable] ?? '') !== '') option.env(variable)
+    const parse = option.parseArg ?? String
+    program.addOption(option.argParser((text) => parse(trimCarriageReturn(text), undefined)))
   }
 }
 
-/** Applies the value of `ETCDCTL_HEX`. Commander turns a switch on for any value, even `false`. */
-export function applyHexVariable(options: GlobalOptions, env: NodeJS.ProcessEnv): GlobalOptions {
-  const text = env['ETCDCTL_HEX']
-  if (text === undefined || text === '' || !options.hex) return options
-  try {
-    return { ...options, hex: parseBool(text) }
-  } catch (error) {
-    if (!(error instanceof GoSyntaxError)) throw error
-    throw new CliError(ExitCode.ERROR, `invalid value "${text}" for ETCDCTL_HEX: ${error.message}`)
-  }
+/** Removes the character that a script or env file with CRLF line breaks leaves after a value. */
+function trimCarriageReturn(text: string): string {
+  return text.replace(/\r$/, '')
 }

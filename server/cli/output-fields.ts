@@ -84,10 +84,12 @@ export const fieldsPrinter: Printer = {
     ]),
 }
 
-function formatHeader(head: ResponseHeader | undefined): string[] {
+/** Formats a response header. With `isHex`, the ids are hexadecimal. */
+export function formatHeader(head: ResponseHeader | undefined, isHex = false): string[] {
+  const radix = isHex ? 16 : 10
   return formatFields({
-    ClusterID: head?.clusterId ?? 0n,
-    MemberID: head?.memberId ?? 0n,
+    ClusterID: (head?.clusterId ?? 0n).toString(radix),
+    MemberID: (head?.memberId ?? 0n).toString(radix),
     Revision: head?.revision ?? 0,
     RaftTerm: head?.raftTerm ?? 0,
   })

@@ -168,7 +168,9 @@ export function omitEmptyFields(object: { readonly [name: string]: Json | undefi
 }
 
 /** Returns undefined for an empty list. */
-function omitEmptyList<Item extends Json>(items: readonly Item[]): readonly Item[] | undefined {
+export function omitEmptyList<Item extends Json>(
+  items: readonly Item[],
+): readonly Item[] | undefined {
   return items.length === 0 ? undefined : items
 }
 

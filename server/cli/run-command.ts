@@ -6,17 +6,18 @@ import type { Terminal } from './cli-context.js'
 import { CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './client-commands.js'
 import { type CommandLine, readCommandLine } from './command-line.js'
-import { addGlobalOptions, applyHexVariable, type GlobalOptions } from './global-options.js'
+import { addGlobalOptions, type GlobalOptions } from './global-options.js'
 
 /** Runs the command in `args`. Returns the exit code. */
 export async function runCommand(args: readonly string[], terminal: Terminal): Promise<number> {
   let exitCode: number = ExitCode.SUCCESS
   let line: CommandLine | undefined
-  const run: Runner = (action) => async (words, flags, command) => {
+  const run: Runner = (action, settings) => async (words, flags, command) => {
     const { CliContext } = await import('./cli-context.js')
-    const options = applyHexVariable(command.optsWithGlobals<GlobalOptions>(), terminal.env)
+    const options = command.optsWithGlobals<GlobalOptions>()
     const context = new CliContext(options, terminal, line?.afterDashes)
     try {
+      if (!settings?.skipsPrompt) await context.askForMissingPassword()
       exitCode = (await action(context, words, flags as never)) ?? ExitCode.SUCCESS
     } finally {
       context.close()
@@ -25,6 +26,7 @@ export async function runCommand(args: readonly string[], terminal: Terminal): P
   const program = createProgram(run, (code) => {
     exitCode = code
   })
+  addGlobalOptions(program, terminal.env)
   try {
     line = readCommandLine(program, args)
     if (line.command.commands.length > 0 && line.isPlainCommand) line.command.outputHelp()
@@ -82,7 +84,6 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
       onUpEnd(await upCommand(options))
     })
   addClientCommands(program, run)
-  addGlobalOptions(program)
   return program
 }
 

@@ -13,7 +13,7 @@ import { Cluster } from '../../client/wire/methods.js'
 import { parseCount, quote } from '../go-values.js'
 import { runChild } from './child.js'
 import type { Action, CliContext } from './cli-context.js'
-import { badArguments, CliError, ExitCode, formatError } from './cli-error.js'
+import { badArguments, CliError, ExitCode, formatError, isLoginFailure } from './cli-error.js'
 import { readCommandLine } from './command-line.js'
 import { createFlagParser } from './flag-values.js'
 import { LineReader } from './line-reader.js'
@@ -74,7 +74,7 @@ async function printEvents(
   } catch (error) {
     // With `-i`, the command closes the client when its input ends. It then reports the end of the
     // input, not the errors that this causes.
-    if (!(error instanceof ConclaveError) || context.isClosed) throw error
+    if (!(error instanceof ConclaveError) || context.isClosed || isLoginFailure(error)) throw error
     throw reportCanceled(context, formatWatchError(error))
   }
   throw new CliError(ExitCode.INTERRUPTED, 'watch is canceled by the server')
