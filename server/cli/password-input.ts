@@ -43,6 +43,9 @@ export async function readPassword(input: Readable): Promise<string> {
   const line = await readLine(input, terminal === undefined ? addPipedByte : addTypedByte).finally(
     () => terminal?.setRawMode(false),
   )
+  // Node reads ahead after a pause within a `data` event, and an open pipe would then keep the
+  // process alive. Another pause outside of the event stops the reading.
+  input.resume().pause()
   if (line.length > LINE_BYTES_MAX)
     throw badArguments(`the password on standard input is longer than ${LINE_BYTES_MAX} bytes`)
   if (!isUtf8(line) || line.includes(0))
