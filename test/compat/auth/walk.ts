@@ -1,0 +1,91 @@
+/** Runs a list of commands on two servers, and compares the output and exit code of each. */
+
+import { expect } from '@jest/globals'
+import { COMMAND, OUR_COMMAND, ProcessCluster } from '../../process/process-cluster.js'
+import { normalizeOutput, RunningCommand, run, type Tool } from '../command-run.js'
+import { endpointsFlag } from '../compared-clusters.js'
+import { findTool } from '../find-tool.js'
+
+/** Our command. */
+export const conclave: Tool = { program: process.execPath, first: [COMMAND] }
+
+/** Returns etcdctl, or undefined if it is not installed. */
+export function findEtcdctl(): Tool | undefined {
+  const program = findTool('etcdctl', 'ETCDCTL_BIN')
+  return program === undefined ? undefined : { program, first: [] }
+}
+
+/** Whether a program reports version 3.4 when it is run with the argument. */
+export async function isVersion34(program: string, argument: string): Promise<boolean> {
+  return /version: 3\.4\./i.test((await run({ program, first: [] }, [argument])).stdout)
+}
+
+/** Starts one member that hashes passwords quickly. */
+export function startMember(server = OUR_COMMAND): Promise<ProcessCluster> {
+  return ProcessCluster.start(1, { server, flags: ['--bcrypt-cost=4'] })
+}
+
+/**
+ * A command line and a part of its result, which consists of stdout, stderr and `exit <code>`. In
+ * the line, `""` is an empty word and `$lease` is the id of the last lease that was granted.
+ */
+export type Step = readonly [line: string, expected: string, options?: StepOptions]
+
+interface StepOptions {
+  readonly stdin?: string
+  readonly env?: NodeJS.ProcessEnv
+  /** Kills the command after it has printed this number of lines. */
+  readonly lines?: number
+  /** A part of the result with version 3.4, if that differs from 3.7. */
+  readonly in34?: string
+}
+
+/** A tool and the server that it talks to. */
+export class Side {
+  #lease = ''
+
+  constructor(
+    readonly tool: Tool,
+    readonly cluster: ProcessCluster,
+  ) {}
+
+  /** Runs a command line. Resolves with its result; see {@link Step}. */
+  async run(line: string, { stdin = '', env, lines }: StepOptions = {}): Promise<string> {
+    const words = line
+      .split(' ')
+      .map((word) => word.replace('""', '').replace('$lease', this.#lease))
+    const command = new RunningCommand(
+      this.tool,
+      [endpointsFlag(this.cluster.endpoints), ...words],
+      env,
+    )
+    command.write(stdin)
+    command.endInput()
+    if (lines !== undefined) await command.waitForLines(lines).then(() => command.signal('SIGKILL'))
+    const { stdout, stderr, code } = await command.ended
+    this.#lease = /^lease (\w+) granted/.exec(stdout)?.[1] ?? this.#lease
+    // etcdctl runs stty to hide a password, even if its input is a pipe.
+    const errors = stderr.replace(/^\S*stty: .*\n/gm, '')
+    return normalizeOutput(`${stdout}${errors}exit ${code}`)
+  }
+}
+
+/** Runs the steps on both sides, and fails with all steps whose result is wrong. */
+export async function walk(
+  steps: readonly Step[],
+  tested: Side,
+  reference: Side,
+  isReference34: boolean,
+): Promise<void> {
+  const failures = []
+  for (const [line, expected, options] of steps) {
+    const [ours, theirs] = await Promise.all([
+      tested.run(line, options),
+      reference.run(line, options),
+    ])
+    const in34 = isReference34 ? options?.in34 : undefined
+    const agrees = in34 === undefined ? ours === theirs : theirs.includes(in34)
+    if (!agrees || !ours.includes(expected)) failures.push({ line, expected, ours, theirs })
+  }
+  expect(failures).toEqual([])
+}
