@@ -65,7 +65,12 @@ export function formatError(error: ConclaveError): string {
   if (etcd === undefined) return message
   // If no endpoint responds, etcdctl retries until its deadline, and then prints this text.
   if (etcd.status === Status.UNAVAILABLE) return withDetail('context deadline exceeded', etcd.text)
-  return `rpc error: code = ${formatStatus(etcd.status)} desc = ${etcd.text}`
+  return formatRpcError(etcd)
+}
+
+/** Formats a gRPC status and its text the way Go does. */
+export function formatRpcError({ status, text }: NonNullable<ConclaveError['etcd']>): string {
+  return `rpc error: code = ${formatStatus(status)} desc = ${text}`
 }
 
 function withDetail(text: string, detail: string | undefined): string {

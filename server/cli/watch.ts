@@ -8,12 +8,20 @@
 import { Command } from 'commander'
 import { ConclaveError } from '../../client/errors.js'
 import type { Watcher } from '../../client/index.js'
+import { etcdErrors, findEtcdErrorName } from '../../client/wire/etcd-errors.js'
 import type { ResponseHeader } from '../../client/wire/generated/rpc.js'
 import { Cluster } from '../../client/wire/methods.js'
 import { parseCount, quote } from '../go-values.js'
 import { runChild } from './child.js'
 import type { Action, CliContext } from './cli-context.js'
-import { badArguments, CliError, ExitCode, formatError, isLoginFailure } from './cli-error.js'
+import {
+  badArguments,
+  CliError,
+  ExitCode,
+  formatError,
+  formatRpcError,
+  isLoginFailure,
+} from './cli-error.js'
 import { readCommandLine } from './command-line.js'
 import { createFlagParser } from './flag-values.js'
 import { LineReader } from './line-reader.js'
@@ -158,7 +166,11 @@ async function headerAt(
 
 function formatWatchError(error: ConclaveError): string {
   if (error.code === 'compacted') return 'etcdserver: mvcc: required revision has been compacted'
-  return formatError(error)
+  const name = findEtcdErrorName(error.etcd?.text ?? '')
+  const isRefused = error.code === 'permission-denied' || error.code === 'unauthenticated'
+  if (!isRefused || name === undefined) return formatError(error)
+  const { code, text } = etcdErrors[name]
+  return formatRpcError({ status: code, text })
 }
 
 function reportCanceled(context: CliContext, reason: string): CliError {
