@@ -3,14 +3,43 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from '@jest/globals'
-import { buildClient, clientPrograms, runCommand } from './clients/client-programs.js'
+import { afterAll, expect, test } from '@jest/globals'
+import { enableUsers, ROOT, USER } from '../member/enable-users.js'
+import { JwtFiles } from '../member/jwt-files.js'
+import { etcdServer, OUR_COMMAND, ProcessCluster } from '../process/process-cluster.js'
+import { buildClient, type Command, clientPrograms, runCommand } from './clients/client-programs.js'
 import { findEtcd, findTool } from './find-tool.js'
 import { startPair } from './pair-of-servers.js'
 
 const TEST_MS_MAX = 300_000
 const isCi = process.env['CI'] === 'true'
 const etcd = findEtcd()
+const files = new JwtFiles()
+afterAll(() => files.remove())
+
+/** Runs a client on both servers as a user who may use only the keys of its language. */
+async function compareAsUser(command: Command, language: string, tokens: string): Promise<void> {
+  const env = {
+    LOGIN_USER: USER.username,
+    LOGIN_PASSWORD: USER.password,
+    ROOT_PASSWORD: ROOT.password,
+  }
+  const flags = [`--auth-token=${tokens}`, '--bcrypt-cost=4']
+  const outputs: string[] = []
+  for (const server of [OUR_COMMAND, etcdServer(etcd!)]) {
+    const cluster = await ProcessCluster.start(1, { server, flags })
+    try {
+      await enableUsers({ endpoints: cluster.endpoints }, `${language}/`)
+      outputs.push(await runCommand([...command, ...cluster.endpoints], undefined, env))
+    } finally {
+      await cluster.stop()
+    }
+  }
+  expect(outputs[0]).toMatch(
+    /forbidden key .*permission denied\nwrong password .*authentication failed/,
+  )
+  expect(outputs[0]).toBe(outputs[1])
+}
 
 for (const program of clientPrograms) {
   const { language, tools } = program
@@ -37,6 +66,9 @@ for (const program of clientPrograms) {
         } finally {
           await stop()
         }
+        if (program.canLogIn)
+          for (const tokens of ['simple', files.createOption('ES256')])
+            await compareAsUser(command, language, tokens)
       } finally {
         await rm(directory, { recursive: true, force: true })
       }

@@ -23,6 +23,8 @@ export interface ClientProgram {
   readonly language: string
   /** Programs that must be on the PATH. */
   readonly tools: readonly string[]
+  /** Whether it reads the variables LOGIN_USER, LOGIN_PASSWORD and ROOT_PASSWORD. */
+  readonly canLogIn?: boolean
   /**
    * Builds the program.
    *
@@ -57,6 +59,7 @@ export async function buildClient(program: ClientProgram, directory: string): Pr
 export const clientPrograms: readonly ClientProgram[] = [
   {
     language: 'go',
+    canLogIn: true,
     tools: ['go'],
     async build(directory) {
       await runCommand(['go', 'build', '-o', 'client', '.'], directory)
@@ -65,6 +68,7 @@ export const clientPrograms: readonly ClientProgram[] = [
   },
   {
     language: 'java',
+    canLogIn: true,
     tools: ['java', 'mvn'],
     async build(directory) {
       const listClassPath = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath'
@@ -95,6 +99,7 @@ export const clientPrograms: readonly ClientProgram[] = [
   },
   {
     language: 'node',
+    canLogIn: true,
     tools: [],
     // Runs in the repository, because its package is a development dependency.
     build: async () => [process.execPath, 'test/compat/clients/node/main.mjs'],

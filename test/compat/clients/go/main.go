@@ -29,18 +29,46 @@ func main() {
 func run(endpoint string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second})
+	client, err := connect(endpoint, os.Getenv("LOGIN_USER"), os.Getenv("LOGIN_PASSWORD"))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	for _, step := range []func(context.Context, *clientv3.Client) error{
-		readAndWrite, transact, watch, keepAlive, cancelWatches, fail,
+		readAndWrite, transact, watch, keepAlive, cancelWatches, fail, logIn,
 	} {
 		if err := step(ctx, client); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+func connect(endpoint, user, password string) (*clientv3.Client, error) {
+	return clientv3.New(clientv3.Config{
+		Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second, Username: user, Password: password,
+	})
+}
+
+// logIn tries a forbidden key and a wrong password, and continues after its token became invalid.
+func logIn(ctx context.Context, client *clientv3.Client) error {
+	if client.Username == "" {
+		return nil
+	}
+	_, err := client.Put(ctx, "other", "1")
+	fmt.Println("forbidden key", err)
+	_, err = connect(client.Endpoints()[0], client.Username, "wrong")
+	fmt.Println("wrong password", err)
+	root, err := connect(client.Endpoints()[0], "root", os.Getenv("ROOT_PASSWORD"))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if _, err := root.UserChangePassword(ctx, client.Username, client.Password); err != nil {
+		return err
+	}
+	_, err = client.Get(ctx, "go/a")
+	fmt.Println("old token", err)
 	return nil
 }
 

@@ -6,7 +6,12 @@ const WATCHES = 200
 
 const [endpoint] = process.argv.slice(2)
 if (endpoint === undefined) throw new Error('usage: main.mjs ENDPOINT')
-const client = new Etcd3({ hosts: endpoint })
+const { LOGIN_USER, LOGIN_PASSWORD, ROOT_PASSWORD } = process.env
+const client = connect()
+
+function connect(username = LOGIN_USER, password = LOGIN_PASSWORD) {
+  return new Etcd3({ hosts: endpoint, auth: username && { username, password } })
+}
 
 async function readAndWrite() {
   const { header } = await client.put('node/a').value('1')
@@ -55,7 +60,7 @@ async function keepAlive() {
 
 /** Opens a client with its own stream for each watch, and cancels all of them. */
 async function cancelWatches() {
-  const clients = Array.from({ length: WATCHES }, () => new Etcd3({ hosts: endpoint }))
+  const clients = Array.from({ length: WATCHES }, () => connect())
   await Promise.all(clients.map((each) => each.watch().prefix('node/').create()))
   for (const each of clients) each.close()
   console.log('canceled watches', clients.length, await client.get('node/a').string())
@@ -71,6 +76,20 @@ async function fail() {
   console.log('error', error.constructor.name, error.message)
 }
 
+/** Tries a forbidden key and a wrong password, and continues after its token became invalid. */
+async function logIn() {
+  const tryRead = (reader, key) =>
+    reader
+      .get(key)
+      .string()
+      .catch((error) => error.message)
+  console.log('forbidden key', await tryRead(client, 'other'))
+  console.log('wrong password', await tryRead(connect(LOGIN_USER, 'wrong'), 'node/a'))
+  await connect('root', ROOT_PASSWORD).user(LOGIN_USER).setPassword(LOGIN_PASSWORD)
+  console.log('old token', await tryRead(client, 'node/a'))
+}
+
 for (const step of [readAndWrite, transact, watch, keepAlive, cancelWatches, fail]) await step()
+if (LOGIN_USER) await logIn()
 // Closed clients keep the process alive.
 process.exit()

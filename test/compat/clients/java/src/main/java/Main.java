@@ -24,16 +24,48 @@ import java.util.concurrent.LinkedBlockingQueue;
 /** Calls a server with jetcd and prints what it returns. */
 public class Main {
   private static final int WATCHES = 200;
+  private static final String USER = System.getenv("LOGIN_USER");
+  private static final String PASSWORD = System.getenv("LOGIN_PASSWORD");
 
   public static void main(String[] args) throws Exception {
     if (args.length != 1) throw new IllegalArgumentException("usage: Main ENDPOINT");
-    try (Client client = Client.builder().endpoints(args[0]).build()) {
+    try (Client client = connect(args[0], USER, PASSWORD)) {
       readAndWrite(client);
       transact(client);
       watch(client);
       keepAlive(client);
       cancelWatches(client);
       fail(client);
+      if (USER != null) logIn(client, args[0]);
+    }
+  }
+
+  private static Client connect(String endpoint, String user, String password) {
+    var builder = Client.builder().endpoints(endpoint);
+    if (user != null) builder.user(bytes(user)).password(bytes(password));
+    return builder.build();
+  }
+
+  /** Tries a forbidden key and a wrong password, and continues after its token became invalid. */
+  private static void logIn(Client client, String endpoint) throws Exception {
+    System.out.println("forbidden key " + tryRead(client, "other"));
+    try (Client wrong = connect(endpoint, USER, "wrong")) {
+      System.out.println("wrong password " + tryRead(wrong, "java/a"));
+    }
+    try (Client root = connect(endpoint, "root", System.getenv("ROOT_PASSWORD"))) {
+      root.getAuthClient().userChangePassword(bytes(USER), bytes(PASSWORD)).get();
+    }
+    System.out.println("old token " + tryRead(client, "java/a"));
+  }
+
+  private static String tryRead(Client client, String key) throws InterruptedException {
+    try {
+      client.getKVClient().get(bytes(key)).get();
+      return "ok";
+    } catch (ExecutionException error) {
+      Throwable cause = error;
+      while (cause.getCause() != null) cause = cause.getCause();
+      return cause.getMessage();
     }
   }
 
