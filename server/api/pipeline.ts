@@ -17,7 +17,7 @@ import {
   type PipelineResponse,
 } from '../../client/wire/generated/pipeline.js'
 import { Pipeline } from '../../client/wire/methods.js'
-import { RpcError } from '../../client/wire/status.js'
+import { RpcError, Status } from '../../client/wire/status.js'
 import { PIPELINE_CALLS_MAX } from '../limits.js'
 import type { Credentials } from '../member/authentication.js'
 import type { Member } from '../member/member.js'
@@ -81,7 +81,13 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
   stream.receive({
     message(request) {
       if (pipeline !== undefined) {
-        checkCredentials(member, stream, credentials, user)
+        // A certificate stays valid when its user is replaced. The client repeats the calls on a new
+        // stream, which belongs to the new user.
+        if (isRevoked(member.machine.auth, user) && credentials.commonName)
+          return stream.fail(
+            new RpcError(Status.UNAVAILABLE, 'the user of the pipeline has changed'),
+          )
+        checkToken(member, stream, credentials)
         return handleRequest(member, stream, pipeline, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
@@ -113,23 +119,12 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
 }
 
 /**
- * Fails the stream if its token has expired, or if the user of its certificate has been replaced, so
- * that the client opens a new one. The calls in the current message are still authorized for the
- * caller that opened the stream.
+ * Fails the stream if its token has expired. The calls in the current message are still authorized:
+ * their user had a valid token when the stream was opened.
  */
-function checkCredentials(
-  member: Member,
-  stream: Stream,
-  credentials: Credentials,
-  caller: Caller,
-): void {
+function checkToken(member: Member, stream: Stream, credentials: Credentials): void {
   if (!member.authentication.isEnabled) return
-  identifyUser(member, credentials).then(
-    () => {
-      if (isRevoked(member.machine.auth, caller)) stream.fail(etcdErrors.authOldRevision.error())
-    },
-    (error: unknown) => stream.fail(toRpcError(error)),
-  )
+  identifyUser(member, credentials).catch((error: unknown) => stream.fail(toRpcError(error)))
 }
 
 function handleRequest(
