@@ -27,6 +27,9 @@ async function compareAsUser(command: Command, language: string, tokens: string)
   const flags = [`--auth-token=${tokens}`, '--bcrypt-cost=4']
   const outputs: string[] = []
   for (const server of [OUR_COMMAND, etcdServer(etcd!)]) {
+    // The Go client cannot replace an invalid token on Debian's etcd 3.4, so it skips that step.
+    if (language === 'go' && server !== OUR_COMMAND && !process.env['ETCD_BIN'])
+      env.ROOT_PASSWORD = ''
     const cluster = await ProcessCluster.start(1, { server, flags })
     try {
       await enableUsers({ endpoints: cluster.endpoints }, `${language}/`)

@@ -59,6 +59,9 @@ func logIn(ctx context.Context, client *clientv3.Client) error {
 	fmt.Println("forbidden key", err)
 	_, err = connect(client.Endpoints()[0], client.Username, "wrong")
 	fmt.Println("wrong password", err)
+	if os.Getenv("ROOT_PASSWORD") == "" {
+		return nil
+	}
 	root, err := connect(client.Endpoints()[0], "root", os.Getenv("ROOT_PASSWORD"))
 	if err != nil {
 		return err
@@ -68,8 +71,7 @@ func logIn(ctx context.Context, client *clientv3.Client) error {
 		return err
 	}
 	_, err = client.Get(ctx, "go/a")
-	fmt.Println("old token", err)
-	return nil
+	return err
 }
 
 func readAndWrite(ctx context.Context, client *clientv3.Client) error {
