@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { expect, test } from '@jest/globals'
 import type { TlsOptions } from '../../../client/host/transport.js'
+import { findFreePorts } from '../../../server/host/free-port.js'
 import { afterTest, canWrite, clientFiles, describeTls, openChannel, startMember } from './setup.js'
 
 describeTls('client URLs with TLS', (certificates) => {
@@ -99,6 +100,14 @@ describeTls('client URLs with TLS', (certificates) => {
     copy(join(directory, 'other-ca.pem'), 'live-ca.pem')
     expect(await canWrite(open(url, untrusted))).toBe(true)
     expect(await canWrite(open(url, client))).toBe(false)
+  })
+
+  test('can share their port with a URL without TLS', async () => {
+    const [port] = await findFreePorts(1)
+    const listenClientUrls = [`https://127.0.0.1:${port}`, `http://127.0.0.1:${port}`]
+    const member = await startMember({ ...mutual, listenClientUrls })
+    expect(member.server.clientUrls).toEqual(listenClientUrls)
+    for (const url of listenClientUrls) expect(await canWrite(open(url, client))).toBe(true)
   })
 
   const cbc = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-SHA' } as const

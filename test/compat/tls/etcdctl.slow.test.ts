@@ -1,6 +1,7 @@
 /** etcdctl gets the same results from our server and from etcd, with each combination of TLS flags. */
 
 import { describe, expect, test } from '@jest/globals'
+import { findFreePorts } from '../../../server/host/free-port.js'
 import {
   etcdServer,
   OUR_COMMAND,
@@ -79,11 +80,6 @@ function declareTests(certificates: Certificates): void {
         { tls, flags: [...mutual, '--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256'] },
         ['client', 'other'],
       ],
-      [
-        'both schemes on one port',
-        { tls, flags: (url) => [...files, `--listen-client-urls=${url},${toPlain(url)}`] },
-        ['plain', ...withTls],
-      ],
       ['no TLS', {}, ['plain']],
     ])('client URLs with %s', async (_, options, accepted) => {
       const plainUrl = toPlain((await start(1, { server: program, ...options })).endpoints[0]!)
@@ -126,6 +122,14 @@ function declareTests(certificates: Certificates): void {
       })
       expect(await run(endpoints[0]!, ...caller, 'put', 'a', 'replicated')).toBe('OK')
       for (const url of endpoints) expect(await run(url, ...caller, 'get', 'a')).toBe('replicated')
+    })
+
+    test('client URLs with and without TLS side by side', async () => {
+      const plainUrl = `http://127.0.0.1:${(await findFreePorts(1))[0]}`
+      const flags = (url: string) => [...mutual, `--listen-client-urls=${url},${plainUrl}`]
+      const { endpoints } = await start(1, { server: program, tls, flags })
+      expect(await run(plainUrl, 'put', 'a', 'shared')).toBe('OK')
+      expect(await run(endpoints[0]!, ...callers.client, 'get', 'a')).toBe('shared')
     })
 
     test('a member with an https peer URL is added and updated', async () => {
