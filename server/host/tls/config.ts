@@ -147,7 +147,10 @@ function toKeyPair(
   const [cert, key] = names.map((name) => toFile(options, name))
   if (cert !== undefined && key !== undefined) return { cert, key }
   if (cert === undefined && key === undefined) return undefined
-  throw new ConfigError(`${etcdNames} must both be present: set \`${names[cert ? 1 : 0]}\` as well`)
+  const [given, missing] = cert === undefined ? [names[1], names[0]] : names
+  throw new ConfigError(
+    `${etcdNames} must both be present: set \`${missing}\` as well as \`${given}\``,
+  )
 }
 
 function* findWarnings(
