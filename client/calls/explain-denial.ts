@@ -45,7 +45,7 @@ function listPermissions(path: string, request: object): string[] {
   if (path === KV.range.path || path === Watch.watch.path) return [describeRead(request)]
   if (path === KV.put.path || path === KV.deleteRange.path) return listForWrite(request)
   if (path === KV.txn.path) return listForTxn(request)
-  return path === Lease.leaseRevoke.path ? [LEASE_KEYS] : []
+  return path === Lease.leaseRevoke.path || path === Lease.leaseKeepAlive.path ? [LEASE_KEYS] : []
 }
 
 function listForTxn({ compare = [], success = [], failure = [] }: Init<TxnRequest>): string[] {

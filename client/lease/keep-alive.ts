@@ -1,5 +1,6 @@
 /** Renews a client's leases on one shared stream. */
 
+import { explainDenial } from '../calls/explain-denial.js'
 import type { Telemetry } from '../calls/telemetry.js'
 import type { Connection } from '../connection/connection.js'
 import { isPermanentFailure } from '../connection/retry.js'
@@ -9,7 +10,7 @@ import type { Timer } from '../host/clock.js'
 import { throwLater } from '../typed-events.js'
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../wire/generated/rpc.js'
 import { Lease } from '../wire/methods.js'
-import type { RpcError } from '../wire/status.js'
+import { type RpcError, Status } from '../wire/status.js'
 
 /**
  * Callbacks for the renewal of a lease. An error thrown by a callback becomes an uncaught exception
@@ -63,6 +64,8 @@ const PENDING_REQUESTS_MAX = 64
 
 /** Request that has no response yet. */
 interface RenewalRequest {
+  /** Position among the requests for all leases. */
+  readonly sequence: number
   readonly sentAtMs: number
   /** Renewals that wait for the response. */
   readonly renewals: Set<Renewal>
@@ -92,6 +95,7 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
   readonly #renewals = new Map<bigint, Set<Renewal>>()
   /** For each lease, the pending requests on the current stream, oldest first. */
   readonly #pendingRequests = new Map<bigint, RenewalRequest[]>()
+  #sentCount = 0
   #unregister: (() => void) | undefined
 
   constructor(connection: Connection) {
@@ -137,7 +141,7 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     const pending = this.#pendingRequests.get(id)
     if (pending !== undefined && pending.length >= PENDING_REQUESTS_MAX)
       return this.#shareRequest(pending, renewal, sentAtMs)
-    const request = { sentAtMs, renewals: new Set([renewal]) }
+    const request = { sequence: this.#sentCount++, sentAtMs, renewals: new Set([renewal]) }
     if (pending === undefined) this.#pendingRequests.set(id, [request])
     else pending.push(request)
     this.#stream.send({ ID: id })
@@ -183,12 +187,30 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     for (const renewal of oldest?.renewals ?? []) renewal.handleResponse(TTL)
   }
 
+  isEndpointFault({ code }: RpcError): boolean {
+    return code !== Status.PERMISSION_DENIED
+  }
+
   onBroken(error: RpcError): boolean {
+    // A server responds in order, and ends the stream at a lease that the user may not renew.
+    const deniedId =
+      error.code === Status.PERMISSION_DENIED ? this.#findOldestPendingId() : undefined
     this.#pendingRequests.clear()
     for (const renewal of this.#allRenewals()) renewal.dropRequest()
     if (!isPermanentFailure(error)) return true
-    this.#failAll(ConclaveError.from(error))
-    return false
+    const failure = explainDenial(ConclaveError.from(error), Lease.leaseKeepAlive.path, {})
+    if (deniedId === undefined) this.#failAll(failure)
+    else for (const renewal of [...(this.#renewals.get(deniedId) ?? [])]) renewal.fail(failure)
+    return deniedId !== undefined
+  }
+
+  #findOldestPendingId(): bigint | undefined {
+    let oldest: { id: bigint; sequence: number } | undefined
+    for (const [id, requests] of this.#pendingRequests) {
+      const { sequence } = requests[0]!
+      if (oldest === undefined || sequence < oldest.sequence) oldest = { id, sequence }
+    }
+    return oldest?.id
   }
 
   #shareRequest(

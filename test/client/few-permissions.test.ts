@@ -41,6 +41,22 @@ subject(
       expect(await space.kv.count({ fromKey: 'b' })).toBe(1)
     })
 
+    // etcd 3.4.23 lets every user renew every lease.
+    if (server.kind.name !== 'etcd')
+      test('keeps its other leases if it may not renew some', async () => {
+        const [user, root] = [await connectWith('write'), server.connect({ auth: ROOT })]
+        const expected = Array.from({ length: 20 }, (_, i) =>
+          i % 7 === 3 ? 'permission-denied' : 60,
+        )
+        const leases = await Promise.all(expected.map(() => user.lease.grant(60)))
+        for (const [i, lease] of leases.entries())
+          if (expected[i] !== 60) await root.kv.put(`other/${i}`, '', { lease })
+        const renewals = leases.map(({ id }) =>
+          user.lease.keepAliveOnce(id).catch(({ code }) => code),
+        )
+        expect(await Promise.all(renewals)).toEqual(expected)
+      })
+
     test('gets errors that name the needed permissions, but no values', async () => {
       const user = await connectWith('readwrite')
       const puts = [...'abcdefgh'].map((key) => op.put(key, 'secret'))
