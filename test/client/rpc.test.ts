@@ -1,13 +1,11 @@
 /** Direct calls to any method of the gRPC API. */
 
-import { expect } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { LockService } from '../../client/index.js'
 import { subject } from './subject.js'
 
 subject('rpc', (server) => {
-  const lockTest = server.testWithFeature('lock-service')
-
-  lockTest('any method of the gRPC API can be called', async () => {
+  test('any method of the gRPC API can be called', async () => {
     const lease = await server.client.lease.grant(60)
     const name = Buffer.from(`${server.keyPrefix}lock`)
     const { key } = await server.client.rpc(LockService.lock, { name, lease: lease.id })

@@ -11,7 +11,7 @@ import { findEtcd } from '../compat/find-tool.js'
 import { etcdServer, OUR_COMMAND, type ServerProgram } from '../process/process-cluster.js'
 
 /** A feature that a server may lack; its tests are listed as pending there. */
-export type Feature = 'tls' | 'lock-service' | 'snapshot' | 'defragment' | 'hash' | 'downgrade'
+export type Feature = 'snapshot' | 'defragment' | 'hash' | 'downgrade'
 
 /** A feature that some servers will never have. Its tests are listed as differences there. */
 export type Difference = 'pipeline'
@@ -34,14 +34,7 @@ export const KIND_NAMES = ['conclave', 'conclave-unary', 'etcd'] as const
 export type KindName = (typeof KIND_NAMES)[number]
 
 /** Features that our server does not have yet. */
-const MISSING_FEATURES: readonly Feature[] = [
-  'tls',
-  'lock-service',
-  'snapshot',
-  'defragment',
-  'hash',
-  'downgrade',
-]
+const MISSING_FEATURES: readonly Feature[] = ['snapshot', 'defragment', 'hash', 'downgrade']
 
 const etcd = findEtcd()
 
@@ -84,4 +77,13 @@ export function selectServerKinds(
       throw new Error(`no server is named "${name}": ${KIND_NAMES.join(', ')} or all`)
     return kind
   })
+}
+
+/** Returns each selected server that is installed once, for tests that start their own clusters. */
+export function selectServerPrograms(): [name: KindName, program: ServerProgram][] {
+  return selectServerKinds().flatMap(({ name, program }, i, all) =>
+    program === undefined || all.findIndex((kind) => kind.program === program) < i
+      ? []
+      : [[name, program]],
+  )
 }

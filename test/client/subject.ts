@@ -18,9 +18,7 @@ export interface SubjectOptions {
   /** The number of members. Default 1. */
   readonly size?: number
   /** Additional server flags, or a function that returns them for a member's endpoint. */
-  readonly flags?: readonly string[] | ((endpoint: string) => readonly string[])
-  /** A feature that all tests of the subject need. They are pending on a server without it. */
-  readonly needs?: Feature
+  readonly flags?: readonly string[] | ((endpoint: string, kind: ServerKind) => readonly string[])
 }
 
 /** Registers a test. */
@@ -129,7 +127,7 @@ export function subject(
       const { flags: more = [] } = options
       const flags = (endpoint: string) => [
         ...kind.flags,
-        ...(typeof more === 'function' ? more(endpoint) : more),
+        ...(typeof more === 'function' ? more(endpoint, kind) : more),
       ]
       const cluster =
         running.get(program) ?? ProcessCluster.start(options.size ?? 1, { flags, server: program })
@@ -145,8 +143,6 @@ export function subject(
       const { program } = kind
       describe(`on ${kind.name}`, () => {
         if (program === undefined) return reportMissingServer(kind)
-        if (options.needs !== undefined && kind.missingFeatures.includes(options.needs))
-          return test.todo(`all tests: the server has no ${options.needs} yet`)
         const server = new ServerUnderTest(kind)
         beforeAll(async () => server.begin(await clusterOf(kind, program)), START_TIMEOUT_MS)
         beforeEach(() => server.beginTest())

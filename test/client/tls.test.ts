@@ -5,17 +5,22 @@ import { findFreePorts } from '../../server/host/free-port.js'
 import { type Certificate, type Certificates, makeCertificates } from '../compat/certificates.js'
 import { findTool } from '../compat/find-tool.js'
 import { expectFailure, takeEvents } from './outcome.js'
+import type { ServerKind } from './server-kind.js'
 import { subject } from './subject.js'
+import { addUser, enableAuth, ROOT, removeAuth } from './users.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 let certificates: Certificates
-let secure = ''
-let port = 0
+/** TLS ports of our server and of etcd, which run at the same time. */
+let ports: number[] = []
+const portOf = ({ name }: ServerKind) => ports[name === 'etcd' ? 1 : 0]
+const secureUrl = (kind: ServerKind) => `https://127.0.0.1:${portOf(kind)}`
 
 /** Returns the TLS flags of a member. Members also listen without TLS, for the readiness check. */
 function flagsWith(of: () => Certificate, more: () => readonly string[] = () => []) {
-  return (endpoint: string) => [
-    ...[`--listen-client-urls=${endpoint},${secure}`, `--advertise-client-urls=${secure}`],
+  return (endpoint: string, kind: ServerKind) => [
+    `--listen-client-urls=${endpoint},${secureUrl(kind)}`,
+    `--advertise-client-urls=${secureUrl(kind)}`,
     ...[`--cert-file=${of().certFile}`, `--key-file=${of().keyFile}`, ...more()],
   ]
 }
@@ -23,8 +28,7 @@ function flagsWith(of: () => Certificate, more: () => readonly string[] = () => 
 if (openssl !== undefined) {
   beforeAll(async () => {
     certificates = makeCertificates(openssl)
-    ;[port] = (await findFreePorts(1)) as [number]
-    secure = `https://127.0.0.1:${port}`
+    ports = await findFreePorts(2)
   })
   afterAll(() => certificates.remove())
 
@@ -32,7 +36,10 @@ if (openssl !== undefined) {
     'tls',
     (server) => {
       const trusting = () =>
-        server.connect({ endpoints: secure, tls: { caFile: certificates.ca.certFile } })
+        server.connect({
+          endpoints: secureUrl(server.kind),
+          tls: { caFile: certificates.ca.certFile },
+        })
 
       test('calls and streams work with the CA certificate from a file or as bytes', async () => {
         const one = trusting()
@@ -43,7 +50,7 @@ if (openssl !== undefined) {
         )
         expect(event?.kv.text()).toBe('1')
         const other = server.connect({
-          endpoints: `localhost:${port}`,
+          endpoints: `localhost:${portOf(server.kind)}`,
           tls: { ca: certificates.ca.cert },
         })
         expect((await other.kv.get(`${server.keyPrefix}a`))?.text()).toBe('1')
@@ -52,7 +59,9 @@ if (openssl !== undefined) {
       test('a server with an untrusted certificate is rejected with the code tls, and nothing is written', async () => {
         for (const tls of [{ caFile: certificates.untrusted.certFile }, true])
           expect(
-            await expectFailure(server.connect({ endpoints: secure, tls }).kv.put('a', 'b')),
+            await expectFailure(
+              server.connect({ endpoints: secureUrl(server.kind), tls }).kv.put('a', 'b'),
+            ),
           ).toMatchObject({ code: 'tls', outcomeUnknown: false })
       })
 
@@ -63,7 +72,9 @@ if (openssl !== undefined) {
           tls: { caFile: certificates.ca.certFile },
         })
         expect((await expectFailure(toPlain.kv.get('a'))).code).toBe('tls')
-        const toSecure = server.connect({ endpoints: secure.replace('https:', 'http:') })
+        const toSecure = server.connect({
+          endpoints: secureUrl(server.kind).replace('https:', 'http:'),
+        })
         expect((await expectFailure(toSecure.kv.get('a'))).code).toBe('tls')
       })
 
@@ -71,11 +82,15 @@ if (openssl !== undefined) {
         const tls = { caFile: '/nowhere/ca.pem' }
         for (const wrong of [tls, { ca: 'no certificate' as never }, { cert: 'alone' as never }])
           expect(
-            (await expectFailure(() => server.connect({ endpoints: secure, tls: wrong }))).code,
+            (
+              await expectFailure(() =>
+                server.connect({ endpoints: secureUrl(server.kind), tls: wrong }),
+              )
+            ).code,
           ).toBe('invalid-argument')
       })
     },
-    { needs: 'tls', flags: flagsWith(() => certificates.server) },
+    { flags: flagsWith(() => certificates.server) },
   )
 
   subject(
@@ -83,7 +98,7 @@ if (openssl !== undefined) {
     (server) => {
       const withCertificate = ({ certFile, keyFile }: Certificate) => {
         const tls = { caFile: certificates.ca.certFile, certFile, keyFile }
-        return server.connect({ endpoints: secure, tls })
+        return server.connect({ endpoints: secureUrl(server.kind), tls })
       }
 
       test('a client presents its certificate', async () => {
@@ -92,9 +107,25 @@ if (openssl !== undefined) {
         expect((await one.kv.get(`${server.keyPrefix}a`))?.text()).toBe('1')
       })
 
+      test('a client has the permissions of the user that its certificate names', async () => {
+        await addUser(server.client, 'client', [['readwrite', { prefix: server.keyPrefix }]])
+        await enableAuth(server.client)
+        try {
+          const one = withCertificate(certificates.client)
+          const key = `${server.keyPrefix}a`
+          const lease = await one.lease.grant(60)
+          const { revision } = await one.kv.put(key, '1', { lease })
+          expect(await one.lease.keepAliveOnce(lease.id)).toBe(60)
+          expect(await takeEvents(one.watch(key, { startRevision: revision }), 1)).toHaveLength(1)
+          expect((await expectFailure(one.kv.put('other', '1'))).code).toBe('permission-denied')
+        } finally {
+          await removeAuth(server.connect({ auth: ROOT }))
+        }
+      })
+
       test('a client without a certificate, or with an expired one, gets an error that says so', async () => {
         const without = server.connect({
-          endpoints: secure,
+          endpoints: secureUrl(server.kind),
           tls: { caFile: certificates.ca.certFile },
         })
         expect((await expectFailure(without.kv.put('a', 'b'))).code).toBe('tls')
@@ -104,7 +135,6 @@ if (openssl !== undefined) {
       })
     },
     {
-      needs: 'tls',
       flags: flagsWith(
         () => certificates.server,
         () => ['--client-cert-auth', `--trusted-ca-file=${certificates.ca.certFile}`],
@@ -116,13 +146,16 @@ if (openssl !== undefined) {
     'a server whose certificate has expired',
     (server) => {
       test('is rejected', async () => {
-        const one = server.connect({ endpoints: secure, tls: { caFile: certificates.ca.certFile } })
+        const one = server.connect({
+          endpoints: secureUrl(server.kind),
+          tls: { caFile: certificates.ca.certFile },
+        })
         const error = await expectFailure(one.kv.put('a', 'b'))
         expect(error).toMatchObject({ code: 'tls', outcomeUnknown: false })
         expect(error.message).toContain('expired')
       })
     },
-    { needs: 'tls', flags: flagsWith(() => certificates.expired) },
+    { flags: flagsWith(() => certificates.expired) },
   )
 } else if (process.env['CI'] === 'true')
   test('openssl is installed', () => {

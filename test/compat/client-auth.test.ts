@@ -1,5 +1,5 @@
 /**
- * The client's authentication against a real etcd: users, roles and tokens that expire.
+ * The client's authentication against our server and etcd: users, roles and tokens that expire.
  *
  * A token becomes invalid when its member restarts and when any user or role changes. To the
  * client, both look like an expired token.
@@ -8,16 +8,13 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { expectFailure, takeEvents } from '../client/outcome.js'
-import { etcdServer, ProcessCluster } from '../process/process-cluster.js'
-import { findEtcd } from './find-tool.js'
-
-const etcd = findEtcd()
-const describeWithEtcd = etcd === undefined ? describe.skip : describe
+import { selectServerPrograms } from '../client/server-kind.js'
+import { ProcessCluster } from '../process/process-cluster.js'
 
 const ROOT = { username: 'root', password: 'the root of it' }
 const READER = { username: 'reader', password: 'reads:with:colons' }
 
-describeWithEtcd('authentication against etcd', () => {
+describe.each(selectServerPrograms())('authentication against %s', (_name, server) => {
   let cluster: ProcessCluster
   let root: Client
   const open: Client[] = []
@@ -34,7 +31,7 @@ describeWithEtcd('authentication against etcd', () => {
 
   beforeAll(async () => {
     cluster = await ProcessCluster.start(1, {
-      server: etcdServer(etcd!),
+      server,
       // The lowest cost, because the tests log in often.
       flags: ['--bcrypt-cost', '4'],
     })
@@ -135,7 +132,9 @@ describeWithEtcd('authentication against etcd', () => {
     expect(await roles.list()).not.toContain('writes')
     expect((await expectFailure(users.get('temp'))).code).toBe('auth-state')
     expect((await expectFailure(users.add('root', 'x'))).code).toBe('auth-state')
-    expect((await expectFailure(root.auth.status())).code).toBe('unimplemented')
+    if ((await root.maintenance.status()).version.startsWith('3.4.'))
+      expect((await expectFailure(root.auth.status())).code).toBe('unimplemented')
+    else expect(await root.auth.status()).toMatchObject({ enabled: true })
   })
 
   test('invalid arguments are rejected before anything is sent', async () => {
@@ -185,7 +184,9 @@ describeWithEtcd('authentication against etcd', () => {
     const lease = await one.lease.grant(60)
     const watcher = one.watch('open/after')
     await watcher.created
-    await cluster.restart()
+    await cluster.restart(true)
+    // The read finds out that the connection is closed, and is retried. A write would fail.
+    await one.kv.get('open/after')
     await one.kv.put('open/after', '1')
     expect((await takeEvents(watcher, 1))[0]?.kv.text()).toBe('1')
     expect(await one.lease.keepAliveOnce(lease.id)).toBe(60)

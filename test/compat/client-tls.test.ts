@@ -1,18 +1,18 @@
 /**
- * The client's TLS support against a real etcd, with matching certificates and every kind of
- * mismatch.
+ * The client's TLS support against our server and etcd, with matching certificates and every kind
+ * of mismatch.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { expectFailure, takeEvents } from '../client/outcome.js'
-import { etcdServer, ProcessCluster, type RunningCluster } from '../process/process-cluster.js'
+import { selectServerPrograms } from '../client/server-kind.js'
+import { ProcessCluster, type RunningCluster } from '../process/process-cluster.js'
 import { type Certificate, type Certificates, makeCertificates } from './certificates.js'
-import { findEtcd, findTool } from './find-tool.js'
+import { findTool } from './find-tool.js'
 
-const etcd = findEtcd()
 const openssl = findTool('openssl', 'OPENSSL_BIN')
-const describeWithTools = etcd === undefined || openssl === undefined ? describe.skip : describe
+const describeWithTools = openssl === undefined ? describe.skip : describe
 
 /**
  * Timeout for calls. It is longer than a test may take, so a client that retries endlessly fails
@@ -20,148 +20,150 @@ const describeWithTools = etcd === undefined || openssl === undefined ? describe
  */
 const TIMEOUT_MS = 120_000
 
-describeWithTools('TLS against etcd (needs etcd and openssl)', () => {
-  let certificates: Certificates
-  /** Separate clusters, because their certificates differ. */
-  let plain: RunningCluster
-  let secure: RunningCluster
-  let mutual: RunningCluster
-  let other: RunningCluster
-  const open: Client[] = []
+describeWithTools.each(selectServerPrograms())(
+  'TLS against %s (needs openssl)',
+  (_name, server) => {
+    let certificates: Certificates
+    /** Separate clusters, because their certificates differ. */
+    let plain: RunningCluster
+    let secure: RunningCluster
+    let mutual: RunningCluster
+    let other: RunningCluster
+    const open: Client[] = []
 
-  beforeAll(async () => {
-    certificates = makeCertificates(openssl!)
-    const { ca, client } = certificates
-    const serverCertFlags = ({ certFile, keyFile }: Certificate) => [
-      ...['--cert-file', certFile, '--key-file', keyFile],
-    ]
-    const tls = { ca: ca.cert, cert: client.cert, key: client.key }
-    const clientCertFlags = ['--client-cert-auth', '--trusted-ca-file', ca.certFile]
-    const server = etcdServer(etcd!)
-    ;[plain, secure, mutual, other] = await Promise.all([
-      ProcessCluster.start(1, { server }),
-      ProcessCluster.start(1, { server, tls, flags: serverCertFlags(certificates.server) }),
-      ProcessCluster.start(1, {
-        server,
-        tls,
-        flags: [...serverCertFlags(certificates.server), ...clientCertFlags],
-      }),
-      ProcessCluster.start(1, {
-        server,
-        tls: { ...tls, serverName: 'other.example' },
-        flags: serverCertFlags(certificates.other),
-      }),
-    ])
-  }, 60_000)
+    beforeAll(async () => {
+      certificates = makeCertificates(openssl!)
+      const { ca, client } = certificates
+      const serverCertFlags = ({ certFile, keyFile }: Certificate) => [
+        ...['--cert-file', certFile, '--key-file', keyFile],
+      ]
+      const tls = { ca: ca.cert, cert: client.cert, key: client.key }
+      const clientCertFlags = ['--client-cert-auth', '--trusted-ca-file', ca.certFile]
+      ;[plain, secure, mutual, other] = await Promise.all([
+        ProcessCluster.start(1, { server }),
+        ProcessCluster.start(1, { server, tls, flags: serverCertFlags(certificates.server) }),
+        ProcessCluster.start(1, {
+          server,
+          tls,
+          flags: [...serverCertFlags(certificates.server), ...clientCertFlags],
+        }),
+        ProcessCluster.start(1, {
+          server,
+          tls: { ...tls, serverName: 'other.example' },
+          flags: serverCertFlags(certificates.other),
+        }),
+      ])
+    }, 60_000)
 
-  afterAll(async () => {
-    for (const client of open) client.close()
-    await Promise.all([plain, secure, mutual, other].map((cluster) => cluster?.stop()))
-    certificates?.remove()
-  }, 60_000)
+    afterAll(async () => {
+      for (const client of open) client.close()
+      await Promise.all([plain, secure, mutual, other].map((cluster) => cluster?.stop()))
+      certificates?.remove()
+    }, 60_000)
 
-  const client = (cluster: RunningCluster, options: ConnectOptions) => {
-    const one = connect({
-      endpoints: cluster.endpoints,
-      env: {},
-      timeoutMs: TIMEOUT_MS,
-      ...options,
-    })
-    open.push(one)
-    return one
-  }
-
-  /**
-   * Checks that a read, a write and a watch fail with `tls` before their timeout. Resolves with the
-   * message of the read's error.
-   */
-  const rejection = async (cluster: RunningCluster, options: ConnectOptions) => {
-    const one = client(cluster, options)
-    const read = await expectFailure(one.kv.get('k'))
-    expect(read.code).toBe('tls')
-    expect(await expectFailure(one.kv.put('k', 'v'))).toMatchObject({
-      code: 'tls',
-      outcomeUnknown: false,
-    })
-    expect((await expectFailure(takeEvents(one.watch('k'), 1))).code).toBe('tls')
-    return read.message
-  }
-
-  test('a server with a known authority is accepted, with the CA certificate given as text, bytes, a file or a variable', async () => {
-    const { ca } = certificates
-    const pem = Buffer.from(ca.cert).toString()
-    for (const tls of [{ ca: ca.cert }, { ca: pem }, { caFile: ca.certFile }])
-      await client(secure, { tls }).kv.put('k', 'v')
-    for (const prefix of ['CONCLAVE', 'ETCDCTL'])
-      await client(secure, { env: { [`${prefix}_CACERT`]: ca.certFile } }).kv.put('k', 'v')
-    const host = secure.endpoints[0]!.replace('https://', '')
-    await client(secure, { endpoints: host, tls: { ca: ca.cert } }).kv.put('k', 'v')
-    const watcher = client(secure, { tls: { ca: ca.cert } }).watch('k', { startRevision: 2 })
-    const [event] = await takeEvents(watcher, 1)
-    expect(event?.kv.text()).toBe('v')
-  })
-
-  test('an unknown authority is rejected, unless the client is configured to accept it', async () => {
-    expect(await rejection(secure, { tls: true })).toMatch(/certificate/)
-    await client(secure, { tls: { insecureSkipVerify: true } }).kv.get('k')
-    const env = { ETCDCTL_INSECURE_SKIP_TLS_VERIFY: 'true' }
-    await client(secure, { env }).kv.get('k')
-  })
-
-  test('a certificate for another host is rejected, unless that name is configured', async () => {
-    const ca = certificates.ca.cert
-    expect(await rejection(other, { tls: { ca } })).toMatch(/altnames/)
-    await client(other, { tls: { ca, serverName: 'other.example' } }).kv.get('k')
-  })
-
-  test('a server that requires client certificates accepts only those that its authority has signed', async () => {
-    const { ca, client: mine, untrusted } = certificates
-    expect(await rejection(mutual, { tls: { ca: ca.cert } })).toMatch(/client certificate/)
-    const wrong = { ca: ca.cert, cert: untrusted.cert, key: untrusted.key }
-    expect(await rejection(mutual, { tls: wrong })).toMatch(/client certificate/)
-    const { certFile, keyFile } = mine
-    await client(mutual, { tls: { ca: ca.cert, certFile, keyFile } }).kv.get('k')
-    const env = {
-      ETCDCTL_CACERT: ca.certFile,
-      ETCDCTL_CERT: certFile,
-      CONCLAVE_KEY: keyFile,
+    const client = (cluster: RunningCluster, options: ConnectOptions) => {
+      const one = connect({
+        endpoints: cluster.endpoints,
+        env: {},
+        timeoutMs: TIMEOUT_MS,
+        ...options,
+      })
+      open.push(one)
+      return one
     }
-    await client(mutual, { env }).kv.get('k')
-  })
 
-  test('an expired certificate is rejected', async () => {
-    const { ca, expired } = certificates
-    const late = await ProcessCluster.start(1, {
-      server: etcdServer(etcd!),
-      tls: { insecureSkipVerify: true },
-      flags: ['--cert-file', expired.certFile, '--key-file', expired.keyFile],
-    })
-    try {
-      expect(await rejection(late, { tls: { ca: ca.cert } })).toMatch(/expired/)
-    } finally {
-      await late.stop()
+    /**
+     * Checks that a read, a write and a watch fail with `tls` before their timeout. Resolves with the
+     * message of the read's error.
+     */
+    const rejection = async (cluster: RunningCluster, options: ConnectOptions) => {
+      const one = client(cluster, options)
+      const read = await expectFailure(one.kv.get('k'))
+      expect(read.code).toBe('tls')
+      expect(await expectFailure(one.kv.put('k', 'v'))).toMatchObject({
+        code: 'tls',
+        outcomeUnknown: false,
+      })
+      expect((await expectFailure(takeEvents(one.watch('k'), 1))).code).toBe('tls')
+      return read.message
     }
-  }, 40_000)
 
-  test('an endpoint with the wrong scheme is reported, for servers with and without TLS', async () => {
-    const toTls = secure.endpoints[0]!.replace('https:', 'http:')
-    expect(await rejection(secure, { endpoints: toTls })).toMatch(/begins with https:/)
-    const toMutual = mutual.endpoints[0]!.replace('https:', 'http:')
-    expect(await rejection(mutual, { endpoints: toMutual })).toMatch(/begins with https:/)
-    const toPlain = plain.endpoints[0]!.replace('http:', 'https:')
-    const tls = { ca: certificates.ca.cert }
-    expect(await rejection(plain, { endpoints: toPlain, tls })).toMatch(/begins with http:/)
-  })
-
-  test('a working endpoint is found among others that fail', async () => {
-    const ca = certificates.ca.cert
-    const endpoints = [other, mutual, secure].flatMap((cluster) => cluster.endpoints)
-    for (let first = 0; first < 3; first++) {
-      const random = { next: () => first / 3, bytes: (length: number) => new Uint8Array(length) }
-      const one = client(secure, { endpoints, tls: { ca }, random })
-      await one.kv.put('k', 'v')
-      const [event] = await takeEvents(one.watch('k', { startRevision: 2 }), 1)
+    test('a server with a known authority is accepted, with the CA certificate given as text, bytes, a file or a variable', async () => {
+      const { ca } = certificates
+      const pem = Buffer.from(ca.cert).toString()
+      for (const tls of [{ ca: ca.cert }, { ca: pem }, { caFile: ca.certFile }])
+        await client(secure, { tls }).kv.put('k', 'v')
+      for (const prefix of ['CONCLAVE', 'ETCDCTL'])
+        await client(secure, { env: { [`${prefix}_CACERT`]: ca.certFile } }).kv.put('k', 'v')
+      const host = secure.endpoints[0]!.replace('https://', '')
+      await client(secure, { endpoints: host, tls: { ca: ca.cert } }).kv.put('k', 'v')
+      const watcher = client(secure, { tls: { ca: ca.cert } }).watch('k', { startRevision: 2 })
+      const [event] = await takeEvents(watcher, 1)
       expect(event?.kv.text()).toBe('v')
-    }
-  })
-})
+    })
+
+    test('an unknown authority is rejected, unless the client is configured to accept it', async () => {
+      expect(await rejection(secure, { tls: true })).toMatch(/certificate/)
+      await client(secure, { tls: { insecureSkipVerify: true } }).kv.get('k')
+      const env = { ETCDCTL_INSECURE_SKIP_TLS_VERIFY: 'true' }
+      await client(secure, { env }).kv.get('k')
+    })
+
+    test('a certificate for another host is rejected, unless that name is configured', async () => {
+      const ca = certificates.ca.cert
+      expect(await rejection(other, { tls: { ca } })).toMatch(/altnames/)
+      await client(other, { tls: { ca, serverName: 'other.example' } }).kv.get('k')
+    })
+
+    test('a server that requires client certificates accepts only those that its authority has signed', async () => {
+      const { ca, client: mine, untrusted } = certificates
+      expect(await rejection(mutual, { tls: { ca: ca.cert } })).toMatch(/client certificate/)
+      const wrong = { ca: ca.cert, cert: untrusted.cert, key: untrusted.key }
+      expect(await rejection(mutual, { tls: wrong })).toMatch(/client certificate/)
+      const { certFile, keyFile } = mine
+      await client(mutual, { tls: { ca: ca.cert, certFile, keyFile } }).kv.get('k')
+      const env = {
+        ETCDCTL_CACERT: ca.certFile,
+        ETCDCTL_CERT: certFile,
+        CONCLAVE_KEY: keyFile,
+      }
+      await client(mutual, { env }).kv.get('k')
+    })
+
+    test('an expired certificate is rejected', async () => {
+      const { ca, expired } = certificates
+      const late = await ProcessCluster.start(1, {
+        server,
+        tls: { insecureSkipVerify: true },
+        flags: ['--cert-file', expired.certFile, '--key-file', expired.keyFile],
+      })
+      try {
+        expect(await rejection(late, { tls: { ca: ca.cert } })).toMatch(/expired/)
+      } finally {
+        await late.stop()
+      }
+    }, 40_000)
+
+    test('an endpoint with the wrong scheme is reported, for servers with and without TLS', async () => {
+      const toTls = secure.endpoints[0]!.replace('https:', 'http:')
+      expect(await rejection(secure, { endpoints: toTls })).toMatch(/begins with https:/)
+      const toMutual = mutual.endpoints[0]!.replace('https:', 'http:')
+      expect(await rejection(mutual, { endpoints: toMutual })).toMatch(/begins with https:/)
+      const toPlain = plain.endpoints[0]!.replace('http:', 'https:')
+      const tls = { ca: certificates.ca.cert }
+      expect(await rejection(plain, { endpoints: toPlain, tls })).toMatch(/begins with http:/)
+    })
+
+    test('a working endpoint is found among others that fail', async () => {
+      const ca = certificates.ca.cert
+      const endpoints = [other, mutual, secure].flatMap((cluster) => cluster.endpoints)
+      for (let first = 0; first < 3; first++) {
+        const random = { next: () => first / 3, bytes: (length: number) => new Uint8Array(length) }
+        const one = client(secure, { endpoints, tls: { ca }, random })
+        await one.kv.put('k', 'v')
+        const [event] = await takeEvents(one.watch('k', { startRevision: 2 }), 1)
+        expect(event?.kv.text()).toBe('v')
+      }
+    })
+  },
+)
