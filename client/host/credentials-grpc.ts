@@ -53,6 +53,8 @@ export class PlainCredentials extends ChannelCredentials {
 
 /** Credentials for a channel with TLS. */
 export class TlsCredentials extends ChannelCredentials {
+  /** Options of the connections, if they have a client certificate. */
+  readonly mutualTls: ConnectionOptions | undefined
   readonly #options: ConnectionOptions
   readonly #port: number
 
@@ -66,6 +68,7 @@ export class TlsCredentials extends ChannelCredentials {
     this.#port = port
     const context = createSecureContext(secureContextOptions(tls))
     this.#options = createTlsConnectOptions(context, tls, host)
+    this.mutualTls = tls.cert === undefined ? undefined : this.#options
   }
 
   override _isSecure(): boolean {

@@ -1,10 +1,10 @@
 /**
  * Detects connections on which only one side uses TLS. Neither side reports this, so the client
- * opens a second connection to try the other protocol.
+ * opens a second connection to try the other protocol. Also detects rejected client certificates.
  */
 
 import { connect as connectTcp, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { type ConnectionOptions, connect as connectTls } from 'node:tls'
 
 /** Time limit for the diagnosis, in milliseconds. */
 const DIAGNOSIS_TIMEOUT_MS = 1_000
@@ -42,15 +42,49 @@ export async function diagnoseTls(target: string, secure: boolean): Promise<stri
     : undefined
 }
 
-function speaksTls(target: string): Promise<boolean> {
+/**
+ * Returns a reason if the server rejects the client's certificate without a TLS alert, as servers
+ * on Node do: they complete the handshake and then close the connection.
+ */
+export async function diagnoseClientCertificate(
+  target: string,
+  options: ConnectionOptions,
+): Promise<string | undefined> {
+  // A server that is shutting down can pass the first check, but not the second.
+  return (await closesAfterHandshake(target, options)) && (await requiresCertificate(target))
+    ? 'the server closed the connection after it received the client certificate, which may be expired, revoked or not trusted; see the log of the server'
+    : undefined
+}
+
+function closesAfterHandshake(target: string, options: ConnectionOptions): Promise<boolean> {
   return probeServer((done) => {
-    // No data is sent on this connection, so its certificate does not matter.
-    const options = { ...parseTarget(target), rejectUnauthorized: false, ALPNProtocols: ['h2'] }
-    const socket = connectTls(options, () => done(true))
-    // A TLS alert proves that the server uses TLS.
-    socket.on('error', (error: Error & { code?: string }) => done(/alert/i.test(error.message)))
+    let isSecure = false
+    const socket = connectTls({ ...options, socket: connectTcp(parseTarget(target)) }, () => {
+      isSecure = true
+      socket.write(HTTP2_PREFACE)
+    })
+    socket.on('data', () => done(false))
+    for (const event of ['error', 'end']) socket.on(event, () => done(isSecure))
     return socket
   })
+}
+
+function requiresCertificate(target: string): Promise<boolean> {
+  return probeServer((done) => connectAnonymously(target, done).on('data', () => done(false)))
+}
+
+/** Connects without a certificate. `onError` learns whether the server has sent a TLS alert. */
+function connectAnonymously(target: string, onError: (isAlert: boolean) => void): Socket {
+  // No data is sent on this connection, so the server's certificate does not matter.
+  const options = { ...parseTarget(target), rejectUnauthorized: false, ALPNProtocols: ['h2'] }
+  return connectTls(options).on('error', (error) => onError(/alert/i.test(error.message)))
+}
+
+function speaksTls(target: string): Promise<boolean> {
+  // An alert also proves that the server uses TLS.
+  return probeServer((done) =>
+    connectAnonymously(target, done).on('secureConnect', () => done(true)),
+  )
 }
 
 function speaksPlainHttp2(target: string): Promise<boolean> {

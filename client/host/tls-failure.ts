@@ -63,7 +63,7 @@ export function simplifyReason(details: string): string {
 }
 
 const MISMATCH_PATTERN =
-  /Last error: Failed to connect|before secure TLS connection|read ECONNRESET|socket hang up|during the HTTP\/2 handshake|does not speak HTTP\/2/i
+  /Last error: Failed to connect|before secure TLS connection|ECONNRESET|write EPIPE|socket hang up|during the HTTP\/2 handshake|does not speak HTTP\/2/i
 
 /**
  * Whether a connection was closed before both sides had agreed on a protocol. Perhaps only one of

@@ -53,7 +53,9 @@ export class GrpcTransport implements Transport {
       ? new TlsCredentials(options.tls ?? {}, host, port)
       : new PlainCredentials(port)
     const channel = new GrpcJsChannel(target, credentials, toGrpcOptions(options))
-    return new GrpcChannel(channel, secure, options.connectTimeoutMs)
+    const mutualTls = credentials instanceof TlsCredentials ? credentials.mutualTls : undefined
+    const tlsMismatch = new TlsMismatch(channel.getTarget(), secure, mutualTls)
+    return new GrpcChannel(channel, tlsMismatch, options.connectTimeoutMs)
   }
 }
 
@@ -87,9 +89,13 @@ class GrpcChannel implements Channel {
   readonly #tlsMismatch: TlsMismatch
   #isClosed = false
 
-  constructor(channel: GrpcJsChannel, secure: boolean, connectTimeoutMs: number | undefined) {
+  constructor(
+    channel: GrpcJsChannel,
+    tlsMismatch: TlsMismatch,
+    connectTimeoutMs: number | undefined,
+  ) {
     this.#channel = channel
-    this.#tlsMismatch = new TlsMismatch(channel.getTarget(), secure)
+    this.#tlsMismatch = tlsMismatch
     this.#connectTimeoutMs = connectTimeoutMs
   }
 

@@ -3,6 +3,7 @@
  * of mismatch.
  */
 
+import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { expectFailure, takeEvents } from '../client/outcome.js'
@@ -158,7 +159,7 @@ describeWithTools.each(selectServerPrograms())(
       const ca = certificates.ca.cert
       const endpoints = [other, mutual, secure].flatMap((cluster) => cluster.endpoints)
       for (let first = 0; first < 3; first++) {
-        const random = { next: () => first / 3, bytes: (length: number) => new Uint8Array(length) }
+        const random = { next: () => first / 3, bytes: randomBytes }
         const one = client(secure, { endpoints, tls: { ca }, random })
         await one.kv.put('k', 'v')
         const [event] = await takeEvents(one.watch('k', { startRevision: 2 }), 1)
