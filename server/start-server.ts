@@ -325,7 +325,7 @@ class RunningServer implements Server {
     this.#fatalErrorHandler = fatalErrorHandler
     this.#listeners = listeners
     const services = createClientServices(member, host)
-    listeners.serve(createPeerService(member.peerTarget), services, createHttpHandler(member))
+    listeners.serve(createPeerService(member.peerTarget), services, createHttpHandler(member, host))
     this.transport = new InProcessTransport({
       clock: host.clock,
       services: () => (this.#draining === undefined ? services : undefined),

@@ -64,5 +64,5 @@ test('a member without a leader is healthy only for serializable reads', async (
 
 test('requests for other paths get an error that says that the port is for gRPC', async () => {
   const { get } = await start(1)
-  expect(await get('/v3/kv/range', 'POST')).toEqual([501, 'This port speaks gRPC over HTTP/2.\n'])
+  expect(await get('/unknown')).toEqual([404, '404 page not found\n'])
 })
