@@ -6,11 +6,12 @@
 import { ConclaveError } from '../client/errors.js'
 import { parseDurationMs } from './go-values.js'
 import * as limits from './limits.js'
+import { type MemberOperationOptions, OPERATION_DEFAULTS } from './operation-options.js'
 import type { MemberTlsOptions } from './tls-options.js'
 import { InvalidUrlError, isIpAddress, type MemberUrl, parseMemberUrl } from './urls.js'
 
 /** Options for a member. All have defaults. */
-export interface MemberOptions extends MemberTlsOptions {
+export interface MemberOptions extends MemberTlsOptions, MemberOperationOptions {
   /** Name of the member, which must be a key in `initialCluster`. Default `default`. */
   readonly name?: string
   /** Data directory. Default `<name>.conclave`. */
@@ -105,7 +106,7 @@ export interface MemberOptions extends MemberTlsOptions {
 }
 
 /** A complete, valid configuration. See {@link MemberOptions} for units and defaults. */
-export interface MemberConfig {
+export interface MemberConfig extends Required<MemberOperationOptions> {
   readonly name: string
   readonly dataDir: string
   readonly listenClientUrls: readonly string[]
@@ -164,6 +165,7 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
       '`advertiseClientUrls` is required when `listenClientUrls` is set explicitly',
     )
   const config: MemberConfig = {
+    ...withDefaults(OPERATION_DEFAULTS, options),
     name,
     dataDir: options.dataDir ?? `${name}.conclave`,
     listenClientUrls,
@@ -193,10 +195,19 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
   const { initialClusterState: state } = config
   if (state !== 'new' && state !== 'existing')
     throw new ConfigError(`\`initialClusterState\` must be new or existing, not '${state}'`)
+  if (config.metrics !== 'basic' && config.metrics !== 'extensive')
+    throw new ConfigError(`\`metrics\` must be basic or extensive, not '${config.metrics}'`)
   checkNumbers(config)
+  checkDurations(config)
   checkTimeouts(config)
   checkUrls(config)
   return config
+}
+
+/** Returns the options that `defaults` names, with the default for each that is undefined. */
+function withDefaults<T extends object>(defaults: T, options: Partial<NoInfer<T>>): T {
+  const names = Object.keys(defaults) as (keyof T)[]
+  return Object.fromEntries(names.map((name) => [name, options[name] ?? defaults[name]])) as T
 }
 
 const HOUR_MS = 3_600_000
@@ -261,6 +272,7 @@ function checkNumbers(config: MemberConfig): void {
     )
   assertInteger('maxLearners', config.maxLearners, 0)
   assertInteger('snapshotCatchupEntries', config.snapshotCatchupEntries, 0)
+  assertInteger('bootstrapDefragThresholdMegabytes', config.bootstrapDefragThresholdMegabytes, 0)
   assertInteger('bcryptCost', config.bcryptCost, 0)
   if (config.bcryptCost < limits.BCRYPT_COST_MIN || config.bcryptCost > limits.BCRYPT_COST_MAX)
     throw new ConfigError(
@@ -273,6 +285,16 @@ function assertInteger(option: keyof MemberOptions, value: number, min: number):
   if (Number.isSafeInteger(value) && value >= min) return
   const bound = min === 1 ? ' above 0' : min === 0 ? ' of 0 or more' : ''
   throw new ConfigError(`\`${option}\` must be a whole number${bound}, not ${value}`)
+}
+
+function checkDurations(config: MemberConfig): void {
+  if (config.compactHashCheckTimeMs <= 0)
+    throw new ConfigError(
+      `\`compactHashCheckTimeMs\` must be >0 (set to ${config.compactHashCheckTimeMs / 1000}s)`,
+    )
+  for (const [option, value] of Object.entries(config))
+    if (option.endsWith('Ms') && !(Number.isFinite(value) && value >= 0))
+      throw new ConfigError(`\`${option}\` must be 0 or more milliseconds, not ${value}`)
 }
 
 function checkTimeouts(config: MemberConfig): void {
@@ -290,6 +312,8 @@ function checkTimeouts(config: MemberConfig): void {
 function checkUrls(config: MemberConfig): void {
   for (const url of config.listenClientUrls) checkListenUrl('listenClientUrls', url)
   for (const url of config.listenPeerUrls) checkListenUrl('listenPeerUrls', url)
+  for (const url of config.listenClientHttpUrls) checkListenUrl('listenClientHttpUrls', url)
+  for (const url of config.listenMetricsUrls) checkListenUrl('listenMetricsUrls', url)
   for (const url of config.advertiseClientUrls) checkUrl('advertiseClientUrls', url)
   for (const url of config.initialAdvertisePeerUrls) checkUrl('initialAdvertisePeerUrls', url)
   if (config.initialAdvertisePeerUrls.length === 0)

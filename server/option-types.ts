@@ -3,6 +3,7 @@
 import { describeValue } from '../client/describe-value.js'
 import { rejectUnknownOptions } from '../client/options/known-names.js'
 import { ConfigError, type MemberOptions } from './config.js'
+import { OPERATION_DEFAULTS } from './operation-options.js'
 import { TLS_OPTION_TYPES } from './tls-options.js'
 
 interface Type {
@@ -41,6 +42,16 @@ const TYPES = {
 /** The type of each option, by name. */
 export type OptionTypes<Options> = Readonly<Record<keyof Options, keyof typeof TYPES>>
 
+/** Returns the types of options whose defaults are booleans, numbers, strings or lists of strings. */
+function getTypes<Options extends object>(defaults: Options): OptionTypes<Options> {
+  return Object.fromEntries(
+    Object.entries(defaults).map(([name, value]) => [
+      name,
+      Array.isArray(value) ? 'strings' : typeof value,
+    ]),
+  ) as OptionTypes<Options>
+}
+
 /** Options that are the same for all members of a cluster. */
 type SharedOptions = Omit<
   MemberOptions,
@@ -57,6 +68,7 @@ type SharedOptions = Omit<
 /** Types of the options that are the same for all members of a cluster. */
 export const SHARED_OPTION_TYPES: OptionTypes<SharedOptions> = {
   ...TLS_OPTION_TYPES,
+  ...getTypes(OPERATION_DEFAULTS),
   initialClusterToken: 'string',
   heartbeatIntervalMs: 'number',
   electionTimeoutMs: 'number',

@@ -36,6 +36,7 @@ const SERVER_SHARED = [
   'server/config.ts',
   'server/go-values.ts',
   'server/limits.ts',
+  'server/operation-options.ts',
   'server/option-types.ts',
   'server/tls-options.ts',
   'server/tuning.ts',

@@ -31,13 +31,8 @@ export const ETCD_FLAGS: Readonly<Record<string, EtcdFlag>> = {
   'backend-batch-interval': TUNING('duration'),
   'backend-batch-limit': TUNING('int'),
   'backend-bbolt-freelist-type': TUNING('text'),
-  'bootstrap-defrag-threshold-megabytes': TUNING('uint'),
-  'compact-hash-check-time': TUNING('duration'),
   'compaction-batch-limit': TUNING('int'),
   'compaction-sleep-interval': TUNING('duration'),
-  'downgrade-check-time': TUNING('duration'),
-  'enable-grpc-gateway': TUNING('bool'),
-  'enable-pprof': TUNING('bool'),
   'grpc-keepalive-interval': TUNING('duration'),
   'grpc-keepalive-min-time': TUNING('duration'),
   'grpc-keepalive-timeout': TUNING('duration'),
@@ -46,25 +41,14 @@ export const ETCD_FLAGS: Readonly<Record<string, EtcdFlag>> = {
   'max-concurrent-streams': TUNING('uint'),
   'max-snapshots': TUNING('uint'),
   'max-wals': TUNING('uint'),
-  metrics: TUNING('text'),
   'raft-read-timeout': TUNING('duration'),
   'raft-write-timeout': TUNING('duration'),
   // Data is always synced.
   'unsafe-no-fsync': TUNING('bool'),
   'v2-deprecation': TUNING('list'),
-  'warning-apply-duration': TUNING('duration'),
-  'warning-unary-request-duration': TUNING('duration'),
-
-  // These restrict HTTP requests, which this version does not serve.
-  cors: TUNING('list'),
-  'host-whitelist': TUNING('list'),
-  'listen-client-http-urls': UNSUPPORTED('urls', '', 'the HTTP gateway'),
-  'listen-metrics-urls': UNSUPPORTED('urls', '', 'the metrics endpoint'),
 
   'config-file': UNSUPPORTED('text', '', 'a configuration file'),
-  'corrupt-check-time': UNSUPPORTED('duration', '0s', 'the periodic corruption check'),
   'enable-log-rotation': UNSUPPORTED('bool', 'false', 'log rotation'),
-  'force-new-cluster': UNSUPPORTED('bool', 'false', 'a forced new cluster'),
   'memory-mlock': UNSUPPORTED('bool', 'false', 'locking memory'),
   'wal-dir': UNSUPPORTED('text', '', 'a separate log directory'),
 
@@ -126,6 +110,7 @@ export const IGNORED_FLAGS: readonly string[] = [
 export type FeatureGate =
   | 'has no effect'
   | 'is always on'
+  | 'sets an option'
   /** Rejected: it enables this missing feature. */
   | { readonly lacks: string }
   /** Accepted, with this warning in the log. */
@@ -135,12 +120,9 @@ export type FeatureGate =
 export const FEATURE_GATES: Readonly<Record<string, FeatureGate>> = {
   AllAlpha: { lacks: 'every alpha feature at once' },
   AllBeta: 'has no effect',
-  CompactHashCheck: { lacks: 'the comparison of hashes after compactions' },
+  CompactHashCheck: 'sets an option',
   FastLeaseKeepAlive: 'has no effect',
-  InitialCorruptCheck: {
-    warning:
-      'the member checks its log and snapshots by their checksums, but does not compare its data with other members',
-  },
+  InitialCorruptCheck: 'sets an option',
   LeaseCheckpoint: 'is always on',
   LeaseCheckpointPersist: 'is always on',
   PriorityRequest: 'has no effect',

@@ -148,6 +148,7 @@ export class FlagReader {
 
   #setGate(source: string, name: string, isOn: boolean): void {
     const gate = FEATURE_GATES[name]!
+    this.#values.set(name, isOn)
     if (!isOn || typeof gate === 'string') return
     if ('lacks' in gate)
       throw new FlagValueError(

@@ -1,7 +1,9 @@
 /** The flags of `conclave server` that have an effect, and their help texts. */
 
-import { LOG_FORMATS, LOG_LEVELS } from '../host/log-pino.js'
+import { LOG_LEVELS } from '../host/log-level.js'
+import { LOG_FORMATS } from '../host/log-pino.js'
 import type { FlagKind } from './flag-kinds.js'
+import { OPERATION_FLAGS } from './operation-flags.js'
 import { TLS_FLAGS } from './tls-flags.js'
 
 /** Placeholder for the value, help text, and type of the value. */
@@ -94,6 +96,7 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
   'bcrypt-cost': ['4…31', 'Cost of hashing a password (default 10)', 'uint'],
   'socket-reuse-port': ['bool', 'Set SO_REUSEPORT on listeners (default false)', 'bool'],
   'socket-reuse-address': ['bool', 'Set SO_REUSEADDR on listeners (always on)', 'bool'],
+  ...OPERATION_FLAGS,
   logger: ['zap', "Logger; only zap is accepted (default 'zap')", 'text'],
   'log-level': ['level', `${LOG_LEVELS.join(', ')} (default info)`, 'text'],
   'log-format': ['format', `${LOG_FORMATS.join(' or ')} (default json)`, 'text'],

@@ -127,11 +127,14 @@ describe('parses', () => {
     ['--initial-cluster=nonsense', { initialCluster: { nonsense: [''] } }],
     ['--auto-tls=0', { autoTls: false }],
     ['--client-cert-auth=F', { clientCertAuth: false }],
-    ['--corrupt-check-time=0h', {}],
-    ['--experimental-corrupt-check-time=0', {}],
+    ['--corrupt-check-time=0h', { corruptCheckTimeMs: 0 }],
+    ['--experimental-corrupt-check-time=1m', { corruptCheckTimeMs: 60_000 }],
     ['--enable-v2=false', {}],
     ['--peer-auto-tls=false', { peerAutoTls: false }],
-    ['--force-new-cluster=False', {}],
+    ['--force-new-cluster=False', { forceNewCluster: false }],
+    ['--experimental-initial-corrupt-check', { initialCorruptCheck: true }],
+    ['--feature-gates=CompactHashCheck=true', { compactHashCheck: true }],
+    ['--cors=http://a,http://b', { cors: ['http://a', 'http://b'] }],
   ])('%s', (flag, options) => expect(read([flag]).options).toEqual(options))
 
   test('repeated flags, using the last one and ignoring the environment variable', () => {
@@ -159,13 +162,6 @@ describe('parses', () => {
       logOutputs: ['/tmp/a.log', 'stdout'],
     })
     expect(read(['--log-outputs=systemd/journal']).logOutputs).toEqual(['stderr'])
-  })
-
-  test('a feature gate that is only partly supported, with a warning', () => {
-    expect(read(['--experimental-initial-corrupt-check']).warnings).toEqual([
-      expect.stringMatching(/^--experimental-initial-corrupt-check: .*does not compare its data/),
-    ])
-    expect(read(['--experimental-initial-corrupt-check=false']).warnings).toEqual([])
   })
 })
 
@@ -222,15 +218,11 @@ describe('rejects', () => {
       "--auto-compaction-retention must be a number of revisions, not '5m'",
       1,
     ],
+    [['--compact-hash-check-time=0'], '--compact-hash-check-time must be >0 (set to 0s)', 1],
     [
-      ['--force-new-cluster'],
-      "--force-new-cluster is not supported by this version: 'true' enables a forced new cluster; leave it out, or set it to false",
-      2,
-    ],
-    [
-      ['--feature-gates=CompactHashCheck=true'],
-      '--feature-gates enables the comparison of hashes after compactions (CompactHashCheck), which this version does not support: leave it out',
-      2,
+      ['--listen-metrics-urls=http://a.test:1'],
+      '--listen-metrics-urls: expected IP in URL for binding (http://a.test:1)',
+      1,
     ],
   ])('%j', (args, message, exitCode) => expect(failure(args)).toEqual({ message, exitCode }))
 

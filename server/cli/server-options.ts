@@ -7,8 +7,10 @@
  */
 
 import { type MemberOptions, parseInitialCluster } from '../config.js'
-import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from '../host/log-pino.js'
+import { LOG_LEVELS, type LogLevel, parseLogLevel } from '../host/log-level.js'
+import { LOG_FORMATS, type LogFormat } from '../host/log-pino.js'
 import { BCRYPT_COST_DEFAULT, BCRYPT_COST_MAX, BCRYPT_COST_MIN } from '../limits.js'
+import { OPERATION_DEFAULTS } from '../operation-options.js'
 import { TLS_OPTION_TYPES } from '../tls-options.js'
 import { quoteForMessage } from './flag-kinds.js'
 import { CommandLineError, FlagReader } from './flag-reader.js'
@@ -54,7 +56,9 @@ export function parseServerCommand(
 
 function readMemberOptions(reader: FlagReader): MemberOptions {
   const cluster = reader.getFlag('initial-cluster') as string | undefined
+  const namedLikeFlags = Object.keys({ ...TLS_OPTION_TYPES, ...OPERATION_DEFAULTS })
   const options = {
+    ...Object.fromEntries(namedLikeFlags.map((name) => [name, reader.getFlag(toFlagName(name))])),
     name: reader.getFlag('name'),
     dataDir: reader.getFlag('data-dir') || undefined,
     listenClientUrls: reader.getUrls('listen-client-urls'),
@@ -81,9 +85,13 @@ function readMemberOptions(reader: FlagReader): MemberOptions {
     authTokenTtlMs: readTokenTtlMs(reader),
     bcryptCost: readBcryptCost(reader),
     socketReusePort: reader.getFlag('socket-reuse-port'),
+    metrics: readMetrics(reader),
+    warningApplyDurationMs: reader.getUnlessZero('warning-apply-duration'),
+    warningUnaryRequestDurationMs: reader.getUnlessZero('warning-unary-request-duration'),
+    initialCorruptCheck: reader.getFlag('InitialCorruptCheck'),
+    compactHashCheck: reader.getFlag('CompactHashCheck'),
   }
-  const tls = Object.keys(TLS_OPTION_TYPES).map((name) => [name, reader.getFlag(toFlagName(name))])
-  const defined = [...Object.entries(options), ...tls].filter(([, value]) => value !== undefined)
+  const defined = Object.entries(options).filter(([, value]) => value !== undefined)
   return Object.fromEntries(defined) as MemberOptions
 }
 
@@ -113,16 +121,19 @@ function readBcryptCost(reader: FlagReader): number | undefined {
   return undefined
 }
 
-const LEVEL_ALIASES: ReadonlyMap<string, LogLevel> = new Map([
-  ['', 'info'],
-  ['warning', 'warn'],
-  ['dpanic', 'error'],
-])
+/** Like etcd, takes any other level of detail than `extensive` as the default. */
+function readMetrics(reader: FlagReader): string | undefined {
+  const detail = reader.getFlag('metrics') as string | undefined
+  if (detail === undefined || detail === 'basic' || detail === 'extensive') return detail
+  reader.warnings.push(
+    `--metrics must be basic or extensive, not ${quoteForMessage(detail)}: using basic`,
+  )
+  return undefined
+}
 
 function readLogLevel(reader: FlagReader): LogLevel {
   const text = (reader.getFlag('log-level') as string | undefined) ?? 'info'
-  const lower = text.toLowerCase()
-  const level = LOG_LEVELS.find((each) => each === lower) ?? LEVEL_ALIASES.get(lower)
+  const level = parseLogLevel(text)
   if (level !== undefined) return level
   throw new CommandLineError(
     `--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${quoteForMessage(text)}`,

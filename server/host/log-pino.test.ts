@@ -5,6 +5,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { isAdjustable } from './log-level.js'
 import { createLog } from './log-pino.js'
 
 let directory: string
@@ -51,4 +52,17 @@ const testOnLinux = existsSync('/dev/full') ? test : test.skip
 testOnLinux('drops lines when the disk is full', () => {
   const log = createLog('info', { outputs: ['/dev/full'] })
   for (let i = 0; i < 3; i++) log.info('lost')
+})
+
+test('a new level applies to the parent and to all children', async () => {
+  const output = join(directory, 'log')
+  const log = createLog('warn', { outputs: [output] })
+  const [first, second] = [log.child({ n: 1 }), log.child({ n: 2 }).child({ m: 3 })]
+  second.debug('too early')
+  if (isAdjustable(first)) first.setLevel('debug')
+  second.debug('child')
+  log.debug('parent')
+  log.setLevel('panic')
+  second.error('too late')
+  expect((await linesOf(output)).map((line) => JSON.parse(line).msg)).toEqual(['child', 'parent'])
 })

@@ -1,12 +1,9 @@
 /** Creates logs with pino. */
 
 import { type DestinationStream, type Logger, multistream, pino } from 'pino'
-import type { Log } from '../../client/host/log.js'
+import type { AdjustableLog, LogLevel } from './log-level.js'
 
-/** Values of `--log-level`. */
-export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'panic', 'fatal'] as const
-/** One of {@link LOG_LEVELS}. */
-export type LogLevel = (typeof LOG_LEVELS)[number]
+export type { LogLevel } from './log-level.js'
 
 /** Values of `--log-format`: JSON objects, or tab-separated columns. */
 export const LOG_FORMATS = ['json', 'console'] as const
@@ -27,10 +24,10 @@ export interface LogOptions {
  *
  * @throws {Error} if an output cannot be opened.
  */
-export function createLog(level: LogLevel = 'info', options: LogOptions = {}): Log {
+export function createLog(level: LogLevel = 'info', options: LogOptions = {}): AdjustableLog {
   const { format = 'json', outputs = ['stderr'] } = options
   const pinoOptions = {
-    level: level === 'panic' ? 'fatal' : level,
+    level: toPinoLevel(level),
     base: null,
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }) },
@@ -66,12 +63,20 @@ function formatAsColumns(stream: DestinationStream): DestinationStream {
   }
 }
 
-function toLog(logger: Logger): Log {
+function toPinoLevel(level: LogLevel): string {
+  return level === 'panic' ? 'fatal' : level
+}
+
+/** @param root the logger from which `logger` inherits its level. */
+function toLog(logger: Logger, root = logger): AdjustableLog {
   return {
     debug: (message, fields) => logger.debug(fields ?? {}, message),
     info: (message, fields) => logger.info(fields ?? {}, message),
     warn: (message, fields) => logger.warn(fields ?? {}, message),
     error: (message, fields) => logger.error(fields ?? {}, message),
-    child: (fields) => toLog(logger.child(fields)),
+    child: (fields) => toLog(logger.child(fields), root),
+    setLevel: (level) => {
+      root.level = toPinoLevel(level)
+    },
   }
 }
