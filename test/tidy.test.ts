@@ -16,6 +16,7 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
  */
 const CLIENT_SIDE = ['client/wire', 'client/host', 'client', 'recipes', 'recipes/host'] as const
 const SERVER_SIDE = [
+  'server/metrics',
   'server/host',
   'server/raft',
   'server/storage',

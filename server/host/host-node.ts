@@ -11,6 +11,7 @@ import { nodeHostNames } from './host-names-node.js'
 import { Http2Transport } from './http2/client-transport.js'
 import { Http2Listener } from './http2/listener.js'
 import { loadJwtKeys } from './jwt-jose.js'
+import { createMeters } from './meters.js'
 import type { InProcessNetwork } from './network-inprocess.js'
 import { bcryptPasswords } from './passwords-bcrypt.js'
 import type { TlsConnector } from './tls/member-tls.js'
@@ -56,6 +57,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
     listener: network ?? new Http2Listener({ log }),
     log,
     passwords: bcryptPasswords,
+    meters: createMeters(nodeClock.now, log),
     loadJwtKeys,
     ...(network === undefined ? { names: nodeHostNames } : {}),
     exit,

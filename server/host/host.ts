@@ -9,6 +9,7 @@ import type { Disk } from './disk.js'
 import type { HostNames } from './host-names.js'
 import type { LoadJwtKeys } from './jwt.js'
 import type { Listener } from './listener.js'
+import type { Meters } from './meters.js'
 import type { Passwords } from './passwords.js'
 
 /** Clock, disk, network and other services that a member uses. */
@@ -23,6 +24,8 @@ export interface Host {
   readonly listener: Listener
   readonly log: Log
   readonly passwords: Passwords
+  /** If omitted, a member measures no durations. */
+  readonly meters?: Meters
   /** If omitted, a member cannot use JSON web tokens. */
   readonly loadJwtKeys?: LoadJwtKeys
   /** Resolves the host names of peers. If omitted, host names are compared as text. */

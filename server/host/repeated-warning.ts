@@ -16,12 +16,13 @@ export class RepeatedWarning {
     this.#message = message
   }
 
-  /** @param fields details of this occurrence. They are logged only if the warning is. */
-  report(fields: LogFields): void {
+  /** @param fields details of this occurrence. A function is called only if the warning is logged. */
+  report(fields: LogFields | (() => LogFields)): void {
     this.#count++
     const now = performance.now()
     if (now - this.#lastLoggedMs < INTERVAL_MS) return
-    this.#log.warn(this.#message, { ...fields, count: this.#count })
+    const details = typeof fields === 'function' ? fields() : fields
+    this.#log.warn(this.#message, { ...details, count: this.#count })
     this.#lastLoggedMs = now
     this.#count = 0
   }

@@ -121,6 +121,7 @@ function createWalOptions(host: Host, directory: DataDirectory, tuning: Tuning) 
     disk: host.disk,
     directory: directory.walDirectory,
     log: host.log,
+    meter: host.meters?.walSync,
     onFatal: (reason: Error) => host.exit(reason),
   }
 }

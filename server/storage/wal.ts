@@ -15,6 +15,7 @@ import { silentLog } from '../../client/host/log.js'
 import type { Entry, SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import { HardState } from '../../client/wire/generated/raft.js'
 import type { Disk } from '../host/disk.js'
+import type { DiskMeter } from '../host/meters.js'
 import { TermRuns } from './term-runs.js'
 import { WalFailed } from './wal-failed.js'
 import { estimateGroupBytes, type RecordGroup } from './wal-group.js'
@@ -50,6 +51,8 @@ export interface WalOptions {
    */
   readonly reserveBytes?: number
   readonly log?: Log
+  /** Measures the writes. */
+  readonly meter?: DiskMeter | undefined
   /** Called once with a {@link WalFailed} if the log cannot be written. The member must stop. */
   readonly onFatal: (reason: Error) => void
 }
@@ -85,6 +88,7 @@ export class Wal {
   readonly #writer: WalWriter
   readonly #directory: string
   readonly #log: Log
+  readonly #meter: DiskMeter | undefined
   readonly #onFatal: (reason: Error) => void
   /** The terms of all entries, including queued ones. */
   #terms: TermRuns
@@ -105,6 +109,7 @@ export class Wal {
     this.#terms = terms
     this.#directory = options.directory
     this.#log = options.log ?? silentLog
+    this.#meter = options.meter
     this.#onFatal = options.onFatal
   }
 
@@ -270,10 +275,12 @@ export class Wal {
       const batch = this.#takeBatch()
       this.#inFlight = batch
       try {
-        await this.#writer.write(
+        const written = this.#writer.write(
           batch.map((item) => item.group),
           batch.some(needsSync),
         )
+        this.#meter?.measure(written)
+        await written
       } catch (error) {
         this.#fail(error)
       }

@@ -66,3 +66,23 @@ test('requests for other paths get an error that says that the port is for gRPC'
   const { get } = await start(1)
   expect(await get('/unknown')).toEqual([404, '404 page not found\n'])
 })
+
+test('/livez and /readyz list their checks, and only CORRUPT makes a member unready', async () => {
+  const { url, get } = await start(1)
+  await server!.ready()
+  const channel = new GrpcTransport().connect(url)
+  const request = { action: AlarmAction.ACTIVATE, memberID: server!.memberId }
+  await channel.call(Maintenance.alarm, { ...request, alarm: AlarmType.NOSPACE })
+  expect(await get('/readyz')).toEqual([200, 'ok\n'])
+  await channel.call(Maintenance.alarm, { ...request, alarm: AlarmType.CORRUPT })
+  channel.close()
+  const failed = '[-]data_corruption failed: alarm activated: CORRUPT\n'
+  const passed = '[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n'
+  expect(await get('/readyz')).toEqual([503, `${failed}${passed}\n`])
+  expect(await get('/readyz/data_corruption')).toEqual([503, `${failed}\n`])
+  const query = 'verbose&exclude=data_corruption&exclude=unknown'
+  expect(await get(`/readyz?${query}`)).toEqual([200, `${passed}ok\n`])
+  expect(await get('/livez?verbose')).toEqual([200, '[+]serializable_read ok\nok\n'])
+  expect(await get('/livez/non_learner')).toEqual([404, '404 page not found\n'])
+  expect(await get('/livez', 'POST')).toEqual([405, 'Method Not Allowed\n'])
+})

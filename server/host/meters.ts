@@ -1,0 +1,55 @@
+/** Measures durations for metrics and warnings. */
+
+import type { Log } from '../../client/host/log.js'
+import { DURATION_BOUNDS, Histogram } from '../metrics/histogram.js'
+import { RepeatedWarning } from './repeated-warning.js'
+
+/** A durable write that takes longer causes a warning, as in etcd. */
+const SLOW_DISK_MS = 1000
+
+/** Measures one kind of durable write, and warns about slow ones. */
+export class DiskMeter {
+  /** Durations in seconds. */
+  readonly durations = new Histogram(DURATION_BOUNDS)
+  readonly #now: () => number
+  readonly #warning: RepeatedWarning
+
+  constructor(now: () => number, warning: RepeatedWarning) {
+    this.#now = now
+    this.#warning = warning
+  }
+
+  /** Measures the time until a write that has just started is durable. Ignores failed writes. */
+  measure(write: Promise<unknown>): void {
+    const startedAtMs = this.#now()
+    write.then(
+      () => this.#record(this.#now() - startedAtMs),
+      () => {},
+    )
+  }
+
+  #record(tookMs: number): void {
+    this.durations.observe(tookMs / 1000)
+    if (tookMs > SLOW_DISK_MS)
+      this.#warning.report({ tookMs: Math.round(tookMs), expectedMs: SLOW_DISK_MS })
+  }
+}
+
+/** The time measurements of one member. They never affect what the member does. */
+export interface Meters {
+  /** Monotonic milliseconds. Not the member's clock: reading a simulated clock may advance it. */
+  readonly now: () => number
+  /** Writes to the write-ahead log. */
+  readonly walSync: DiskMeter
+  /** Commits of the database. */
+  readonly backendCommit: DiskMeter
+}
+
+/** Creates the meters of a member. @param now returns monotonic milliseconds. */
+export function createMeters(now: () => number, log: Log): Meters {
+  return {
+    now,
+    walSync: new DiskMeter(now, new RepeatedWarning(log, 'slow fdatasync')),
+    backendCommit: new DiskMeter(now, new RepeatedWarning(log, 'slow database commit')),
+  }
+}
