@@ -1,5 +1,5 @@
 /**
- * A worker process of `large.ts`: repeatedly puts and gets a small key, and records the latencies.
+ * A worker process that repeatedly puts and gets a small key, and records the latencies.
  */
 
 import type { Channel } from '../../client/host/transport.js'

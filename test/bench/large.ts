@@ -14,14 +14,12 @@ import type { Method } from '../../client/wire/method.js'
 import { KV, Lease, Maintenance } from '../../client/wire/methods.js'
 import { parseFlags, printUsage, UsageError, wholeNumbers } from '../command-line.js'
 import { type BenchmarkCluster, findServers } from './benchmark-cluster.js'
+import { fillStore } from './fill-store.js'
 import type { ProbeResult } from './large-probe.js'
-import { markdown } from './report.js'
+import { formatQuantile, markdown } from './report.js'
 import { WorkerProcess } from './worker-process.js'
 
 const VALUE = Buffer.alloc(100, 'v')
-/** etcd's default limit on the number of operations in a transaction. */
-const PUTS_PER_TXN = 128
-const FILLERS = 8
 const TIMEOUT_MS = 120_000
 const LEASE_ID = 4711n
 /** The small calls continue for this time after the large request, which may leave work behind. */
@@ -122,12 +120,12 @@ async function measure(
   const probe = new WorkerProcess('large-probe.js')
   const lines: string[][] = []
   try {
-    await fill(channels, keys, 0n)
+    await fillStore(channels, { keys, value: VALUE })
     for (const name of names) {
       process.stderr.write(`  ${name}, ${keys} keys\n`)
       if (name === 'revoke') {
         await channels[0]!.call(Lease.leaseGrant, { ID: LEASE_ID, TTL: 3600 })
-        await fill(channels, keys, LEASE_ID)
+        await fillStore(channels, { keys, value: VALUE, lease: LEASE_ID })
       }
       const term = await readTerm(channels[0]!)
       await probe.request('start', { endpoint }, TIMEOUT_MS)
@@ -143,7 +141,7 @@ async function measure(
       lines.push([
         name + failure + lost,
         tookMs.toFixed(0),
-        ...[putMs, getMs].flatMap((each) => [quantile(each, 0.99), quantile(each, 1)]),
+        ...[putMs, getMs].flatMap((each) => [formatQuantile(each, 0.99), formatQuantile(each, 1)]),
         String((await readTerm(channels[0]!)) - term),
       ])
     }
@@ -164,28 +162,6 @@ function call<Request, Response>(
   return channel.call({ ...method, response }, request ?? {}, { timeoutMs: TIMEOUT_MS })
 }
 
-async function fill(channels: readonly Channel[], keys: number, lease: bigint): Promise<void> {
-  let next = 0
-  const filler = async (channel: Channel): Promise<void> => {
-    while (next < keys) {
-      const from = next
-      next = Math.min(keys, next + PUTS_PER_TXN)
-      const success = Array.from({ length: next - from }, (_, i) => {
-        const key = Buffer.from(`key/${String(from + i).padStart(9, '0')}`)
-        return { requestPut: { key, value: VALUE, lease } }
-      })
-      await channel.call(KV.txn, { success }, { timeoutMs: TIMEOUT_MS })
-    }
-  }
-  const fillers = Array.from({ length: FILLERS }, (_, i) => channels[i % channels.length]!)
-  await Promise.all(fillers.map(filler))
-}
-
 async function readTerm(channel: Channel): Promise<number> {
   return (await channel.call(Maintenance.status, {}, { timeoutMs: TIMEOUT_MS })).raftTerm
-}
-
-function quantile(latenciesMs: readonly number[], fraction: number): string {
-  const sorted = [...latenciesMs].sort((a, b) => a - b)
-  return (sorted[Math.floor((sorted.length - 1) * fraction)] ?? Number.NaN).toFixed(1)
 }

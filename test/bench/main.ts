@@ -7,6 +7,7 @@ import { benchClient } from './client-bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
 import { benchLarge } from './large.js'
+import { benchOperations } from './operations.js'
 import { benchRecipes } from './recipes-bench.js'
 import { benchUnary } from './unary.js'
 import { benchWatch } from './watch-bench.js'
@@ -18,6 +19,7 @@ const BENCHMARKS = {
   watch: benchWatch,
   recipes: benchRecipes,
   large: benchLarge,
+  operations: benchOperations,
   failover: benchFailover,
   abuse: benchAbuse,
   authorize: benchAuthorize,

@@ -70,3 +70,9 @@ function formatCells(row: Row, rows: readonly Row[]): string[] {
     ratio,
   ]
 }
+
+/** Formats a quantile of latencies with one decimal. The fraction 1 gives the maximum. */
+export function formatQuantile(latenciesMs: readonly number[], fraction: number): string {
+  const sorted = [...latenciesMs].sort((a, b) => a - b)
+  return (sorted[Math.floor((sorted.length - 1) * fraction)] ?? Number.NaN).toFixed(1)
+}
