@@ -37,6 +37,7 @@ import { installSnapshot } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
 import { Wal, type WalContents } from '../storage/wal.js'
 import type { Tuning } from '../tuning.js'
+import { findForceProblem, forceNewCluster } from './force-new-cluster.js'
 import { MemberState } from './member-state.js'
 
 /** The member refuses to start on its data directory. The message says why and what to do. */
@@ -132,6 +133,8 @@ async function bootWithoutLog(
   directory: DataDirectory,
   tuning: Tuning,
 ): Promise<BootResult> {
+  if (config.forceNewCluster)
+    host.log.warn('--force-new-cluster has no effect without data', { path: config.dataDir })
   const joining = config.initialClusterState === 'existing'
   const bootstrap = joining
     ? await joinExistingCluster(host, config)
@@ -346,14 +349,20 @@ async function bootFromLog(
   directory: DataDirectory,
   tuning: Tuning,
 ): Promise<BootResult> {
-  const { wal, contents } = await Wal.open(createWalOptions(host, directory, tuning))
+  const { wal, contents: stored } = await Wal.open(createWalOptions(host, directory, tuning))
   try {
-    const state = await openRecoveredState(host, config, directory, contents, tuning)
+    const state = await openRecoveredState(host, config, directory, stored, tuning)
     const { machine } = state
-    await closeOnError(state, async () => {
-      assertLogReachesState(directory, contents, machine.appliedIndex)
+    const contents = await closeOnError(state, async () => {
+      assertLogReachesState(directory, stored, machine.appliedIndex)
       // Received snapshot files are no longer needed: the one that the log refers to is installed.
       await removeSnapshots(host.disk, directory.snapshotDirectory)
+      if (!config.forceNewCluster) return stored
+      const problem = findForceProblem(state, stored.memberId)
+      if (problem === undefined) return forceNewCluster(host.log, wal, state, stored)
+      throw new BootError(
+        `cannot force a new cluster: the member in ${config.dataDir} ${problem}. Use \`forceNewCluster\` on another member, or restore a snapshot`,
+      )
     })
     warnAboutInitialCluster(host, config, machine.members)
     return {

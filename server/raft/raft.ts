@@ -53,6 +53,7 @@ import {
   reportUnreachable,
 } from './replication.js'
 import type { RaftStatus } from './status.js'
+import { isFromReplacedCluster } from './term-fence.js'
 
 export { type RaftConfig, type RaftInitialState, raftDefaults } from './config.js'
 export type { LeaderStatus, PersistBatch, ReadState, Ready } from './output.js'
@@ -115,7 +116,7 @@ export class Raft {
       return
     }
     if (message.term < core.term) {
-      this.#respondToStaleTerm(message)
+      if (!isFromReplacedCluster(message.term, core.term)) this.#respondToStaleTerm(message)
       return
     }
     if (this.#shouldIgnoreVoteRequest(message)) {

@@ -193,6 +193,16 @@ export class Wal {
   }
 
   /**
+   * Appends to the log, and resolves when the append is durable.
+   *
+   * @throws {WalFailed} and the errors of {@link append}.
+   */
+  async appendDurably(batch: Omit<WalBatch, 'mustSync'>): Promise<void> {
+    if (this.#closed) throw new Error('the write-ahead log is closed')
+    await this.#flush(this.#validateBatch({ ...batch, mustSync: true }))
+  }
+
+  /**
    * Removes segments whose last entry is neither after `index` nor after the last snapshot marker.
    *
    * @throws {WalFailed} if the log has failed, or a segment cannot be removed.
