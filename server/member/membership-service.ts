@@ -15,7 +15,7 @@ import { Peer } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { computeMemberId } from '../cluster/identity.js'
 import type { Peers } from '../cluster/peers.js'
-import { PEER_HEALTHY_AFTER_MS } from '../limits.js'
+import { PEER_ANNOUNCE_INTERVAL_MS, PEER_HEALTHY_AFTER_MS } from '../limits.js'
 import type { RaftStatus } from '../raft/raft.js'
 import type { MembershipResponse } from '../state/apply-member.js'
 import {
@@ -56,6 +56,13 @@ export interface MembershipServiceOptions extends Omit<LeaderForwarderOptions, '
 
 /** Share of the leader's log that a learner must have before it can be promoted, as in etcd. */
 const LEARNER_READY_RATIO = 0.9
+
+/**
+ * Milliseconds after which a connection counts as healthy. etcd's members connect as soon as one of
+ * them starts. Two of our followers connect with their next announcements, one in each direction,
+ * so that time is deducted.
+ */
+const STABLE_AFTER_MS = PEER_HEALTHY_AFTER_MS - 2 * PEER_ANNOUNCE_INTERVAL_MS
 
 /** etcd's message for a failed transfer, which is not among its API errors. */
 const TRANSFER_TIMEOUT_MESSAGE = 'etcdserver: request timed out, leader transfer took too long'
@@ -173,6 +180,13 @@ export class MembershipService {
     if (!isDone) throw new RpcError(Status.UNKNOWN, TRANSFER_TIMEOUT_MESSAGE)
   }
 
+  /** Whether the connection to a member has lasted long enough to count as healthy. */
+  isStable(id: bigint): boolean {
+    const { clock, peers } = this.#options
+    const sinceMs = peers.activeSinceMs(id)
+    return sinceMs !== undefined && clock.now() - sinceMs >= STABLE_AFTER_MS
+  }
+
   /** Fails waiting requests with this error. */
   stop(error: RpcError): void {
     this.#leaderForwarder.stop(error)
@@ -205,13 +219,12 @@ export class MembershipService {
   }
 
   #readClusterHealth(): ClusterHealth {
-    const { clock, selfId, members, peers } = this.#options
-    const settledBeforeMs = clock.now() - PEER_HEALTHY_AFTER_MS
+    const { selfId, members, peers } = this.#options
     return {
       selfId,
       members: members().list(),
       isConnected: (id) => peers.activeSinceMs(id) !== undefined,
-      isStable: (id) => (peers.activeSinceMs(id) ?? Number.POSITIVE_INFINITY) <= settledBeforeMs,
+      isStable: (id) => this.isStable(id),
     }
   }
 }

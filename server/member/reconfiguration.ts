@@ -11,6 +11,7 @@ import type { MembershipResponse } from '../state/apply-member.js'
 import type { Members } from '../state/members.js'
 import { ChangeQueue } from './change-queue.js'
 import { LeaderTransfer } from './leader-transfer.js'
+import { LearnerPromoter } from './learner-promoter.js'
 import { MembershipService } from './membership-service.js'
 import type { Proposals } from './proposals.js'
 import type { RaftDriver } from './raft-driver.js'
@@ -40,6 +41,7 @@ export class Reconfiguration {
   readonly removals: Removals
   readonly #options: ReconfigurationOptions
   readonly #changes: ChangeQueue
+  readonly #promoter: LearnerPromoter | undefined
 
   constructor(options: ReconfigurationOptions) {
     this.#options = options
@@ -81,6 +83,14 @@ export class Reconfiguration {
       electionTimeoutMs: config.electionTimeoutMs,
       announceToPeers: () => peers.announce(),
     })
+    if (config.autoPromoteLearners)
+      this.#promoter = new LearnerPromoter({
+        ...options,
+        electionTimeoutMs: config.electionTimeoutMs,
+        raft: () => raft.status,
+        isStable: (id) => this.membership.isStable(id),
+        promote: (id) => this.membership.promoteAsLeader(id),
+      })
   }
 
   /**
@@ -112,6 +122,7 @@ export class Reconfiguration {
 
   /** Fails waiting requests with this error. */
   stop(error: RpcError): void {
+    this.#promoter?.stop()
     this.membership.stop(error)
     this.removals.stop()
   }
