@@ -13,8 +13,9 @@ import {
 import { Maintenance } from '../../client/wire/methods.js'
 import { QUOTA_BYTES_DEFAULT } from '../limits.js'
 import type { Member } from '../member/member.js'
-import { ETCD_VERSION, STORAGE_VERSION } from '../version.js'
+import { ETCD_VERSION } from '../version.js'
 import { createCheckedUnaryRoute } from './checked-routes.js'
+import { downgrade, readClusterVersion, readDowngradeInfo } from './downgrade.js'
 import { proposeCommand } from './propose-command.js'
 
 /** Creates the routes for the Maintenance service. */
@@ -30,6 +31,9 @@ export function createMaintenanceService(member: Member): ServiceTable {
       // The response has no header, as in etcd.
       return {}
     }),
+    createCheckedUnaryRoute(member, Maintenance.downgrade, (request, context) =>
+      downgrade(member, request, context),
+    ),
   ]
 }
 
@@ -42,7 +46,7 @@ function status(member: Member): Init<StatusResponse> {
   return {
     header: member.header(),
     version: ETCD_VERSION,
-    storageVersion: STORAGE_VERSION,
+    storageVersion: readClusterVersion(member),
     // etcdctl divides by the size, so it must not be 0.
     dbSize: Math.max(1, sizes.totalBytes),
     dbSizeInUse: Math.max(1, sizes.usedBytes),
@@ -54,7 +58,7 @@ function status(member: Member): Init<StatusResponse> {
     raftAppliedIndex: machine.appliedIndex,
     errors,
     isLearner: member.isLearner,
-    downgradeInfo: { enabled: false, targetVersion: '' },
+    downgradeInfo: readDowngradeInfo(member),
   }
 }
 

@@ -9,6 +9,7 @@ import type { Action } from './cli-context.js'
 import { ExitCode } from './cli-error.js'
 import { compaction } from './compaction.js'
 import { addDelFlags, del } from './del.js'
+import { createDowngradeAction } from './downgrade.js'
 import { createFlagParser, createSwitch } from './flag-values.js'
 import { addGetFlags, get } from './get.js'
 import { leaseGrant, leaseKeepAlive, leaseList, leaseRevoke, leaseTimeToLive } from './lease.js'
@@ -83,6 +84,7 @@ export function addClientCommands(program: Command, run: Runner): void {
   const alarm = addGroup('alarm', 'Manage alarms')
   add(alarm, 'list', '[options]', 'List the alarms').action(run(alarmList))
   add(alarm, 'disarm', '[options]', 'Disarm all alarms').action(run(alarmDisarm))
+  addDowngradeCommands(add, addGroup('downgrade', 'Lower the cluster version'), run)
   add(program, 'version', '[options]', 'Print the version').action(
     run(version, { skipsPrompt: true }),
   )
@@ -149,6 +151,18 @@ function addMemberCommands(add: AddSubcommand, member: Command, run: Runner): vo
     .option(...peerUrls)
     .action(run(memberUpdate))
   add(member, 'promote', '[options] <id>', 'Give a learner a vote').action(run(memberPromote))
+}
+
+function addDowngradeCommands(add: AddSubcommand, downgrade: Command, run: Runner): void {
+  add(downgrade, 'validate', '<version>', 'Check the target version').action(
+    run(createDowngradeAction('VALIDATE')),
+  )
+  add(downgrade, 'enable', '<version>', 'Start a downgrade').action(
+    run(createDowngradeAction('ENABLE')),
+  )
+  add(downgrade, 'cancel', '[options]', 'Cancel the downgrade').action(
+    run(createDowngradeAction('CANCEL')),
+  )
 }
 
 function addEndpointCommands(add: AddSubcommand, endpoint: Command, run: Runner): void {

@@ -1,9 +1,10 @@
 /**
- * Output for membership changes and leader transfers. As in etcdctl, the only formats are `simple`
- * and `json`.
+ * Output for membership changes, leader transfers and downgrades. As in etcdctl, the only formats
+ * are `simple` and `json`.
  */
 
 import type {
+  DowngradeResponse,
   Member,
   MemberAddResponse,
   MemberListResponse,
@@ -15,12 +16,14 @@ import { headerJson, type Json, memberJson, omitEmptyFields, toJson } from './ou
 /** A response that lists the members after the change. */
 export type MembersResponse = Pick<MemberListResponse, 'header' | 'members'>
 
-/** Prints membership changes and leader transfers. */
+/** Prints membership changes, leader transfers and downgrades. */
 export interface MembershipPrinter {
   memberAdd(response: MemberAddResponse): Line[]
   /** @param change the text between the member's id and `cluster`, such as `removed from`. */
   memberChange(response: MembersResponse, id: bigint, change: string): Line[]
   moveLeader(from: bigint, to: bigint): Line[]
+  /** @param action name of the subcommand, such as `enable`. */
+  downgrade(response: DowngradeResponse, action: string): Line[]
 }
 
 /** Printer for `-w simple`. */
@@ -33,6 +36,7 @@ export const simpleMembershipPrinter: MembershipPrinter = {
   moveLeader: (from, to) => [
     `Leadership transferred from ${from.toString(16)} to ${to.toString(16)}`,
   ],
+  downgrade: ({ version }, action) => [`Downgrade ${action} success, cluster version ${version}`],
 }
 
 /** Printer for `-w json`. */
@@ -49,6 +53,7 @@ export const jsonMembershipPrinter: MembershipPrinter = {
   ],
   // etcd's response is empty.
   moveLeader: () => ['{}'],
+  downgrade: ({ header, version }) => [toJson({ header: headerJson(header), version })],
 }
 
 /** Formats an id in hexadecimal, padded with spaces to 16 columns. */
