@@ -17,8 +17,8 @@ import { type SliceScheduler, walkInSlices } from './slices.js'
 import type { StoreBackend } from './store-backend.js'
 import { writeMark } from './store-meta.js'
 
-/** Pause between two slices, in milliseconds, as in etcd. */
-export const COMPACTION_PAUSE_MS = 10
+/** Pause between two slices, in milliseconds: about as long as a slice takes. */
+export const COMPACTION_PAUSE_MS = 5
 
 /** Dependencies of {@link Compaction}. */
 export interface CompactionOptions {

@@ -71,14 +71,23 @@ async function fillDatabase(
       }
     },
   })
-  const flush = async () => {
-    await database.write(batch)
+  // The next batch is read and decoded while this one is written.
+  let writing = Promise.resolve()
+  const startWrite = async () => {
+    await writing
+    writing = database.write(batch)
+    // The next `await` throws the error.
+    writing.catch(() => {})
     batch = []
     bytes = 0
   }
-  await readSnapshotFile(options.disk, options.path, decoder, async () => {
-    if (bytes >= BATCH_BYTES_MAX || batch.length >= BATCH_WRITES_MAX) await flush()
-  })
-  await flush()
+  try {
+    await readSnapshotFile(options.disk, options.path, decoder, async () => {
+      if (bytes >= BATCH_BYTES_MAX || batch.length >= BATCH_WRITES_MAX) await startWrite()
+    })
+    await startWrite()
+  } finally {
+    await writing
+  }
   return metadata!
 }

@@ -18,6 +18,9 @@ import { SnapshotDamaged } from './snapshot-format.js'
 /** Maximum number of incomplete files for one snapshot. */
 const PARTS_MAX = 100
 
+/** Bytes between two syncs. One sync of a large file would delay all other syncs on the disk. */
+const SYNC_INTERVAL_BYTES = 8 * 2 ** 20
+
 /** Options for {@link SnapshotReceiver}. */
 export interface SnapshotReceiverOptions {
   readonly disk: Disk
@@ -37,6 +40,7 @@ export class SnapshotReceiver {
   /** The last operation. Operations run one at a time. */
   #last: Promise<unknown> = Promise.resolve()
   #closed = false
+  #syncedBytes = 0
 
   constructor(options: SnapshotReceiverOptions) {
     this.#disk = options.disk
@@ -58,7 +62,11 @@ export class SnapshotReceiver {
     return this.#run(async () => {
       this.#decoder.feed(chunk)
       this.#part ??= await this.#openPart()
-      await this.#part.file.writeAt(this.#part.file.size, [chunk])
+      const { file } = this.#part
+      await file.writeAt(file.size, [chunk])
+      if (file.size - this.#syncedBytes < SYNC_INTERVAL_BYTES) return
+      this.#syncedBytes = file.size
+      await file.sync()
     })
   }
 
