@@ -7,31 +7,23 @@
  */
 
 import { type Logger, toLog } from '../client/host/log.js'
-import type { ServiceTable } from '../client/host/service.js'
 import type { Transport } from '../client/host/transport.js'
 import { InProcessTransport } from '../client/host/transport-inprocess.js'
 import { createClientServices } from './api/services.js'
 import { createPeerService } from './cluster/peer-service.js'
-import { ConfigError, type MemberConfig, type MemberOptions, resolveConfig } from './config.js'
+import { ConfigError, type MemberOptions, resolveConfig } from './config.js'
 import type { Host } from './host/host.js'
 import { createNodeHost } from './host/host-node.js'
-import type { HttpHandler, ListeningServer, ListenOptions } from './host/listener.js'
 import type { InProcessNetwork } from './host/network-inprocess.js'
 import { resolveTlsConfig } from './host/tls/config.js'
 import { warnAboutExposure } from './host/tls/exposure.js'
 import { loadMemberTls, type MemberTls } from './host/tls/member-tls.js'
-import { createHttpHandler } from './http/http-handler.js'
-import {
-  FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
-  FILE_DESCRIPTORS_KEPT_FROM_PEERS,
-  PEER_MESSAGE_BYTES_MAX,
-  REQUEST_OVERHEAD_BYTES,
-  STOP_GRACE_MS,
-} from './limits.js'
+import { createHttpHandlers } from './http/http-handler.js'
+import { MemberListeners } from './http/member-listeners.js'
+import { STOP_GRACE_MS } from './limits.js'
 import { Member } from './member/member.js'
 import { MemberRemoved } from './member/removals.js'
 import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './option-types.js'
-import { isTlsUrl, withoutTls } from './urls.js'
 
 /** Interval between attempts to lock a data directory that is in use. */
 const LOCK_RETRY_MS = 200
@@ -77,6 +69,10 @@ export interface Server extends AsyncDisposable {
   readonly clusterId: bigint
   /** URLs on which the server accepts clients; empty without client listeners. */
   readonly clientUrls: readonly string[]
+  /** URLs of `listenClientHttpUrls`, with the actual ports. */
+  readonly clientHttpUrls: readonly string[]
+  /** URLs of `listenMetricsUrls`, with the actual ports. */
+  readonly metricsUrls: readonly string[]
   readonly peerUrls: readonly string[]
   /** Connects to this member from within the process, without a socket. Ignores the address. */
   readonly transport: Transport
@@ -233,78 +229,6 @@ class FatalErrorHandler {
   }
 }
 
-/** The listeners of one member. They bind their ports first, and serve once the member is open. */
-class MemberListeners {
-  readonly peers: ListeningServer[] = []
-  readonly clients: ListeningServer[] = []
-  readonly #host: Host
-  readonly #config: MemberConfig
-  readonly #peerServices: Promise<ServiceTable>
-  readonly #clientServices: Promise<ServiceTable>
-  #resolvePeerServices: (table: ServiceTable) => void = () => {}
-  #resolveClientServices: (table: ServiceTable) => void = () => {}
-  /** Set before the first connection is served. */
-  #handleHttp: HttpHandler | undefined
-
-  constructor(host: Host, config: MemberConfig) {
-    this.#host = host
-    this.#config = config
-    this.#peerServices = new Promise((resolve) => {
-      this.#resolvePeerServices = resolve
-    })
-    this.#clientServices = new Promise((resolve) => {
-      this.#resolveClientServices = resolve
-    })
-  }
-
-  /** Binds all ports. Connections are closed immediately until {@link serve} is called. */
-  async listen(tls: MemberTls): Promise<void> {
-    const { listenPeerUrls, listenClientUrls, maxRequestBytes } = this.#config
-    await this.#listenOn(this.peers, listenPeerUrls, this.#peerServices, {
-      requestBytesMax: PEER_MESSAGE_BYTES_MAX,
-      filesKept: FILE_DESCRIPTORS_KEPT_FROM_PEERS,
-      tls: tls.peers,
-    })
-    await this.#listenOn(this.clients, listenClientUrls, this.#clientServices, {
-      requestBytesMax: maxRequestBytes + REQUEST_OVERHEAD_BYTES,
-      filesKept: FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
-      tls: tls.clients,
-      http: (request, response) => this.#handleHttp!(request, response),
-    })
-  }
-
-  serve(peerServices: ServiceTable, clientServices: ServiceTable, http: HttpHandler): void {
-    this.#handleHttp = http
-    this.#resolvePeerServices(peerServices)
-    this.#resolveClientServices(clientServices)
-  }
-
-  async close(): Promise<void> {
-    await Promise.all([...this.peers, ...this.clients].map((listening) => listening.close(0)))
-  }
-
-  async #listenOn(
-    opened: ListeningServer[],
-    urls: readonly string[],
-    services: Promise<ServiceTable>,
-    options: Omit<ListenOptions, 'url'>,
-  ): Promise<void> {
-    const reusePort = this.#config.socketReusePort
-    // As in etcd, an address that is listed with and without TLS serves both.
-    const shared = urls
-      .filter(isTlsUrl)
-      .map(withoutTls)
-      .filter((url) => urls.includes(url) && !/:0\/?$/.test(url))
-    for (const url of urls.filter((each) => !shared.includes(each))) {
-      const allowsPlainText = shared.includes(withoutTls(url))
-      opened.push(
-        await this.#host.listener.listen({ url, reusePort, allowsPlainText, ...options }, services),
-      )
-      if (allowsPlainText) opened.push({ url: withoutTls(url), close: async () => {} })
-    }
-  }
-}
-
 class RunningServer implements Server {
   readonly transport: Transport
   readonly #member: Member
@@ -325,7 +249,11 @@ class RunningServer implements Server {
     this.#fatalErrorHandler = fatalErrorHandler
     this.#listeners = listeners
     const services = createClientServices(member, host)
-    listeners.serve(createPeerService(member.peerTarget), services, createHttpHandler(member, host))
+    listeners.serve(
+      createPeerService(member.peerTarget),
+      services,
+      createHttpHandlers(member, host),
+    )
     this.transport = new InProcessTransport({
       clock: host.clock,
       services: () => (this.#draining === undefined ? services : undefined),
@@ -360,6 +288,14 @@ class RunningServer implements Server {
     return this.#listeners.clients.map((listening) => listening.url)
   }
 
+  get clientHttpUrls(): readonly string[] {
+    return this.#listeners.clientHttp.map((listening) => listening.url)
+  }
+
+  get metricsUrls(): readonly string[] {
+    return this.#listeners.metrics.map((listening) => listening.url)
+  }
+
   get peerUrls(): readonly string[] {
     return this.#listeners.peers.map((listening) => listening.url)
   }
@@ -392,7 +328,7 @@ class RunningServer implements Server {
   async #drain(): Promise<void> {
     const graceMs = this.#fatalErrorHandler.reason === undefined ? STOP_GRACE_MS : 0
     this.#clientListenersClosed = Promise.all(
-      this.#listeners.clients.map((listening) => listening.close(graceMs)),
+      this.#listeners.clientSide.map((listening) => listening.close(graceMs)),
     )
     await this.#member.drain(graceMs)
   }

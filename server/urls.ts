@@ -51,3 +51,13 @@ export function withoutTls(text: string): string {
 export function isIpAddress(host: string): boolean {
   return /^\d{1,3}(\.\d{1,3}){3}$/.test(host) || host.startsWith('[')
 }
+
+/** The URLs on which a member listens. */
+export type ListenUrls = Readonly<
+  Record<`listen${'Client' | 'ClientHttp' | 'Metrics' | 'Peer'}Urls`, readonly string[]>
+>
+
+/** Returns the listen URLs to which the TLS settings for clients apply. */
+export function listClientSideUrls(urls: ListenUrls): string[] {
+  return [...urls.listenClientUrls, ...urls.listenClientHttpUrls, ...urls.listenMetricsUrls]
+}

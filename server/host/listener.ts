@@ -1,13 +1,10 @@
 /** Interface for listening on an address. */
 
 import type { X509Certificate } from 'node:crypto'
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { SecureContext } from 'node:tls'
 import type { ServiceTable } from '../../client/host/service.js'
-
-/** Handles an HTTP/1 request. */
-export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => void
+import type { HttpHandler } from './http.js'
 
 /** A server's certificate and the authorities that it trusts, in PEM format. */
 export interface ServerCertificate {
@@ -64,8 +61,8 @@ export interface ListenOptions {
   readonly filesKept?: number
   /** Maximum number of connections. Further ones are refused. Default 10,000. */
   readonly connectionsMax?: number
-  /** Handles HTTP/1 requests. Default: responds with status 501. */
-  readonly http?: HttpHandler
+  /** Handles requests other than gRPC calls: HTTP/1, and HTTP/2 with TLS. Default: rejects them. */
+  readonly http?: HttpHandler | undefined
   /** Whether other processes may listen on the same port, if Node.js supports it. Default false. */
   readonly reusePort?: boolean
 }

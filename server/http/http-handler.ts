@@ -1,18 +1,25 @@
 /** Combines the HTTP endpoints of a member. */
 
 import type { Host } from '../host/host.js'
-import type { HttpHandler } from '../host/listener.js'
+import type { HttpHandler } from '../host/http.js'
 import type { Member } from '../member/member.js'
+import { withAccessControl } from './access.js'
 import { createMonitoringRoutes } from './monitoring/routes.js'
-import { createRouter } from './router.js'
+import { createRouter, type HttpRoute } from './router.js'
 
-/** Creates the handler for a member's client port. */
-export function createHttpHandler(member: Member, host: Host): HttpHandler {
-  const route = createRouter(createMonitoringRoutes(member, host).client, host.log)
-  return (request, response) => {
-    response.setHeader('Access-Control-Allow-Headers', 'accept, content-type, authorization')
-    response.setHeader('Access-Control-Allow-Methods', 'POST, GET, OPTIONS, PUT, DELETE')
-    response.setHeader('Access-Control-Allow-Origin', '*')
-    route(request, response)
-  }
+/** The handler of each kind of listener. */
+export interface HttpHandlers {
+  /** For the client port, or `--listen-client-http-urls`. */
+  readonly client: HttpHandler
+  /** For `--listen-metrics-urls`. */
+  readonly metrics: HttpHandler
+}
+
+/** Creates the HTTP handlers of a member. */
+export function createHttpHandlers(member: Member, host: Host): HttpHandlers {
+  const { config } = member
+  const toHandler = (routes: readonly HttpRoute[]) =>
+    withAccessControl(createRouter(routes, host.log), config, host.log)
+  const { client, metrics } = createMonitoringRoutes(member, host)
+  return { client: toHandler(client), metrics: toHandler(metrics) }
 }

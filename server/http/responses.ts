@@ -1,11 +1,8 @@
 /** Sends HTTP responses with the headers that etcd uses. */
 
-import type { HttpHandler } from '../host/listener.js'
+import type { HttpRequest, HttpResponse } from '../host/http.js'
 
-/** Node's `IncomingMessage`. */
-export type HttpRequest = Parameters<HttpHandler>[0]
-/** Node's `ServerResponse`. */
-export type HttpResponse = Parameters<HttpHandler>[1]
+export type { HttpRequest, HttpResponse }
 
 type Headers = Readonly<Record<string, string>>
 

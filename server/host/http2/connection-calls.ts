@@ -9,10 +9,12 @@ import { cancelled, deadlineExceeded } from '../../../client/host/failure.js'
 import type { Log } from '../../../client/host/log.js'
 import type { Route } from '../../../client/host/service.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
+import type { HttpHandler } from '../http.js'
 import { type AbuseMeter, FrameScore } from './abuse-meter.js'
 import type { Call, CallConnection } from './call.js'
 import { callClassFor, StreamCall } from './calls.js'
 import { ConnectionError, ErrorCode, encodeUint32, Flag, FrameType, StreamError } from './frames.js'
+import { HttpCall, isHttpRequest } from './http-call.js'
 import { MessageReceiver } from './message-receiver.js'
 import { ReceiveWindows } from './receive-windows.js'
 import { RequestHeaderReader, type RequestHeaders } from './request-headers.js'
@@ -40,6 +42,8 @@ export interface ConnectionCallsOptions {
   /** Maximum size of a request message in bytes. */
   readonly requestBytesMax: number
   readonly log: Log
+  /** Handles requests that are not gRPC calls. Set only on TLS connections. */
+  readonly http?: HttpHandler | undefined
   /** Error for the first call, if the server accepts no more clients. */
   readonly refusal?: RpcError | undefined
 }
@@ -139,6 +143,10 @@ export class ConnectionCalls implements CallConnection {
       throw new StreamError(id, ErrorCode.REFUSED_STREAM, 'too many open calls')
     if (this.#streams.get(id - 2 * CALLS_AHEAD_MAX)?.contentBytes === 0)
       this.#recordWaste(CALL_AHEAD_WASTE, 0)
+    if (this.#options.http !== undefined && isHttpRequest(headers)) {
+      this.#startHttp(id, headers, (flags & Flag.END_STREAM) !== 0)
+      return
+    }
     const { rejection } = headers
     if (rejection !== undefined) this.#recordWaste(FrameScore.EXPENSIVE, end - from)
     if (rejection?.kind === 'malformed')
@@ -174,6 +182,7 @@ export class ConnectionCalls implements CallConnection {
     }
     if (end > from) {
       if (call.headers.rejection === undefined) this.#receiveMessages(call, bytes, from, end)
+      else call.onMessage(bytes, from, end)
     } else if (!isLast) this.#connection.meter.add(FrameScore.CHEAP)
     if (isLast) this.#endClientSide(call)
     else this.#windows.update(call)
@@ -252,6 +261,21 @@ export class ConnectionCalls implements CallConnection {
     if (rejection?.kind === 'grpc')
       this.finish(call, new RpcError(rejection.status, rejection.details))
     if (isLastFrame) this.#endClientSide(call)
+  }
+
+  #startHttp(id: number, headers: RequestHeaders, isLastFrame: boolean): void {
+    const call = new HttpCall(this, id, headers, this.sender.initialStreamWindow)
+    this.#streams.add(call)
+    if (isLastFrame) this.#endClientSide(call)
+    if (this.#options.refusal !== undefined) {
+      this.reject(call, 503)
+      this.#connection.onRefused()
+      return
+    }
+    call.start(this.#options.http!, this.sender, () => {
+      this.#reset(id, ErrorCode.CANCEL)
+      this.#cancel(call, cancelled())
+    })
   }
 
   #onTrailers(id: number, flags: number, block: Buffer): void {

@@ -5,6 +5,7 @@ import type { Log } from '../../../client/host/log.js'
 import type { ServiceTable } from '../../../client/host/service.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { ConnectionLimiter } from '../connection-limiter.js'
+import type { HttpHandler } from '../http.js'
 import type { ListenOptions } from '../listener.js'
 import { RepeatedWarning } from '../repeated-warning.js'
 import { Connection, type ConnectionOptions } from './connection.js'
@@ -49,6 +50,7 @@ export class ConnectionSet {
   #options: ConnectionOptions
   #isServing = false
   readonly #limiter: ConnectionLimiter
+  readonly #http: HttpHandler | undefined
   readonly #http1: Http1Server
   readonly #tls: TlsAcceptor | undefined
   readonly #allowsPlainText: boolean
@@ -64,6 +66,7 @@ export class ConnectionSet {
       throw new TypeError(`cannot listen on ${url} without a TLS certificate`)
     this.#options = { routes: new Map(), requestBytesMax, log, scheduler: new FlushScheduler() }
     this.#limiter = new ConnectionLimiter(filesKept, log, connectionsMax)
+    this.#http = options.http
     this.#http1 = new Http1Server(options.http ?? rejectHttpRequest)
     this.#allowsPlainText = !isSecure || options.allowsPlainText === true
     if (isSecure)
@@ -144,14 +147,18 @@ export class ConnectionSet {
 
   #serve(socket: Socket, client: Client, protocol: Protocol, commonName?: string): void {
     const { isRefused } = client
+    const isSecure = 'encrypted' in socket
     clearTimeout(client.openingTimeout)
     if (protocol === 'http2') {
       const refusal = isRefused ? new RpcError(Status.UNAVAILABLE, REFUSAL_TEXT) : undefined
-      client.connection = new Connection(socket, { ...this.#options, refusal, commonName })
+      // As in etcd, HTTP/2 without TLS is only for gRPC.
+      const http = isSecure ? this.#http : undefined
+      client.connection = new Connection(socket, { ...this.#options, refusal, commonName, http })
     } else if (isRefused) respondHttp1(socket, '503 Service Unavailable', REFUSAL_TEXT)
     else {
       client.connection = this.#http1
-      this.#http1.accept(socket)
+      const peer = socket.remoteAddress ? `${socket.remoteAddress}:${socket.remotePort}` : 'unix'
+      this.#http1.accept(socket, { peer, isSecure, commonName })
     }
     socket.resume()
   }

@@ -1,8 +1,8 @@
 /** Serves the HTTP/1 connections of a listener with Node's HTTP server. */
 
-import { createServer, type Server } from 'node:http'
+import { createServer, IncomingMessage, type Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { HttpHandler } from '../listener.js'
+import type { HttpCaller, HttpHandler, HttpRequest, WebSocketOptions } from '../http.js'
 import type { ServedConnection } from './served-connection.js'
 
 /** Responds that the port is for gRPC. Handles all requests if a listener has no other handler. */
@@ -17,24 +17,56 @@ const ERROR_RESPONSES: Readonly<Record<string, string>> = {
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 }
 
+/** Time to send the headers of a request, or the rest of its body after the response. */
+const SLOW_CLIENT_MS = 10_000
+/** Idle connections are closed after this time. Go's client closes its own after 90 s. */
+const KEEP_ALIVE_MS = 120_000
+/** Maximum number of requests that a client may send without waiting for their responses. */
+const PIPELINED_REQUESTS_MAX = 128
+
+/**
+ * A request that counts as an upgrade only if it asks for a WebSocket. Java and `curl --http2` offer
+ * an upgrade to HTTP/2 with ordinary requests, whose bodies Node would then not parse.
+ */
+class Http1Request extends IncomingMessage {
+  declare offersUpgrade: boolean
+
+  get upgrade(): boolean {
+    return this.offersUpgrade && this.headers.upgrade?.toLowerCase() === 'websocket'
+  }
+
+  set upgrade(offersUpgrade: boolean) {
+    this.offersUpgrade = offersUpgrade
+  }
+}
+
 /** All HTTP/1 connections of a listener. */
 export class Http1Server implements ServedConnection {
-  readonly #server: Server
+  readonly #server: Server<typeof Http1Request>
+  readonly #handle: HttpHandler
+  readonly #slowClientMs: number
+  readonly #clients = new WeakMap<Socket, { readonly caller: HttpCaller; openRequests: number }>()
   #isClosing = false
 
-  constructor(handle: HttpHandler) {
-    this.#server = createServer((request, response) => {
-      response.once('close', () => {
-        if (this.#isClosing) this.#server.closeIdleConnections()
-      })
-      handle(request, response)
+  constructor(handle: HttpHandler, slowClientMs = SLOW_CLIENT_MS) {
+    this.#handle = handle
+    this.#slowClientMs = slowClientMs
+    this.#server = createServer({
+      IncomingMessage: Http1Request,
+      headersTimeout: slowClientMs,
+      connectionsCheckingInterval: Math.ceil(slowClientMs / 2),
+      keepAliveTimeout: KEEP_ALIVE_MS,
+      // The body of a stream has no end. A handler that reads a body sets its own deadline.
+      requestTimeout: 0,
     })
+    this.#server.on('request', (request, response) => this.#onRequest(request, response))
+    this.#server.on('upgrade', (request, _socket, head) => this.#onUpgrade(request, head))
     this.#server.on('clientError', ({ code = '' }: NodeJS.ErrnoException, socket) => {
       // The client does not speak HTTP at all.
       if (code === 'HPE_INVALID_METHOD' || !socket.writable) socket.destroy()
       else {
         const status = ERROR_RESPONSES[code] ?? '400 Bad Request'
-        socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`)
+        socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`, () => socket.destroy())
       }
     })
     // This server never listens itself. The event starts its timeouts for slow requests.
@@ -44,7 +76,8 @@ export class Http1Server implements ServedConnection {
   readonly hasRequests = true
 
   /** Serves a connection whose bytes are still unread. */
-  accept(socket: Socket): void {
+  accept(socket: Socket, caller: HttpCaller): void {
+    this.#clients.set(socket, { caller, openRequests: 0 })
     this.#server.emit('connection', socket)
   }
 
@@ -55,5 +88,48 @@ export class Http1Server implements ServedConnection {
     if (this.#isClosing) return
     this.#isClosing = true
     this.#server.close()
+  }
+
+  #onRequest(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request
+    const client = this.#clients.get(socket)!
+    if (++client.openRequests > PIPELINED_REQUESTS_MAX) socket.destroy()
+    response.once('close', () => {
+      client.openRequests--
+      if (!request.complete && !socket.destroyed) this.#discardBody(request, socket)
+      if (this.#isClosing) this.#server.closeIdleConnections()
+    })
+    const handle = () =>
+      this.#handle(Object.assign(request, { caller: client.caller }) as HttpRequest, response)
+    // Pipelined requests run in order. A queued response would not notice a disconnect either.
+    if (response.socket === null) response.once('socket', () => queueMicrotask(handle))
+    else handle()
+  }
+
+  /** Many clients read the response only after they have sent the whole body. */
+  #discardBody(request: IncomingMessage, socket: Socket): void {
+    const timer = setTimeout(() => socket.destroy(), this.#isClosing ? 0 : this.#slowClientMs)
+    timer.unref()
+    request.once('end', () => clearTimeout(timer)).resume()
+  }
+
+  /** Gives the handler a response too, with which it can decline the upgrade. */
+  #onUpgrade(request: IncomingMessage, head: Buffer): void {
+    const { socket } = request
+    const { caller } = this.#clients.get(socket)!
+    const response = new ServerResponse(request)
+    try {
+      response.assignSocket(socket)
+    } catch {
+      // The client has not waited for the response to an earlier request.
+      socket.destroy()
+      return
+    }
+    response.shouldKeepAlive = false
+    response.once('finish', () => socket.destroySoon())
+    socket.on('drain', () => response.emit('drain'))
+    const acceptWebSocket = async (options: WebSocketOptions) =>
+      (await import('../websocket-ws.js')).acceptWebSocket(request, head, options)
+    this.#handle(Object.assign(request, { caller, acceptWebSocket }) as HttpRequest, response)
   }
 }

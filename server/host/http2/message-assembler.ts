@@ -49,7 +49,8 @@ export function decompress(bytes: Buffer, encoding: string | undefined, bytesMax
   }
 }
 
-function messageTooLarge(length: number | undefined, bytesMax: number): RpcError {
+/** Creates the error for a message that is too large. @param length undefined if compressed. */
+export function messageTooLarge(length: number | undefined, bytesMax: number): RpcError {
   const details =
     length === undefined
       ? `grpc: received message after decompression larger than max ${bytesMax}`

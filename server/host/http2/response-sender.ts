@@ -54,7 +54,21 @@ export class ResponseSender extends DataSender<Call> {
     this.sendMessage(call, pieces, onWritten)
   }
 
-  /** Responds to a request that is not a gRPC call. */
+  /** Starts the response to a request that is not a gRPC call. */
+  sendHttpHeaders(call: Call, block: Buffer): void {
+    if (call.isClosed) return
+    this.#meter.recordResponse()
+    call.hasSentHeaders = true
+    this.#writer.writeHeaderBlock(0, call.id, block)
+  }
+
+  /** Continues the response to a request that is not a gRPC call. */
+  sendHttpBody(call: Call, bytes: Uint8Array, onWritten: () => void): void {
+    this.#meter.recordResponse()
+    this.sendBytes(call, [bytes], onWritten)
+  }
+
+  /** Rejects a request that is not a gRPC call. */
   reject(call: Call, httpStatus: number): void {
     call.hasSentHeaders = true
     this.#writer.writeHeaderBlock(0, call.id, encodeHttpStatus(httpStatus))

@@ -1,9 +1,9 @@
 /** Validates the TLS options. Error messages contain etcd's where etcd has the same check. */
 
 import type { SecureVersion } from 'node:tls'
-import { ConfigError, type MemberConfig } from '../../config.js'
+import { ConfigError } from '../../config.js'
 import type { MemberTlsOptions } from '../../tls-options.js'
-import { isTlsUrl } from '../../urls.js'
+import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../urls.js'
 import { toOpensslCiphers } from './cipher-suites.js'
 import type { TlsProtocol } from './context.js'
 import type { KeyPairFiles, TlsFile } from './files.js'
@@ -71,11 +71,8 @@ const SELF_SIGNED: TlsSideConfig = {
 }
 
 /** Adds the defaults and validates the options, without reading files. @throws {ConfigError} */
-export function resolveTlsConfig(
-  options: MemberTlsOptions,
-  urls: Pick<MemberConfig, 'listenClientUrls' | 'listenPeerUrls'>,
-): TlsConfig {
-  const client = resolveSide('client', options, urls.listenClientUrls)
+export function resolveTlsConfig(options: MemberTlsOptions, urls: ListenUrls): TlsConfig {
+  const client = resolveSide('client', options, listClientSideUrls(urls))
   const peer = resolveSide('peer', options, urls.listenPeerUrls)
   const { selfSignedCertValidityYears: years = 1 } = options
   const areYearsValid = Number.isInteger(years) && years > 0 && years <= SELF_SIGNED_YEARS_MAX
@@ -91,7 +88,10 @@ export function resolveTlsConfig(
     checksPeerAddress: options.peerSkipClientSanVerification !== true,
     selfSignedYears: years,
     warnings: [
-      ...findWarnings('client', client, options, urls.listenClientUrls),
+      ...findWarnings('client', client, options, [
+        ...urls.listenClientUrls,
+        ...urls.listenClientHttpUrls,
+      ]),
       ...findWarnings('peer', peer, options, urls.listenPeerUrls),
     ],
   }

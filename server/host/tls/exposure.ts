@@ -1,18 +1,17 @@
 /** Warns about listeners that other machines can use without encryption or authentication. */
 
 import type { Log } from '../../../client/host/log.js'
-import type { MemberConfig } from '../../config.js'
-import { isTlsUrl, parseMemberUrl } from '../../urls.js'
+import { isTlsUrl, type ListenUrls, parseMemberUrl } from '../../urls.js'
 import type { TlsConfig, TlsSideConfig } from './config.js'
 
 /** Logs at most one warning, which lists the unprotected URLs. */
 export function warnAboutExposure(
   log: Log,
-  urls: Pick<MemberConfig, 'listenClientUrls' | 'listenPeerUrls'>,
+  urls: ListenUrls,
   tls: TlsConfig,
   hasUsers: boolean,
 ): void {
-  const clients = urls.listenClientUrls.filter(isBeyondLoopback)
+  const clients = [...urls.listenClientUrls, ...urls.listenClientHttpUrls].filter(isBeyondLoopback)
   const peers = urls.listenPeerUrls.filter(isBeyondLoopback)
   const isOpen = (side: TlsSideConfig) => (url: string) =>
     !(isTlsUrl(url) && side.requiresCertificate)

@@ -6,7 +6,7 @@ import type { ConnectionOptions, SecureContext } from 'node:tls'
 import { parseAddress } from '../../../client/host/address-grpc.js'
 import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
 import type { MemberConfig } from '../../config.js'
-import { isTlsUrl } from '../../urls.js'
+import { isTlsUrl, listClientSideUrls } from '../../urls.js'
 import type { Host } from '../host.js'
 import type { ListenTlsOptions } from '../listener.js'
 import { CertificateRules, isValidForHost, readCommonName } from './certificate-rules.js'
@@ -67,7 +67,7 @@ async function loadClientTls(
   member: MemberConfig,
   config: TlsConfig,
 ): Promise<ListenTlsOptions | undefined> {
-  if (!member.listenClientUrls.some(isTlsUrl)) return undefined
+  if (!listClientSideUrls(member).some(isTlsUrl)) return undefined
   const { outgoingKeyPair, requiresCertificate } = config.client
   if (outgoingKeyPair !== undefined) readKeyPair(outgoingKeyPair)
   const rules = new CertificateRules(config.client)
@@ -93,7 +93,7 @@ async function loadContext(
   const { createSelfSigned, ensureSelfSignedFiles } = await import('./self-signed.js')
   const urls =
     side === 'client'
-      ? [...member.listenClientUrls, ...member.advertiseClientUrls]
+      ? [...listClientSideUrls(member), ...member.advertiseClientUrls]
       : [...member.listenPeerUrls, ...member.initialAdvertisePeerUrls]
   const hosts = [...new Set(urls.map((url) => parseAddress(url).host))]
   if (isVolatile) {

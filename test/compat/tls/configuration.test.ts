@@ -74,7 +74,12 @@ describeTls('the TLS configuration', (certificates) => {
   test('causes one warning for unprotected URLs beyond loopback', () => {
     const warn = (clients: string[], peers: string[], options: ServerOptions, hasUsers = false) => {
       const { log, warnings } = recordWarnings()
-      const urls = { listenClientUrls: clients, listenPeerUrls: peers }
+      const urls = {
+        listenClientUrls: clients,
+        listenClientHttpUrls: [],
+        listenMetricsUrls: [],
+        listenPeerUrls: peers,
+      }
       warnAboutExposure(log, urls, resolveTlsConfig(options, urls), hasUsers)
       return warnings.map((line) => line.split(' | ').slice(1))
     }
