@@ -24,6 +24,7 @@ const SERVER_SIDE = [
   'server/state',
   'server/cluster',
   'server/member',
+  'server/backup',
   'server/api',
   'server/http',
   'server/start-server.ts',

@@ -12,6 +12,7 @@ import { createKvService } from './kv.js'
 import { createLeaseService } from './lease.js'
 import { createMaintenanceService } from './maintenance.js'
 import { createPipelineService } from './pipeline.js'
+import { createSnapshotRoute } from './snapshot.js'
 import { createWatchService } from './watch.js'
 
 /**
@@ -35,6 +36,7 @@ export function createClientServices(
     ...createAuthService(member),
     ...createClusterService(member),
     ...createMaintenanceService(member),
+    createSnapshotRoute(member, clock),
     ...createPipelineService(member, clock),
     ...createHealthService(member),
   ]

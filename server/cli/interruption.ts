@@ -3,11 +3,18 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 
-/** Creates an AbortSignal for SIGINT and SIGTERM. A second signal ends the process immediately. */
-export function createInterruptSignal(): AbortSignal {
+/**
+ * Creates an AbortSignal for SIGINT and SIGTERM. A second signal ends the process immediately.
+ *
+ * @param until once it aborts, the first signal ends the process again.
+ */
+export function createInterruptSignal(until?: AbortSignal): AbortSignal {
   const controller = new AbortController()
-  for (const name of ['SIGINT', 'SIGTERM'] as const)
-    process.once(name, () => controller.abort(new Error(name)))
+  for (const name of ['SIGINT', 'SIGTERM'] as const) {
+    const abort = () => controller.abort(new Error(name))
+    process.once(name, abort)
+    until?.addEventListener('abort', () => process.off(name, abort))
+  }
   return controller.signal
 }
 

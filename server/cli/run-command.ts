@@ -7,6 +7,7 @@ import { CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './client-commands.js'
 import { type CommandLine, readCommandLine } from './command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './global-options.js'
+import { addSnapshotCommands } from './snapshot/commands.js'
 
 /** Runs the command in `args`. Returns the exit code. */
 export async function runCommand(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -84,6 +85,7 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
       onUpEnd(await upCommand(options))
     })
   addClientCommands(program, run)
+  addSnapshotCommands(program, run)
   return program
 }
 

@@ -79,6 +79,10 @@ export async function boot(
   await assertNoEtcdData(host, config)
   const directory = await DataDirectory.open(host.disk, config.dataDir, onLocked)
   try {
+    if (directory.hasUnfinishedRestore)
+      throw new BootError(
+        `${config.dataDir} holds an unfinished restore. Run "conclave snapshot restore" or "conclave import" again; or delete the directory to start without data`,
+      )
     await warnIfAccessible(host, directory)
     const known = await Wal.exists(host.disk, directory.walDirectory)
     return known
@@ -101,7 +105,7 @@ async function assertNoEtcdData({ disk }: Host, { dataDir }: MemberConfig): Prom
   throw new BootError(
     found.isShared
       ? `${dataDir} holds data of both etcd (${found.path}) and conclave. The data of conclave is intact: to use it, move the directories member/wal and member/snap of etcd elsewhere`
-      : `${dataDir} holds data of etcd (${found.path}), which conclave cannot read. Choose another \`dataDir\`. To copy the data, run both servers and "etcdctl make-mirror"`,
+      : `${dataDir} holds data of etcd (${found.path}), which conclave cannot read. Choose another \`dataDir\`. To copy the data there, use "conclave import --from-etcd" while etcd runs, or "conclave snapshot restore" with a snapshot of etcd`,
   )
 }
 
@@ -199,7 +203,8 @@ async function assertNoDataWithoutLog(
   )
 }
 
-interface ClusterBootstrap {
+/** The identity and the members with which a member starts for the first time. */
+export interface ClusterBootstrap {
   readonly clusterId: bigint
   readonly memberId: bigint
   readonly members: MemberRecord[]
@@ -207,6 +212,13 @@ interface ClusterBootstrap {
 }
 
 async function bootstrapNewCluster(host: Host, config: MemberConfig): Promise<ClusterBootstrap> {
+  const bootstrap = await planNewCluster(host, config)
+  await assertNotInRunningCluster(host, config, bootstrap)
+  return bootstrap
+}
+
+/** Computes the ids and founders from `initialCluster`. @throws {ConfigError} */
+export async function planNewCluster(host: Host, config: MemberConfig): Promise<ClusterBootstrap> {
   const ownUrls = checkInitialCluster(config)
   await checkAdvertisedUrls(host, config, ownUrls)
   const members = Object.entries(config.initialCluster).map(([name, peerUrls]) => ({
@@ -218,14 +230,12 @@ async function bootstrapNewCluster(host: Host, config: MemberConfig): Promise<Cl
   }))
   members.sort((a, b) => (a.ID < b.ID ? -1 : 1))
   const ids = members.map((member) => member.ID)
-  const bootstrap = {
+  return {
     clusterId: computeClusterId(ids),
     memberId: computeMemberId(ownUrls, config.initialClusterToken),
     members,
     confState: createConfState(ids),
   }
-  await assertNotInRunningCluster(host, config, bootstrap)
-  return bootstrap
 }
 
 /**

@@ -12,6 +12,7 @@ import type { Command } from '../../client/wire/generated/command.js'
 import type { ResponseHeader } from '../../client/wire/generated/rpc.js'
 import type { PeerTarget } from '../cluster/peer-service.js'
 import type { MemberConfig } from '../config.js'
+import type { DatabaseSnapshot } from '../host/database.js'
 import type { Host } from '../host/host.js'
 import * as limits from '../limits.js'
 import type { ServerWatchHub } from '../mvcc/server-watch-hub.js'
@@ -212,6 +213,11 @@ export class Member {
     } catch (error) {
       throw this.#lifecycle.stopError ?? error
     }
+  }
+
+  /** Opens an unchanging view with everything applied before the call. The caller must close it. */
+  async openDatabaseView(): Promise<DatabaseSnapshot> {
+    return (await this.#components.deps.booted.state.freeze()).snapshot
   }
 
   get isRunning(): boolean {

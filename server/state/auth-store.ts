@@ -37,6 +37,15 @@ const STATE = 'state'
 const USER = 'user/'
 const ROLE = 'role/'
 
+/** Where the records are stored. Backups read and write them directly. */
+export const AUTH_RECORDS = {
+  table: TABLE,
+  stateKey: STATE,
+  userPrefix: USER,
+  rolePrefix: ROLE,
+  recordKey,
+} as const
+
 /** The auth revision of a cluster that has never had a user, as in etcd. */
 const FIRST_REVISION = 1
 

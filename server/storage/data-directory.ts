@@ -4,6 +4,7 @@
  *     <data directory>/member/log         segments of the write-ahead log
  *     <data directory>/member/snapshots   snapshots received from other members
  *     <data directory>/member/db          the backend database
+ *     <data directory>/member/RESTORING   exists until the restore of a backup is complete
  *
  * Directories created by the first release have `member/wal` and `member/snap` instead, and keep
  * them. etcd uses the same two names, and deletes `member/wal` if it does not find its own log
@@ -13,6 +14,9 @@
 import { dirname, join } from 'node:path'
 import { ConclaveError, type ErrorCode } from '../../client/errors.js'
 import type { Disk, Release } from '../host/disk.js'
+
+/** Name of the file in `member` that marks an unfinished restore. */
+export const RESTORE_MARKER = 'RESTORING'
 
 /** The data directory cannot be used. The message says what to do. */
 export class DataDirectoryError extends ConclaveError {
@@ -34,9 +38,13 @@ export class DataDirectory {
   readonly snapshotDirectory: string
   /** Path of the database. Its directory exists, but the file might not exist yet. */
   readonly databasePath: string
+  /** Whether the directory contained {@link RESTORE_MARKER} when it was opened. */
+  readonly hasUnfinishedRestore: boolean
   #release: Release | undefined
 
-  private constructor(path: string, hasFirstLayout: boolean, release: Release) {
+  private constructor(path: string, names: readonly string[], release: Release) {
+    const hasFirstLayout = names.includes('wal') && !names.includes('log')
+    this.hasUnfinishedRestore = names.includes(RESTORE_MARKER)
     this.path = path
     this.walDirectory = join(path, 'member', hasFirstLayout ? 'wal' : 'log')
     this.snapshotDirectory = join(path, 'member', hasFirstLayout ? 'snap' : 'snapshots')
@@ -65,8 +73,7 @@ export class DataDirectory {
       await onLocked()
       return await withDataDirectoryErrors(path, async () => {
         const names = await listNames(disk, join(path, 'member'))
-        const hasFirstLayout = names.includes('wal') && !names.includes('log')
-        const directory = new DataDirectory(path, hasFirstLayout, release)
+        const directory = new DataDirectory(path, names, release)
         await directory.#createDirectories(disk)
         return directory
       })
@@ -117,7 +124,7 @@ async function findEtcdFiles(disk: Disk, path: string): Promise<EtcdData | undef
 }
 
 /** Lists a directory. Returns an empty list if it does not exist. */
-async function listNames(disk: Disk, directory: string): Promise<string[]> {
+export async function listNames(disk: Disk, directory: string): Promise<string[]> {
   try {
     return await disk.list(directory)
   } catch (error) {

@@ -5,7 +5,7 @@ import type { File } from '../host/disk.js'
 /** Bytes per read. */
 const WINDOW_BYTES = 1024 * 1024
 
-/** Reads parts of a file through a buffer. The returned bytes are valid until the next call. */
+/** Reads parts of a file through a buffer. The returned bytes are never overwritten. */
 export class FileWindow {
   readonly #file: File
   readonly #windowBytes: number

@@ -1,0 +1,134 @@
+/** Copies keys with their history, leases, users and roles from etcd's database into a new one. */
+
+import { LeaseRecord } from '../../client/wire/generated/command.js'
+import { ConfigError } from '../config.js'
+import type { Database } from '../host/database.js'
+import { decodeRecord, encodeRecord, KV_TABLE } from '../mvcc/kv-record.js'
+import { isTombstone } from '../mvcc/revision.js'
+import { writeMark } from '../mvcc/store-meta.js'
+import { idKey } from '../state/id-key.js'
+import { LEASE_TTL_SECONDS_MAX } from '../state/lease.js'
+import { SnapshotDamaged } from '../storage/snapshot-format.js'
+import { STORAGE_VERSION } from '../version.js'
+import { BatchWriter } from './batch-writer.js'
+import type { BoltReader } from './bolt-reader.js'
+import {
+  parseMessage,
+  parseRevision,
+  parseVersion,
+  RESTORED_REVISION_MAX,
+  readStorageVersion,
+} from './etcd-records.js'
+import { importAuth } from './import-auth.js'
+
+/**
+ * Log index at which restored leases count as granted. No command has this index, so clients cannot
+ * resume a pipeline session of the old cluster.
+ */
+const GRANTED_INDEX = 1
+
+/** Result of {@link importState}. */
+export interface ImportedState {
+  /** Revision of the new database. */
+  readonly revision: number
+  /** Number of live keys whose lease is not in the file. They are kept without a lease. */
+  readonly detachedKeys: number
+}
+
+/**
+ * Fills an empty database. The data is durable when the promise resolves.
+ *
+ * @param bumpRevision if above 0, is added to the revision, and all earlier history is compacted.
+ * @throws {SnapshotDamaged} if a record is not valid; {@link ConfigError} if the bump is too large.
+ */
+export async function importState(
+  source: BoltReader,
+  database: Database,
+  bumpRevision: number,
+): Promise<ImportedState> {
+  await assertKnownVersion(source)
+  const target = new BatchWriter(database)
+  await importAuth(source, target)
+  const leases = await importLeases(source, target)
+  const { lastRevision, withMissingLease } = await importVersions(source, target, leases)
+  await target.flush()
+  // etcd starts with such keys and never expires them. A member would refuse to start.
+  for (const position of withMissingLease.values()) {
+    const kv = decodeRecord(database.get(KV_TABLE, position)!)
+    target.put(KV_TABLE, position, encodeRecord({ ...kv, lease: 0n }))
+    await target.writeIfFull()
+  }
+  const finished = await readCompactionMark(source, 'finishedCompactRev')
+  const scheduled = Math.max(finished, await readCompactionMark(source, 'scheduledCompactRev'))
+  const revision = Math.max(lastRevision, scheduled) + bumpRevision
+  if (revision > RESTORED_REVISION_MAX)
+    throw new ConfigError(
+      `--bump-revision ${bumpRevision} raises the revision above ${RESTORED_REVISION_MAX}: choose a smaller value`,
+    )
+  const compactRevision = bumpRevision > 0 ? revision : scheduled
+  writeMark(target, 'mvcc/revision', revision)
+  if (compactRevision >= 0) writeMark(target, 'mvcc/compact/scheduled', compactRevision)
+  if (finished >= 0) writeMark(target, 'mvcc/compact/finished', finished)
+  await target.flush()
+  return { revision, detachedKeys: withMissingLease.size }
+}
+
+async function assertKnownVersion(source: BoltReader): Promise<void> {
+  const version = await readStorageVersion(source)
+  if (version.localeCompare(STORAGE_VERSION, 'en', { numeric: true }) > 0)
+    throw new SnapshotDamaged(
+      `its storage version ${version} is newer than ${STORAGE_VERSION}, so the cluster must be downgraded before it is saved`,
+    )
+}
+
+async function importLeases(source: BoltReader, target: BatchWriter): Promise<Set<bigint>> {
+  const ids = new Set<bigint>()
+  for await (const leaf of source.leaves('lease')) {
+    for (const [key, bytes] of leaf) {
+      const { ID, ttlSeconds, remainingSeconds } = parseMessage('lease', bytes, LeaseRecord.decode)
+      const isTooLong = Math.max(ttlSeconds, remainingSeconds) > LEASE_TTL_SECONDS_MAX
+      if (ID === 0n || key !== idKey(ID) || isTooLong)
+        throw new SnapshotDamaged(`the record of lease ${ID.toString(16)} is not valid`)
+      const record = LeaseRecord.encode({
+        ID,
+        ttlSeconds: Math.max(1, ttlSeconds),
+        remainingSeconds: Math.max(0, remainingSeconds),
+        grantedIndex: GRANTED_INDEX,
+      })
+      target.put('lease', key, record.finish())
+      ids.add(ID)
+    }
+    await target.writeIfFull()
+  }
+  return ids
+}
+
+async function importVersions(source: BoltReader, target: BatchWriter, leases: Set<bigint>) {
+  /** Positions of the versions whose lease does not exist, by key, until a later one follows. */
+  const withMissingLease = new Map<string, string>()
+  let lastRevision = 1
+  let lastPosition = ''
+  const importVersion = (position: string, record: Uint8Array): void => {
+    const revision = parseRevision(position)
+    if (isTombstone(position) && position === `${lastPosition}t`)
+      throw new SnapshotDamaged(`a change at revision ${revision} is both a put and a deletion`)
+    lastRevision = Math.max(lastRevision, revision)
+    lastPosition = position
+    const kv = parseVersion(position, record)
+    if (kv === undefined) return
+    if (kv.lease !== 0n && !leases.has(kv.lease)) withMissingLease.set(kv.key, position)
+    else if (withMissingLease.size > 0) withMissingLease.delete(kv.key)
+    target.put(KV_TABLE, position, record)
+  }
+  for await (const leaf of source.leaves('key')) {
+    for (const [position, record] of leaf) importVersion(position, record)
+    await target.writeIfFull()
+  }
+  return { lastRevision, withMissingLease }
+}
+
+/** Returns -1 if the mark does not exist. */
+async function readCompactionMark(source: BoltReader, name: string): Promise<number> {
+  const mark = await source.find('meta', name)
+  return mark === undefined ? -1 : parseRevision(mark.toString('latin1'))
+}

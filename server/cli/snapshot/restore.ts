@@ -1,0 +1,76 @@
+/** `conclave snapshot restore`: creates a data directory from a backup, with etcdutl's flags. */
+
+import { type RestoredMember, type RestoreOptions, restoreBackup } from '../../backup/restore.js'
+import { ConfigError, parseInitialCluster, resolveConfig } from '../../config.js'
+import { createNodeHost } from '../../host/host-node.js'
+import type { Action, CliContext } from '../cli-context.js'
+import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { toFlagNames } from '../server-flags.js'
+import { assertRegularFile, withFileErrors } from './file-errors.js'
+
+/** Flags of `snapshot restore`. */
+export interface RestoreFlags {
+  readonly dataDir?: string
+  readonly walDir?: string
+  readonly name?: string
+  readonly initialAdvertisePeerUrls?: string
+  readonly initialCluster?: string
+  readonly initialClusterToken?: string
+  readonly skipHashCheck?: boolean
+  readonly bumpRevision?: number
+  readonly markCompacted?: boolean
+}
+
+/** Runs `snapshot restore`. Like etcdutl, it prints nothing to standard output. */
+export const restore: Action<RestoreFlags> = async (context, args, flags) => {
+  if (args.length !== 1) throw badArguments('snapshot restore requires exactly one argument')
+  checkBumpFlags(flags)
+  if (flags.walDir)
+    context.printError(['Warning: --wal-dir has no effect: the log is in the data directory'])
+  await restoreMember(context, args[0]!, flags)
+  return ExitCode.SUCCESS
+}
+
+/** Checks that `--bump-revision` and `--mark-compacted` are used together. @throws {CliError} */
+export function checkBumpFlags({ bumpRevision = 0, markCompacted = false }: RestoreFlags): void {
+  if (markCompacted !== bumpRevision > 0)
+    throw badArguments(
+      '--mark-compacted required if --revision-bump > 0 (use both --bump-revision and --mark-compacted, or neither)',
+    )
+}
+
+/** Restores the member that the flags describe, and reports it on stderr. @throws {CliError} */
+export async function restoreMember(
+  context: CliContext,
+  source: RestoreOptions['source'],
+  flags: RestoreFlags,
+): Promise<RestoredMember> {
+  const { name, initialCluster, initialClusterToken, skipHashCheck, bumpRevision } = flags
+  try {
+    const config = resolveConfig({
+      name,
+      dataDir: flags.dataDir || undefined,
+      initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls?.split(','),
+      initialCluster:
+        initialCluster === undefined ? undefined : parseInitialCluster(initialCluster),
+      initialClusterToken,
+    })
+    const host = await createNodeHost({ storage: 'disk', exit: () => {} })
+    const restored = await withFileErrors(`restore into ${config.dataDir}`, () => {
+      if (typeof source === 'string') assertRegularFile(source)
+      return restoreBackup(host, config, { source, skipHashCheck, bumpRevision })
+    })
+    const { revision, memberId, clusterId, detachedKeys } = restored
+    if (detachedKeys > 0)
+      context.printError([
+        `Warning: the leases of ${detachedKeys} keys are not in the snapshot. These keys have been restored without a lease.`,
+      ])
+    context.printError([
+      `Restored revision ${revision} into ${config.dataDir}: member ${memberId.toString(16)} of cluster ${clusterId.toString(16)}`,
+    ])
+    return restored
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    throw new CliError(ExitCode.ERROR, toFlagNames(error.message))
+  }
+}

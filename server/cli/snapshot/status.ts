@@ -1,0 +1,55 @@
+/** `conclave snapshot status`: checks a backup and prints a summary, as etcdutl does. */
+
+import { withBackupFile } from '../../backup/backup-file.js'
+import { type BackupStatus, readBackupStatus } from '../../backup/status.js'
+import { NodeDisk } from '../../host/disk-node.js'
+import { formatByteSize } from '../byte-size.js'
+import type { Action } from '../cli-context.js'
+import { badArguments, ExitCode, unsupportedFormat } from '../cli-error.js'
+import { formatTable } from '../output-table.js'
+import { assertRegularFile, withFileErrors } from './file-errors.js'
+
+/** Flags of `snapshot status`. */
+export interface StatusFlags {
+  readonly skipHashCheck?: boolean
+}
+
+const HEADINGS = ['HASH', 'REVISION', 'TOTAL KEYS', 'TOTAL SIZE', 'VERSION']
+
+const FORMATS = new Map<string, (summary: BackupStatus) => string[]>([
+  ['simple', (summary) => [toRow(summary).join(', ')]],
+  ['table', (summary) => formatTable(HEADINGS, [toRow(summary)])],
+  ['json', (summary) => [JSON.stringify(summary)]],
+  ['fields', toFields],
+])
+
+/** Runs `snapshot status`. */
+export const status: Action<StatusFlags> = async (context, args, { skipHashCheck }) => {
+  if (args.length !== 1) throw badArguments('snapshot status requires exactly one argument')
+  const path = args[0]!
+  const format = FORMATS.get(context.options.writeOut)
+  if (format === undefined) throw unsupportedFormat(context.options.writeOut)
+  const summary = await withFileErrors(`read ${path}`, () => {
+    assertRegularFile(path)
+    const hashCheck = skipHashCheck ? 'skip' : 'if-present'
+    return withBackupFile(new NodeDisk(), path, hashCheck, ({ database }) =>
+      readBackupStatus(database),
+    )
+  })
+  context.print(format(summary))
+  return ExitCode.SUCCESS
+}
+
+function toRow({ hash, revision, totalKey, totalSize, version }: BackupStatus): string[] {
+  return [hash.toString(16), `${revision}`, `${totalKey}`, formatByteSize(totalSize), version]
+}
+
+function toFields({ hash, revision, totalKey, totalSize, version }: BackupStatus): string[] {
+  return [
+    `"Hash" : ${hash}`,
+    `"Revision" : ${revision}`,
+    `"Keys" : ${totalKey}`,
+    `"Size" : ${totalSize}`,
+    `"Version" : ${version}`,
+  ]
+}
