@@ -6,8 +6,6 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import {
   type AlarmResponse,
   AlarmType,
-  type HashKVRequest,
-  type HashKVResponse,
   type StatusResponse,
 } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
@@ -15,6 +13,7 @@ import { QUOTA_BYTES_DEFAULT } from '../limits.js'
 import type { Member } from '../member/member.js'
 import { ETCD_VERSION } from '../version.js'
 import { createCheckedUnaryRoute } from './checked-routes.js'
+import { createDatabaseMaintenanceRoutes } from './database-maintenance.js'
 import { downgrade, readClusterVersion, readDowngradeInfo } from './downgrade.js'
 import { proposeCommand } from './propose-command.js'
 
@@ -25,7 +24,7 @@ export function createMaintenanceService(member: Member): ServiceTable {
     createCheckedUnaryRoute(member, Maintenance.alarm, (alarm, context) =>
       proposeCommand<AlarmResponse>(member, { alarm }, context),
     ),
-    createCheckedUnaryRoute(member, Maintenance.hashKV, (request) => hashKv(member, request)),
+    ...createDatabaseMaintenanceRoutes(member),
     createCheckedUnaryRoute(member, Maintenance.moveLeader, async ({ targetID }) => {
       await member.membership.moveLeader(targetID)
       // The response has no header, as in etcd.
@@ -60,18 +59,6 @@ function status(member: Member): Init<StatusResponse> {
     isLearner: member.isLearner,
     downgradeInfo: readDowngradeInfo(member),
   }
-}
-
-/** Hashes this member's data, as in etcd. To compare members, query each for the same revision. */
-async function hashKv(member: Member, request: HashKVRequest): Promise<Init<HashKVResponse>> {
-  const { store } = member.machine
-  const hashed = store.hash(request.revision).catch((error: unknown) => {
-    // The hash fails if the member stops or a snapshot replaces the store.
-    member.assertReadable()
-    throw member.machine.store === store ? error : etcdErrors.timeout.error()
-  })
-  const { hash, compactRevision, revision } = await hashed
-  return { header: member.header(), hash, compactRevision, hashRevision: revision }
 }
 
 function alarmName(alarm: number): string {

@@ -81,6 +81,10 @@ export function addClientCommands(program: Command, run: Runner): void {
     run(loadOnRun(async () => (await import('./move-leader.js')).moveLeader)),
   )
   addEndpointCommands(add, addGroup('endpoint', 'Check the health and status of endpoints'), run)
+  add(program, 'defrag', '[options]', 'Return free space in the database to the file system')
+    .option(...CLUSTER_FLAG)
+    .option('--data-dir <path>', 'Defragment the data directory of a stopped member')
+    .action(run(loadOnRun(async () => (await import('./defrag.js')).defrag)))
   const alarm = addGroup('alarm', 'Manage alarms')
   add(alarm, 'list', '[options]', 'List the alarms').action(run(alarmList))
   add(alarm, 'disarm', '[options]', 'Disarm all alarms').action(run(alarmDisarm))

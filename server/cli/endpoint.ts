@@ -121,7 +121,8 @@ async function queryEndpoints<Request, Response>(
   return { answers, errors }
 }
 
-async function withClient<T>(
+/** Calls `use` with a client for one endpoint, and closes the client afterwards. */
+export async function withClient<T>(
   context: CliContext,
   endpoint: string,
   use: (client: Client) => Promise<T>,
@@ -134,7 +135,8 @@ async function withClient<T>(
   }
 }
 
-async function resolveEndpoints(
+/** Returns `--endpoints`, or with `--cluster` the client URLs of all members. */
+export async function resolveEndpoints(
   context: CliContext,
   { cluster = false }: EndpointFlags,
 ): Promise<readonly string[]> {

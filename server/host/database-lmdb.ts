@@ -1,7 +1,15 @@
 /** Databases on disk: one LMDB file each, with one named LMDB database per table. */
 
 import { constants, statfsSync } from 'node:fs'
-import { access, open as openFile, rename, rm } from 'node:fs/promises'
+import {
+  access,
+  type FileHandle,
+  lchown,
+  open as openFile,
+  rename,
+  rm,
+  statfs,
+} from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { getSystemErrorName } from 'node:util'
 import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
@@ -27,6 +35,16 @@ export interface LmdbDatabasesOptions {
 
 type Table = Store<Uint8Array, string>
 
+/** The file of an open database. */
+interface OpenFile {
+  path: string
+  /**
+   * Set once the file has been replaced. Closing its last descriptor frees its blocks, which takes
+   * long. LMDB would do that on the event loop, so this handle is closed after LMDB's.
+   */
+  lastHandle?: FileHandle
+}
+
 /**
  * Implements {@link Databases} with LMDB.
  *
@@ -35,8 +53,8 @@ type Table = Store<Uint8Array, string>
  */
 export class LmdbDatabases implements Databases {
   readonly #mapBytes: number
-  /** Paths of open databases. LMDB does not support opening a file twice in the same process. */
-  readonly #open = new Set<string>()
+  /** Open databases by path. LMDB does not support opening a file twice in the same process. */
+  readonly #open = new Map<string, OpenFile>()
 
   constructor(options: LmdbDatabasesOptions = {}) {
     this.#mapBytes = options.mapBytes ?? 64 * 2 ** 30
@@ -44,13 +62,14 @@ export class LmdbDatabases implements Databases {
 
   async open(path: string, tables: readonly string[]): Promise<Database> {
     if (this.#open.has(path)) throw new Error(`${path}: this database is already open`)
-    this.#open.add(path)
+    const file: OpenFile = { path }
+    this.#open.set(path, file)
     try {
       if (await exists(path)) await checkDatabase(path)
       else await this.#create(path, tables)
-      return new LmdbDatabase(path, await this.#openEnvironment(path, tables), tables, () =>
-        this.#open.delete(path),
-      )
+      return new LmdbDatabase(file, await this.#openEnvironment(path, tables), tables, () => {
+        if (this.#open.get(file.path) === file) this.#open.delete(file.path)
+      })
     } catch (error) {
       this.#open.delete(path)
       throw error
@@ -58,6 +77,8 @@ export class LmdbDatabases implements Databases {
   }
 
   async replace(from: string, to: string): Promise<void> {
+    const [moved, replaced] = [this.#open.get(from), this.#open.get(to)]
+    if (moved && replaced) return this.#replaceOpen(moved, replaced)
     this.#assertClosed(from)
     this.#assertClosed(to)
     await move(from, to)
@@ -69,23 +90,49 @@ export class LmdbDatabases implements Databases {
     await removeFile(toLockFilePath(path))
   }
 
+  async readFreeBytes(path: string): Promise<number> {
+    const { bavail, blocks, bsize } = await statfs(dirname(path))
+    // File systems without a limit, such as ramfs, report no blocks at all.
+    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize
+  }
+
+  async #replaceOpen(moved: OpenFile, replaced: OpenFile): Promise<void> {
+    const [from, to] = [moved.path, replaced.path]
+    replaced.lastHandle = await openFile(to, 'r')
+    // If root runs a command on a member's directory, the member must still own its files.
+    if (process.geteuid?.() === 0) {
+      const { uid, gid } = await replaced.lastHandle.stat()
+      if (uid !== 0) for (const path of [from, toLockFilePath(from)]) await lchown(path, uid, gid)
+    }
+    await rename(from, to)
+    moved.path = to
+    this.#open.set(to, moved)
+    this.#open.delete(from)
+    await rename(toLockFilePath(from), toLockFilePath(to))
+    await syncPath(dirname(to))
+  }
+
   /** Creates a file under a temporary name, so that a crash leaves no incomplete database. */
   async #create(path: string, tables: readonly string[]): Promise<void> {
     const draft = `${path}.new`
     await this.remove(draft)
-    const environment = await this.#openEnvironment(draft, tables)
-    const database = new LmdbDatabase(draft, environment, tables, () => {})
+    // LMDB would sync once for each table, and block the event loop meanwhile.
+    const environment = await this.#openEnvironment(draft, tables, { noSync: true })
+    const database = new LmdbDatabase({ path: draft }, environment, tables, () => {})
     await database.close()
+    await syncPath(draft)
     await move(draft, path)
   }
 
   async #openEnvironment(
     path: string,
     tables: readonly string[],
+    { noSync } = { noSync: false },
   ): Promise<RootDatabase<Uint8Array, string>> {
     const { open } = await loadLmdb()
     const options = {
       noSubdir: true,
+      noSync,
       encoding: 'binary' as const,
       keyEncoder,
       maxDbs: tables.length,
@@ -122,7 +169,7 @@ async function loadLmdb(): Promise<typeof import('lmdb')> {
 }
 
 class LmdbDatabase implements Database {
-  readonly #path: string
+  readonly #file: OpenFile
   readonly #root: RootDatabase<Uint8Array, string>
   readonly #tables = new Map<string, Table>()
   readonly #snapshots = new Set<LmdbSnapshot>()
@@ -132,12 +179,12 @@ class LmdbDatabase implements Database {
   #isClosed = false
 
   constructor(
-    path: string,
+    file: OpenFile,
     root: RootDatabase<Uint8Array, string>,
     tables: readonly string[],
     onClosed: () => void,
   ) {
-    this.#path = path
+    this.#file = file
     this.#root = root
     this.#onClosed = onClosed
     for (const name of tables)
@@ -175,7 +222,7 @@ class LmdbDatabase implements Database {
         }
       })
     } catch (error) {
-      this.#failure = createWriteError(this.#path, await readCommitError(error))
+      this.#failure = createWriteError(this.#file.path, await readCommitError(error))
       throw this.#failure
     }
     this.#sizes = undefined
@@ -211,6 +258,7 @@ class LmdbDatabase implements Database {
     this.#isClosed = true
     for (const snapshot of this.#snapshots) snapshot.close()
     await this.#root.close()
+    await this.#file.lastHandle?.close()
     this.#onClosed()
   }
 
@@ -364,11 +412,11 @@ function exists(path: string): Promise<boolean> {
 async function move(from: string, to: string): Promise<void> {
   await rename(from, to)
   await removeFile(toLockFilePath(from))
-  await syncDirectory(dirname(to))
+  await syncPath(dirname(to))
 }
 
-/** Makes renames in a directory durable. */
-async function syncDirectory(path: string): Promise<void> {
+/** Makes the content of a file, or the renames in a directory, durable. */
+async function syncPath(path: string): Promise<void> {
   const handle = await openFile(path, 'r')
   try {
     await handle.sync()

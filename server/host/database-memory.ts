@@ -58,15 +58,23 @@ export class MemoryDatabases implements Databases {
       totalBytes: before?.totalBytes ?? 0,
     }
     this.#stored.set(path, stored)
-    const onClosed = () => this.#open.delete(path)
+    const onClosed = () => {
+      for (const [at, open] of this.#open) if (open === database) this.#open.delete(at)
+    }
     const database = new MemoryDatabase(stored, this.#recordOverheadBytes, this.#schedule, onClosed)
     this.#open.set(path, database)
     return database
   }
 
   async replace(from: string, to: string): Promise<void> {
-    this.#assertClosed(from)
-    this.#assertClosed(to)
+    const moved = this.#open.get(from)
+    if (moved && this.#open.has(to)) {
+      this.#open.set(to, moved)
+      this.#open.delete(from)
+    } else {
+      this.#assertClosed(from)
+      this.#assertClosed(to)
+    }
     const stored = this.#stored.get(from)
     if (!stored) throw Object.assign(new Error(`${from}: no such database`), { code: 'ENOENT' })
     this.#stored.set(to, stored)

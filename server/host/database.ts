@@ -35,7 +35,7 @@ export interface DatabaseSnapshot extends DatabaseReader {
 export interface Database extends DatabaseReader {
   /**
    * Applies a batch atomically. It is durable when the promise resolves. After a failure, all
-   * further writes fail.
+   * further writes fail. Batches are applied in the order of the calls.
    */
   write(batch: readonly DatabaseWrite[]): Promise<void>
   snapshot(): DatabaseSnapshot
@@ -53,8 +53,13 @@ export interface Databases {
   readonly historyBytesMax?: number
   /** Opens a database and creates it if it does not exist. */
   open(path: string, tables: readonly string[]): Promise<Database>
-  /** Renames a closed database durably, replacing the one at `to`. */
+  /**
+   * Renames a database durably, replacing the one at `to`. Both must be closed, or both open and
+   * without pending writes. An open database that is replaced can be read until it is closed.
+   */
   replace(from: string, to: string): Promise<void>
   /** Deletes a closed database if it exists. */
   remove(path: string): Promise<void>
+  /** Returns the free bytes on the disk of a database. Undefined for databases in memory. */
+  readFreeBytes?(path: string): Promise<number>
 }

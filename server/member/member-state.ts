@@ -5,9 +5,11 @@ import type { MemberConfig } from '../config.js'
 import type { DatabaseSnapshot } from '../host/database.js'
 import type { Host } from '../host/host.js'
 import { readAppliedPoint } from '../state/applied-state.js'
+import { type DatabaseHash, hashDatabase } from '../state/database-hash.js'
 import { StateMachine } from '../state/machine.js'
 import { Backend } from '../storage/backend.js'
 import type { DataDirectory } from '../storage/data-directory.js'
+import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
 import { installSnapshot } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
 import type { Tuning } from '../tuning.js'
@@ -23,12 +25,13 @@ interface MemberStateDependencies {
 /** The state of a member. A snapshot replaces the database and the state machine (etcd #14571). */
 export class MemberState {
   readonly #deps: MemberStateDependencies
+  #database: DefragmentableDatabase
   #backend: Backend
   #machine: StateMachine
   /** Settles with the current install. Never rejects. */
   #installing: Promise<void> = Promise.resolve()
 
-  /** Opens the database and the state machine. */
+  /** Opens the database and the state machine. Defragments first if the flags ask for it. */
   static async open(
     host: Host,
     config: MemberConfig,
@@ -36,11 +39,18 @@ export class MemberState {
     tuning: Tuning,
   ): Promise<MemberState> {
     const deps = { host, config, directory, tuning }
-    return new MemberState(deps, await openBackendAndMachine(deps))
+    const state = new MemberState(deps, await openBackendAndMachine(deps))
+    const thresholdBytes = config.bootstrapDefragThresholdMegabytes * 2 ** 20
+    const { totalBytes, usedBytes } = state.sizes
+    // A failure is logged. The member can run on the larger file.
+    if (thresholdBytes > 0 && totalBytes - usedBytes >= thresholdBytes)
+      await state.defragment().catch(() => {})
+    return state
   }
 
   private constructor(deps: MemberStateDependencies, opened: OpenedState) {
     this.#deps = deps
+    this.#database = opened.database
     this.#backend = opened.backend
     this.#machine = opened.machine
   }
@@ -80,6 +90,34 @@ export class MemberState {
   }
 
   /**
+   * Waits for scheduled compactions, then shrinks the database file while it stays in use. Rejects
+   * if the state is closed or replaced meanwhile.
+   *
+   * @throws {DefragmentationError} if the disk is full or fails.
+   */
+  async defragment(): Promise<void> {
+    const { clock, log } = this.#deps.host
+    const [database, backend] = [this.#database, this.#backend]
+    await this.#machine.store.compactionDone
+    await backend.commit()
+    const startedAtMs = clock.now()
+    log.info('defragmenting the database', { ...database.sizes() })
+    await database.defragment().catch((error: Error) => {
+      log.warn('could not defragment the database', { error: error.message })
+      throw error
+    })
+    const tookMs = Math.round(clock.now() - startedAtMs)
+    log.info('defragmented the database', { ...database.sizes(), tookMs })
+  }
+
+  /** Hashes all tables. Rejects if the state is closed or replaced meanwhile. */
+  async hash(): Promise<DatabaseHash> {
+    const { host, tuning } = this.#deps
+    const snapshot = await this.#backend.snapshot()
+    return hashDatabase(snapshot, host.clock, tuning.sliceRecords).finally(() => snapshot.close())
+  }
+
+  /**
    * Replaces the state with a snapshot file. After a crash, the next start completes the install.
    */
   install(path: string): Promise<void> {
@@ -98,7 +136,8 @@ export class MemberState {
       databasePath: directory.databasePath,
       tables: TABLES,
     })
-    const { backend, machine } = await openBackendAndMachine(this.#deps)
+    const { database, backend, machine } = await openBackendAndMachine(this.#deps)
+    this.#database = database
     this.#backend = backend
     this.#machine = machine
   }
@@ -131,6 +170,7 @@ export class MemberState {
 }
 
 interface OpenedState {
+  readonly database: DefragmentableDatabase
   readonly backend: Backend
   readonly machine: StateMachine
 }
@@ -143,11 +183,17 @@ async function openBackendAndMachine({
 }: MemberStateDependencies): Promise<OpenedState> {
   const { clock, log } = host
   const onFatal = (reason: Error): void => host.exit(reason)
-  const database = await host.databases.open(directory.databasePath, TABLES)
+  const database = await DefragmentableDatabase.open({
+    databases: host.databases,
+    clock,
+    path: directory.databasePath,
+    sliceRecords: tuning.sliceRecords,
+  })
   const backend = new Backend({
     database,
     clock,
     commitWritesMax: tuning.backendCommitWritesMax,
+    meter: host.meters?.backendCommit,
     onFatal,
   })
   const quotaBytes = config.quotaBackendBytes
@@ -164,7 +210,7 @@ async function openBackendAndMachine({
     // The state machine writes initial records to a new database. They must be durable before the
     // first log entry is applied.
     await backend.commit()
-    return { backend, machine }
+    return { database, backend, machine }
   } catch (error) {
     await backend.abandon()
     throw error

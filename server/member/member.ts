@@ -27,6 +27,7 @@ import type { HistoryUse } from './history-use.js'
 import type { InFlightCalls } from './in-flight-calls.js'
 import type { LeaseCalls } from './lease-calls.js'
 import { Lifecycle } from './lifecycle.js'
+import type { MemberState } from './member-state.js'
 import type { MembershipService } from './membership-service.js'
 import type { MemberObserver } from './observer.js'
 import { createPeerTarget } from './peer-requests.js'
@@ -129,6 +130,11 @@ export class Member {
   /** Whether this member is a learner: it replicates the log but has no vote. */
   get isLearner(): boolean {
     return this.machine.members.get(this.id)?.isLearner ?? false
+  }
+
+  /** Maintenance of this member's database. */
+  get database(): Pick<MemberState, 'defragment' | 'hash'> {
+    return this.#components.deps.booted.state
   }
 
   /** Size of the database in bytes. */

@@ -23,6 +23,11 @@ export function readAppliedPoint(reader: Pick<DatabaseReader, 'get'>): SnapshotM
   return { index, term, confState: ConfState.decode(confState ?? NO_BYTES) }
 }
 
+/** Whether a record is the one that stores the applied index and term. */
+export function isAppliedIndexRecord(table: string, key: string): boolean {
+  return table === TABLE && key === APPLIED
+}
+
 /** Applied index, voters and cluster version, cached in memory. */
 export class AppliedState {
   readonly #backend: Backend

@@ -12,6 +12,7 @@
 
 import type { Clock, Timer } from '../../client/host/clock.js'
 import type { Database, DatabaseReader, DatabaseSnapshot, KeyRange } from '../host/database.js'
+import type { DiskMeter } from '../host/meters.js'
 import { diskRemedy } from './disk-remedy.js'
 import { mergeEntries, Overlay } from './overlay.js'
 import { EARLY_COMMIT_TABLE } from './tables.js'
@@ -28,6 +29,8 @@ export interface BackendOptions {
   readonly commitIntervalMs?: number
   /** Number of pending writes that triggers a commit. Default 10,000, as in etcd. */
   readonly commitWritesMax?: number
+  /** Measures the commits. */
+  readonly meter?: DiskMeter | undefined
   /**
    * Called once if a commit fails. The member must stop, since the failed batch may or may not be
    * on disk.
@@ -49,6 +52,7 @@ export class Backend implements DatabaseReader {
   readonly #clock: Clock
   readonly #commitIntervalMs: number
   readonly #commitWritesMax: number
+  readonly #meter: DiskMeter | undefined
   readonly #onFatal: (reason: Error) => void
 
   #pending = new Overlay()
@@ -69,6 +73,7 @@ export class Backend implements DatabaseReader {
     this.#clock = options.clock
     this.#commitIntervalMs = options.commitIntervalMs ?? 100
     this.#commitWritesMax = options.commitWritesMax ?? 10_000
+    this.#meter = options.meter
     this.#onFatal = options.onFatal
   }
 
@@ -209,7 +214,9 @@ export class Backend implements DatabaseReader {
 
   #write(batch: Overlay): void {
     this.#committing = batch
-    this.#database.write(batch.toBatch()).then(
+    const written = this.#database.write(batch.toBatch())
+    this.#meter?.measure(written)
+    written.then(
       () => this.#onCommitted(batch),
       (cause) => this.#onCommitFailed(batch, cause),
     )

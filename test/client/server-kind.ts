@@ -34,7 +34,7 @@ export const KIND_NAMES = ['conclave', 'conclave-unary', 'etcd'] as const
 export type KindName = (typeof KIND_NAMES)[number]
 
 /** Features that our server does not have yet. */
-const MISSING_FEATURES: readonly Feature[] = ['snapshot', 'defragment', 'hash']
+const MISSING_FEATURES: readonly Feature[] = ['snapshot']
 
 const etcd = findEtcd()
 

@@ -1,0 +1,36 @@
+/** The calls of the Maintenance service that read the whole database of one member. */
+
+import type { ServiceTable } from '../../client/host/service.js'
+import { etcdErrors } from '../../client/wire/etcd-errors.js'
+import { Maintenance } from '../../client/wire/methods.js'
+import type { Member } from '../member/member.js'
+import { createCheckedUnaryRoute } from './checked-routes.js'
+
+/** Creates the routes for Defragment, Hash and HashKV. */
+export function createDatabaseMaintenanceRoutes(member: Member): ServiceTable {
+  return [
+    createCheckedUnaryRoute(member, Maintenance.defragment, async () => {
+      await withStateErrors(member, member.database.defragment())
+      // The response has no header, as in etcd.
+      return {}
+    }),
+    createCheckedUnaryRoute(member, Maintenance.hash, async () => {
+      const { hash, revision } = await withStateErrors(member, member.database.hash())
+      return { header: member.header(revision), hash }
+    }),
+    createCheckedUnaryRoute(member, Maintenance.hashKV, async (request) => {
+      const hashed = member.machine.store.hash(request.revision)
+      const { hash, compactRevision, revision } = await withStateErrors(member, hashed)
+      return { header: member.header(), hash, compactRevision, hashRevision: revision }
+    }),
+  ]
+}
+
+/** Rejects with etcd's errors if work fails because the member stops or installs a snapshot. */
+function withStateErrors<T>(member: Member, work: Promise<T>): Promise<T> {
+  const { machine } = member
+  return work.catch((error: unknown) => {
+    member.assertReadable()
+    throw member.machine === machine ? error : etcdErrors.timeout.error()
+  })
+}
