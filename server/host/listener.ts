@@ -38,6 +38,16 @@ export interface ListenTlsOptions {
   ) => Promise<string | undefined>
 }
 
+/** Limits for each HTTP/2 connection. */
+export interface ConnectionLimits {
+  /** Maximum number of open calls. Default and maximum 10,000. */
+  readonly maxConcurrentStreams?: number
+  /** Milliseconds between pings to a silent client; 0 for no pings. Default 20,000. */
+  readonly grpcKeepaliveIntervalMs?: number
+  /** Milliseconds that a client has to answer a ping; 0 for no pings. Default 20,000. */
+  readonly grpcKeepaliveTimeoutMs?: number
+}
+
 /** Options for {@link Listener.listen}. */
 export interface ListenOptions {
   /**
@@ -61,6 +71,7 @@ export interface ListenOptions {
   readonly filesKept?: number
   /** Maximum number of connections. Further ones are refused. Default 10,000. */
   readonly connectionsMax?: number
+  readonly limits?: ConnectionLimits
   /** Handles requests other than gRPC calls: HTTP/1, and HTTP/2 with TLS. Default: rejects them. */
   readonly http?: HttpHandler | undefined
   /** Whether other processes may listen on the same port, if Node.js supports it. Default false. */

@@ -10,6 +10,7 @@ import type { Log } from '../../../client/host/log.js'
 import type { Route } from '../../../client/host/service.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import type { HttpHandler } from '../http.js'
+import type { ConnectionLimits } from '../listener.js'
 import { type AbuseMeter, FrameScore } from './abuse-meter.js'
 import type { Call, CallConnection } from './call.js'
 import { callClassFor, StreamCall } from './calls.js'
@@ -41,6 +42,7 @@ export interface ConnectionCallsOptions {
   readonly routes: ReadonlyMap<string, Route>
   /** Maximum size of a request message in bytes. */
   readonly requestBytesMax: number
+  readonly limits?: ConnectionLimits | undefined
   readonly log: Log
   /** Handles requests that are not gRPC calls. Set only on TLS connections. */
   readonly http?: HttpHandler | undefined
@@ -138,7 +140,10 @@ export class ConnectionCalls implements CallConnection {
     // Every block must be decoded, because it may change the table that later ones refer to.
     const headers = this.#headerReader.read(bytes, from, end)
     if (!this.#streams.open(id)) return
-    const isFull = this.#streams.size + this.#abandonedHandlers >= CALLS_MAX
+    const { size } = this.#streams
+    const isFull =
+      size + this.#abandonedHandlers >= CALLS_MAX ||
+      size >= (this.#options.limits?.maxConcurrentStreams ?? CALLS_MAX)
     if (isFull || this.sender.unsentBytes > UNSENT_BYTES_MAX)
       throw new StreamError(id, ErrorCode.REFUSED_STREAM, 'too many open calls')
     if (this.#streams.get(id - 2 * CALLS_AHEAD_MAX)?.contentBytes === 0)

@@ -11,6 +11,7 @@ import type { ListenOptions } from '../listener.js'
 import { ErrorCode } from './frames.js'
 import { Http2Listener } from './listener.js'
 import { OPENING, RawClient, type ReceivedFrame, request } from './raw-client.test.fixture.js'
+import { decodeSettings } from './settings.js'
 
 const MiB = 2 ** 20
 const EMPTY = Buffer.alloc(0)
@@ -200,4 +201,24 @@ test('counts handlers that still run after their calls were reset', async () => 
   }
   client.send(...reset500(), request(next(), KV.put.path, EMPTY))
   expect((await client.receive(isRefused)).stream).toBe(stream)
+})
+
+test('announces a lower limit of open calls, and refuses calls beyond it', async () => {
+  const client = (await listen([echo], { limits: { maxConcurrentStreams: 2 } })).connect()
+  const settings = await client.receive(({ type }) => type === FrameType.SETTINGS)
+  expect(decodeSettings(settings.payload).streamsMax).toBe(2)
+  for (const stream of [1, 3, 5]) client.send(openStream(stream, KV.put.path))
+  const { stream, payload } = await client.receive(({ type }) => type === FrameType.RST_STREAM)
+  expect([stream, payload.readUInt32BE()]).toEqual([5, ErrorCode.REFUSED_STREAM])
+})
+
+test('disconnects a client that does not answer a ping, unless pings are off', async () => {
+  const connect = async (grpcKeepaliveIntervalMs: number) =>
+    (
+      await listen([echo], { limits: { grpcKeepaliveIntervalMs, grpcKeepaliveTimeoutMs: 10 } })
+    ).connect()
+  const [spared, pinged] = [await connect(0), await connect(10)]
+  await pinged.closed
+  spared.send(request(1, KV.put.path, EMPTY))
+  expect(await statusOf(spared, 1)).toBe(0)
 })

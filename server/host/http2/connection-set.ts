@@ -15,10 +15,7 @@ import { detectProtocol, type Protocol } from './protocol-detection.js'
 import type { ServedConnection } from './served-connection.js'
 import { TlsAcceptor } from './tls-acceptor.js'
 
-/**
- * Interval of the checks for silent and stalled clients. One check pings a silent client, and the
- * next one disconnects it if it has not responded.
- */
+/** Interval of the checks for stalled clients. */
 const CHECK_INTERVAL_MS = 20_000
 /** The operating system starts to probe a connection after this time without data. */
 const TCP_KEEP_ALIVE_MS = 30_000
@@ -64,7 +61,13 @@ export class ConnectionSet {
     const { filesKept = 0, connectionsMax, requestBytesMax, tls, url } = options
     if (isSecure && tls === undefined)
       throw new TypeError(`cannot listen on ${url} without a TLS certificate`)
-    this.#options = { routes: new Map(), requestBytesMax, log, scheduler: new FlushScheduler() }
+    this.#options = {
+      routes: new Map(),
+      requestBytesMax,
+      limits: options.limits,
+      log,
+      scheduler: new FlushScheduler(),
+    }
     this.#limiter = new ConnectionLimiter(filesKept, log, connectionsMax)
     this.#http = options.http
     this.#http1 = new Http1Server(options.http ?? rejectHttpRequest)

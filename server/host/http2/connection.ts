@@ -28,6 +28,7 @@ import {
 } from './frames.js'
 import { HeaderBlocks } from './header-blocks.js'
 import { HEADER_LIST_BYTES_MAX } from './hpack-decoder.js'
+import { KeepAlive } from './keep-alive.js'
 import { PacedReader } from './paced-reader.js'
 import { STREAM_WINDOW_BYTES } from './receive-windows.js'
 import { ResponseWriter } from './response-writer.js'
@@ -48,17 +49,21 @@ const STALLED_BYTES_MIN = 1024 * 1024
 const STALLED_CHECKS_MAX = 3
 /** Time that the client has to read why the connection is being closed. */
 const CLOSE_TIMEOUT_MS = 1_000
+/** Default for the interval between pings, and for the time that a client has to answer. */
+const KEEP_ALIVE_MS = 20_000
 const STREAM_ID_MAX = 2 ** 31 - 1
 
 /** Payloads of this server's own PING frames. */
 const SHUTDOWN_PING = Buffer.from('shutdown', 'latin1')
 const ALIVE_PING = Buffer.from('is alive', 'latin1')
 
-const SERVER_SETTINGS = encodeSettings([
-  [Setting.MAX_CONCURRENT_STREAMS, CALLS_MAX],
-  [Setting.INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES],
-  [Setting.MAX_HEADER_LIST_SIZE, HEADER_LIST_BYTES_MAX],
-])
+function encodeServerSettings({ limits }: ConnectionOptions): Buffer {
+  return encodeSettings([
+    [Setting.MAX_CONCURRENT_STREAMS, limits?.maxConcurrentStreams ?? CALLS_MAX],
+    [Setting.INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES],
+    [Setting.MAX_HEADER_LIST_SIZE, HEADER_LIST_BYTES_MAX],
+  ])
+}
 
 /** The server side of one connection. */
 export class Connection implements ServedConnection, CallsConnection {
@@ -68,13 +73,12 @@ export class Connection implements ServedConnection, CallsConnection {
   readonly #headerBlocks: HeaderBlocks
   readonly #calls: ConnectionCalls
   readonly #controlFrames: ControlFrames
+  readonly #keepAlive: KeepAlive
   readonly writer: ResponseWriter
   readonly meter = new AbuseMeter()
   #hasSettings = false
   #isClosing = false
   #hasFailed = false
-  #hasReceived = true
-  #isPingPending = false
   /** Whether the socket has written all its bytes since the last check. */
   #hasDrained = false
   #sentBytesAtCheck = 0
@@ -86,7 +90,7 @@ export class Connection implements ServedConnection, CallsConnection {
     this.#socket = socket
     this.#options = options
     this.writer = new ResponseWriter(socket, options.scheduler)
-    this.writer.writeFrame(FrameType.SETTINGS, 0, 0, SERVER_SETTINGS)
+    this.writer.writeFrame(FrameType.SETTINGS, 0, 0, encodeServerSettings(options))
     const calls = new ConnectionCalls(this, options)
     this.#calls = calls
     this.#headerBlocks = new HeaderBlocks((id, flags, bytes, from, end) =>
@@ -106,13 +110,17 @@ export class Connection implements ServedConnection, CallsConnection {
       sender: calls.sender,
       onFrame: (bytes, at, end) => this.#onFrame(bytes, at, end),
     })
+    this.#keepAlive = this.#startKeepAlive()
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => {
       this.#hasDrained = true
     })
     socket.on('error', () => socket.destroy())
     socket.on('end', () => socket.destroy())
-    socket.on('close', () => calls.onConnectionClosed())
+    socket.on('close', () => {
+      this.#keepAlive.stop()
+      calls.onConnectionClosed()
+    })
   }
 
   /** Address of the client, for logs. */
@@ -141,21 +149,11 @@ export class Connection implements ServedConnection, CallsConnection {
     setTimeout(() => this.#stopAccepting(), CLOSE_TIMEOUT_MS).unref()
   }
 
-  /**
-   * Pings a silent client. Disconnects a client that does not respond to a ping or does not read
-   * its responses.
-   */
+  /** Disconnects a client that does not read its responses. */
   check(): void {
     this.meter.decay()
     this.#stalledChecks = this.#isStalled() ? this.#stalledChecks + 1 : 0
-    const isDead = this.#isPingPending && !this.#hasReceived && !this.#socket.isPaused()
-    if (isDead || this.#stalledChecks >= STALLED_CHECKS_MAX) {
-      this.#socket.destroy()
-      return
-    }
-    this.#isPingPending = !this.#hasReceived
-    if (this.#isPingPending) this.writer.writeFrame(FrameType.PING, 0, 0, ALIVE_PING)
-    this.#hasReceived = false
+    if (this.#stalledChecks >= STALLED_CHECKS_MAX) this.#socket.destroy()
   }
 
   onIdle(): void {
@@ -165,6 +163,20 @@ export class Connection implements ServedConnection, CallsConnection {
   onRefused(): void {
     this.#isClosing = true
     this.#stopAccepting()
+  }
+
+  #startKeepAlive(): KeepAlive {
+    const intervalMs = this.#options.limits?.grpcKeepaliveIntervalMs ?? KEEP_ALIVE_MS
+    const timeoutMs = this.#options.limits?.grpcKeepaliveTimeoutMs ?? KEEP_ALIVE_MS
+    const keepAlive: KeepAlive = new KeepAlive({
+      intervalMs,
+      timeoutMs,
+      sendPing: () => this.writer.writeFrame(FrameType.PING, 0, 0, ALIVE_PING),
+      // While the server does not read, it cannot see the response.
+      onTimeout: () => (this.#socket.isPaused() ? keepAlive.onReceived() : this.#socket.destroy()),
+    })
+    if (intervalMs > 0 && timeoutMs > 0) keepAlive.start()
+    return keepAlive
   }
 
   /** Whether the client has responses to read, and has read none since the last check. */
@@ -206,7 +218,7 @@ export class Connection implements ServedConnection, CallsConnection {
       this.#reader.skip()
       return
     }
-    this.#hasReceived = true
+    this.#keepAlive.onReceived()
     try {
       this.#reader.read(chunk)
       this.meter.check()

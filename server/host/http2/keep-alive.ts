@@ -1,20 +1,20 @@
-/** Detects servers that no longer respond. */
+/** Detects that the other side of a connection no longer responds. */
 
 /** Longest delay that a timer supports, in milliseconds. */
 const TIMER_MS_MAX = 2_147_483_647
 
 /** Options of a {@link KeepAlive}. */
 export interface KeepAliveOptions {
-  /** Time without data after which the server is pinged, in milliseconds. */
+  /** Time without data after which the other side is pinged, in milliseconds. */
   readonly intervalMs: number
-  /** Time in milliseconds within which the server must send something after a ping. */
+  /** Time in milliseconds within which the other side must send something after a ping. */
   readonly timeoutMs: number
   readonly sendPing: () => void
-  /** Called if the server has sent nothing. */
+  /** Called if the other side has sent nothing. */
   readonly onTimeout: () => void
 }
 
-/** Pings a silent server. Runs while calls are open. */
+/** Pings the other side when it is silent. */
 export class KeepAlive {
   readonly #options: KeepAliveOptions
   #timer: NodeJS.Timeout | undefined
