@@ -2,6 +2,7 @@
 
 import { type DestinationStream, type Logger, multistream, pino } from 'pino'
 import type { AdjustableLog, LogLevel } from './log-level.js'
+import { type LogRotation, RotatingFile } from './rotating-file.js'
 
 export type { LogLevel } from './log-level.js'
 
@@ -16,6 +17,8 @@ export interface LogOptions {
   readonly format?: LogFormat
   /** `stderr`, `stdout` or paths of files to append to. Default `stderr`. */
   readonly outputs?: readonly string[]
+  /** Rotation of the outputs that are files. Default: none. */
+  readonly rotation?: LogRotation | undefined
 }
 
 /**
@@ -33,7 +36,7 @@ export function createLog(level: LogLevel = 'info', options: LogOptions = {}): A
     formatters: { level: (label: string) => ({ level: label }) },
   }
   const streams = outputs.map((output) => {
-    const stream = open(output)
+    const stream = open(output, options.rotation)
     return { level: 'trace' as const, stream: format === 'json' ? stream : formatAsColumns(stream) }
   })
   const [first] = streams
@@ -45,7 +48,8 @@ const DESCRIPTORS: ReadonlyMap<string, number> = new Map([
   ['stderr', 2],
 ])
 
-function open(output: string): DestinationStream {
+function open(output: string, rotation: LogRotation | undefined): DestinationStream {
+  if (rotation !== undefined && !DESCRIPTORS.has(output)) return new RotatingFile(output, rotation)
   const stream = pino.destination({ dest: DESCRIPTORS.get(output) ?? output, sync: true })
   stream.on('error', () => {})
   return stream
