@@ -6,9 +6,28 @@
 import { ConclaveError } from '../client/errors.js'
 import { parseDurationMs } from './go-values.js'
 import * as limits from './limits.js'
-import { type MemberOperationOptions, OPERATION_DEFAULTS } from './operation-options.js'
+import {
+  CAPPED_OPTIONS,
+  type MemberOperationOptions,
+  OPERATION_DEFAULTS,
+} from './operation-options.js'
 import type { MemberTlsOptions } from './tls-options.js'
-import { InvalidUrlError, isIpAddress, type MemberUrl, parseMemberUrl } from './urls.js'
+import { InvalidUrlError, isIpAddress, type MemberUrl, parseMemberUrl, withoutTls } from './urls.js'
+
+/** The peer URLs of all members, by name. */
+export type InitialCluster = Readonly<Record<string, readonly string[]>>
+
+/** A member that is looking for the other members of its cluster. */
+export interface DiscoveringMember {
+  readonly name: string
+  readonly peerUrls: readonly string[]
+  /** Whether `initialClusterState` is `existing`. */
+  readonly isJoining: boolean
+  readonly log: Record<
+    'debug' | 'info' | 'warn' | 'error',
+    (message: string, fields?: Record<string, unknown>) => void
+  >
+}
 
 /** Options for a member. All have defaults. */
 export interface MemberOptions extends MemberTlsOptions, MemberOperationOptions {
@@ -34,7 +53,12 @@ export interface MemberOptions extends MemberTlsOptions, MemberOperationOptions 
    * Peer URLs of all members by name. Has no effect if the member already has data. Default: only
    * this member.
    */
-  readonly initialCluster?: Readonly<Record<string, readonly string[]>>
+  readonly initialCluster?: InitialCluster
+  /**
+   * Finds the members, in place of `initialCluster`. Must return the same peer URLs on all of them.
+   * Not called if the member already has data. If it rejects, the start fails. Default: none.
+   */
+  readonly discoverCluster?: (member: DiscoveringMember) => Promise<InitialCluster>
   /**
    * Distinguishes clusters with the same URLs. Has no effect if the member already has data.
    * Default `etcd-cluster`.
@@ -113,7 +137,8 @@ export interface MemberConfig extends Required<MemberOperationOptions> {
   readonly advertiseClientUrls: readonly string[]
   readonly listenPeerUrls: readonly string[]
   readonly initialAdvertisePeerUrls: readonly string[]
-  readonly initialCluster: Readonly<Record<string, readonly string[]>>
+  readonly initialCluster: InitialCluster
+  readonly discoverCluster?: MemberOptions['discoverCluster']
   readonly initialClusterToken: string
   readonly initialClusterState: 'new' | 'existing'
   /** Also the length of a raft tick. */
@@ -164,8 +189,11 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
     throw new ConfigError(
       '`advertiseClientUrls` is required when `listenClientUrls` is set explicitly',
     )
+  const operation = { ...withDefaults(OPERATION_DEFAULTS, options) }
+  for (const option of CAPPED_OPTIONS)
+    operation[option] = Math.min(operation[option], OPERATION_DEFAULTS[option])
   const config: MemberConfig = {
-    ...withDefaults(OPERATION_DEFAULTS, options),
+    ...operation,
     name,
     dataDir: options.dataDir ?? `${name}.conclave`,
     listenClientUrls,
@@ -173,6 +201,7 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
     listenPeerUrls: options.listenPeerUrls ?? ['http://localhost:2380'],
     initialAdvertisePeerUrls,
     initialCluster: options.initialCluster ?? { [name]: initialAdvertisePeerUrls },
+    discoverCluster: options.discoverCluster,
     initialClusterToken: options.initialClusterToken ?? 'etcd-cluster',
     initialClusterState: options.initialClusterState ?? 'new',
     heartbeatIntervalMs: options.heartbeatIntervalMs ?? 100,
@@ -260,6 +289,8 @@ function checkNumbers(config: MemberConfig): void {
     'heartbeatIntervalMs',
     'electionTimeoutMs',
     'snapshotCount',
+    'backendBatchLimit',
+    'maxConcurrentStreams',
     'maxTxnOps',
     'maxRequestBytes',
     'watchProgressNotifyIntervalMs',
@@ -316,6 +347,12 @@ function checkUrls(config: MemberConfig): void {
   for (const url of config.listenMetricsUrls) checkListenUrl('listenMetricsUrls', url)
   for (const url of config.advertiseClientUrls) checkUrl('advertiseClientUrls', url)
   for (const url of config.initialAdvertisePeerUrls) checkUrl('initialAdvertisePeerUrls', url)
+  const grpcUrls = config.listenClientUrls.map(withoutTls).filter((url) => !/:0\/?$/.test(url))
+  const shared = config.listenClientHttpUrls.find((url) => grpcUrls.includes(withoutTls(url)))
+  if (shared !== undefined)
+    throw new ConfigError(
+      `cannot bind both \`listenClientUrls\` and \`listenClientHttpUrls\` on the same url ${shared}`,
+    )
   if (config.initialAdvertisePeerUrls.length === 0)
     throw new ConfigError('`initialAdvertisePeerUrls` must have at least one URL')
 }
@@ -382,7 +419,7 @@ export function parseInitialCluster(text: string): Record<string, string[]> {
 }
 
 /** Formats an initial cluster as the value of `--initial-cluster`. */
-export function formatInitialCluster(cluster: Readonly<Record<string, readonly string[]>>): string {
+export function formatInitialCluster(cluster: InitialCluster): string {
   return Object.entries(cluster)
     .flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`))
     .join(',')

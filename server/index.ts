@@ -1,7 +1,12 @@
 /** Public API of `conclave/server`: runs a member or a whole cluster inside a process. */
 
 export type { Log, LogFields, Logger } from '../client/host/log.js'
-export { ConfigError, type MemberOptions } from './config.js'
+export {
+  ConfigError,
+  type DiscoveringMember,
+  type InitialCluster,
+  type MemberOptions,
+} from './config.js'
 export { createLog, type LogLevel } from './host/log-pino.js'
 export { InProcessNetwork } from './host/network-inprocess.js'
 export { BootError } from './member/boot.js'

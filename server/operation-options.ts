@@ -1,7 +1,21 @@
-/** A member's options for HTTP, monitoring, maintenance and recovery. Each corresponds to a flag. */
+/** A member's options for storage, connections, monitoring and maintenance. */
 
-/** Options for HTTP, monitoring, maintenance and recovery. */
+import { BACKEND_COMMIT_WRITES_MAX } from './limits.js'
+
+/** Options for storage, connections, monitoring and maintenance. Each corresponds to a flag. */
 export interface MemberOperationOptions {
+  /** Directory for the write-ahead log, for example on a faster disk. Default `''`: `dataDir`. */
+  readonly walDir?: string
+  /** Milliseconds until writes are committed to the database. Default 100; can only be lowered. */
+  readonly backendBatchIntervalMs?: number
+  /** Number of writes that triggers a commit to the database. Default 4,000; can only be lowered. */
+  readonly backendBatchLimit?: number
+  /** Maximum number of open calls on a client's connection. Default 10,000; can only be lowered. */
+  readonly maxConcurrentStreams?: number
+  /** Milliseconds between pings to a silent client; 0 for no pings. Default 20,000. */
+  readonly grpcKeepaliveIntervalMs?: number
+  /** Milliseconds that a client has to answer a ping; 0 for no pings. Default 20,000. */
+  readonly grpcKeepaliveTimeoutMs?: number
   /** URLs on which to serve HTTP. If set, `listenClientUrls` serve only gRPC. Default: none. */
   readonly listenClientHttpUrls?: readonly string[]
   /** Additional URLs that serve only metrics and health checks. Default: none. */
@@ -32,8 +46,6 @@ export interface MemberOperationOptions {
   readonly compactHashCheckTimeMs?: number
   /** MiB of free space in the database at which a start defragments it. Default 0: never. */
   readonly bootstrapDefragThresholdMegabytes?: number
-  /** Milliseconds between checks whether a downgrade has finished; 0 for never. Default 5,000. */
-  readonly downgradeCheckTimeMs?: number
   /** Whether to remove all other members at the start, after a lost majority. Default false. */
   readonly forceNewCluster?: boolean
   /** Whether this member, as leader, promotes learners that have caught up. Default false. */
@@ -42,6 +54,12 @@ export interface MemberOperationOptions {
 
 /** The default of each option. */
 export const OPERATION_DEFAULTS: Required<MemberOperationOptions> = {
+  walDir: '',
+  backendBatchIntervalMs: 100,
+  backendBatchLimit: BACKEND_COMMIT_WRITES_MAX,
+  maxConcurrentStreams: 10_000,
+  grpcKeepaliveIntervalMs: 20_000,
+  grpcKeepaliveTimeoutMs: 20_000,
   listenClientHttpUrls: [],
   listenMetricsUrls: [],
   enableGrpcGateway: true,
@@ -57,7 +75,13 @@ export const OPERATION_DEFAULTS: Required<MemberOperationOptions> = {
   compactHashCheck: false,
   compactHashCheckTimeMs: 60_000,
   bootstrapDefragThresholdMegabytes: 0,
-  downgradeCheckTimeMs: 5_000,
   forceNewCluster: false,
   autoPromoteLearners: false,
 }
+
+/** Options whose default is also a limit, which bounds pauses and memory. Larger values are lowered. */
+export const CAPPED_OPTIONS = [
+  'backendBatchIntervalMs',
+  'backendBatchLimit',
+  'maxConcurrentStreams',
+] as const

@@ -36,6 +36,7 @@ const TYPES = {
       isObject(value) &&
       ['debug', 'info', 'warn', 'error'].every((level) => typeof value[level] === 'function'),
   },
+  function: { description: 'a function', matches: (value) => typeof value === 'function' },
   network: { description: 'an InProcessNetwork', matches: isObject },
 } satisfies Record<string, Type>
 
@@ -69,6 +70,7 @@ type SharedOptions = Omit<
 export const SHARED_OPTION_TYPES: OptionTypes<SharedOptions> = {
   ...TLS_OPTION_TYPES,
   ...getTypes(OPERATION_DEFAULTS),
+  discoverCluster: 'function',
   initialClusterToken: 'string',
   heartbeatIntervalMs: 'number',
   electionTimeoutMs: 'number',

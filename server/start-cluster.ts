@@ -80,6 +80,10 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     throw new RangeError(
       `\`port\` must be a whole number from 1 to ${65_536 - 2 * size}, not ${port}`,
     )
+  if (rest.forceNewCluster && size > 1)
+    throw new RangeError(
+      `\`size\` must be 1 with \`forceNewCluster\`, not ${size}: each member would found its own cluster`,
+    )
   const network = sockets ? undefined : new InProcessNetwork(nodeClock)
   const from = port ?? (sockets ? undefined : 1)
   const ports =
@@ -109,6 +113,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
       ...rest,
       name,
       dataDir: `${dataDir}/${name}`,
+      ...(rest.walDir && { walDir: `${rest.walDir}/${name}` }),
       listenClientUrls: [clientUrl(i)],
       advertiseClientUrls: [clientUrl(i)],
       listenPeerUrls: [peerUrl(i)],

@@ -1,96 +1,46 @@
 /**
- * etcd's server flags that this server does not implement.
+ * etcd's feature gates, and those of its server flags that have no effect here.
  *
- * Command lines written for etcd must work unless they need a missing feature. Flags that only tune
- * etcd are accepted and have no effect. Flags that enable a missing feature are accepted only with
- * the value that disables it. Names and defaults are those of etcd v3.7.1
- * (`server/embed/config.go`).
+ * Command lines written for etcd must work. A flag is rejected only if ignoring it would be unsafe,
+ * or would leave clients without an API that they expect.
  */
 
 import type { FlagKind } from './flag-kinds.js'
 
-/** How the server treats one of etcd's flags. */
-export interface EtcdFlag {
-  readonly kind: FlagKind
-  /** The only accepted value. Default: any value of the right type. */
-  readonly acceptedValue?: string
-  /** The feature that other values enable, for the error message. */
-  readonly feature?: string
+/** Type of the value, and what the server does regardless of the flag. */
+export type FlagWithoutEffect = readonly [kind: FlagKind, reason: string]
+
+const NO_TRACES = 'the server exports no traces'
+const NO_V2 = 'there is no v2 API and no v2 proxy'
+const SLICED_COMPACTION = 'compaction runs in short slices between requests'
+const PEER_PINGS = 'members detect broken connections with HTTP/2 pings'
+
+/** Flags of etcd 3.7 that have no effect, by name. */
+export const FLAGS_WITHOUT_EFFECT: Readonly<Record<string, FlagWithoutEffect>> = {
+  'backend-bbolt-freelist-type': ['text', 'the database is LMDB, which has one type of free list'],
+  'compaction-batch-limit': ['int', SLICED_COMPACTION],
+  'compaction-sleep-interval': ['duration', SLICED_COMPACTION],
+  'discovery-fallback': [['exit', 'proxy'], 'the server exits if discovery fails'],
+  'downgrade-check-time': ['duration', 'a downgrade lasts until it is cancelled'],
+  'enable-distributed-tracing': ['bool', NO_TRACES],
+  'distributed-tracing-address': ['text', NO_TRACES],
+  'distributed-tracing-instance-id': ['text', NO_TRACES],
+  'distributed-tracing-sampling-rate': ['int', NO_TRACES],
+  'distributed-tracing-service-name': ['text', NO_TRACES],
+  'grpc-keepalive-min-time': ['duration', 'clients may ping at any interval, short of a flood'],
+  'initial-election-tick-advance': ['bool', 'the time until the first election is not adjustable'],
+  'max-snapshots': ['uint', 'the database serves as the snapshot, so no snapshot files are kept'],
+  'max-wals': ['uint', 'log segments are removed as soon as the log has been compacted'],
+  'memory-mlock': ['bool', 'the operating system decides which database pages stay in memory'],
+  'raft-read-timeout': ['duration', PEER_PINGS],
+  'raft-write-timeout': ['duration', PEER_PINGS],
+  'socket-reuse-address': ['bool', 'listeners always set SO_REUSEADDR'],
+  'unsafe-no-fsync': ['bool', 'data on disk is always synced; for tests, use --storage=memory'],
+  'v2-deprecation': ['list', NO_V2],
 }
 
-const TUNING = (kind: FlagKind): EtcdFlag => ({ kind })
-const UNSUPPORTED = (kind: FlagKind, acceptedValue: string, feature: string): EtcdFlag => ({
-  kind,
-  acceptedValue,
-  feature,
-})
-const DISCOVERY = (kind: FlagKind): EtcdFlag => UNSUPPORTED(kind, '', 'discovery')
-
-/** Flags by name. */
-export const ETCD_FLAGS: Readonly<Record<string, EtcdFlag>> = {
-  'backend-batch-interval': TUNING('duration'),
-  'backend-batch-limit': TUNING('int'),
-  'backend-bbolt-freelist-type': TUNING('text'),
-  'compaction-batch-limit': TUNING('int'),
-  'compaction-sleep-interval': TUNING('duration'),
-  'grpc-keepalive-interval': TUNING('duration'),
-  'grpc-keepalive-min-time': TUNING('duration'),
-  'grpc-keepalive-timeout': TUNING('duration'),
-  'initial-election-tick-advance': TUNING('bool'),
-  'log-rotation-config-json': TUNING('text'),
-  'max-concurrent-streams': TUNING('uint'),
-  'max-snapshots': TUNING('uint'),
-  'max-wals': TUNING('uint'),
-  'raft-read-timeout': TUNING('duration'),
-  'raft-write-timeout': TUNING('duration'),
-  // Data is always synced.
-  'unsafe-no-fsync': TUNING('bool'),
-  'v2-deprecation': TUNING('list'),
-
-  'config-file': UNSUPPORTED('text', '', 'a configuration file'),
-  'enable-log-rotation': UNSUPPORTED('bool', 'false', 'log rotation'),
-  'memory-mlock': UNSUPPORTED('bool', 'false', 'locking memory'),
-  'wal-dir': UNSUPPORTED('text', '', 'a separate log directory'),
-
-  'discovery-endpoints': DISCOVERY('list'),
-  'discovery-srv': DISCOVERY('text'),
-  'discovery-srv-name': DISCOVERY('text'),
-  'discovery-token': DISCOVERY('text'),
-  // These configure requests to a discovery service, which this version does not send.
-  'discovery-cacert': TUNING('text'),
-  'discovery-cert': TUNING('text'),
-  'discovery-dial-timeout': TUNING('duration'),
-  'discovery-fallback': TUNING(['exit']),
-  'discovery-insecure-skip-tls-verify': TUNING('bool'),
-  'discovery-insecure-transport': TUNING('bool'),
-  'discovery-keepalive-time': TUNING('duration'),
-  'discovery-keepalive-timeout': TUNING('duration'),
-  'discovery-key': TUNING('text'),
-  'discovery-password': TUNING('text'),
-  'discovery-request-timeout': TUNING('duration'),
-  'discovery-user': TUNING('text'),
-
-  'enable-distributed-tracing': UNSUPPORTED('bool', 'false', 'tracing'),
-  'distributed-tracing-address': TUNING('text'),
-  'distributed-tracing-instance-id': TUNING('text'),
-  'distributed-tracing-sampling-rate': TUNING('int'),
-  'distributed-tracing-service-name': TUNING('text'),
-
-  // Flags from etcd 3.5 and 3.6.
-  discovery: DISCOVERY('text'),
-  'discovery-proxy': TUNING('text'),
-  'enable-v2': UNSUPPORTED('bool', 'false', 'the v2 API'),
-  'experimental-enable-v2v3': UNSUPPORTED('text', '', 'the v2 API'),
-  proxy: TUNING(['off']),
-  'proxy-dial-timeout': TUNING('uint'),
-  'proxy-failure-wait': TUNING('uint'),
-  'proxy-read-timeout': TUNING('uint'),
-  'proxy-refresh-interval': TUNING('uint'),
-  'proxy-write-timeout': TUNING('uint'),
-}
-
-/** Flags that etcd accepts and ignores. */
-export const IGNORED_FLAGS: readonly string[] = [
+/** Switches that etcd accepts and ignores. */
+const IGNORED_BY_ETCD = [
   'cluster-active-size',
   'cluster-remove-delay',
   'cluster-sync-interval',
@@ -106,29 +56,42 @@ export const IGNORED_FLAGS: readonly string[] = [
   'vv',
 ]
 
-/** How the server treats an enabled feature gate. */
-export type FeatureGate =
-  | 'has no effect'
-  | 'is always on'
-  | 'sets an option'
-  /** Rejected: it enables this missing feature. */
-  | { readonly lacks: string }
-  /** Accepted, with this warning in the log. */
-  | { readonly warning: string }
+/** Flags of older versions of etcd that have no effect, by name. */
+export const OLD_FLAGS: Readonly<Record<string, FlagWithoutEffect>> = {
+  ...Object.fromEntries(IGNORED_BY_ETCD.map((name) => [name, ['bool', 'etcd ignores it too']])),
+  'discovery-proxy': ['text', NO_V2],
+  proxy: [['off'], NO_V2],
+  'proxy-dial-timeout': ['uint', NO_V2],
+  'proxy-failure-wait': ['uint', NO_V2],
+  'proxy-read-timeout': ['uint', NO_V2],
+  'proxy-refresh-interval': ['uint', NO_V2],
+  'proxy-write-timeout': ['uint', NO_V2],
+}
 
-/** etcd's feature gates, set by `--feature-gates`. */
-export const FEATURE_GATES: Readonly<Record<string, FeatureGate>> = {
-  AllAlpha: { lacks: 'every alpha feature at once' },
-  AllBeta: 'has no effect',
-  CompactHashCheck: 'sets an option',
-  FastLeaseKeepAlive: 'has no effect',
-  InitialCorruptCheck: 'sets an option',
-  LeaseCheckpoint: 'is always on',
-  LeaseCheckpointPersist: 'is always on',
-  PriorityRequest: 'has no effect',
-  SetMemberLocalAddr: { lacks: 'a local address for peer connections' },
-  StopGRPCServiceOnDefrag: 'has no effect',
-  TxnModeWriteWithSharedBuffer: 'has no effect',
+/** Flags of older versions of etcd that are accepted only if they are false or empty, by name. */
+export const REJECTED_FLAGS: Readonly<Record<string, readonly [kind: FlagKind, remedy: string]>> = {
+  discovery: ['text', 'instead of v2 discovery, use --discovery-endpoints or --initial-cluster'],
+  'enable-v2': ['bool', 'there is no v2 API; leave the flag out'],
+  'experimental-enable-v2v3': ['text', 'there is no v2 API; leave the flag out'],
+}
+
+/** Help texts of the feature gates that have an effect, by name. All are off by default. */
+export const FEATURE_GATES: Readonly<Record<string, string>> = {
+  InitialCorruptCheck: 'Compare the data with that of the other members at the start',
+  CompactHashCheck: "Compare the members' hashes of compacted history",
+  AllAlpha: 'Default for InitialCorruptCheck and CompactHashCheck',
+}
+
+/** What the server does regardless of a feature gate, by name. */
+export const GATES_WITHOUT_EFFECT: Readonly<Record<string, string>> = {
+  AllBeta: 'none of the beta gates has an effect',
+  FastLeaseKeepAlive: 'the server has only one way to renew a lease',
+  LeaseCheckpoint: 'the remaining time of long leases is always replicated',
+  LeaseCheckpointPersist: 'the remaining time of long leases is always stored',
+  PriorityRequest: 'the priority of requests is not adjustable',
+  SetMemberLocalAddr: 'the operating system chooses the local address of connections to peers',
+  StopGRPCServiceOnDefrag: 'a member keeps serving while it defragments',
+  TxnModeWriteWithSharedBuffer: "it tunes a buffer of etcd's database",
 }
 
 /**

@@ -49,11 +49,6 @@ export const OPERATION_FLAGS: Readonly<Record<string, ServerFlag>> = {
     'Defragment at the start if that frees this many MiB; 0: never (default 0)',
     'uint',
   ],
-  'downgrade-check-time': [
-    'duration',
-    'Interval between checks whether a downgrade has finished (default 5s)',
-    'duration',
-  ],
   'force-new-cluster': [
     'bool',
     'Remove all other members at the start, after a lost majority (default false)',

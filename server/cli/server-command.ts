@@ -5,10 +5,10 @@ import type { Log } from '../../client/host/log.js'
 import { createLog } from '../host/log-pino.js'
 import { MemberRemoved } from '../member/removals.js'
 import { type Server, startServer } from '../start-server.js'
-import { CONCLAVE_VERSION, ETCD_VERSION } from '../version.js'
+import { formatHelp, formatVersion } from './config/server-help.js'
 import { createShutdownSignal, waitForAnyAbort } from './interruption.js'
-import { SERVER_FLAGS, toFlagNames } from './server-flags.js'
-import { CommandLineError, parseServerCommand, type ServerCommand } from './server-options.js'
+import { toFlagNames } from './server-flags.js'
+import { CommandLineError, loadServerCommand, type ServerCommand } from './server-options.js'
 
 /** The process exits after this time even if the member has not stopped. */
 const STOP_TIMEOUT_MS = 8_000
@@ -22,7 +22,7 @@ const STOP_TIMEOUT_MS = 8_000
 export async function serverCommand(args: readonly string[]): Promise<number> {
   let command: ServerCommand
   try {
-    command = parseServerCommand(args, process.env)
+    command = await loadServerCommand(args, process.env)
   } catch (error) {
     if (!(error instanceof CommandLineError)) throw error
     process.stderr.write(`conclave: ${error.message}\n`)
@@ -51,9 +51,9 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
 }
 
 /** @throws {Error} if a log file cannot be opened. */
-function openLog({ logLevel, logFormat, logOutputs }: ServerCommand): Log {
+function openLog({ logLevel, logFormat, logOutputs, logRotation }: ServerCommand): Log {
   try {
-    return createLog(logLevel, { format: logFormat, outputs: logOutputs })
+    return createLog(logLevel, { format: logFormat, outputs: logOutputs, rotation: logRotation })
   } catch (error) {
     throw new Error(`--log-outputs: ${(error as Error).message}`, { cause: error })
   }
@@ -87,33 +87,4 @@ function describeStartError(error: unknown): string {
     return `${message}. Stop the process that is using the port, or choose another port.`
   if (code === 'EACCES') return `${message}: the current user does not have permission`
   return toFlagNames(message)
-}
-
-function formatVersion(): string {
-  const { arch, platform, version: node } = process
-  return [
-    `conclave Version: ${CONCLAVE_VERSION}`,
-    `etcd Version: ${ETCD_VERSION} (compatible)`,
-    `Node Version: ${node}`,
-    `Node OS/Arch: ${platform}/${arch}`,
-    '',
-  ].join('\n')
-}
-
-function formatHelp(): string {
-  const rows = Object.entries(SERVER_FLAGS).map(([name, [value, text]]) => [
-    `--${name} <${value}>`,
-    text,
-  ])
-  const width = Math.max(...rows.map(([flag]) => flag!.length))
-  const lines = rows.map(([flag, text]) => `  ${flag!.padEnd(width)}  ${text}`)
-  return [
-    'Usage: conclave server [flags]',
-    '',
-    "Starts one member. The flags are etcd's, and can also be set in the environment, as ETCD_<FLAG>.",
-    '',
-    ...lines,
-    `  ${'--version'.padEnd(width)}  Print the version and exit`,
-    '',
-  ].join('\n')
 }

@@ -2,6 +2,7 @@
 
 import { LOG_LEVELS } from '../host/log-level.js'
 import { LOG_FORMATS } from '../host/log-pino.js'
+import { DISCOVERY_FLAGS } from './discovery/discovery-flags.js'
 import type { FlagKind } from './flag-kinds.js'
 import { OPERATION_FLAGS } from './operation-flags.js'
 import { TLS_FLAGS } from './tls-flags.js'
@@ -11,8 +12,14 @@ export type ServerFlag = readonly [value: string, help: string, kind: FlagKind]
 
 /** Flags by name, in the order of the help text. */
 export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
+  'config-file': [
+    'path',
+    'YAML file to read instead of all other flags and ETCD_ variables',
+    'text',
+  ],
   name: ['name', "Name of this member (default 'default')", 'text'],
   'data-dir': ['path', "Directory for the member's data (default '<name>.conclave')", 'text'],
+  'wal-dir': ['path', 'Directory for the write-ahead log, instead of the data directory', 'text'],
   storage: ['disk|memory', "Store data on disk or in memory (default 'disk')", ['disk', 'memory']],
   'listen-client-urls': [
     'urls',
@@ -49,6 +56,7 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
     "Create a cluster or join one on the first start (default 'new')",
     ['new', 'existing'],
   ],
+  ...DISCOVERY_FLAGS,
   'heartbeat-interval': ['ms', 'Interval between heartbeats (default 100)', 'uint'],
   'election-timeout': ['ms', 'Time without a heartbeat before an election (default 1000)', 'uint'],
   'snapshot-count': ['n', 'Applied entries between log compactions (default 10000)', 'uint'],
@@ -61,6 +69,31 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
     'bytes',
     'Database size at which writes fail; 0: 2 GiB, negative: unlimited (default 0)',
     'int',
+  ],
+  'backend-batch-interval': [
+    'duration',
+    'Time until writes are committed to the database; can only be lowered (default 100ms)',
+    'duration',
+  ],
+  'backend-batch-limit': [
+    'n',
+    'Writes that trigger a commit to the database; can only be lowered (default 4000)',
+    'int',
+  ],
+  'max-concurrent-streams': [
+    'n',
+    'Open calls on one client connection; can only be lowered (default 10000)',
+    'uint',
+  ],
+  'grpc-keepalive-interval': [
+    'duration',
+    'Interval at which silent clients are pinged; 0: never (default 20s)',
+    'duration',
+  ],
+  'grpc-keepalive-timeout': [
+    'duration',
+    'Time that a client has to answer a ping; 0: no pings (default 20s)',
+    'duration',
   ],
   'max-txn-ops': ['n', 'Maximum operations in a transaction (default 128)', 'uint'],
   'max-request-bytes': ['bytes', 'Maximum size of a request (default 1572864)', 'uint'],
@@ -95,7 +128,6 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
   'auth-token-ttl': ['s', 'Time without use after which a token expires (default 300)', 'uint'],
   'bcrypt-cost': ['4…31', 'Cost of hashing a password (default 10)', 'uint'],
   'socket-reuse-port': ['bool', 'Set SO_REUSEPORT on listeners (default false)', 'bool'],
-  'socket-reuse-address': ['bool', 'Set SO_REUSEADDR on listeners (always on)', 'bool'],
   ...OPERATION_FLAGS,
   logger: ['zap', "Logger; only zap is accepted (default 'zap')", 'text'],
   'log-level': ['level', `${LOG_LEVELS.join(', ')} (default info)`, 'text'],
@@ -105,6 +137,13 @@ export const SERVER_FLAGS: Readonly<Record<string, ServerFlag>> = {
     'Comma-separated list of stderr, stdout or file paths (default stderr)',
     'list',
   ],
+  'enable-log-rotation': ['bool', 'Rotate the file in --log-outputs (default false)', 'bool'],
+  'log-rotation-config-json': [
+    'json',
+    `Rotation: maxsize (MiB), maxage (days), maxbackups, localtime, compress (default '{"maxsize": 100}')`,
+    'text',
+  ],
+  'feature-gates': ['name=bool,…', 'Feature gates to turn on or off', 'text'],
 }
 
 /** Returns the flag for an option, without dashes in front. Flags have no unit in their name. */

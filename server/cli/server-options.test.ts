@@ -25,6 +25,8 @@ const URLS = [
   '--advertise-client-urls=http://127.0.0.1:1',
 ]
 
+const ROTATION = ['--enable-log-rotation', '--log-outputs=stderr,a.log']
+
 describe('accepts', () => {
   const cluster = {
     infra1: ['http://127.0.0.1:12380'],
@@ -130,6 +132,13 @@ describe('parses', () => {
     ['--corrupt-check-time=0h', { corruptCheckTimeMs: 0 }],
     ['--experimental-corrupt-check-time=1m', { corruptCheckTimeMs: 60_000 }],
     ['--enable-v2=false', {}],
+    [
+      '--feature-gates=CompactHashCheck=false,AllAlpha=true',
+      { initialCorruptCheck: true, compactHashCheck: false },
+    ],
+    ['--wal-dir=fast', { walDir: 'fast' }],
+    ['--backend-batch-limit=0', {}],
+    ['--grpc-keepalive-interval=0', { grpcKeepaliveIntervalMs: 0 }],
     ['--peer-auto-tls=false', { peerAutoTls: false }],
     ['--force-new-cluster=False', { forceNewCluster: false }],
     ['--experimental-initial-corrupt-check', { initialCorruptCheck: true }],
@@ -150,6 +159,29 @@ describe('parses', () => {
     ['quotation marks', ['--name="m1"'], { ETCD_PRE_VOTE: '"false"' }],
   ])('values with %s around them', (_, args, environment) => {
     expect(read(args, environment).options).toEqual({ name: 'm1', preVote: false })
+  })
+
+  test('a limit that can only be lowered, with a warning', () => {
+    const { options, warnings } = read([
+      '--max-concurrent-streams=4294967295',
+      '--backend-batch-interval=5ms',
+    ])
+    expect(resolveConfig(options)).toMatchObject({
+      maxConcurrentStreams: 10_000,
+      backendBatchIntervalMs: 5,
+    })
+    expect(warnings).toEqual(['--max-concurrent-streams can only be lowered: using 10000'])
+  })
+
+  test('the settings for log rotation', () => {
+    const json = '--log-rotation-config-json={"MaxSize": 1, "maxage": 2, "compress": true}'
+    expect(read([...ROTATION, json]).logRotation).toEqual({
+      fileBytesMax: 2 ** 20,
+      backupAgeMsMax: 172_800_000,
+      backupsMax: Infinity,
+      localTime: false,
+      compress: true,
+    })
   })
 
   test('the logging flags', () => {
@@ -225,6 +257,22 @@ describe('rejects', () => {
       1,
     ],
   ])('%j', (args, message, exitCode) => expect(failure(args)).toEqual({ message, exitCode }))
+
+  test.each([
+    [['--discovery-srv=a.test', '--initial-cluster=a=b'], 'multiple discovery or bootstrap flags'],
+    [['--discovery-token=t'], 'both --discovery-token and --discovery-endpoints must be set'],
+    [['--discovery-token=t', '--discovery-endpoints=a,'], 'must not contain empty endpoints'],
+    [['--discovery-srv-name=a'], 'requires --discovery-srv'],
+    [['--discovery=http://a.test/t'], '--discovery is not supported'],
+    [
+      [...URLS, '--listen-client-http-urls=https://127.0.0.1:1'],
+      'cannot bind both --listen-client-urls and',
+    ],
+    [['--feature-gates=LeaseCheckpoint=false,LeaseCheckpointPersist=true'], 'requires enabling'],
+    [['--enable-log-rotation'], '--log-outputs requires a single file path'],
+    [[...ROTATION, '--log-rotation-config-json={'], 'improperly formatted log rotation config'],
+    [[...ROTATION, '--log-rotation-config-json={"maxsize":true}'], 'invalid log rotation config'],
+  ])('%j with: %s', (args, message) => expect(failure(args)?.message).toContain(message))
 
   test('invalid environment variables, with exit code 1', () => {
     expect(failure([], { ETCD_ELECTION_TIMEOUT: 'soon' })).toEqual({

@@ -9,9 +9,12 @@
 import { type MemberOptions, parseInitialCluster } from '../config.js'
 import { LOG_LEVELS, type LogLevel, parseLogLevel } from '../host/log-level.js'
 import { LOG_FORMATS, type LogFormat } from '../host/log-pino.js'
+import type { LogRotation } from '../host/rotating-file.js'
 import { BCRYPT_COST_DEFAULT, BCRYPT_COST_MAX, BCRYPT_COST_MIN } from '../limits.js'
-import { OPERATION_DEFAULTS } from '../operation-options.js'
+import { CAPPED_OPTIONS, OPERATION_DEFAULTS } from '../operation-options.js'
 import { TLS_OPTION_TYPES } from '../tls-options.js'
+import { readLogRotation } from './config/log-rotation-options.js'
+import { readDiscoveryOptions } from './discovery/discovery-options.js'
 import { quoteForMessage } from './flag-kinds.js'
 import { CommandLineError, FlagReader } from './flag-reader.js'
 import { toFlagName } from './server-flags.js'
@@ -26,11 +29,27 @@ export interface ServerCommand {
   readonly logFormat: LogFormat
   /** `stderr`, `stdout` or file paths. */
   readonly logOutputs: readonly string[]
+  readonly logRotation: LogRotation | undefined
+  /** File that replaces the flags and the environment, if it has not been read yet. */
+  readonly configFile: string | undefined
   readonly storage: 'disk' | 'memory'
   readonly wantsVersion: boolean
   readonly wantsHelp: boolean
   /** Messages for the log. */
   readonly warnings: readonly string[]
+}
+
+/** Parses a command line and an environment, or the file that they name. @throws {CommandLineError} */
+export async function loadServerCommand(
+  args: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+): Promise<ServerCommand> {
+  const command = parseServerCommand(args, environment)
+  if (command.configFile === undefined) return command
+  const { readConfigFile } = await import('./config/config-file.js')
+  const reader = await readConfigFile(command.configFile)
+  reader.warnings.unshift(...command.warnings)
+  return toCommand(reader)
 }
 
 /** Parses a command line and an environment. @throws {CommandLineError} */
@@ -40,13 +59,25 @@ export function parseServerCommand(
 ): ServerCommand {
   const reader = new FlagReader()
   const { asksFor } = reader.readArguments(args)
-  if (asksFor === undefined) reader.readEnvironment(environment)
-  const isInfoRequest = asksFor !== undefined
+  if (asksFor !== undefined) return toCommand(new FlagReader(), asksFor)
+  reader.readEnvironment(environment)
+  return toCommand(reader)
+}
+
+function toCommand(reader: FlagReader, asksFor?: 'help' | 'version'): ServerCommand {
+  if (reader.getGate('LeaseCheckpointPersist') && reader.getGate('LeaseCheckpoint') === false)
+    throw new CommandLineError(
+      'enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint',
+      1,
+    )
+  const logOutputs = readLogOutputs(reader)
   return {
-    options: isInfoRequest ? {} : readMemberOptions(reader),
-    logLevel: isInfoRequest ? 'info' : readLogLevel(reader),
-    logFormat: isInfoRequest ? 'json' : readLogFormat(reader),
-    logOutputs: isInfoRequest ? ['stderr'] : readLogOutputs(reader),
+    options: { ...readMemberOptions(reader), ...readDiscoveryOptions(reader) },
+    logLevel: readLogLevel(reader),
+    logFormat: readLogFormat(reader),
+    logOutputs,
+    logRotation: readLogRotation(reader, logOutputs),
+    configFile: reader.getText('config-file'),
     storage: (reader.getFlag('storage') ?? 'disk') as 'disk' | 'memory',
     wantsVersion: asksFor === 'version',
     wantsHelp: asksFor === 'help',
@@ -60,7 +91,7 @@ function readMemberOptions(reader: FlagReader): MemberOptions {
   const options = {
     ...Object.fromEntries(namedLikeFlags.map((name) => [name, reader.getFlag(toFlagName(name))])),
     name: reader.getFlag('name'),
-    dataDir: reader.getFlag('data-dir') || undefined,
+    dataDir: reader.getText('data-dir'),
     listenClientUrls: reader.getUrls('listen-client-urls'),
     advertiseClientUrls: reader.getUrls('advertise-client-urls'),
     listenPeerUrls: reader.getUrls('listen-peer-urls'),
@@ -85,14 +116,30 @@ function readMemberOptions(reader: FlagReader): MemberOptions {
     authTokenTtlMs: readTokenTtlMs(reader),
     bcryptCost: readBcryptCost(reader),
     socketReusePort: reader.getFlag('socket-reuse-port'),
+    ...Object.fromEntries(CAPPED_OPTIONS.map((name) => [name, readCapped(reader, name)])),
     metrics: readMetrics(reader),
     warningApplyDurationMs: reader.getUnlessZero('warning-apply-duration'),
     warningUnaryRequestDurationMs: reader.getUnlessZero('warning-unary-request-duration'),
-    initialCorruptCheck: reader.getFlag('InitialCorruptCheck'),
-    compactHashCheck: reader.getFlag('CompactHashCheck'),
+    initialCorruptCheck: reader.getGate('InitialCorruptCheck') ?? reader.getGate('AllAlpha'),
+    compactHashCheck: reader.getGate('CompactHashCheck') ?? reader.getGate('AllAlpha'),
   }
   const defined = Object.entries(options).filter(([, value]) => value !== undefined)
   return Object.fromEntries(defined) as MemberOptions
+}
+
+/** Warns about a value that will be lowered. Zero or less means the default. */
+function readCapped(
+  reader: FlagReader,
+  option: (typeof CAPPED_OPTIONS)[number],
+): number | undefined {
+  const flag = toFlagName(option)
+  const value = reader.getUnlessZero(flag) ?? 0
+  const limit = OPERATION_DEFAULTS[option]
+  if (value > limit)
+    reader.warnings.push(
+      `--${flag} can only be lowered: using ${limit}${option.endsWith('Ms') ? 'ms' : ''}`,
+    )
+  return value > 0 ? value : undefined
 }
 
 /** etcd's shortest interval between progress notifications. */

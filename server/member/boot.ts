@@ -83,6 +83,7 @@ export async function boot(
       throw new BootError(
         `${config.dataDir} holds an unfinished restore. Run "conclave snapshot restore" or "conclave import" again; or delete the directory to start without data`,
       )
+    if (config.walDir !== '') await directory.useWalDirectory(host.disk, config.walDir)
     await warnIfAccessible(host, directory)
     const known = await Wal.exists(host.disk, directory.walDirectory)
     return known
@@ -140,9 +141,13 @@ async function bootWithoutLog(
   if (config.forceNewCluster)
     host.log.warn('--force-new-cluster has no effect without data', { path: config.dataDir })
   const joining = config.initialClusterState === 'existing'
+  const { name, initialAdvertisePeerUrls: peerUrls, discoverCluster } = config
+  const initialCluster = discoverCluster
+    ? await discoverCluster({ name, peerUrls, isJoining: joining, log: host.log })
+    : config.initialCluster
   const bootstrap = joining
-    ? await joinExistingCluster(host, config)
-    : await bootstrapNewCluster(host, config)
+    ? await joinExistingCluster(host, { ...config, initialCluster })
+    : await bootstrapNewCluster(host, { ...config, initialCluster })
   await assertNoDataWithoutLog(host, config, directory, tuning)
   await host.databases.remove(directory.databasePath)
   const state = await MemberState.open(host, config, directory, tuning)
@@ -199,7 +204,7 @@ async function assertNoDataWithoutLog(
   await state.close()
   if (appliedIndex <= 1 && snapshots.length === 0) return
   throw new BootError(
-    `${directory.walDirectory} holds no log, but the database next to it has applied ${appliedIndex} entries: the log was deleted or moved. Restore it; or, if the other members have the data, remove this member from the cluster, delete ${config.dataDir}, and add the member again`,
+    `${directory.walDirectory} holds no log, but the database next to it has applied ${appliedIndex} entries: the log was deleted or moved. Restore it, or check \`walDir\`; or, if the other members have the data, remove this member from the cluster, delete ${config.dataDir}, and add the member again`,
   )
 }
 
@@ -364,6 +369,7 @@ async function bootFromLog(
     const state = await openRecoveredState(host, config, directory, stored, tuning)
     const { machine } = state
     const contents = await closeOnError(state, async () => {
+      if (config.walDir !== '') assertSameCluster(directory, stored, machine.members)
       assertLogReachesState(directory, stored, machine.appliedIndex)
       // Received snapshot files are no longer needed: the one that the log refers to is installed.
       await removeSnapshots(host.disk, directory.snapshotDirectory)
@@ -433,6 +439,13 @@ async function closeOnError<T>(state: MemberState, step: () => Promise<T>): Prom
   }
 }
 
+function assertSameCluster(directory: DataDirectory, log: WalContents, members: Members): void {
+  if (log.clusterId === members.clusterId) return
+  throw new BootError(
+    `the log in ${directory.walDirectory} does not belong to the database in ${directory.path}: check \`walDir\` and \`dataDir\``,
+  )
+}
+
 function assertLogReachesState(
   directory: DataDirectory,
   contents: WalContents,
@@ -463,7 +476,7 @@ async function openRecoveredState(
   const wanted = snapshots.find((found) => found.metadata.index === contents.snapshot.index)
   if (wanted === undefined)
     throw new BootError(
-      `the log refers to a snapshot at index ${contents.snapshot.index} that is neither in ${directory.snapshotDirectory} nor in the database: the data is incomplete. Remove this member from the cluster, delete ${config.dataDir}, and add it again`,
+      `the log refers to a snapshot at index ${contents.snapshot.index} that is neither in ${directory.snapshotDirectory} nor in the database: the data is incomplete. Remove this member from the cluster, delete ${config.dataDir}${config.walDir && ` and ${directory.walDirectory}`}, and add it again`,
     )
   await installSnapshot({
     disk: host.disk,

@@ -6,14 +6,17 @@
  *     <data directory>/member/db          the backend database
  *     <data directory>/member/RESTORING   exists until the restore of a backup is complete
  *
+ * With `--wal-dir`, the segments are in `<wal directory>/log`, which has its own lock.
+ *
  * Directories created by the first release have `member/wal` and `member/snap` instead, and keep
  * them. etcd uses the same two names, and deletes `member/wal` if it does not find its own log
  * there.
  */
 
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { ConclaveError, type ErrorCode } from '../../client/errors.js'
 import type { Disk, Release } from '../host/disk.js'
+import { listSegments } from './wal-segment.js'
 
 /** Name of the file in `member` that marks an unfinished restore. */
 export const RESTORE_MARKER = 'RESTORING'
@@ -34,22 +37,27 @@ export class DataDirectoryError extends ConclaveError {
 /** A data directory, locked until {@link DataDirectory.close}. */
 export class DataDirectory {
   readonly path: string
-  readonly walDirectory: string
   readonly snapshotDirectory: string
   /** Path of the database. Its directory exists, but the file might not exist yet. */
   readonly databasePath: string
   /** Whether the directory contained {@link RESTORE_MARKER} when it was opened. */
   readonly hasUnfinishedRestore: boolean
-  #release: Release | undefined
+  #walDirectory: string
+  readonly #releases: Release[]
 
   private constructor(path: string, names: readonly string[], release: Release) {
     const hasFirstLayout = names.includes('wal') && !names.includes('log')
     this.hasUnfinishedRestore = names.includes(RESTORE_MARKER)
     this.path = path
-    this.walDirectory = join(path, 'member', hasFirstLayout ? 'wal' : 'log')
+    this.#walDirectory = join(path, 'member', hasFirstLayout ? 'wal' : 'log')
     this.snapshotDirectory = join(path, 'member', hasFirstLayout ? 'snap' : 'snapshots')
     this.databasePath = join(path, 'member', 'db')
-    this.#release = release
+    this.#releases = [release]
+  }
+
+  /** Directory of the log's segments. */
+  get walDirectory(): string {
+    return this.#walDirectory
   }
 
   /**
@@ -83,11 +91,31 @@ export class DataDirectory {
     }
   }
 
-  /** Releases the lock. Idempotent. */
+  /**
+   * Creates and locks a directory for the log in `walDir`, and makes it the {@link walDirectory}.
+   *
+   * @throws {DataDirectoryError} if it cannot be used, or if the data directory has a log.
+   */
+  async useWalDirectory(disk: Disk, walDir: string): Promise<void> {
+    const path = join(walDir, 'log')
+    if (resolve(path) === resolve(this.#walDirectory)) return
+    if ((await listSegments(disk, this.#walDirectory)).length > 0)
+      throw new DataDirectoryError(
+        'BOOT_REFUSED',
+        `The log of this member is in ${this.#walDirectory}. Move its files to ${path}, which must be empty, or leave out \`walDir\`.`,
+        undefined,
+      )
+    await withDataDirectoryErrors(path, async () => {
+      await disk.makeDirectory(path)
+      this.#releases.push(await disk.lock(path))
+      await syncAncestors(disk, path)
+    })
+    this.#walDirectory = path
+  }
+
+  /** Releases the locks. Idempotent. */
   async close(): Promise<void> {
-    const release = this.#release
-    this.#release = undefined
-    await release?.()
+    for (const release of this.#releases.splice(0).reverse()) await release()
   }
 
   async #createDirectories(disk: Disk): Promise<void> {
