@@ -35,6 +35,9 @@ export interface LmdbDatabasesOptions {
 
 type Table = Store<Uint8Array, string>
 
+/** Options for `put`. The types of `lmdb` declare them only for `putSync`. */
+const APPEND = { append: true } as never
+
 /** The file of an open database. */
 interface OpenFile {
   path: string
@@ -215,10 +218,11 @@ class LmdbDatabase implements Database {
     if (batch.length === 0) return
     try {
       await this.#root.batch(() => {
-        for (const { table, key, value } of batch) {
+        for (const { table, key, value, isAppend } of batch) {
           const store = getTable(this.#tables, table)
-          if (value) store.put(key, value)
-          else store.remove(key)
+          if (!value) store.remove(key)
+          else if (isAppend) store.put(key, value, APPEND)
+          else store.put(key, value)
         }
       })
     } catch (error) {

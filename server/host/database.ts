@@ -10,6 +10,11 @@ export interface DatabaseWrite {
   readonly table: string
   readonly key: string
   readonly value: Uint8Array | undefined
+  /**
+   * Set only if the key is greater than all keys in the table; otherwise the write may be lost.
+   * LMDB then fills its pages completely.
+   */
+  readonly isAppend?: boolean
 }
 
 /** Half-open range `[from, to)`. If a bound is omitted, the range is open at that end. */

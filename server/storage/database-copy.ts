@@ -42,7 +42,7 @@ export class DatabaseCopy {
   async copySlice(): Promise<void> {
     const slice = this.#scan.readSlice()
     this.#lagBytes = Math.max(0, this.#lagBytes - countBytes(slice))
-    this.#write(slice)
+    this.#write(slice.map(({ table, key, value }) => ({ table, key, value, isAppend: true })))
     this.#pendingSlices.push(this.#written)
     if (this.#pendingSlices.length >= PENDING_SLICES_MAX) await this.#pendingSlices.shift()
     if (this.#failure) throw this.#failure.error

@@ -48,7 +48,7 @@ class Writer {
     const pick = (count: number) => Math.floor(this.#random.next() * count)
     const batch: DatabaseWrite[] = Array.from({ length }, () => ({
       table: TABLES[pick(TABLES.length)]!,
-      key: `k${pick(20)}`,
+      key: `key${['', '\0', '\0\0', 'a', '\xff'][pick(5)]}${['', '\0', 'b', '\x80'][pick(4)]}`,
       value: pick(4) === 0 ? undefined : new Uint8Array(pick(4)).fill(pick(256)),
     }))
     this.attempted = { ...this.acknowledged }
