@@ -9,6 +9,7 @@ const CASES: Readonly<Record<string, number>> = {
   codec: 10_000,
   wal: 2000,
   snapshot: 3000,
+  backup: 500,
   cli: 10_000,
   hpack: 5000,
   connection: 5000,

@@ -1,5 +1,6 @@
 /** All fuzz targets. */
 
+import { backupTarget } from './backup-target.js'
 import { cliTarget } from './cli-target.js'
 import { codecTarget } from './codec-target.js'
 import { connectionTarget } from './connection-target.js'
@@ -15,6 +16,7 @@ export const targets: readonly FuzzTarget[] = [
   codecTarget,
   walTarget,
   snapshotTarget,
+  backupTarget,
   cliTarget,
   hpackTarget,
   connectionTarget,

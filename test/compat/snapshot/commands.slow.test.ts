@@ -1,0 +1,156 @@
+/** Output, errors and exit codes of `conclave snapshot` and `conclave import`, on real files. */
+
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { KV } from '../../../client/wire/methods.js'
+import { COMMAND } from '../../process/process-cluster.js'
+import { run } from '../command-run.js'
+import { conclave, type MemberSetup, succeed, Workspace } from './workspace.js'
+
+const workspace = new Workspace()
+const file = workspace.path('backup.db')
+const key = Buffer.from('k')
+let source: MemberSetup
+
+beforeAll(async () => {
+  source = await workspace.planMember()
+  await workspace.startConclave(source)
+  for (const value of [Buffer.alloc(1e6, 'old'), Buffer.from('new')])
+    await workspace.connect(source).rpc(KV.put, { key, value })
+  const output = await succeed(conclave('snapshot', 'save', file, '--endpoints', source.endpoint))
+  expect(output).toBe(`Snapshot saved at ${file}\nServer version 3.7.0\n`)
+})
+afterAll(() => workspace.close())
+
+const failure = (code: number, text: string) => ({
+  code,
+  stdout: '',
+  stderr: expect.stringContaining(text),
+})
+const restore = (path: string, { flags }: MemberSetup, ...more: string[]) =>
+  conclave('snapshot', 'restore', path, ...flags, ...more)
+const readKey = ({ endpoint }: MemberSetup) =>
+  succeed(conclave('get', 'k', '--endpoints', endpoint))
+
+test('status prints the columns of etcdutl', async () => {
+  const status = (format: string) => succeed(conclave('snapshot', 'status', file, '-w', format))
+  expect(await status('simple')).toMatch(/^[0-9a-f]+, 3, 1, 1.1 MB, 3.6.0\n$/)
+  expect(await status('table')).toContain('| REVISION | TOTAL KEYS | TOTAL SIZE | VERSION |')
+})
+
+test.each([
+  ['snapshot save', 128, 'snapshot save expects one argument'],
+  ['snapshot save NEW --endpoints URL,URL', 5, 'must be requested to one selected node'],
+  ['snapshot save NEW/file --endpoints URL', 5, 'no such file or directory'],
+  ['snapshot status', 128, 'requires exactly one argument'],
+  ['snapshot status NEW', 1, 'no such file or directory'],
+  ['snapshot status .', 1, 'is not a regular file'],
+  ['snapshot status FILE -w yaml', 4, 'unsupported output format'],
+  ['snapshot restore', 128, 'requires exactly one argument'],
+  ['snapshot restore NEW --data-dir NEW', 1, 'no such file or directory'],
+  ['snapshot restore FILE --data-dir FILE', 1, 'a file is in its place'],
+  ['snapshot restore FILE --data-dir NEW --bump-revision 5', 128, '--mark-compacted required'],
+  ['snapshot restore FILE --data-dir NEW --mark-compacted', 128, '--mark-compacted required'],
+  ['snapshot restore FILE --data-dir NEW --bump-revision=-1', 1, 'invalid argument "-1"'],
+  ['snapshot restore FILE --data-dir NEW --initial-cluster a=URL', 1, "couldn't find local name"],
+  [
+    'snapshot restore FILE --data-dir NEW --initial-cluster default=URL',
+    1,
+    '--initial-cluster has',
+  ],
+  ['import --data-dir NEW', 128, 'import needs --from-etcd'],
+  ['import --from-etcd URL --data-dir NEW --initial-cluster a=URL,b=URL', 128, '--save-snapshot'],
+])('%s exits with %i and creates nothing', async (line, code, text) => {
+  const values: Record<string, string> = {
+    FILE: file,
+    NEW: workspace.path('new'),
+    URL: source.endpoint,
+  }
+  const args = line.split(' ').map((word) => word.replace(/[A-Z]+/g, (name) => values[name]!))
+  expect(await conclave(...args)).toEqual(failure(code, text))
+  expect(existsSync(workspace.path('new'))).toBe(false)
+})
+
+test.each<[string, (bytes: Buffer) => Buffer]>([
+  ['expected sha256', (bytes) => bytes.fill(bytes[500_000]! ^ 1, 500_000, 500_001)],
+  ['it ends after 8192 of', (bytes) => bytes.subarray(0, 8192)],
+  ['snapshot missing hash', (bytes) => bytes.subarray(0, -1)],
+  ['it is empty', () => Buffer.alloc(0)],
+  ['it is compressed', (bytes) => gzipSync(bytes)],
+  ['copied as text', (bytes) => Buffer.from(`\ufeff${bytes}`, 'utf16le')],
+])('a damaged file is refused, and no server starts: %s', async (text, damage) => {
+  const damaged = workspace.path('damaged.db')
+  writeFileSync(damaged, damage(readFileSync(file)))
+  const member = await workspace.planMember()
+  expect(await conclave('snapshot', 'status', damaged)).toEqual(failure(1, text))
+  expect(await restore(damaged, member)).toEqual(failure(1, text))
+  await expect(workspace.startConclave(member)).rejects.toThrow(/unfinished restore/)
+})
+
+test('a file without a digest needs --skip-hash-check', async () => {
+  const bare = workspace.path('bare.db')
+  writeFileSync(bare, readFileSync(file).subarray(0, -32))
+  const member = await workspace.planMember()
+  expect(await restore(bare, member)).toEqual(failure(1, 'snapshot missing hash'))
+  await succeed(restore(bare, member, '--skip-hash-check'))
+  await workspace.startConclave(member)
+  expect(await readKey(member)).toBe('k\nnew\n')
+})
+
+test('restore leaves a directory alone that is in use or has other files', async () => {
+  expect(await restore(file, source)).toEqual(failure(1, 'not empty'))
+  expect(await readKey(source)).toBe('k\nnew\n')
+  const member = await workspace.planMember()
+  mkdirSync(join(member.dataDir, 'photos'), { recursive: true })
+  expect(await restore(file, member)).toEqual(failure(1, 'not empty'))
+  expect(readdirSync(member.dataDir)).toEqual(['photos'])
+})
+
+test('--bump-revision raises the revision and compacts the history', async () => {
+  const member = await workspace.planMember()
+  const bump = (by: number) => restore(file, member, `--bump-revision=${by}`, '--mark-compacted')
+  expect(await bump(2 ** 53)).toEqual(failure(1, 'choose a smaller value'))
+  await succeed(bump(1e10))
+  await workspace.startConclave(member)
+  const client = workspace.connect(member)
+  await expect(client.rpc(KV.range, { key, revision: 1e10 })).rejects.toThrow(/compacted/)
+  const { header, prevKv } = await client.rpc(KV.put, { key, prevKv: true })
+  expect([header!.revision, prevKv!.modRevision]).toEqual([1e10 + 4, 3])
+})
+
+test('an import and a restore of its --save-snapshot create members of one cluster', async () => {
+  const [a, b] = [await workspace.planMember(), await workspace.planMember()]
+  const kept = workspace.path('kept.db')
+  const cluster = `--initial-cluster=m=${a.peerUrl},b=${b.peerUrl}`
+  const imported = await conclave(
+    'import',
+    `--from-etcd=${source.endpoint}`,
+    `--save-snapshot=${kept}`,
+    ...a.flags,
+    cluster,
+  )
+  const [clusterId] = /of cluster \w+\n$/.exec(imported.stderr)!
+  expect((await restore(kept, b, '--name=b', cluster)).stderr).toContain(clusterId)
+})
+
+test('if files cannot grow, save keeps the previous file and restore can be repeated', async () => {
+  const limited = {
+    program: 'sh',
+    first: ['-c', 'ulimit -f 400; exec "$@"', 'sh', process.execPath, COMMAND, 'snapshot'],
+  }
+  const before = readFileSync(file)
+  expect(await run(limited, ['save', file, '--endpoints', source.endpoint])).toEqual(
+    failure(5, 'Could not write'),
+  )
+  expect(readFileSync(file).equals(before)).toBe(true)
+  expect(readdirSync(workspace.path('')).filter((name) => name.endsWith('.part'))).toEqual([])
+
+  const member = await workspace.planMember()
+  expect(await run(limited, ['restore', file, ...member.flags])).toEqual(
+    failure(1, 'Error: could not restore into'),
+  )
+  await expect(workspace.startConclave(member)).rejects.toThrow(/unfinished restore/)
+  await succeed(restore(file, member))
+})
