@@ -59,6 +59,7 @@ async function range(
   if (!request.serializable) await member.readBarrier()
   member.assertReadable()
   const { store } = member.machine
+  member.monitor.store.ranges++
   if (isSmallRange(store, request)) return { header: member.header(), ...readRange(store, request) }
   const header = member.header()
   const view = store.view(request.revision, () => context.signal)
@@ -106,6 +107,7 @@ async function txn(
   try {
     const steps = readTxnSteps(storeAt(store, view.revision), request, store.sliceRecords)
     const response = await runInTurns(steps, () => view.pause())
+    member.monitor.store.countTxn(response)
     return { ...response, header: member.header(response.header?.revision) }
   } finally {
     view.close()

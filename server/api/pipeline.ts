@@ -42,20 +42,27 @@ import { readTxn } from '../state/txn.js'
 import { identifyUser } from './authorize-read.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
 import { readRange } from './kv.js'
+import { createCallMeters, PipelineMeter } from './monitoring/pipeline-meter.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 
 type Stream = MessageStream<PipelineRequest, Init<PipelineResponse>>
 
 /** Creates the route for the Pipeline service. */
 export function createPipelineService(member: Member, clock: Clock): ServiceTable {
+  const meters = createCallMeters(member)
   return [
-    createCheckedStreamRoute(member, clock, Pipeline.open, (stream, credentials) =>
-      serve(member, stream, credentials),
+    createCheckedStreamRoute(member, clock, Pipeline.open, (stream, context) =>
+      serve(member, stream, context, new PipelineMeter(member.monitor, meters, context.peer)),
     ),
   ]
 }
 
-function serve(member: Member, stream: Stream, credentials: Credentials): void {
+function serve(
+  member: Member,
+  stream: Stream,
+  credentials: Credentials,
+  meter: PipelineMeter,
+): void {
   let pipeline: ServerPipelineStream | undefined
   let user = ANONYMOUS
   let hasHello = false
@@ -66,7 +73,7 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
     if (isClosed) return
     member.assertReadable()
     const { session, grantedIndex: expectedIndex } = hello
-    const client = createPipelineClient(member, stream, caller)
+    const client = createPipelineClient(member, stream, caller, meter)
     const opened = member.pipelines.open(session, client, expectedIndex, caller)
     pipeline = opened.stream
     user = caller
@@ -88,7 +95,7 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
             new RpcError(Status.UNAVAILABLE, 'the user of the pipeline has changed'),
           )
         checkToken(member, stream, credentials)
-        return handleRequest(member, stream, pipeline, request)
+        return handleRequest(member, stream, pipeline, meter, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
         return stream.fail(
@@ -111,7 +118,8 @@ function serve(member: Member, stream: Stream, credentials: Credentials): void {
       if (pipeline !== undefined) pipeline.onClientEnd()
       else if (!hasHello) stream.end()
     },
-    close() {
+    close(error) {
+      meter.onClose(error?.code ?? Status.CANCELLED)
       isClosed = true
       pipeline?.close()
     },
@@ -131,6 +139,7 @@ function handleRequest(
   member: Member,
   stream: Stream,
   pipeline: ServerPipelineStream,
+  meter: PipelineMeter,
   { hello, calls, acknowledged }: PipelineRequest,
 ): void {
   if (hello !== undefined) {
@@ -142,8 +151,9 @@ function handleRequest(
     return
   }
   const queuedCalls: QueuedCall[] = []
+  meter.onMessage(calls)
   try {
-    for (const bytes of calls) queuedCalls.push(validatePipelineCall(member, bytes))
+    for (const bytes of calls) queuedCalls.push(validatePipelineCall(member, bytes, meter))
   } catch (error) {
     if (!(error instanceof InvalidMessage)) throw error
     stream.fail(
@@ -154,9 +164,15 @@ function handleRequest(
   pipeline.receiveCalls(queuedCalls, acknowledged)
 }
 
-function createPipelineClient(member: Member, stream: Stream, caller: Caller): PipelineClient {
+function createPipelineClient(
+  member: Member,
+  stream: Stream,
+  caller: Caller,
+  meter: PipelineMeter,
+): PipelineClient {
   return {
     send(answers) {
+      meter.onAnswers(answers)
       const { clusterId, memberId, raftTerm } = member.header()
       const leaderId = member.isLeader ? 0n : member.raft.leader
       return stream.send({ answers, clusterId, memberId, raftTerm, leaderId })
@@ -202,12 +218,15 @@ function answerRead(
   if (isCompacted) return encodeRefusal(revision, etcdErrors.requestTooManyRequests.error())
   const store = revision === undefined ? machine.store : storeAt(machine.store, revision)
   try {
-    if (range !== undefined)
+    if (range !== undefined) {
+      member.monitor.store.ranges++
       return encodeBytes(PipelineAnswer, {
         revision: store.revision,
         range: readRange(store, range),
       })
+    }
     const { header, ...rest } = readTxn(store, txn!)
+    member.monitor.store.countTxn(rest)
     return encodeBytes(PipelineAnswer, { revision: header?.revision ?? store.revision, txn: rest })
   } catch (error) {
     if (!(error instanceof RpcError)) member.log.error('pipeline read failed', { error })

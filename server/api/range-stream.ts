@@ -70,6 +70,7 @@ async function serve(
   if (!request.serializable) await member.readBarrier()
   const permit = await authorizeRead(member, context, callEffects({ range: request }))
   member.assertReadable()
+  member.monitor.store.ranges++
   const { store } = member.machine
   // Get the revision before the first page, so that a watch from the next one on misses no change.
   const { revision } = store

@@ -11,6 +11,7 @@ import { createHealthService } from './health.js'
 import { createKvService } from './kv.js'
 import { createLeaseService } from './lease.js'
 import { createMaintenanceService } from './maintenance.js'
+import { measureRoute } from './monitoring/measure-route.js'
 import { createPipelineService } from './pipeline.js'
 import { createSnapshotRoute } from './snapshot.js'
 import { createWatchService } from './watch.js'
@@ -41,5 +42,5 @@ export function createClientServices(
     ...createHealthService(member),
   ]
   for (const { method } of routes) getAccessRule(method)
-  return routes
+  return routes.map((route) => measureRoute(member, route))
 }

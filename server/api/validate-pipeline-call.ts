@@ -15,6 +15,7 @@ import { createQueuedCall, type QueuedCall } from '../member/pipeline-call-queue
 import { decodeCall } from '../state/apply-pipeline.js'
 import { encodeRefusal, sessionErrors } from '../state/pipeline-answer.js'
 import { isReadOnly, isSerializable } from '../state/txn.js'
+import type { PipelineMeter } from './monitoring/pipeline-meter.js'
 import { type ValidationContext, validateRequest } from './validate-request.js'
 
 /** Errors that only pipelines return. */
@@ -48,13 +49,16 @@ type PipelineValidationContext = ValidationContext & {
  * Decodes and validates a call.
  *
  * @param bytes an encoded PipelineCall.
+ * @param meter receives the decoded call.
  * @throws {InvalidMessage} if the bytes are malformed.
  */
 export function validatePipelineCall(
   member: PipelineValidationContext,
   bytes: Uint8Array,
+  meter?: PipelineMeter,
 ): QueuedCall {
   const call = decodeCall(bytes)
+  meter?.onCall(call)
   return call.sequence > 0
     ? toQueuedWrite(member, call, bytes)
     : toQueuedRead(member, call, bytes.length)

@@ -23,6 +23,8 @@ import {
   PEER_RETRY_MS,
   PEER_RETRY_MS_MAX,
 } from '../limits.js'
+import { countEncoded } from '../metrics/counting-codec.js'
+import { PeerStats } from '../metrics/peer-stats.js'
 import { isClusterMismatchError, readMismatchedClusterId } from './cluster-mismatch.js'
 import { isRemovedError } from './removed.js'
 
@@ -82,6 +84,13 @@ function isHeartbeat({ type }: Message): boolean {
 
 /** Sends Raft messages to one peer. Provides the channel for other calls. */
 export class PeerLink {
+  readonly stats = new PeerStats()
+  readonly #exchange = {
+    ...Peer.exchange,
+    request: countEncoded(Peer.exchange.request, (bytes) => {
+      this.stats.sentBytes += bytes
+    }),
+  }
   readonly #options: PeerLinkOptions
   #channel: Channel | undefined
   #stream: MessageStream<PeerAck, Init<PeerBatch>> | undefined
@@ -149,7 +158,10 @@ export class PeerLink {
   /** Sends messages in order. Drops them if the peer is unreachable or too slow. */
   send(messages: readonly Message[]): void {
     if (this.#isClosed) return
-    if (this.#retryTimer !== undefined) return
+    if (this.#retryTimer !== undefined) {
+      this.stats.sendFailures += messages.length
+      return
+    }
     if (!this.#isBlocked && this.#queue.length === 0) {
       this.#write(messages)
       return
@@ -169,7 +181,7 @@ export class PeerLink {
 
   /** Opens the stream for heartbeats. If the connection breaks, only the main stream reports it. */
   #openHeartbeatStream(): MessageStream<PeerAck, Init<PeerBatch>> {
-    const stream = this.channel.stream(Peer.exchange)
+    const stream = this.channel.stream(this.#exchange)
     this.#isHeartbeatStreamBlocked = false
     stream.receive({
       message: () => {},
@@ -239,6 +251,7 @@ export class PeerLink {
     if (this.#isRepeated(message)) return
     const bytes = countMessageBytes(message)
     if (this.#queue.length > 0 && this.#queuedBytes + bytes > this.#options.queueBytesMax) {
+      this.stats.sendFailures++
       this.#options.onUnreachable()
       return
     }
@@ -272,7 +285,7 @@ export class PeerLink {
   }
 
   #open(): MessageStream<PeerAck, Init<PeerBatch>> {
-    const stream = this.channel.stream(Peer.exchange)
+    const stream = this.channel.stream(this.#exchange)
     this.#stream = stream
     this.#isBlocked = false
     this.#lastAppend = { term: 0, index: 0, entries: 0 }
@@ -310,6 +323,7 @@ export class PeerLink {
     this.#isBlocked = false
     this.#queue = []
     this.#queuedBytes = 0
+    this.stats.sendFailures++
     this.#urlIndex++
     this.#channel?.close()
     this.#channel = undefined

@@ -25,6 +25,8 @@ import type {
 } from '../../client/wire/generated/rpc.js'
 import { Peer } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
+import { countDecoded } from '../metrics/counting-codec.js'
+import type { PeerStats } from '../metrics/peer-stats.js'
 import { createClusterMismatchError } from './cluster-mismatch.js'
 import { createRemovedError } from './removed.js'
 
@@ -41,6 +43,8 @@ export interface PeerTarget {
   readonly clusterId: bigint
   readonly memberId: bigint
   step(batch: PeerBatch): void
+  /** Returns the traffic counts of a peer; undefined if it is not a member. */
+  findStats?(peer: bigint): PeerStats | undefined
   /** Called for the first batch of a stream. Returns a function to call when the stream is closed. */
   recordStream(from: bigint): () => void
   /** Called for a batch from another cluster. `address` is the remote address of the connection. */
@@ -67,8 +71,14 @@ export function memberToWire(record: MemberRecord): Member {
 
 /** Creates the handlers of the Peer service. */
 export function createPeerService(target: PeerTarget): ServiceTable {
+  const batchCodec = countDecoded(Peer.exchange.request, (bytes, { from }) => {
+    const stats = target.findStats?.(from)
+    if (stats !== undefined) stats.receivedBytes += bytes
+  })
   return [
-    streaming(Peer.exchange, (stream, { peer }) => exchange(target, stream, peer)),
+    streaming({ ...Peer.exchange, request: batchCodec }, (stream, { peer }) =>
+      exchange(target, stream, peer),
+    ),
     streaming(Peer.sendSnapshot, (stream) => receiveSnapshotStream(target, stream)),
     unary(Peer.leaseKeepAlive, (request: LeaseKeepAliveRequest, _context: CallContext) =>
       target.leaseKeepAlive(request),

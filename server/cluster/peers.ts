@@ -15,6 +15,7 @@ import {
   PEER_CONTACT_TIMEOUT_MS,
   REMOVED_PEER_GRACE_PERIOD_MS,
 } from '../limits.js'
+import type { PeerStats } from '../metrics/peer-stats.js'
 import type { Tuning } from '../tuning.js'
 import type { MismatchedPeer } from './cluster-mismatch.js'
 import { hasProcessEnded } from './exit-check.js'
@@ -201,6 +202,16 @@ export class Peers {
       if (clusterId !== undefined || this.activeSinceMs(id) === undefined)
         problems.push({ urls, reason: link.failure ?? 'no response yet', clusterId })
     return problems
+  }
+
+  /** Ids of the other members. */
+  get ids(): bigint[] {
+    return [...this.#entries.keys()]
+  }
+
+  /** Returns the traffic counts of a peer; undefined if it is not a member. */
+  stats(id: bigint): PeerStats | undefined {
+    return this.#entries.get(id)?.link.stats
   }
 
   /** Returns the channel to a member for unary calls and snapshots. Undefined if it is unknown. */

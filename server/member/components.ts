@@ -31,6 +31,7 @@ import { LeaseCalls } from './lease-calls.js'
 import { LeaseDuty } from './lease-duty.js'
 import { LinearizableReads } from './linearizable-reads.js'
 import { LogCompactor } from './log-compactor.js'
+import { Monitor } from './monitoring/monitor.js'
 import type { MemberObserver } from './observer.js'
 import { Pipelines } from './pipelines.js'
 import { Proposals } from './proposals.js'
@@ -62,6 +63,7 @@ export class MemberComponents {
   readonly log: Log
   /** Client calls in progress. */
   readonly calls = new InFlightCalls()
+  readonly monitor: Monitor
   readonly raft: RaftDriver
   /** Connections to the other members. */
   readonly peers: Peers
@@ -111,6 +113,7 @@ export class MemberComponents {
 
     this.deps = deps
     this.log = log
+    this.monitor = new Monitor(host, config, log)
     this.raft = new RaftDriver({
       clock,
       random: host.random,
@@ -285,7 +288,10 @@ export class MemberComponents {
       selfId,
       directory: booted.directory.snapshotDirectory,
       freeze: () => booted.state.freeze(),
-      report: (peer, isDelivered) => this.raft.reportSnapshot(peer, isDelivered),
+      report: (peer, isDelivered) => {
+        this.peers.stats(peer)?.countSnapshot(isDelivered)
+        this.raft.reportSnapshot(peer, isDelivered)
+      },
       step: (message) => this.raft.step([message]),
       installing: () => this.raft.isInstalling,
     })

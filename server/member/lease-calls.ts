@@ -32,6 +32,8 @@ export interface LeaseCallsOptions {
 
 /** Renews leases and reads their remaining times, on the leader. */
 export class LeaseCalls {
+  /** Number of renewals while this member was the leader. */
+  renewedCount = 0
   readonly #options: LeaseCallsOptions
   readonly #leaderForwarder: LeaderForwarder
 
@@ -61,7 +63,9 @@ export class LeaseCalls {
       await propose({ leaseCheckpoint: { checkpoints: [{ ID, remaining_TTL: 0 }] } })
     await readBarrier()
     this.#assertLeading()
-    return lessor().renew(ID)
+    const ttlSeconds = lessor().renew(ID)
+    this.renewedCount++
+    return ttlSeconds
   }
 
   /** Returns the remaining time of a lease. Undefined if the lease does not exist. */

@@ -58,6 +58,7 @@ export class Lifecycle {
     this.#tick = host.clock.after(config.heartbeatIntervalMs, () => {
       this.#armTick()
       this.#components.raft.tick()
+      this.#components.monitor.onTick(this.#components.raft.status)
       this.#components.leaderAbsenceWarning.check()
     })
   }

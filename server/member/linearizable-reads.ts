@@ -43,6 +43,10 @@ interface ConfirmedRound {
 
 /** The linearizable reads of one member. */
 export class LinearizableReads {
+  /** Number of rounds that were repeated because they had no response. */
+  repeatedCount = 0
+  /** Number of reads that have timed out. */
+  failedCount = 0
   readonly #options: LinearizableReadsOptions
   #nextRoundWaiters: Waiter[] = []
   #round: { context: number; waiters: Waiter[] } | undefined
@@ -132,6 +136,7 @@ export class LinearizableReads {
   }
 
   #startRound(): void {
+    if (this.#round !== undefined) this.repeatedCount++
     const waiting = [...(this.#round?.waiters ?? []), ...this.#nextRoundWaiters]
     const waiters = this.#dropExpired(waiting, this.#options.timeoutError)
     this.#nextRoundWaiters = []
@@ -170,6 +175,7 @@ export class LinearizableReads {
       if (waiter.startedAtMs + timeoutMs > now) alive.push(waiter)
       else {
         this.#waitingCount--
+        this.failedCount++
         waiter.reject(error(waiter.startedAtMs))
       }
     }

@@ -29,6 +29,7 @@ import type { LeaseCalls } from './lease-calls.js'
 import { Lifecycle } from './lifecycle.js'
 import type { MemberState } from './member-state.js'
 import type { MembershipService } from './membership-service.js'
+import type { Monitor } from './monitoring/monitor.js'
 import type { MemberObserver } from './observer.js'
 import { createPeerTarget } from './peer-requests.js'
 import type { Pipelines } from './pipelines.js'
@@ -66,6 +67,8 @@ export class Member {
   readonly authentication: Authentication
   /** Client calls in progress. */
   readonly calls: InFlightCalls
+  /** Metrics and warnings about slow work. */
+  readonly monitor: Monitor
   readonly #components: MemberComponents
   readonly #lifecycle: Lifecycle
 
@@ -106,11 +109,17 @@ export class Member {
     this.pipelines = components.pipelines
     this.authentication = components.authentication
     this.calls = components.calls
+    this.monitor = components.monitor
   }
 
   /** The replicated state. Do not keep a reference, because a snapshot replaces the object. */
   get machine(): StateMachine {
     return this.#components.machine
+  }
+
+  /** The inner components from which a scrape reads metrics. */
+  get monitored(): Pick<MemberComponents, 'peers' | 'proposals' | 'raft' | 'reads'> {
+    return this.#components
   }
 
   /** Role, term, leader and log positions. */

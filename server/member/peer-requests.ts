@@ -20,6 +20,7 @@ export function createPeerTarget(
     clusterId,
     memberId,
     step: (batch) => receive(components, batch),
+    findStats: (peer) => components.peers.stats(peer),
     recordStream: (from) => components.peers.recordStream(from),
     onClusterMismatch: ({ from, peerUrls, clusterId: otherClusterId }, connection) =>
       components.mismatchWarnings.report({

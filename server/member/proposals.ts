@@ -21,7 +21,7 @@ import type { Clock, Timer } from '../../client/host/clock.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { Command } from '../../client/wire/generated/command.js'
-import type { RpcError } from '../../client/wire/status.js'
+import { type RpcError, Status } from '../../client/wire/status.js'
 import { PROPOSALS_WAITING_MAX, REQUEST_BYTES_LIMIT } from '../limits.js'
 import { ProposalDropped } from '../raft/raft.js'
 import { ANONYMOUS, type Caller } from '../state/authorize.js'
@@ -64,6 +64,8 @@ interface Waiter {
 
 /** The waiting proposals of one member. */
 export class Proposals {
+  /** Number of proposals that Raft has refused, that were lost, or that have timed out. */
+  failedCount = 0
   readonly #options: ProposalsOptions
   /** Oldest first, which is the order of timeouts. */
   readonly #waiters = new Map<number, Waiter>()
@@ -273,6 +275,7 @@ export class Proposals {
   }
 
   #reject(requestId: number, error: RpcError): void {
+    if (error.code !== Status.INVALID_ARGUMENT) this.failedCount++
     const waiter = this.#waiters.get(requestId)!
     this.#remove(requestId, waiter)
     waiter.reject(error)

@@ -36,11 +36,15 @@ export class MemberRaftEvents implements RaftEvents {
   /** Applies a committed entry and settles the request that proposed it. */
   *apply(entry: Entry): Steps<void> {
     const { machine, raft, deps, reconfiguration, logCompactor } = this.#components
-    const { leaderTracker, proposals } = this.#components
+    const { leaderTracker, proposals, monitor } = this.#components
+    const startedAtMs = monitor.now()
+    // Set for each entry, because a snapshot replaces the state machine.
+    machine.writeObserver = monitor
     const isChange = entry.type === EntryType.CONFIG_CHANGE
     const applied = isChange
       ? machine.applyConfigChange(entry, (change) => raft.applyConfigChange(change))
       : yield* machine.applySteps(entry)
+    monitor.onApplied(entry, startedAtMs)
     deps.observer?.applied?.(entry, applied)
     if (isChange) reconfiguration.onApplied()
     logCompactor.onApplied(entry.index, entry.data.length)
@@ -71,6 +75,7 @@ export class MemberRaftEvents implements RaftEvents {
 
   onLeadershipChanged(): void {
     const { leaderTracker, pipelines, reads, publisher } = this.#components
+    this.#components.monitor.onLeader(this.#components.raft.status.leader)
     if (!leaderTracker.updateLeader()) return
     pipelines.onLeaderKnown()
     this.onTransferAborted()

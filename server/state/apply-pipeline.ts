@@ -21,6 +21,7 @@ import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { RpcError } from '../../client/wire/status.js'
 import type { Steps } from '../mvcc/steps.js'
+import type { ApplyResponse } from './applied.js'
 import type { ReplicatedState } from './apply.js'
 import { applyCompaction, applyDeleteRange, applyPut } from './apply-kv.js'
 import { applyLeaseGrant, revokeLease } from './apply-lease.js'
@@ -118,13 +119,16 @@ class BatchRun implements PipelineOutcome {
   *applyCall(bytes: Uint8Array, sequence: number, full: boolean): Steps<Uint8Array> {
     const { store } = this.#state
     const before = store.revision
+    let call: PipelineCall | undefined
     try {
       if (full) throw etcdErrors.requestTooManyRequests.error()
-      return yield* this.#run(readCall(bytes, sequence))
+      call = readCall(bytes, sequence)
+      return yield* this.#run(call)
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       if (store.revision !== before)
         throw new Error('A rejected call changed the state', { cause: error })
+      if (call !== undefined) this.#report(call, error)
       return encodeRefusal(before, error)
     }
   }
@@ -146,24 +150,38 @@ class BatchRun implements PipelineOutcome {
   *#execute(call: PipelineCall): Steps<Uint8Array> {
     const { put, txn, deleteRange, compaction, leaseGrant, leaseRevoke } = call
     const state = this.#state
-    if (put) return encodePutAnswer(applyPut(state, put))
+    if (put) return encodePutAnswer(this.#report(call, applyPut(state, put)))
     if (txn) {
       if (isReadOnly(txn)) throw sessionErrors.numberedRead.error()
       checkTxn(txn, Number.POSITIVE_INFINITY)
-      return encodeAnswer('txn', yield* applyTxn(state, txn))
+      return encodeAnswer('txn', this.#report(call, yield* applyTxn(state, txn)))
     }
     if (deleteRange) {
       checkDeleteRange(deleteRange)
-      return encodeAnswer('deleteRange', yield* applyDeleteRange(state, deleteRange))
+      return encodeAnswer(
+        'deleteRange',
+        this.#report(call, yield* applyDeleteRange(state, deleteRange)),
+      )
     }
-    if (compaction) return encodeAnswer('compaction', applyCompaction(state, compaction))
+    if (compaction)
+      return encodeAnswer('compaction', this.#report(call, applyCompaction(state, compaction)))
     if (leaseGrant)
       return encodeAnswer(
         'leaseGrant',
-        applyLeaseGrant(state, leaseGrant, this.#index, this.#caller.username),
+        this.#report(call, applyLeaseGrant(state, leaseGrant, this.#index, this.#caller.username)),
       )
-    if (leaseRevoke) return encodeAnswer('leaseRevoke', yield* revokeLease(state, leaseRevoke.ID))
+    if (leaseRevoke)
+      return encodeAnswer(
+        'leaseRevoke',
+        this.#report(call, yield* revokeLease(state, leaseRevoke.ID)),
+      )
     throw (call.range ? sessionErrors.numberedRead : sessionErrors.invalidCall).error()
+  }
+
+  /** Passes the outcome of a call to the observer, and returns it. */
+  #report<T extends ApplyResponse | RpcError>(call: PipelineCall, outcome: T): T {
+    this.#state.writeObserver?.onWrite(call, outcome, this.#caller.username, this.#index)
+    return outcome
   }
 }
 

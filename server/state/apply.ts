@@ -24,6 +24,7 @@ import type { Members } from './members.js'
 import { cost } from './quota.js'
 import type { Sessions } from './sessions.js'
 import { applyTxn } from './txn.js'
+import type { WriteObserver } from './write-observer.js'
 
 /** State that commands change, except for the applied index. */
 export interface ReplicatedState extends KvState {
@@ -31,6 +32,8 @@ export interface ReplicatedState extends KvState {
   readonly members: Members
   readonly alarms: Alarms
   readonly auth: AuthStore
+  /** Receives each write. Not replicated. */
+  readonly writeObserver?: WriteObserver | undefined
 }
 
 /** Whether the alarm CORRUPT forbids the command. It forbids all client writes. */

@@ -48,6 +48,7 @@ import { type ChangeContext, decodeChangeContext, toNoOpChange } from './member-
 import { Members } from './members.js'
 import { Quota } from './quota.js'
 import { Sessions } from './sessions.js'
+import type { WriteObserver } from './write-observer.js'
 
 export type { AppliedEntry, ApplyResponse, ApplyResult } from './applied.js'
 
@@ -96,6 +97,7 @@ export class StateMachine {
   readonly alarms: Alarms
   readonly auth: AuthStore
   readonly quota: Quota
+  writeObserver: WriteObserver | undefined
   readonly #applied: AppliedState
   readonly #backend: Backend
   readonly #log: Log
@@ -228,6 +230,8 @@ export class StateMachine {
   ): Steps<Pick<AppliedEntry, 'result' | 'raiseNoSpace'>> {
     const isOverQuota = !this.quota.available(command)
     const result = yield* this.#executeCommand(command, entry)
+    const outcome = result.ok ? result.response : result.error
+    this.writeObserver?.onWrite(command, outcome, command.username, entry.index)
     if (!result.ok) return { result, raiseNoSpace: false }
     this.quota.spend(command)
     if (!isOverQuota) return { result, raiseNoSpace: false }

@@ -42,6 +42,8 @@ export type AnswerKind = Exclude<keyof PipelineAnswer, 'revision' | 'range' | 'e
 
 const TAG_REVISION = 0x08
 const TAG_PUT = 0x5a
+/** First of the tag's two bytes. */
+const TAG_ERROR = 0x8a
 
 /**
  * Minimum size of an encoded key-value pair without its key and value: lengths, tags and revisions.
@@ -90,6 +92,17 @@ export function encodeRefusal(
 /** Encodes an error that is already part of the call. */
 export function encodeError(revision: number, error: PipelineError): Uint8Array {
   return copyFromPool(encodeBytes(PipelineAnswer, { revision, error }))
+}
+
+/** Returns the status of an answer that a member has encoded. Decodes only errors. */
+export function readAnswerStatus(answer: Uint8Array): Status {
+  let at = 0
+  if (answer[0] === TAG_REVISION) {
+    at = 2
+    while (answer[at - 1]! >= 0x80) at++
+  }
+  if (answer[at] !== TAG_ERROR) return Status.OK
+  return PipelineAnswer.decode(answer).error!.status as Status
 }
 
 /** Copies bytes out of a shared buffer. */

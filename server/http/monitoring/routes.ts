@@ -7,6 +7,7 @@ import { JSON_HEADERS, send } from '../responses.js'
 import type { HttpRoute } from '../router.js'
 import { HealthRoute } from './health.js'
 import { Probes } from './probes.js'
+import type { Scraper } from './scraper.js'
 
 const VERSIONS = JSON.stringify({
   etcdserver: ETCD_VERSION,
@@ -23,7 +24,7 @@ export interface MonitoringRoutes {
 }
 
 /** Creates the monitoring routes of a member. */
-export function createMonitoringRoutes(member: Member, _host: Host): MonitoringRoutes {
+export function createMonitoringRoutes(member: Member, host: Host): MonitoringRoutes {
   const health = new HealthRoute(member)
   const probes = new Probes(member)
   const version: HttpRoute = {
@@ -31,6 +32,14 @@ export function createMonitoringRoutes(member: Member, _host: Host): MonitoringR
     method: 'GET',
     handle: ({ response }) => send(response, 200, JSON_HEADERS, VERSIONS),
   }
-  const metrics = [health, ...probes.routes]
+  let scraper: Promise<Scraper> | undefined
+  const scrape: HttpRoute = {
+    path: '/metrics',
+    async handle({ response }) {
+      scraper ??= import('./scraper.js').then((loaded) => new loaded.Scraper(member, host))
+      await (await scraper).respond(response, [...health.collect(), ...probes.collect()])
+    },
+  }
+  const metrics = [health, scrape, ...probes.routes]
   return { client: [...metrics, version], metrics }
 }

@@ -1,0 +1,75 @@
+/** Measures the calls of a route: their number, status, duration and bytes. */
+
+import type {
+  CallContext,
+  Route,
+  StreamHandler,
+  UnaryHandler,
+} from '../../../client/host/service.js'
+import { EncodedMessage } from '../../../client/wire/encoded-message.js'
+import type { TxnRequest } from '../../../client/wire/generated/rpc.js'
+import { KV } from '../../../client/wire/methods.js'
+import { RpcError, Status } from '../../../client/wire/status.js'
+import type { Member } from '../../member/member.js'
+import { countDecoded, countEncoded } from '../../metrics/counting-codec.js'
+import { isReadOnly } from '../../state/txn.js'
+import { MeasuredStream } from './measured-stream.js'
+import { RequestMeter } from './request-meter.js'
+
+/** Returns a route that behaves like the given one, and updates the member's metrics. */
+export function measureRoute(member: Member, route: Route): Route {
+  const { calls } = member.monitor
+  const method = {
+    ...route.method,
+    request: countDecoded(route.method.request, (bytes) => {
+      calls.receivedBytes += bytes
+    }),
+    response: countEncoded(route.method.response, (bytes) => {
+      calls.sentBytes += bytes
+    }),
+  }
+  return route.unary === undefined
+    ? { method, streaming: measureStreams(member, route) }
+    : { method, unary: measureUnaryCalls(member, route) }
+}
+
+function measureStreams({ monitor }: Member, route: Route): StreamHandler<unknown, unknown> {
+  const stats = monitor.calls.forMethod(route.method)
+  return (stream, context) => route.streaming!(new MeasuredStream(stream, monitor, stats), context)
+}
+
+function measureUnaryCalls(
+  member: Member,
+  { method, unary }: Route,
+): UnaryHandler<unknown, unknown> {
+  const { now, calls } = member.monitor
+  const defaultMeter = new RequestMeter(member, method)
+  const readMeter = method.path === KV.txn.path && new RequestMeter(member, method, 'ReadonlyTxn')
+  return (request, context: CallContext) => {
+    const meter = readMeter && isReadOnly(request as TxnRequest) ? readMeter : defaultMeter
+    const startedAtMs = now()
+    meter.start()
+    const finish = (outcome: unknown): void => {
+      const tookMs = now() - startedAtMs
+      const status = toStatus(outcome)
+      meter.finish(status, tookMs)
+      if (outcome instanceof EncodedMessage) calls.sentBytes += outcome.length
+      if (tookMs > meter.slowMs) meter.warn(status, tookMs, context.peer, () => request as object)
+    }
+    try {
+      const response = unary!(request, context)
+      if (response instanceof Promise) response.then(finish, finish)
+      else finish(response)
+      return response
+    } catch (error) {
+      finish(error)
+      throw error
+    }
+  }
+}
+
+/** @param outcome a response, or the error of a handler. */
+function toStatus(outcome: unknown): Status {
+  if (!(outcome instanceof Error)) return Status.OK
+  return outcome instanceof RpcError ? outcome.code : Status.UNKNOWN
+}

@@ -1,0 +1,26 @@
+/** Formats metrics with prom-client. Import this file lazily, because the package is large. */
+
+import client from 'prom-client'
+import type { MetricFamily } from '../metrics/family.js'
+
+/** Media type of the text format. */
+export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
+
+// Members share these, because prom-client cannot stop its observers of the process. The global
+// registry stays free for a program that embeds the server.
+const processRegistry = new client.Registry()
+client.collectDefaultMetrics({ register: processRegistry })
+
+/** The registry of one member. */
+export class MetricsRegistry {
+  readonly #registry = new client.Registry()
+
+  /** Returns the given metrics and those of the process, in the text format. */
+  async format(families: readonly MetricFamily[]): Promise<string> {
+    this.#registry.clear()
+    // prom-client's histograms cannot take bucket counts, and its registry only calls `get`.
+    for (const family of families.filter(({ values }) => values.length > 0))
+      this.#registry.registerMetric({ name: family.name, get: () => family } as never)
+    return `${await this.#registry.metrics()}\n${await processRegistry.metrics()}`
+  }
+}

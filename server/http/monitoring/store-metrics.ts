@@ -1,0 +1,56 @@
+/** Metrics of a member's disk, keys, watches and leases. */
+
+import type { Host } from '../../host/host.js'
+import type { Member } from '../../member/member.js'
+import { counter, gauge, histogram, type MetricFamily } from '../../metrics/family.js'
+
+/** Returns the current values. Some totals are gauges, as in etcd. */
+export function collectStoreMetrics(member: Member, { meters }: Host): MetricFamily[] {
+  const { store, quota, lessor } = member.machine
+  const stats = member.monitor.store
+  const watch = member.watchHub.stats
+  // The database is closed while a snapshot replaces it.
+  const isOpen = member.isRunning && !member.monitored.raft.isInstalling
+  const { totalBytes, usedBytes } = isOpen ? member.sizes : { totalBytes: [], usedBytes: [] }
+  return [
+    histogram(
+      'etcd_disk_wal_fsync_duration_seconds',
+      'Durable writes to the write-ahead log.',
+      meters?.walSync.durations ?? [],
+    ),
+    histogram(
+      'etcd_disk_backend_commit_duration_seconds',
+      'Commits of the database.',
+      meters?.backendCommit.durations ?? [],
+    ),
+    gauge('etcd_server_quota_backend_bytes', 'Limit on the size in use.', quota.bytesMax),
+    gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the database.', totalBytes),
+    gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Size without free pages.', usedBytes),
+    counter('etcd_mvcc_range_total', 'Ranges, also in transactions.', stats.ranges),
+    counter('etcd_mvcc_put_total', 'Puts, also in transactions.', stats.puts),
+    counter('etcd_mvcc_delete_total', 'Deletions, also in transactions.', stats.deletes),
+    counter('etcd_mvcc_txn_total', 'Transactions.', stats.txns),
+    gauge('etcd_debugging_mvcc_keys_total', 'Live keys.', store.keyCount),
+    gauge('etcd_debugging_mvcc_current_revision', 'Newest revision.', store.revision),
+    gauge('etcd_debugging_mvcc_compact_revision', 'Last compaction.', store.compactRevision),
+    gauge('etcd_debugging_mvcc_watch_stream_total', 'Open watch streams.', watch.streams),
+    gauge('etcd_debugging_mvcc_watcher_total', 'Watchers.', watch.watchers),
+    gauge('etcd_debugging_mvcc_slow_watcher_total', 'Watchers that lag.', watch.slowWatchers),
+    counter('etcd_debugging_mvcc_events_total', 'Events delivered to watchers.', watch.events),
+    gauge('conclave_watch_queue_bytes', 'Events that wait for slow clients.', watch.queueBytes),
+    gauge('conclave_leases', 'Existing leases.', lessor.size),
+    counter('etcd_debugging_lease_granted_total', 'Granted leases.', stats.leasesGranted),
+    counter(
+      'etcd_debugging_lease_revoked_total',
+      'Revoked or expired leases.',
+      stats.leasesRevoked,
+    ),
+    counter(
+      'etcd_debugging_lease_renewed_total',
+      'Renewals while this member was the leader.',
+      member.leaseCalls.renewedCount,
+    ),
+    counter('etcd_debugging_server_lease_expired_total', 'Expired leases.', stats.leasesExpired),
+    histogram('etcd_debugging_lease_ttl_total', 'Granted TTLs in seconds.', stats.leaseTtls),
+  ]
+}
