@@ -252,7 +252,7 @@ class RunningServer implements Server {
     listeners.serve(
       createPeerService(member.peerTarget),
       services,
-      createHttpHandlers(member, host),
+      createHttpHandlers(member, host, services),
     )
     this.transport = new InProcessTransport({
       clock: host.clock,

@@ -1,4 +1,4 @@
-// Generates client/wire/generated/*.ts and client/wire/methods.ts from client/wire/proto/*.proto
+// Generates generated/*.ts, methods.ts and descriptors.ts in client/wire from proto/*.proto
 // (`npm run proto`).
 //
 // Each message becomes an interface and a codec of the same name. The codecs use the reader and
@@ -340,3 +340,42 @@ for (const { service } of services) {
   table.push('} as const', '')
 }
 writeFileSync(join(here, 'methods.ts'), table.join('\n'))
+
+// JSON uses the names in the .proto files, which `root` has converted to camel case.
+const jsonRoot = new protobuf.Root()
+jsonRoot.resolvePath = root.resolvePath
+jsonRoot.loadSync(['lock.proto', 'election.proto'], { keepCase: true }).resolveAll()
+const jsonTypes = files.flatMap((file) => definitions(jsonRoot, file))
+const describeField = ({ id, name, type, resolvedType, repeated, partOf }) => ({
+  id,
+  name,
+  type: resolvedType ? fullName(resolvedType) : type,
+  isRepeated: repeated || undefined,
+  oneof: partOf?.name,
+})
+const listJsonTypes = (kind, describe) =>
+  jsonTypes
+    .filter((type) => type instanceof kind)
+    .map((type) => `'${fullName(type)}': ${JSON.stringify(describe(type))},`)
+const descriptors = [
+  '/**',
+  " * The messages and enums of etcd's API, as the JSON gateway needs them.",
+  ' *',
+  ' * Generated from proto/*.proto by `npm run proto`; do not edit.',
+  ' */',
+  '',
+  '/** A field as its .proto file declares it. */',
+  'export interface FieldDescriptor {',
+  'id: number; name: string; type: string; isRepeated?: boolean; oneof?: string }',
+  '',
+  '/** The fields of each message, by its full name. */',
+  'export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {',
+  ...listJsonTypes(protobuf.Type, (type) => type.fieldsArray.map(describeField)),
+  '}',
+  '',
+  '/** The values of each enum, by its full name. */',
+  'export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {',
+  ...listJsonTypes(protobuf.Enum, (type) => type.values),
+  '}',
+]
+writeFileSync(join(here, 'descriptors.ts'), descriptors.join('\n'))

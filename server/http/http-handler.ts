@@ -1,5 +1,6 @@
 /** Combines the HTTP endpoints of a member. */
 
+import type { ServiceTable } from '../../client/host/service.js'
 import type { Host } from '../host/host.js'
 import type { HttpHandler } from '../host/http.js'
 import type { Member } from '../member/member.js'
@@ -15,11 +16,28 @@ export interface HttpHandlers {
   readonly metrics: HttpHandler
 }
 
-/** Creates the HTTP handlers of a member. */
-export function createHttpHandlers(member: Member, host: Host): HttpHandlers {
+/** Creates the HTTP handlers of a member. @param services its gRPC routes for clients. */
+export function createHttpHandlers(
+  member: Member,
+  host: Host,
+  services: ServiceTable,
+): HttpHandlers {
   const { config } = member
   const toHandler = (routes: readonly HttpRoute[]) =>
     withAccessControl(createRouter(routes, host.log), config, host.log)
   const { client, metrics } = createMonitoringRoutes(member, host)
-  return { client: toHandler(client), metrics: toHandler(metrics) }
+  const gateway = config.enableGrpcGateway ? createGatewayRoutes(member, host, services) : []
+  return { client: toHandler([...client, ...gateway]), metrics: toHandler(metrics) }
+}
+
+/** Creates routes that load the JSON gateway on its first request. */
+function createGatewayRoutes({ config }: Member, host: Host, services: ServiceTable): HttpRoute[] {
+  let loading: Promise<HttpRoute['handle']> | undefined
+  const handle: HttpRoute['handle'] = async (exchange) => {
+    loading ??= import('./gateway/gateway.js').then(({ createGateway }) =>
+      createGateway(services, config, host),
+    )
+    return (await loading)(exchange)
+  }
+  return ['/v3/', '/v3beta/'].map((path) => ({ path, handle }))
 }

@@ -12,6 +12,7 @@ const CASES: Readonly<Record<string, number>> = {
   backup: 500,
   cli: 10_000,
   hpack: 5000,
+  json: 5000,
   connection: 5000,
   http2: 1000,
   peer: 60,

@@ -6,6 +6,7 @@ import { codecTarget } from './codec-target.js'
 import { connectionTarget } from './connection-target.js'
 import { hpackTarget } from './hpack-target.js'
 import { http2Target } from './http2-target.js'
+import { jsonTarget } from './json-target.js'
 import { peerTarget } from './peer-target.js'
 import { snapshotTarget } from './snapshot-target.js'
 import type { FuzzTarget } from './target.js'
@@ -22,4 +23,5 @@ export const targets: readonly FuzzTarget[] = [
   connectionTarget,
   http2Target,
   peerTarget,
+  jsonTarget,
 ]

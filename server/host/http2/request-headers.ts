@@ -168,7 +168,7 @@ function describeUnknownMethod(path: string): string {
  * Parses a `grpc-timeout` into milliseconds; NaN if it is invalid. A timeout longer than a timer
  * can wait means no deadline.
  */
-function parseTimeout(text: string | undefined): number | undefined {
+export function parseTimeout(text: string | undefined): number | undefined {
   if (text === undefined) return undefined
   const match = TIMEOUT.exec(text)
   if (match === null) return Number.NaN

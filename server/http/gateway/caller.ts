@@ -1,0 +1,27 @@
+/** Finds the metadata and the credentials in a request to the JSON gateway. */
+
+import type { CallContext } from '../../../client/host/service.js'
+import type { HttpRequest } from '../../host/http.js'
+import { hasTrustedOrigin } from '../access.js'
+
+const METADATA_PREFIX = 'grpc-metadata-'
+
+/** Returns the context of a call. The gateway has no identity of its own. */
+export function readCaller(
+  request: HttpRequest,
+  cors: readonly string[],
+): Omit<CallContext, 'signal'> {
+  const { headers, caller } = request
+  const isTrusted = hasTrustedOrigin(request, cors)
+  const metadata: Record<string, string> = Object.create(null)
+  for (const [name, value = ''] of Object.entries(headers))
+    if (name.startsWith(METADATA_PREFIX)) metadata[name.slice(METADATA_PREFIX.length)] = value
+  let token = headers['authorization']
+  // Browsers cannot set the headers of a WebSocket.
+  if (request.acceptWebSocket !== undefined) {
+    token ??= /^Bearer, *(.+)/.exec(headers['sec-websocket-protocol'] ?? '')?.[1]
+    if (isTrusted) token ??= /(?:^|; ?)token=([^;]+)/.exec(headers['cookie'] ?? '')?.[1]
+  }
+  if (token !== undefined) metadata['authorization'] = token
+  return { metadata, peer: caller.peer, commonName: isTrusted ? caller.commonName : undefined }
+}
