@@ -30,15 +30,15 @@ function normalize(body: string): string {
     .replace(/, (?=["{])/g, ',')
     .replace(/\u00a0/g, ' ')
     .replace(VARYING, '"$1":0')
-  // etcd 3.4 repeats the message of an error in a field `error`.
+  // etcd 3.4 repeats the message of an error in a field `error`, and adds a trailer.
   if (!isOldEtcd || !text.startsWith('{"error":"')) return text
-  const { code, message } = JSON.parse(text)
+  const { code, message } = JSON.parse(text.replace(/Grpc-Trailer.*/, ''))
   return JSON.stringify({ code, message })
 }
 
 interface Comparison {
   readonly status?: number
-  /** Why etcd 3.4 responds differently. With that version, only our status is checked. */
+  /** Why etcd 3.4 responds differently. It is then not asked, and only our status is checked. */
   readonly in34?: string
   /** Text to leave out of the comparison. */
   readonly ignore?: RegExp
@@ -50,19 +50,22 @@ interface Comparison {
 async function compare(path: string, body = '{}', comparison: Comparison = {}): Promise<string[]> {
   const { status = 200, in34, ignore = /^$/, tokens } = comparison
   comparedPaths.add(`/v3/${path}`)
+  const isCompared = !isOldEtcd || in34 === undefined
   const responses = await Promise.all(
-    urls.map((url, i) =>
-      curl(
-        `${url}/v3/${path}`,
-        '-L',
-        '-X',
-        'POST',
-        '-d',
-        body,
-        '-H',
-        `Authorization:${tokens?.[i] ?? ''}`,
+    urls
+      .slice(0, isCompared ? 2 : 1)
+      .map((url, i) =>
+        curl(
+          `${url}/v3/${path}`,
+          '-L',
+          '-X',
+          'POST',
+          '-d',
+          body,
+          '-H',
+          `Authorization:${tokens?.[i] ?? ''}`,
+        ),
       ),
-    ),
   )
   const [ours, theirs] = responses.map(({ status, body, headers }) => ({
     path,
@@ -72,7 +75,7 @@ async function compare(path: string, body = '{}', comparison: Comparison = {}): 
       ? headers['content-type']
       : { ...headers, date: '', connection: '', 'keep-alive': '', 'content-length': '' },
   }))
-  if (!isOldEtcd || in34 === undefined) expect(ours).toEqual(theirs)
+  if (isCompared) expect(ours).toEqual(theirs)
   expect(ours).toEqual({ ...ours, status })
   return responses.map((response) => response.body)
 }
@@ -181,9 +184,16 @@ describeWithTools('the JSON gateway responds like etcd', () => {
 
   test('to maintenance', async () => {
     await compare('maintenance/status', '', { in34: 'has fewer fields' })
-    await compare('maintenance/alarm', '{"action":"GET"}')
+    await compare('maintenance/alarm', '{"action":"GET"}', { in34: 'leaves out the header' })
+    await compare('maintenance/downgrade', '{"version":"x"}', {
+      status: 400,
+      in34: 'lacks the method',
+    })
     await compare('maintenance/hashkv', '{}', { in34: 'lacks the path' })
-    await compare('maintenance/transfer-leadership', '{"targetID":1}', { status: 400 })
+    await compare('maintenance/transfer-leadership', '{"targetID":1}', {
+      status: 400,
+      in34: 'uses status 412',
+    })
   })
 
   test('to unknown paths and methods', async () => {
@@ -231,6 +241,7 @@ describeWithTools('the JSON gateway responds like etcd', () => {
     await compare('kv/put', put, { tokens })
     await compare('kv/put', put, { status: 400 })
     await compare('kv/put', put, { status: 401, tokens: ['x', 'x'] })
+    await compare('election/observe', '{"name":"ZQ=="}', { in34: 'has other headers' })
     await compare('auth/status', '{}', { tokens, in34: 'lacks the method' })
     await compare('auth/disable', '{}', { tokens })
   }, 60_000)
@@ -239,7 +250,7 @@ describeWithTools('the JSON gateway responds like etcd', () => {
     const paths = Object.keys(METHODS_BY_PATH)
     expect(paths).toHaveLength(51)
     expect(paths.filter((path) => !comparedPaths.has(path))).toEqual(
-      ['defragment', 'hash', 'snapshot', 'downgrade'].map((name) => `/v3/maintenance/${name}`),
+      ['defragment', 'hash', 'snapshot'].map((name) => `/v3/maintenance/${name}`),
     )
   })
 })

@@ -95,7 +95,7 @@ describeTls('the JSON gateway', (certificates) => {
     })
     afterTest(() => session.destroy())
     const body = session.request({ ':method': 'POST', ':path': path, ...headers })
-    forward(body)
+    forward(body.on('aborted', () => body.destroy(new Error('reset by the server'))))
     return { body, response }
   }
 

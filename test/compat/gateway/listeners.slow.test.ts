@@ -134,13 +134,14 @@ describeTls(
 
     test('needs a token on every path of the gateway but those for logging in', async () => {
       const { url } = await startMember({ listenClientUrls: [HTTP], bcryptCost: 4 })
+      await curl(`${url}/v3/election/campaign`, '-d', '{"name":"root"}')
       await enableAuth(url)
       const body = '{"key":"YQ==","name":"root","password":"p","TTL":9,"compare":[{"key":"YQ=="}]}'
       const served: string[] = []
       for (const path of Object.keys(METHODS_BY_PATH).filter((each) => each !== '/v3/watch')) {
         const response = await fetch(url + path, { method: 'POST', body })
-        await response.body?.cancel()
-        if (response.ok) served.push(path)
+        // Like etcd, Observe ends without a message or an error if its caller may not read.
+        if ((await response.text()) !== '' && response.ok) served.push(path)
       }
       expect(served).toEqual(['/v3/auth/status', '/v3/auth/authenticate'])
     })

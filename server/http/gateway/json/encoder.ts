@@ -44,7 +44,7 @@ function* writeMessage(
       output.text += formatSeparator(previous, field)
       previous = field
       if (field.kind === 'message') yield* writeMessage(output, field.type, [reader.bytes()])
-      else output.text += formatScalar(field, reader)
+      else output.text += formatScalars(field, reader)
       if (output.text.length < PART_CHARS) continue
       yield output.text
       output.text = ''
@@ -57,6 +57,16 @@ function formatSeparator(previous: Field | undefined, field: Field): string {
   if (field === previous) return ','
   const end = previous === undefined ? '' : previous.isRepeated ? '],' : ','
   return `${end}"${field.name}":${field.isRepeated ? '[' : ''}`
+}
+
+/** Formats one value, or all items of a list of numbers, which protobuf packs into one value. */
+function formatScalars(field: Field, reader: Reader): string {
+  const isPacked = field.isRepeated && field.kind !== 'string' && field.kind !== 'bytes'
+  if (!isPacked) return formatScalar(field, reader)
+  const packed = Reader.create(reader.bytes())
+  const items: string[] = []
+  while (packed.pos < packed.len) items.push(formatScalar(field, packed))
+  return items.join()
 }
 
 function formatScalar({ kind, type }: Field, reader: Reader): string {
