@@ -113,6 +113,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
       ...rest,
       name,
       dataDir: `${dataDir}/${name}`,
+      ...(rest.auditLog && size > 1 ? { auditLog: `${rest.auditLog}.${name}` } : {}),
       ...(rest.walDir && { walDir: `${rest.walDir}/${name}` }),
       listenClientUrls: [clientUrl(i)],
       advertiseClientUrls: [clientUrl(i)],

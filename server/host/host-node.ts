@@ -58,6 +58,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
     log,
     passwords: bcryptPasswords,
     meters: createMeters(nodeClock.now, log),
+    openAuditFile: async (path) => (await import('./audit-file.js')).AuditFile.open(path, log),
     loadJwtKeys,
     ...(network === undefined ? { names: nodeHostNames } : {}),
     exit,

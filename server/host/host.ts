@@ -4,6 +4,7 @@ import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import type { Random } from '../../client/host/random.js'
 import type { Transport } from '../../client/host/transport.js'
+import type { AuditFile } from './audit-file.js'
 import type { Databases } from './database.js'
 import type { Disk } from './disk.js'
 import type { HostNames } from './host-names.js'
@@ -26,6 +27,8 @@ export interface Host {
   readonly passwords: Passwords
   /** If omitted, a member measures no durations. */
   readonly meters?: Meters
+  /** If omitted, a member keeps no audit log. @throws {ConfigError} */
+  readonly openAuditFile?: (path: string) => Promise<AuditFile>
   /** If omitted, a member cannot use JSON web tokens. */
   readonly loadJwtKeys?: LoadJwtKeys
   /** Resolves the host names of peers. If omitted, host names are compared as text. */

@@ -11,6 +11,7 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { ClusterMismatchWarnings } from '../cluster/cluster-mismatch.js'
 import { Peers } from '../cluster/peers.js'
 import type { MemberConfig } from '../config.js'
+import type { AuditFile } from '../host/audit-file.js'
 import type { Host } from '../host/host.js'
 import * as limits from '../limits.js'
 import { ServerWatchHub } from '../mvcc/server-watch-hub.js'
@@ -52,6 +53,7 @@ export interface MemberDependencies {
   readonly booted: BootResult
   readonly tuning: Tuning
   readonly tokenSettings: TokenSettings
+  readonly auditFile: AuditFile | undefined
   readonly observer: MemberObserver | undefined
   /** Whether the member is running. Not called before all components exist. */
   readonly isRunning: () => boolean
@@ -113,7 +115,7 @@ export class MemberComponents {
 
     this.deps = deps
     this.log = log
-    this.monitor = new Monitor(host, config, log)
+    this.monitor = new Monitor(host, config, log, deps.auditFile)
     this.raft = new RaftDriver({
       clock,
       random: host.random,

@@ -123,7 +123,9 @@ export class Lifecycle {
       await Promise.all([stopping, this.#isAbandoned ? state.abandon() : wal.close()])
       await (this.#isAbandoned ? wal.close() : state.close())
     } finally {
+      const closed = this.#components.deps.auditFile?.close()
       await directory.close()
+      if (closed !== undefined) await closed
     }
   }
 }

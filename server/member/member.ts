@@ -21,7 +21,7 @@ import type { Caller } from '../state/authorize.js'
 import type { StateMachine } from '../state/machine.js'
 import { DEFAULT_TUNING, type Tuning } from '../tuning.js'
 import type { Authentication } from './authentication.js'
-import { boot } from './boot.js'
+import { type BootResult, boot } from './boot.js'
 import { MemberComponents, type MemberDependencies } from './components.js'
 import type { HistoryUse } from './history-use.js'
 import type { InFlightCalls } from './in-flight-calls.js'
@@ -81,13 +81,21 @@ export class Member {
   static async open(host: Host, config: MemberConfig, hooks: MemberHooks = {}): Promise<Member> {
     const tuning = { ...DEFAULT_TUNING, ...hooks.tuning }
     const tokenSettings = await loadTokenSettings(host, config.authToken)
-    const booted = await boot(host, config, tuning, hooks.onDirectoryLocked)
+    const auditFile = config.auditLog ? await host.openAuditFile?.(config.auditLog) : undefined
+    let booted: BootResult
+    try {
+      booted = await boot(host, config, tuning, hooks.onDirectoryLocked)
+    } catch (error) {
+      await auditFile?.close()
+      throw error
+    }
     const member = new Member({
       host,
       config,
       booted,
       tuning,
       tokenSettings,
+      auditFile,
       observer: hooks.observer,
     })
     member.#lifecycle.start()

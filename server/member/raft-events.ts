@@ -104,6 +104,7 @@ export class MemberRaftEvents implements RaftEvents {
     this.#components.proposals.onSnapshotInstalled(metadata.term)
     await snapshots.onInstalled()
     const { revision } = this.#components.machine.store
+    this.#components.monitor.audit?.onSnapshotInstalled(metadata.index, revision)
     this.#components.log.info('installed a snapshot', { index: metadata.index, revision })
   }
 }

@@ -24,7 +24,7 @@ import type { Members } from './members.js'
 import { cost } from './quota.js'
 import type { Sessions } from './sessions.js'
 import { applyTxn } from './txn.js'
-import type { WriteObserver } from './write-observer.js'
+import type { WriteObserver, WriteRequest } from './write-observer.js'
 
 /** State that commands change, except for the applied index. */
 export interface ReplicatedState extends KvState {
@@ -37,7 +37,7 @@ export interface ReplicatedState extends KvState {
 }
 
 /** Whether the alarm CORRUPT forbids the command. It forbids all client writes. */
-export function isClientWrite(command: Command): boolean {
+export function isClientWrite(command: WriteRequest): boolean {
   const { put, deleteRange, txn, compaction, leaseGrant, leaseRevoke } = command
   return Boolean(put || deleteRange || txn || compaction || leaseGrant || leaseRevoke)
 }

@@ -13,10 +13,11 @@ import { RpcError, Status } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import { countDecoded, countEncoded } from '../../metrics/counting-codec.js'
 import { isReadOnly } from '../../state/txn.js'
+import { createCallAuditor } from './audit-calls.js'
 import { MeasuredStream } from './measured-stream.js'
 import { RequestMeter } from './request-meter.js'
 
-/** Returns a route that behaves like the given one, and updates the member's metrics. */
+/** Returns a route that behaves like the given one, and updates the metrics and the audit log. */
 export function measureRoute(member: Member, route: Route): Route {
   const { calls } = member.monitor
   const method = {
@@ -33,9 +34,12 @@ export function measureRoute(member: Member, route: Route): Route {
     : { method, unary: measureUnaryCalls(member, route) }
 }
 
-function measureStreams({ monitor }: Member, route: Route): StreamHandler<unknown, unknown> {
+function measureStreams(member: Member, route: Route): StreamHandler<unknown, unknown> {
+  const { monitor } = member
+  const auditor = createCallAuditor(member, route.method.path)
   const stats = monitor.calls.forMethod(route.method)
-  return (stream, context) => route.streaming!(new MeasuredStream(stream, monitor, stats), context)
+  return (stream, context) =>
+    route.streaming!(new MeasuredStream(stream, monitor, stats, auditor?.({}, context)), context)
 }
 
 function measureUnaryCalls(
@@ -43,16 +47,19 @@ function measureUnaryCalls(
   { method, unary }: Route,
 ): UnaryHandler<unknown, unknown> {
   const { now, calls } = member.monitor
+  const auditor = createCallAuditor(member, method.path)
   const defaultMeter = new RequestMeter(member, method)
   const readMeter = method.path === KV.txn.path && new RequestMeter(member, method, 'ReadonlyTxn')
   return (request, context: CallContext) => {
     const meter = readMeter && isReadOnly(request as TxnRequest) ? readMeter : defaultMeter
     const startedAtMs = now()
     meter.start()
+    const audit = auditor?.(request as object, context)
     const finish = (outcome: unknown): void => {
       const tookMs = now() - startedAtMs
       const status = toStatus(outcome)
       meter.finish(status, tookMs)
+      audit?.(outcome)
       if (outcome instanceof EncodedMessage) calls.sentBytes += outcome.length
       if (tookMs > meter.slowMs) meter.warn(status, tookMs, context.peer, () => request as object)
     }

@@ -11,9 +11,17 @@ export class MeasuredStream<In, Out> implements MessageStream<In, Out> {
   readonly #monitor: Monitor
   readonly #stats: MethodStats
   readonly #startedAtMs: number
+  readonly #audit: ((error: RpcError | undefined) => void) | undefined
   #isFinished = false
 
-  constructor(stream: MessageStream<In, Out>, monitor: Monitor, stats: MethodStats) {
+  /** @param audit called once, with the status of the stream. */
+  constructor(
+    stream: MessageStream<In, Out>,
+    monitor: Monitor,
+    stats: MethodStats,
+    audit?: (error: RpcError | undefined) => void,
+  ) {
+    this.#audit = audit
     this.#stream = stream
     this.#monitor = monitor
     this.#stats = stats
@@ -69,6 +77,7 @@ export class MeasuredStream<In, Out> implements MessageStream<In, Out> {
   #finish(error: RpcError | undefined): void {
     if (this.#isFinished) return
     this.#isFinished = true
+    this.#audit?.(error)
     this.#stats.finish(error?.code ?? Status.OK, (this.#monitor.now() - this.#startedAtMs) / 1000)
   }
 }

@@ -5,8 +5,11 @@ import type { Member } from '../../member/member.js'
 import { CLUSTER_VERSION, ETCD_VERSION, STORAGE_VERSION } from '../../version.js'
 import { JSON_HEADERS, send } from '../responses.js'
 import type { HttpRoute } from '../router.js'
+import { createDebugVarsRoute } from './debug-vars.js'
 import { HealthRoute } from './health.js'
+import { createLogLevelRoute } from './log-level-route.js'
 import { Probes } from './probes.js'
+import { createProfileRoutes } from './profiles.js'
 import type { Scraper } from './scraper.js'
 
 const VERSIONS = JSON.stringify({
@@ -41,5 +44,7 @@ export function createMonitoringRoutes(member: Member, host: Host): MonitoringRo
     },
   }
   const metrics = [health, scrape, ...probes.routes]
-  return { client: [...metrics, version], metrics }
+  const debug = [createDebugVarsRoute(member), createLogLevelRoute(member)]
+  if (member.config.enablePprof) debug.push(...createProfileRoutes(member))
+  return { client: [...metrics, version, ...debug], metrics }
 }

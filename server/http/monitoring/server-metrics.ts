@@ -13,6 +13,7 @@ export function collectServerMetrics(member: Member): MetricFamily[] {
   const { pendingPipelineWrites, failedPipelineWrites } = monitor.calls
   const clusterVersion = (machine.clusterVersion || CLUSTER_VERSION).split('.', 2).join('.')
   const alarms = machine.alarms.get(AlarmType.NONE)
+  const audit = monitor.audit?.file
   return [
     info('etcd_server_id', 'Id of this member.', 'server_id', member.id.toString(16)),
     info('etcd_server_version', 'Version of the etcd API.', 'server_version', ETCD_VERSION),
@@ -51,6 +52,8 @@ export function collectServerMetrics(member: Member): MetricFamily[] {
       'Whether a snapshot is being installed.',
       driver.isInstalling,
     ),
+    counter('conclave_audit_records_total', 'Written audit records.', audit?.writtenCount ?? []),
+    counter('conclave_audit_dropped_total', 'Lost audit records.', audit?.droppedCount ?? []),
     gauge('etcd_debugging_auth_revision', 'Revision of users and roles.', machine.auth.revision),
     gauge(
       'etcd_debugging_server_alarms',

@@ -5,6 +5,7 @@ import type { Entry } from '../../../client/wire/generated/raft.js'
 import type { LeaseGrantResponse, TxnResponse } from '../../../client/wire/generated/rpc.js'
 import { RpcError } from '../../../client/wire/status.js'
 import type { MemberConfig } from '../../config.js'
+import type { AuditFile } from '../../host/audit-file.js'
 import type { Host } from '../../host/host.js'
 import { RepeatedWarning } from '../../host/repeated-warning.js'
 import { CallStats } from '../../metrics/call-stats.js'
@@ -12,6 +13,7 @@ import { StoreStats } from '../../metrics/store-stats.js'
 import type { RaftStatus } from '../../raft/raft.js'
 import type { ApplyResponse } from '../../state/applied.js'
 import type { WriteObserver, WriteRequest } from '../../state/write-observer.js'
+import { AuditLog } from './audit-log.js'
 import { describeFirstKey, unwrapWrite } from './describe-request.js'
 
 /** The measurements of one member. */
@@ -21,6 +23,8 @@ export class Monitor implements WriteObserver {
   readonly calls = new CallStats()
   readonly store = new StoreStats()
   readonly slowRequestWarning: RepeatedWarning
+  /** Undefined without `--audit-log`. */
+  readonly audit: AuditLog | undefined
   slowApplies = 0
   lateHeartbeats = 0
   leaderChanges = 0
@@ -32,7 +36,8 @@ export class Monitor implements WriteObserver {
   #lastTickMs = Number.POSITIVE_INFINITY
   #leader = 0n
 
-  constructor(host: Pick<Host, 'meters'>, config: MemberConfig, log: Log) {
+  constructor(host: Pick<Host, 'meters'>, config: MemberConfig, log: Log, auditFile?: AuditFile) {
+    this.audit = auditFile && new AuditLog(auditFile)
     this.now = host.meters?.now ?? (() => 0)
     this.#config = config
     this.slowRequestWarning = new RepeatedWarning(log, 'request took too long')
@@ -40,7 +45,13 @@ export class Monitor implements WriteObserver {
     this.#lateHeartbeatWarning = new RepeatedWarning(log, 'leader sent a heartbeat late')
   }
 
-  onWrite(request: WriteRequest, outcome: ApplyResponse | RpcError): void {
+  onWrite(
+    request: WriteRequest,
+    outcome: ApplyResponse | RpcError,
+    user: string,
+    index: number,
+  ): void {
+    this.audit?.onWrite(request, outcome, user, index)
     this.#lastWrite = request
     if (outcome instanceof RpcError) return
     const { store } = this
