@@ -192,7 +192,8 @@ async function openBackendAndMachine({
   const backend = new Backend({
     database,
     clock,
-    commitWritesMax: tuning.backendCommitWritesMax,
+    commitIntervalMs: config.backendBatchIntervalMs,
+    commitWritesMax: Math.min(config.backendBatchLimit, tuning.backendCommitWritesMax),
     meter: host.meters?.backendCommit,
     onFatal,
   })
