@@ -21,6 +21,8 @@ import {
   DescribeResponse,
   PeerAck,
   PeerBatch,
+  PeerHashRequest,
+  PeerHashResponse,
   SnapshotChunk,
   SnapshotReceipt,
 } from './generated/peer.js'
@@ -221,6 +223,13 @@ export const Peer = {
     request: DescribeRequest,
     response: DescribeResponse,
   } satisfies Method<DescribeRequest, DescribeResponse, 'unary'>,
+  /** Returns a member's HashKV for a corruption check. */
+  hash: {
+    path: '/conclavepb.Peer/Hash',
+    kind: 'unary',
+    request: PeerHashRequest,
+    response: PeerHashResponse,
+  } satisfies Method<PeerHashRequest, PeerHashResponse, 'unary'>,
 } as const
 
 /** Service `conclavepb.Pipeline`. */

@@ -10,6 +10,8 @@ import type {
   DescribeResponse,
   PeerAck,
   PeerBatch,
+  PeerHashRequest,
+  PeerHashResponse,
   SnapshotChunk,
   SnapshotHeader,
   SnapshotReceipt,
@@ -61,6 +63,8 @@ export interface PeerTarget {
   memberPromote(request: MemberPromoteRequest): Promise<Init<MemberPromoteResponse>>
   /** Returns the members of the cluster. @throws {RpcError} if the state is not readable. */
   describe(): Init<DescribeResponse>
+  /** Hashes the history for a corruption check. @throws {RpcError} if it cannot be compared. */
+  hash(request: PeerHashRequest): Promise<Init<PeerHashResponse>>
 }
 
 /** Converts a member record to its form in the etcd API. */
@@ -88,6 +92,7 @@ export function createPeerService(target: PeerTarget): ServiceTable {
     ),
     unary(Peer.memberPromote, (request: MemberPromoteRequest) => target.memberPromote(request)),
     unary(Peer.describe, () => target.describe()),
+    unary(Peer.hash, (request: PeerHashRequest) => target.hash(request)),
   ]
 }
 

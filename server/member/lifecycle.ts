@@ -4,6 +4,7 @@ import type { Timer } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { RpcError } from '../../client/wire/status.js'
 import type { MemberComponents } from './components.js'
+import { CorruptionMonitor } from './corruption/corruption-monitor.js'
 import { chooseSuccessor } from './leader-tracker.js'
 
 /**
@@ -44,6 +45,9 @@ export class Lifecycle {
     this.#armTick()
     this.#components.autoCompaction.start()
     this.#components.spaceManager.start()
+    const corruptionMonitor = new CorruptionMonitor(this.#components)
+    corruptionMonitor.start()
+    this.onStop(() => corruptionMonitor.stop())
     raft.start()
     this.#components.log.info('member started', {
       cluster: this.#components.clusterId.toString(16),

@@ -23,6 +23,7 @@ import { DEFAULT_TUNING, type Tuning } from '../tuning.js'
 import type { Authentication } from './authentication.js'
 import { type BootResult, boot } from './boot.js'
 import { MemberComponents, type MemberDependencies } from './components.js'
+import { runInitialCheck } from './corruption/initial-check.js'
 import type { HistoryUse } from './history-use.js'
 import type { InFlightCalls } from './in-flight-calls.js'
 import type { LeaseCalls } from './lease-calls.js'
@@ -89,6 +90,7 @@ export class Member {
       await auditFile?.close()
       throw error
     }
+    if (config.initialCorruptCheck) await runInitialCheck(host, booted)
     const member = new Member({
       host,
       config,

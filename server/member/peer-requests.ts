@@ -5,6 +5,7 @@ import { type Message, MessageType } from '../../client/wire/generated/raft.js'
 import { memberToWire, type PeerTarget } from '../cluster/peer-service.js'
 import { CONCLAVE_VERSION } from '../version.js'
 import type { MemberComponents } from './components.js'
+import { createHashHandler } from './corruption/hash-handler.js'
 
 /**
  * Creates the handlers for requests from peers.
@@ -37,6 +38,7 @@ export function createPeerTarget(
       return { ID, TTL: lease.remainingSeconds, grantedTTL: lease.ttlSeconds }
     },
     memberPromote: ({ ID }) => reconfiguration.membership.promoteAsLeader(ID),
+    hash: createHashHandler(components, assertReadable),
     describe: () => {
       assertReadable()
       const members = components.machine.members.list().map(memberToWire)

@@ -11,6 +11,7 @@ import {
   invalid,
   openReader,
   type Reader,
+  readInt53,
   readString,
   readUint53,
   readUint64,
@@ -464,6 +465,142 @@ export const DescribeResponse: Codec<DescribeResponse> = {
       return message
     } catch (error) {
       throw invalid('conclavepb.DescribeResponse', error)
+    }
+  },
+}
+
+/** Message `conclavepb.PeerHashRequest`. */
+export interface PeerHashRequest {
+  /** The call fails unless the receiver has these ids. */
+  clusterId: bigint
+  memberId: bigint
+  revision: number
+  /** The call fails if the receiver has another compact revision, because the hash depends on it. */
+  compactRevision: number
+  /** Whether the receiver first applies all committed entries. */
+  linearizable: boolean
+}
+/** Codec for `conclavepb.PeerHashRequest`. */
+export const PeerHashRequest: Codec<PeerHashRequest> = {
+  name: 'conclavepb.PeerHashRequest',
+  create(init: Init<PeerHashRequest> = {}): PeerHashRequest {
+    return {
+      clusterId: init.clusterId ?? 0n,
+      memberId: init.memberId ?? 0n,
+      revision: init.revision ?? 0,
+      compactRevision: init.compactRevision ?? 0,
+      linearizable: init.linearizable ?? false,
+    }
+  },
+  encode(message: Init<PeerHashRequest>, w: Writer = Writer.create()): Writer {
+    if (message.clusterId) writeBigint(w.uint32(8), message.clusterId)
+    if (message.memberId) writeBigint(w.uint32(16), message.memberId)
+    if (message.revision) writeNumber(w.uint32(24), message.revision)
+    if (message.compactRevision) writeNumber(w.uint32(32), message.compactRevision)
+    if (message.linearizable) w.uint32(40).bool(message.linearizable)
+    return w
+  },
+  decode(
+    source: Reader | Uint8Array,
+    length?: number,
+    depth = 0,
+    into?: PeerHashRequest,
+  ): PeerHashRequest {
+    const reader = openReader(source, depth, 'conclavepb.PeerHashRequest')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: PeerHashRequest = into ?? {
+        clusterId: 0n,
+        memberId: 0n,
+        revision: 0,
+        compactRevision: 0,
+        linearizable: false,
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 8:
+            message.clusterId = readUint64(reader)
+            break
+          case 16:
+            message.memberId = readUint64(reader)
+            break
+          case 24:
+            message.revision = readInt53(reader)
+            break
+          case 32:
+            message.compactRevision = readInt53(reader)
+            break
+          case 40:
+            message.linearizable = reader.bool()
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('conclavepb.PeerHashRequest', error)
+    }
+  },
+}
+
+/** Message `conclavepb.PeerHashResponse`. */
+export interface PeerHashResponse {
+  /** 0 if the request is linearizable and the receiver lacks the requested revision. */
+  hash: number
+  /** The receiver's newest revision. */
+  revision: number
+}
+/** Codec for `conclavepb.PeerHashResponse`. */
+export const PeerHashResponse: Codec<PeerHashResponse> = {
+  name: 'conclavepb.PeerHashResponse',
+  create(init: Init<PeerHashResponse> = {}): PeerHashResponse {
+    return {
+      hash: init.hash ?? 0,
+      revision: init.revision ?? 0,
+    }
+  },
+  encode(message: Init<PeerHashResponse>, w: Writer = Writer.create()): Writer {
+    if (message.hash) w.uint32(8).uint32(message.hash)
+    if (message.revision) writeNumber(w.uint32(16), message.revision)
+    return w
+  },
+  decode(
+    source: Reader | Uint8Array,
+    length?: number,
+    depth = 0,
+    into?: PeerHashResponse,
+  ): PeerHashResponse {
+    const reader = openReader(source, depth, 'conclavepb.PeerHashResponse')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: PeerHashResponse = into ?? {
+        hash: 0,
+        revision: 0,
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 8:
+            message.hash = reader.uint32()
+            break
+          case 16:
+            message.revision = readInt53(reader)
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('conclavepb.PeerHashResponse', error)
     }
   },
 }
