@@ -40,6 +40,7 @@ export const REDUCTIONS: readonly Reduction[] = [
   { name: 'faults beyond the guarantees', smaller: whenNot('beyondPromise', null) },
   { name: 'users', smaller: ({ auth, ...plan }) => (auth ? [plan] : []) },
   { name: 'TLS', smaller: ({ peerTls, ...plan }) => (peerTls ? [plan] : []) },
+  { name: 'maintenance', smaller: ({ maintenance, ...plan }) => (maintenance ? [plan] : []) },
   { name: 'workloads', smaller: fewerWorkloads },
   { name: 'work', smaller: lessWork },
   { name: 'fault rates', smaller: rarerFaults },

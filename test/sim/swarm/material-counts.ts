@@ -35,6 +35,7 @@ export const MATERIAL_KINDS = [
   'accesses by users',
   'calls denied',
   'TLS handshakes',
+  'defragmentations',
   'sessions',
   'session writes',
   'session writes answered',

@@ -16,6 +16,7 @@ import { drawDisks, drawLinks } from './draw-machines.js'
 import { drawMemberOptions, drawTuning } from './draw-members.js'
 import { drawWorkFor } from './draw-work.js'
 import type { BeyondPromise, Faults } from './fault-kinds.js'
+import { drawMaintenance, type MaintenancePlan } from './maintenance.js'
 import { drawPeerTls, type PeerTlsPlan } from './peer-tls.js'
 import type { ResetPlan } from './reset-run.js'
 
@@ -82,11 +83,15 @@ export interface Plan {
   readonly auth?: AuthPlan
   /** Without it, members connect to each other in plain text. */
   readonly peerTls?: PeerTlsPlan
+  /** Without it, there are no defragmentations and no corruption checks. */
+  readonly maintenance?: MaintenancePlan
 }
 
 /** Percentages of runs with authentication and with TLS, among those whose store is never lost. */
 const AUTH_PERCENT = 20
 const PEER_TLS_PERCENT = 25
+/** Percentage of the same runs that have maintenance. */
+const MAINTENANCE_PERCENT = 10
 /** Percentage of runs that replace the store. */
 const RESET_PERCENT = 8
 /** Percentage of runs with faults beyond the guarantees. */
@@ -106,14 +111,18 @@ export function drawPlan(seed: number): Plan {
   if (plan.resets !== undefined || plan.beyondPromise !== null) return plan
   const auth = forkRandom(seed, 'auth plan')
   const tls = forkRandom(seed, 'peer TLS plan')
+  const maintenance = forkRandom(seed, 'maintenance plan')
   return {
     ...plan,
     ...(auth.chance(AUTH_PERCENT / 100) && { auth: drawAuth(auth) }),
     ...(tls.chance(PEER_TLS_PERCENT / 100) && { peerTls: drawPeerTls(tls) }),
+    ...(maintenance.chance(MAINTENANCE_PERCENT / 100) && {
+      maintenance: drawMaintenance(maintenance),
+    }),
   }
 }
 
-/** Draws the plan for a seed, without authentication and TLS. */
+/** Draws the plan for a seed, without authentication, TLS and maintenance. */
 export function drawBasePlan(seed: number): Plan {
   const random = new SeededRandom(seed)
   // Each part has its own random source, so that a new draw in one does not change the others.

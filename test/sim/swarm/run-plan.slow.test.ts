@@ -46,6 +46,15 @@ test('users are served and denied, and certificates accepted and rejected, alike
   expect(await runPlan(plan)).toEqual(result)
 }, 200_000)
 
+test('members are defragmented and compared while they crash, alike in each run', async () => {
+  const maintenance = { defragmentEveryMs: 100, checkEveryMs: 200 }
+  const plan = shortPlan(2, ['kill', 'partition'], { maintenance })
+  const result = await runPlan(plan)
+  expect(result.violation).toBeUndefined()
+  expect(result.material['defragmentations']).toBeGreaterThan(0)
+  expect(await runPlan(plan)).toEqual(result)
+}, 200_000)
+
 describe('the same plan', () => {
   test.each([1, 2, 3])(
     'gives the same event log twice (seed %i)',

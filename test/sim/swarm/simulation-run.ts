@@ -27,6 +27,7 @@ import { FirstViolation } from './first-violation.js'
 import { Fleet } from './fleet.js'
 import { LiveCheckers } from './live-checkers.js'
 import { LivenessCheck, LivenessError } from './liveness.js'
+import { Defragmenter, toCheckOptions } from './maintenance.js'
 import { countMaterial, countSessionMaterial } from './material-counts.js'
 import { countNetworkFaults } from './network-faults.js'
 import type { Plan } from './plan.js'
@@ -53,6 +54,7 @@ export class SimulationRun {
   readonly #simulation: Simulation
   readonly #firstViolation: FirstViolation
   readonly #fleet: Fleet
+  readonly #defragmenter: Defragmenter
   readonly #clocks: ClockSetup
   readonly #stoppingUsers = new AbortController()
   /** Resolves once the users have stopped; undefined without authentication. */
@@ -68,7 +70,7 @@ export class SimulationRun {
     this.#simulation = new Simulation({
       seed: plan.seed,
       members: plan.members,
-      memberOptions: plan.member,
+      memberOptions: { ...plan.member, ...(plan.maintenance && toCheckOptions(plan.maintenance)) },
       tuning: plan.tuning,
       peerTls: plan.peerTls,
       credentials: plan.auth && ROOT_CREDENTIALS,
@@ -83,6 +85,9 @@ export class SimulationRun {
       onEnd: (managed, reason, isExcused) => this.#onMemberEnded(managed.name, reason, isExcused),
       onCrash: (error) => this.#firstViolation.reportCrash(error),
     })
+    this.#defragmenter = new Defragmenter(this.#fleet, (error) =>
+      this.#firstViolation.reportCrash(error),
+    )
   }
 
   async run(): Promise<SimulationResult> {
@@ -108,12 +113,15 @@ export class SimulationRun {
       this.#firstViolation.reportCrash(error),
     )
     space.begin()
+    const { maintenance } = this.#plan
+    if (maintenance) this.#defragmenter.begin(maintenance, this.#simulation.fork('defragmenter'))
     this.#configureNewNodes()
     const fromMs = this.#simulation.clock.now()
     this.#episodes = startFaults(this.#fleet, this.#plan, (error) =>
       this.#firstViolation.reportCrash(error),
     )
     await this.#runFor(this.#plan.safetyMs)
+    this.#defragmenter.stop()
     this.#longestUnavailableMs = findLongestOutage(
       workloads.operations,
       fromMs,
@@ -275,6 +283,7 @@ export class SimulationRun {
       material: {
         ...(work && countMaterial(work.operations, work.material)),
         'TLS handshakes': this.#simulation.network.counts.get('handshakes'),
+        defragmentations: this.#defragmenter.completed,
         ...countSessionMaterial(this.#checkers, this.#pipeline),
       },
       lockOverlap: measureOverlap(work?.material.locks.grants ?? []),
