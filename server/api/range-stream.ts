@@ -19,7 +19,7 @@ import {
 } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import type { Member } from '../member/member.js'
-import { isPageable, RangePages } from '../mvcc/range-query.js'
+import { canLimitEarly, RangePages } from '../mvcc/range-query.js'
 import { toWire } from '../mvcc/store.js'
 import { checkRange } from '../state/check.js'
 import { callEffects } from '../state/effects.js'
@@ -96,11 +96,12 @@ async function serve(
 }
 
 function assertStreamable(request: RangeRequest): void {
-  if (isPageable(request)) return
+  if (canLimitEarly(request)) return
   const feature = hasCustomOrder(request) ? 'custom sort orders' : 'revision filters'
   throw new RpcError(Status.UNIMPLEMENTED, `RangeStream does not support ${feature}`)
 }
 
 function hasCustomOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
+  if (sortOrder === SortOrder.NONE) return false
   return sortTarget !== SortTarget.KEY || sortOrder === SortOrder.DESCEND
 }

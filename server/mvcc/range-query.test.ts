@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import type { Init } from '../../client/wire/codec.js'
 import { RangeRequest, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
 import { line, StoreSimulation, text } from '../../test/mvcc/store-simulation.js'
-import { executeRange, isPageable, RangePages } from './range-query.js'
+import { canLimitEarly, executeRange, RangePages } from './range-query.js'
 
 const { NONE, ASCEND, DESCEND } = SortOrder
 const { KEY, VERSION, CREATE, MOD, VALUE } = SortTarget
@@ -239,9 +239,13 @@ describe('pages', () => {
   })
 
   test('are available only for requests in key order without filters', () => {
-    expect(isPageable(request({ sortOrder: ASCEND }))).toBe(true)
-    for (const init of [{ sortOrder: DESCEND }, { sortTarget: MOD }, { minModRevision: 1 }]) {
-      expect(isPageable(request(init))).toBe(false)
+    expect(canLimitEarly(request({ sortOrder: ASCEND }))).toBe(true)
+    for (const init of [
+      { sortOrder: DESCEND },
+      { sortTarget: MOD, sortOrder: ASCEND },
+      { minModRevision: 1 },
+    ]) {
+      expect(canLimitEarly(request(init))).toBe(false)
       expect(() => new RangePages(sim.store, request(init), 1000)).toThrow('in key order')
     }
   })

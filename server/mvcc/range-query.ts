@@ -121,7 +121,8 @@ const PAGE_KEYS_MAX = 1000
  * Reads a range in pages, for RangeStream. All pages are read at the same revision. The number of
  * keys per page is doubled or halved to keep the size of a page near `bytesMax`.
  *
- * Supports only requests in key order without filters; see {@link isPageable}.
+ * Supports only requests that {@link canLimitEarly}. As in etcd, a sort target without an order
+ * sorts the keys within each page.
  */
 export class RangePages {
   /** Revision of all pages. */
@@ -140,7 +141,7 @@ export class RangePages {
     request: RangeRequest,
     bytesMax: number,
   ) {
-    if (!isPageable(request))
+    if (!canLimitEarly(request))
       throw new Error('RangePages supports only requests in key order without filters')
     this.#reader = reader
     this.#request = request
@@ -161,7 +162,7 @@ export class RangePages {
    * @throws etcdErrors.compacted if the revision has been compacted since the previous page.
    */
   next(): { kvs: StoredKv[]; last: { more: boolean; count: number } | undefined } {
-    const { keysOnly, countOnly, limit } = this.#request
+    const { keysOnly, countOnly, limit, sortTarget } = this.#request
     const { revision } = this
     const page = Math.min(this.#pageKeys, this.#remainingKeys)
     const kvs =
@@ -170,17 +171,24 @@ export class RangePages {
         : this.#reader.range(this.#remainingInterval, {
             revision,
             limit: page,
-            keysOnly,
+            keysOnly: keysOnly && sortTarget !== SortTarget.VALUE,
             uncounted: true,
           }).kvs
     this.#remainingKeys -= kvs.length
     if (this.#remainingKeys === 0) {
       const more = !countOnly && limit > 0 && this.#count > limit
-      return { kvs, last: { more, count: this.#count } }
+      return { kvs: this.#sort(kvs), last: { more, count: this.#count } }
     }
     this.#remainingInterval = { from: `${kvs.at(-1)!.key}\0`, to: this.#remainingInterval.to }
     this.#adjustPageSize(kvs)
-    return { kvs, last: undefined }
+    return { kvs: this.#sort(kvs), last: undefined }
+  }
+
+  #sort(kvs: StoredKv[]): StoredKv[] {
+    const { sortTarget, keysOnly } = this.#request
+    if (sortTarget === SortTarget.KEY) return kvs
+    kvs.sort(createComparator(sortTarget))
+    return keysOnly ? kvs.map((kv) => ({ ...kv, value: NO_BYTES })) : kvs
   }
 
   #adjustPageSize(kvs: readonly StoredKv[]): void {
@@ -190,15 +198,6 @@ export class RangePages {
     else if (bytes * 2 <= this.#bytesMax)
       this.#pageKeys = Math.min(PAGE_KEYS_MAX, this.#pageKeys * 2)
   }
-}
-
-/** Whether {@link RangePages} supports the request. */
-export function isPageable(request: RangeRequest): boolean {
-  return (
-    request.sortTarget === SortTarget.KEY &&
-    request.sortOrder !== SortOrder.DESCEND &&
-    !hasFilters(request)
-  )
 }
 
 /** Whether the limit can be applied while reading. Keys are read in ascending order. */

@@ -12,6 +12,7 @@ import type {
   RangeResponse,
   RangeStreamResponse,
 } from '../../client/wire/generated/rpc.js'
+import { SortTarget } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
@@ -97,6 +98,19 @@ describe('a stream', () => {
       for (const { header, count, more } of reading.pieces.slice(0, -1))
         expect([header, count, more]).toEqual([undefined, 0, false])
     }
+  })
+
+  test('with a sort target but no order has every key once, and sorts each part', async () => {
+    sim = await ClusterSimulation.start(1)
+    const [machine] = sim.machines
+    for (const [i, name] of [...'abcdefghijkl'].entries())
+      await sim.put(machine!, `k${name}`, `${99 - i}`)
+    const reading = read(machine!, { ...ALL, sortTarget: SortTarget.VALUE, keysOnly: true })
+    await sim.until('the last part', () => reading.outcome !== null)
+    const parts = reading.pieces.map(({ kvs }) =>
+      Buffer.concat(kvs.flatMap(({ key, value }) => [key.subarray(1), value])).toString(),
+    )
+    expect(parts).toEqual(['jihgfedcba', 'lk'])
   })
 
   test('is rejected like a plain range', async () => {
