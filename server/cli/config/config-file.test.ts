@@ -40,7 +40,7 @@ test.each<[string, string | Buffer]>([
   ['UTF-8', FILE],
   ['a byte order mark and CRLF', `\ufeff${FILE.replaceAll('\n', '\r\n')}`],
   ['CR', FILE.replaceAll('\n', '\r')],
-  ['no-break spaces', FILE.replaceAll('  ', '\u00a0\u00a0')],
+  ['no-break spaces', FILE.replaceAll('  ', '\u00a0\u00a0').replaceAll(': ', ':\u00a0')],
   ['UTF-16LE', Buffer.from(`\ufeff${FILE}`, 'utf16le')],
   ['UTF-16BE', Buffer.from(FILE, 'utf16le').swap16()],
 ])('reads a file with %s', async (_, contents) => {

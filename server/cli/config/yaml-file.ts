@@ -38,8 +38,10 @@ function decode(bytes: Buffer): string {
   const text = new TextDecoder(encoding).decode(bytes)
   if (text.includes('\ufffd') || text.includes('\0'))
     throw new Error('the file is not in UTF-8 or UTF-16: save it as UTF-8')
-  // Text copied from a web page is indented with no-break spaces, which YAML takes as part of a key.
+  if (text.startsWith('```'))
+    throw new Error('the file is a Markdown code block: remove the lines with ```')
+  // Text copied from a web page has no-break spaces, which YAML takes as part of a key.
   return text
     .replace(/\r\n?/g, '\n')
-    .replace(/^[ \u00a0]+/gm, (indent) => ' '.repeat(indent.length))
+    .replace(/^[ \u00a0]*([\w<-]+:[ \u00a0]*)?/gm, (start) => start.replaceAll('\u00a0', ' '))
 }
