@@ -59,6 +59,7 @@ export class MemberListeners {
       requestBytesMax: maxRequestBytes + REQUEST_OVERHEAD_BYTES,
       filesKept: FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
       tls: tls.clients,
+      limits: this.#config,
     }
     const http: HttpHandler = (request, response) => this.#http!.client(request, response)
     await this.#listenOn(this.clients, listenClientUrls, this.#clientServices, {
