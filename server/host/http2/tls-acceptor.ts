@@ -13,6 +13,9 @@ const ALPN_PROTOCOLS = ['h2', 'http/1.1']
 /** Maximum number of unfinished handshakes from one address. */
 const HANDSHAKES_PER_ADDRESS_MAX = 1_000
 
+/** Number of reasons for failed handshakes that are logged separately. The rest share a warning. */
+const REASONS_MAX = 100
+
 /**
  * Turns TCP connections into TLS connections. The caller closes those whose handshake takes too
  * long.
@@ -21,7 +24,9 @@ export class TlsAcceptor {
   /** Never listens itself, but is given the connections of another server. */
   readonly #server: Server
   readonly #getContext: () => SecureContext
-  readonly #failures: RepeatedWarning
+  readonly #log: Log
+  /** One warning for each reason, so that a frequent failure does not hide another. */
+  readonly #failures = new Map<string, RepeatedWarning>()
   /** The remote address of each unfinished handshake. */
   readonly #handshakes = new Map<Socket, string>()
   readonly #handshakesByAddress = new Map<string, number>()
@@ -44,7 +49,7 @@ export class TlsAcceptor {
       this.#getContext = () => context
     }
     const requestCert = requireClientCertificate ?? hasClientCa
-    this.#failures = new RepeatedWarning(log, 'a TLS handshake failed')
+    this.#log = log
     this.#server = createServer({
       ALPNProtocols: ALPN_PROTOCOLS,
       requestCert,
@@ -96,8 +101,12 @@ export class TlsAcceptor {
   }
 
   #reject(socket: Socket, reason: string): void {
+    const key = this.#failures.has(reason) || this.#failures.size < REASONS_MAX ? reason : ''
+    const warning =
+      this.#failures.get(key) ?? new RepeatedWarning(this.#log, 'a TLS handshake failed')
+    this.#failures.set(key, warning)
     // A TLS socket that Node has closed no longer knows its address.
-    this.#failures.report({ peer: getTcpSocket(socket).remoteAddress, reason })
+    warning.report({ peer: getTcpSocket(socket).remoteAddress, reason })
     socket.destroy()
   }
 }

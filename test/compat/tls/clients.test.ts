@@ -51,6 +51,8 @@ describeTls('client URLs with TLS', (certificates) => {
     const list = readFileSync(clientCrlFile)
     writeFileSync(clientCrlFile, list.subarray(0, 100))
     expect(await write(other)).toEqual([false, false])
+    // Logged although another handshake has just failed.
+    await member.waitForWarning(new RegExp(clientCrlFile))
     writeFileSync(clientCrlFile, list)
     expect(await write(other)).toEqual([true, true])
   })
