@@ -3,6 +3,7 @@
  * tests build on each other. The first ones use the requests of etcd's page on its gateway.
  */
 
+import { createHash } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
 import { findEtcd } from '../find-tool.js'
@@ -189,11 +190,23 @@ describeWithTools('the JSON gateway responds like etcd', () => {
       status: 400,
       in34: 'lacks the method',
     })
+    await compare('maintenance/defragment')
+    await compare('maintenance/hash', '{}', { in34: 'has one path for Hash and HashKV' })
     await compare('maintenance/hashkv', '{}', { in34: 'lacks the path' })
     await compare('maintenance/transfer-leadership', '{"targetID":1}', {
       status: 400,
       in34: 'uses status 412',
     })
+  })
+
+  test('to a snapshot, which ends with its hash', async () => {
+    for (const { next } of openStreams('maintenance/snapshot', '')) {
+      const blobs: Buffer[] = []
+      for (let line = await next(); line !== undefined; line = await next())
+        blobs.push(Buffer.from(JSON.parse(line).result.blob, 'base64'))
+      const hash = blobs.pop()
+      expect(createHash('sha256').update(Buffer.concat(blobs)).digest()).toEqual(hash)
+    }
   })
 
   test('to unknown paths and methods', async () => {
@@ -249,8 +262,6 @@ describeWithTools('the JSON gateway responds like etcd', () => {
   test('on all its paths', () => {
     const paths = Object.keys(METHODS_BY_PATH)
     expect(paths).toHaveLength(51)
-    expect(paths.filter((path) => !comparedPaths.has(path))).toEqual(
-      ['defragment', 'hash', 'snapshot'].map((name) => `/v3/maintenance/${name}`),
-    )
+    expect(paths.filter((path) => !comparedPaths.has(path))).toEqual([])
   })
 })

@@ -10,7 +10,7 @@ import { describe, expect, test } from '@jest/globals'
 import type { Clock } from '../../../client/host/clock.js'
 import { silentLog } from '../../../client/host/log.js'
 import { type Route, streaming, unary } from '../../../client/host/service.js'
-import { KV, Lease, Maintenance } from '../../../client/wire/methods.js'
+import { Auth, KV, Lease, Maintenance } from '../../../client/wire/methods.js'
 import { Http1Server } from '../../../server/host/http2/http1-server.js'
 import { Http2Listener } from '../../../server/host/http2/listener.js'
 import { createGateway } from '../../../server/http/gateway/gateway.js'
@@ -234,6 +234,15 @@ describeTls('the JSON gateway', (certificates) => {
     const head = 'POST /v3/lease/keepalive HTTP/1.1\r\nHost: a\r\nContent-Length: 8\r\n'
     socket.write(`${head}\r\n{"ID":1}${head}Connection: close\r\n\r\n{"ID":2}`)
     expect(await text(socket)).toMatch(/"ID":"1".*"ID":"2"/s)
+  })
+
+  test('does not repeat an invalid password in its error', async () => {
+    const { url } = await listen(unary(Auth.authenticate, () => ({})))
+    const response = await fetch(`${url}/v3/auth/authenticate`, {
+      method: 'POST',
+      body: '{"password":4711}',
+    })
+    expect(await response.text()).toContain('field password: (not shown)"')
   })
 
   test.each([

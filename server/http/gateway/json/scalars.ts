@@ -33,10 +33,20 @@ export function parseInteger(text: string, kind: string): bigint | undefined {
 export function parseBase64(text: string): Buffer | undefined {
   // Like etcd, this counts line breaks when it decides whether to expect padding.
   const isPadded = text.length % 4 === 0
-  const joined = text.replace(/[\r\n]+/g, '')
+  const joined = removeLineBreaks(text)
   const padding = !isPadded ? 0 : joined.endsWith('==') ? 2 : joined.endsWith('=') ? 1 : 0
   const digits = joined.slice(0, joined.length - padding)
   const invalidDigit = text.includes('-') || text.includes('_') ? /[^\w-]/ : /[^A-Za-z\d+/]/
   const hasValidLength = isPadded ? joined.length % 4 === 0 : joined.length % 4 !== 1
   return hasValidLength && !invalidDigit.test(digits) ? Buffer.from(digits, 'base64') : undefined
+}
+
+/** `replace` would block the event loop on a million line breaks. */
+function removeLineBreaks(text: string): string {
+  if (!text.includes('\n') && !text.includes('\r')) return text
+  const bytes = Buffer.from(text)
+  let length = 0
+  for (let i = 0; i < bytes.length; i++)
+    if (bytes[i] !== 0x0a && bytes[i] !== 0x0d) bytes[length++] = bytes[i]!
+  return bytes.toString('latin1', 0, length)
 }
