@@ -18,9 +18,9 @@ export class BatchWriter {
     this.#database = database
   }
 
-  /** Adds a write. The value is not copied. */
-  put(table: string, key: string, value: Uint8Array): void {
-    this.#batch.push({ table, key, value })
+  /** Adds a write. The value is not copied. @param isAppend see {@link DatabaseWrite}. */
+  put(table: string, key: string, value: Uint8Array, isAppend = false): void {
+    this.#batch.push({ table, key, value, isAppend })
     const { buffer } = value
     if (buffer !== this.#lastBuffer) this.#bytes += buffer.byteLength
     this.#lastBuffer = buffer

@@ -118,7 +118,8 @@ async function importVersions(source: BoltReader, target: BatchWriter, leases: S
     if (kv === undefined) return
     if (kv.lease !== 0n && !leases.has(kv.lease)) withMissingLease.set(kv.key, position)
     else if (withMissingLease.size > 0) withMissingLease.delete(kv.key)
-    target.put(KV_TABLE, position, record)
+    // The reader has checked the order, so the record can be appended.
+    target.put(KV_TABLE, position, record, true)
   }
   for await (const leaf of source.leaves('key')) {
     for (const [position, record] of leaf) importVersion(position, record)

@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path'
+import type { MemberConfig } from '../config.js'
 import type { Disk } from '../host/disk.js'
 import type { Host } from '../host/host.js'
 import {
@@ -12,6 +13,7 @@ import {
   listNames,
   RESTORE_MARKER,
 } from '../storage/data-directory.js'
+import { Wal } from '../storage/wal.js'
 
 /** Names in a data directory that are not data: locks, and the folder of a new file system. */
 const IGNORED_NAME = /^(LOCK(\..+)?|lost\+found|member)$/
@@ -21,7 +23,7 @@ const IGNORED_NAME = /^(LOCK(\..+)?|lost\+found|member)$/
  *
  * @throws {DataDirectoryError} `EEXIST` if it is not.
  */
-export async function assertRestorable(disk: Disk, dataDir: string): Promise<void> {
+async function assertRestorable(disk: Disk, dataDir: string): Promise<void> {
   const inMember = await listNames(disk, join(dataDir, 'member'))
   if (inMember.includes(RESTORE_MARKER)) return
   const names = await listNames(disk, dataDir)
@@ -41,12 +43,14 @@ export async function assertRestorable(disk: Disk, dataDir: string): Promise<voi
  */
 export async function withRestoreDirectory<T>(
   host: Host,
-  dataDir: string,
+  { dataDir, walDir }: MemberConfig,
   fill: (directory: DataDirectory) => Promise<T>,
 ): Promise<T> {
   const { disk } = host
   const member = join(dataDir, 'member')
   const marker = join(member, RESTORE_MARKER)
+  // Also checked before the lock, which leaves a file in the directory.
+  await assertRestorable(disk, dataDir)
   const directory = await DataDirectory.open(disk, dataDir, async () => {
     await assertRestorable(disk, dataDir)
     await disk.makeDirectory(member)
@@ -56,6 +60,8 @@ export async function withRestoreDirectory<T>(
   })
   try {
     await removeData(host, directory)
+    await removeFiles(disk, directory.walDirectory)
+    if (walDir !== '') await useEmptyWalDirectory(disk, directory, walDir)
     const result = await fill(directory).catch(async (error: unknown) => {
       await removeData(host, directory).catch(() => {})
       throw error
@@ -69,9 +75,16 @@ export async function withRestoreDirectory<T>(
   }
 }
 
+/** A log outside the data directory may belong to another member, so it is never removed. */
+async function useEmptyWalDirectory(disk: Disk, directory: DataDirectory, walDir: string) {
+  await directory.useWalDirectory(disk, walDir)
+  if (!(await Wal.exists(disk, directory.walDirectory))) return
+  const message = `wal-dir "${walDir}" exists and holds a log. Choose a new directory, or move this one away.`
+  throw new DataDirectoryError('EEXIST', message, undefined)
+}
+
 async function removeData({ disk, databases }: Host, directory: DataDirectory): Promise<void> {
   await databases.remove(directory.databasePath)
-  await removeFiles(disk, directory.walDirectory)
   await removeFiles(disk, directory.snapshotDirectory)
 }
 

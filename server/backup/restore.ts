@@ -13,7 +13,7 @@ import { TABLES } from '../storage/tables.js'
 import { Wal } from '../storage/wal.js'
 import { type BackupFile, withBackupFile } from './backup-file.js'
 import { type ImportedState, importState } from './import-state.js'
-import { assertRestorable, withRestoreDirectory } from './restore-directory.js'
+import { withRestoreDirectory } from './restore-directory.js'
 
 /**
  * Log position of the restored state. The log starts after it, so members that join later get a
@@ -48,10 +48,9 @@ export async function restoreBackup(
   { source, skipHashCheck = false, bumpRevision = 0 }: RestoreOptions,
 ): Promise<RestoredMember> {
   const cluster = await planNewCluster(host, config)
-  await assertRestorable(host.disk, config.dataDir)
   // A mistyped path must not leave a directory behind.
   if (typeof source === 'string') await (await host.disk.open(source, 'read')).close()
-  return withRestoreDirectory(host, config.dataDir, async (directory) => {
+  return withRestoreDirectory(host, config, async (directory) => {
     const path = typeof source === 'string' ? source : join(directory.snapshotDirectory, 'import')
     if (typeof source !== 'string') await source(path)
     const restored = await withBackupFile(

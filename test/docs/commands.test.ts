@@ -4,12 +4,14 @@ import { readFile } from 'node:fs/promises'
 import { expect, test } from '@jest/globals'
 import { Command } from 'commander'
 import { addClientCommands } from '../../server/cli/client-commands.js'
+import { addSnapshotCommands } from '../../server/cli/snapshot/commands.js'
 
 test('docs/commands.md lists every client command', async () => {
   const page = await readFile('docs/commands.md', 'utf8')
   const rowOf = (name: string) => page.split('\n').find((line) => line.startsWith(`| \`${name}`))
   const program = new Command()
   addClientCommands(program, () => async () => {})
+  addSnapshotCommands(program, () => async () => {})
   const missing = program.commands.flatMap((command) => {
     const row = rowOf(command.name()) ?? ''
     const names = [command, ...command.commands].map((one) => one.name())

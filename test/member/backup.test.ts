@@ -40,13 +40,14 @@ describe('the stream', () => {
     return machine
   }
 
-  test('has the state of its start, despite later writes and compactions', async () => {
+  test('has the state of its start, despite later writes, compaction and defragmentation', async () => {
     const machine = await startFilled()
     const expected = await sim.runUntilSettled(describeData(machine.member!.machine))
     const download = startDownload(machine)
     await sim.run(200)
     const { revision } = (await sim.put(machine, 'k19', 'later')).header!
     await sim.runUntilSettled(sim.client(machine).call(KV.compact, { revision, physical: true }))
+    await sim.runUntilSettled(sim.client(machine).call(Maintenance.defragment, {}))
     const file = await download.finish()
     const bed = new RestoreBed()
     await bed.restore(file)

@@ -34,7 +34,6 @@ export function addSnapshotCommands(program: Command, run: Runner): void {
     )
   addMemberFlags(add('restore', 'Create the data directory of a new member from a file'))
     .option(...SKIP_HASH_CHECK)
-    .option('--wal-dir <path>', 'No effect: the log is in the data directory')
     .option('--initial-memory-map-size <bytes>', 'No effect: the map grows as needed')
     .action(
       run<RestoreFlags>(
@@ -61,6 +60,7 @@ function addMemberFlags(command: Command): Command {
   const parseBump = createFlagParser('bump-revision', (text) => Number(parseInteger(text, false)))
   return command
     .option('--data-dir <path>', 'Directory to create (default <name>.conclave)')
+    .option('--wal-dir <path>', 'Directory for the log (default: the data directory)')
     .option('--name <name>', 'Name of the member (default "default")')
     .option(
       '--initial-advertise-peer-urls <urls>',

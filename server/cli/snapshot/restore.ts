@@ -25,8 +25,6 @@ export interface RestoreFlags {
 export const restore: Action<RestoreFlags> = async (context, args, flags) => {
   if (args.length !== 1) throw badArguments('snapshot restore requires exactly one argument')
   checkBumpFlags(flags)
-  if (flags.walDir)
-    context.printError(['Warning: --wal-dir has no effect: the log is in the data directory'])
   await restoreMember(context, args[0]!, flags)
   return ExitCode.SUCCESS
 }
@@ -50,6 +48,7 @@ export async function restoreMember(
     const config = resolveConfig({
       name,
       dataDir: flags.dataDir || undefined,
+      walDir: flags.walDir,
       initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls?.split(','),
       initialCluster:
         initialCluster === undefined ? undefined : parseInitialCluster(initialCluster),

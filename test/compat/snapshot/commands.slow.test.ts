@@ -108,6 +108,16 @@ test('restore leaves a directory alone that is in use or has other files', async
   expect(readdirSync(member.dataDir)).toEqual(['photos'])
 })
 
+test('--wal-dir gets the log, unless it has one', async () => {
+  const [member, other] = [await workspace.planMember(), await workspace.planMember()]
+  const walDir = workspace.path('wal')
+  await succeed(restore(file, member, '--wal-dir', walDir))
+  expect(await restore(file, other, '--wal-dir', walDir)).toEqual(failure(1, 'holds a log'))
+  await expect(workspace.startConclave(member)).rejects.toThrow(/holds no log/)
+  await workspace.startConclave(member, walDir)
+  expect(await readKey(member)).toBe('k\nnew\n')
+})
+
 test('--bump-revision raises the revision and compacts the history', async () => {
   const member = await workspace.planMember()
   const bump = (by: number) => restore(file, member, `--bump-revision=${by}`, '--mark-compacted')

@@ -59,10 +59,11 @@ export class Workspace {
     return { dataDir, endpoint, peerUrl, flags }
   }
 
-  async startConclave({ dataDir, endpoint, peerUrl }: MemberSetup): Promise<void> {
+  async startConclave({ dataDir, endpoint, peerUrl }: MemberSetup, walDir?: string): Promise<void> {
     const server = await startServer({
       name: 'm',
       dataDir,
+      walDir,
       bcryptCost: 4,
       listenClientUrls: [endpoint],
       advertiseClientUrls: [endpoint],
