@@ -10,6 +10,9 @@ import { dirname } from 'node:path'
 /** Only the owner can access the file, since a database may contain secrets. */
 const MODE = 0o600
 
+/** Chunks are joined up to this many bytes, because each write waits for another thread. */
+const WRITE_BYTES = 2 ** 20
+
 /**
  * Replaces the file at `path`. If this fails, the previous file is unchanged.
  *
@@ -23,7 +26,7 @@ export async function writeFileAtomically(
   const file = await open(unfinished, 'wx', MODE)
   try {
     try {
-      for await (const chunk of chunks) await writeAll(file, chunk)
+      for await (const chunk of joinChunks(chunks)) await writeAll(file, chunk)
       await file.sync()
     } finally {
       await file.close()
@@ -34,6 +37,19 @@ export async function writeFileAtomically(
     throw error
   }
   await syncDirectory(dirname(path))
+}
+
+async function* joinChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const waiting: Uint8Array[] = []
+  let bytes = 0
+  for await (const chunk of chunks) {
+    waiting.push(chunk)
+    bytes += chunk.length
+    if (bytes < WRITE_BYTES) continue
+    yield Buffer.concat(waiting.splice(0))
+    bytes = 0
+  }
+  yield Buffer.concat(waiting)
 }
 
 async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {

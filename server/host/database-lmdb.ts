@@ -23,6 +23,7 @@ import type {
 } from './database.js'
 import { assertKey, KEY_BYTES_MAX } from './database-key.js'
 import { checkDatabase } from './database-lmdb-check.js'
+import { withPooledValues } from './database-lmdb-scan.js'
 
 /** Options for {@link LmdbDatabases}. */
 export interface LmdbDatabasesOptions {
@@ -37,6 +38,9 @@ type Table = Store<Uint8Array, string>
 
 /** Options for `put`. The types of `lmdb` declare them only for `putSync`. */
 const APPEND = { append: true } as never
+
+/** Each append has a promise of its own. The promise of its batch reports the same error. */
+const ignoreAppendError = (): void => {}
 
 /** The file of an open database. */
 interface OpenFile {
@@ -221,7 +225,7 @@ class LmdbDatabase implements Database {
         for (const { table, key, value, isAppend } of batch) {
           const store = getTable(this.#tables, table)
           if (!value) store.remove(key)
-          else if (isAppend) store.put(key, value, APPEND)
+          else if (isAppend) store.put(key, value, APPEND).catch(ignoreAppendError)
           else store.put(key, value)
         }
       })
@@ -287,7 +291,8 @@ class LmdbSnapshot implements DatabaseSnapshot, DatabaseReader {
   }
 
   entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
-    return readEntries(getTable(this.#tables, table), range, this.#getOpenTransaction())
+    const pooled = withPooledValues(getTable(this.#tables, table))
+    return readEntries(pooled, range, this.#getOpenTransaction())
   }
 
   close(): void {
