@@ -9,11 +9,16 @@ export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
 // Members share these, because prom-client cannot stop its observers of the process. The global
 // registry stays free for a program that embeds the server.
 const processRegistry = new client.Registry()
-client.collectDefaultMetrics({ register: processRegistry })
 
 /** The registry of one member. */
 export class MetricsRegistry {
   readonly #registry = new client.Registry()
+
+  constructor() {
+    // Not on import, because a bundle may evaluate this file when the program starts.
+    if (processRegistry.getMetricsAsArray().length === 0)
+      client.collectDefaultMetrics({ register: processRegistry })
+  }
 
   /** Returns the given metrics and those of the process, in the text format. */
   async format(families: readonly MetricFamily[]): Promise<string> {
