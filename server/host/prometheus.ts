@@ -1,5 +1,6 @@
 /** Formats metrics with prom-client. Import this file lazily, because the package is large. */
 
+import '../../client/host/bundled-require.js'
 import client from 'prom-client'
 import type { MetricFamily } from '../metrics/family.js'
 
