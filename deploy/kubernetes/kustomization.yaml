@@ -1,0 +1,14 @@
+# A cluster of three members; see docs/deployment/kubernetes.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - config-map.yaml
+  - disruption-budget.yaml
+  - network-policy.yaml
+  - services.yaml
+  - stateful-set.yaml
+images:
+  - name: conclave
+    # Replace this with the name under which you have pushed the image.
+    newName: registry.example.com/conclave
+    newTag: 0.1.0

@@ -1,0 +1,139 @@
+# Alerts for all jobs whose name starts with "conclave"; see docs/deployment/prometheus.md.
+groups:
+  - name: conclave
+    rules:
+      - alert: ConclaveNotScraped
+        expr: absent(up{job=~"conclave.*"})
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus has no conclave targets"
+          description: Check that the members exist and that the name of the job starts with conclave.
+
+      - alert: ConclaveClusterDown
+        expr: max by (job) (up{job=~"conclave.*"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member of {{ $labels.job }} responds"
+          description: Start the members, or repair the network between them and Prometheus.
+
+      - alert: ConclaveNoLeader
+        expr: etcd_server_has_leader{job=~"conclave.*"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader"
+          description: The member cannot serve writes. Check that a majority runs and that the member can reach it.
+
+      - alert: ConclaveAlarm
+        expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms{job=~"conclave.*"}) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Member {{ $labels.server_id }} has raised {{ $labels.alarm_type }}"
+          description: Writes fail. For NOSPACE, delete keys or raise the quota. For CORRUPT, replace the member and disarm the alarm.
+
+      - alert: ConclaveMemberDown
+        expr: up{job=~"conclave.*"} == 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not respond"
+          description: Restart or replace the member before another one fails.
+
+      - alert: ConclavePeerUnreachable
+        expr: min by (job, Remote) (etcd_network_active_peers{job=~"conclave.*"}) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Member {{ $labels.Remote }} is disconnected from a peer"
+          description: Check that the member runs, and check its peer URLs and certificates.
+
+      - alert: ConclaveFrequentElections
+        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~"conclave.*"}[15m])) > 5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes often"
+          description: Look for slow disks, lost packets and CPU limits, or raise --election-timeout.
+
+      - alert: ConclaveRequestsFailing
+        expr: |-
+          sum by (job, instance) (rate(grpc_server_handled_total{job=~"conclave.*", grpc_type="unary",
+            grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|DataLoss"}[5m]))
+          / sum by (job, instance) (rate(grpc_server_handled_total{job=~"conclave.*", grpc_type="unary"}[5m]))
+          > 0.02
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Over 2% of the calls to {{ $labels.instance }} fail"
+          description: Read the log of the member, and check its load.
+
+      - alert: ConclaveProposalsFailing
+        expr: rate(etcd_server_proposals_failed_total{job=~"conclave.*"}[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes through {{ $labels.instance }} are refused or time out"
+          description: Reduce the load, and check the connection to the leader.
+
+      - alert: ConclaveApplyLagging
+        expr: |-
+          etcd_server_proposals_committed_total{job=~"conclave.*"}
+          - etcd_server_proposals_applied_total{job=~"conclave.*"} > 1000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} applies entries too slowly"
+          description: Look for large transactions and deletions in the warnings of the member.
+
+      - alert: ConclaveSlowLog
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~"conclave.*"}[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Log writes on {{ $labels.instance }} take over 100 ms"
+          description: Every write waits for the log. Move the data directory to a faster or dedicated disk.
+
+      - alert: ConclaveSlowDatabase
+        expr: histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket{job=~"conclave.*"}[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Database commits on {{ $labels.instance }} take over 500 ms"
+          description: Move the data directory to a faster or dedicated disk.
+
+      - alert: ConclaveSlowPeer
+        expr: histogram_quantile(0.5, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~"conclave.*"}[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Round trips from {{ $labels.instance }} to {{ $labels.To }} take over 100 ms"
+          description: Check the network, or raise --heartbeat-interval and --election-timeout.
+
+      - alert: ConclaveEventLoopBlocked
+        expr: nodejs_eventloop_lag_p99_seconds{job=~"conclave.*"} > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} lags by over 100 ms"
+          description: Heartbeats are late. Give the member a full core and enough memory, or reduce the load.
+
+      - alert: ConclaveQuotaNearlyFull
+        expr: |-
+          etcd_mvcc_db_total_size_in_use_in_bytes{job=~"conclave.*"}
+          / etcd_server_quota_backend_bytes{job=~"conclave.*"} > 0.85
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses over 85% of its quota"
+          description: Delete keys, keep less history, or raise --quota-backend-bytes.
+
+      - alert: ConclaveFileDescriptorsLow
+        expr: process_open_fds{job=~"conclave.*"} / process_max_fds{job=~"conclave.*"} > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
+          description: Look for clients that leak connections, or raise the limit.

@@ -1,0 +1,118 @@
+/** Checks the alert rules with promtool: each fires for a bad series, and not for a good one. */
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, test } from '@jest/globals'
+import { stringify } from 'yaml'
+import { run } from '../compat/command-run.js'
+import { RULES, RULES_PATH } from './monitoring-files.js'
+import { requireTool } from './required-tool.js'
+
+const promtool = requireTool('promtool', 'PROMTOOL_BIN')
+
+/** A series with one value per minute, in promtool's notation. */
+type Input = [series: string, good: string, bad: string]
+
+/** A histogram whose values are just below one bound in the good case, and above the next if bad. */
+const histogram = (name: string, below: number, above: number): Input[] => [
+  [`${name}_seconds_bucket{le="${below}"}`, '0+60x20', '0x20'],
+  [`${name}_seconds_bucket{le="${above}"}`, '0+60x20', '0x20'],
+  [`${name}_seconds_bucket{le="+Inf"}`, '0+60x20', '0+60x20'],
+]
+
+const INPUTS: Record<string, Input[]> = {
+  ConclaveNotScraped: [['up{}', '0x20', '1 stale']],
+  ConclaveClusterDown: [
+    ['up{instance="a"}', '0x20', '0x20'],
+    ['up{instance="b"}', '1x20', '0x20'],
+  ],
+  ConclaveNoLeader: [['etcd_server_has_leader{}', '1x19 0', '1x18 0 0']],
+  ConclaveAlarm: [['etcd_debugging_server_alarms{}', '1x17 stale', '1x20']],
+  ConclaveMemberDown: [['up{}', '1x18 0 0', '1x15 0x4']],
+  ConclavePeerUnreachable: [
+    ['etcd_network_active_peers{Local="a",Remote="c"}', '1x20', '1x20'],
+    ['etcd_network_active_peers{Local="b",Remote="c"}', '1x18 0 0', '0x20'],
+  ],
+  // A rolling update can change the leader three times.
+  ConclaveFrequentElections: [
+    ['etcd_server_leader_changes_seen_total{}', '1x10 2 3 4x7', '0+1x20'],
+  ],
+  ConclaveRequestsFailing: [
+    ['grpc_server_handled_total{grpc_type="unary",grpc_code="NotFound"}', '0+99x20', '0+97x20'],
+    ['grpc_server_handled_total{grpc_type="unary",grpc_code="Unavailable"}', '0+1x20', '0+3x20'],
+    [
+      'grpc_server_handled_total{grpc_type="bidi_stream",grpc_code="Unavailable"}',
+      '0+9x20',
+      '0x20',
+    ],
+  ],
+  ConclaveProposalsFailing: [['etcd_server_proposals_failed_total{}', '0x16 900x3', '0+7x20']],
+  ConclaveApplyLagging: [
+    ['etcd_server_proposals_committed_total{}', '900+500x20', '1100+500x20'],
+    ['etcd_server_proposals_applied_total{}', '0+500x20', '0+500x20'],
+  ],
+  ConclaveSlowLog: histogram('etcd_disk_wal_fsync_duration', 0.064, 0.128),
+  ConclaveSlowDatabase: histogram('etcd_disk_backend_commit_duration', 0.256, 0.512),
+  ConclaveSlowPeer: histogram('etcd_network_peer_round_trip_time', 0.0512, 0.1024),
+  ConclaveEventLoopBlocked: [['nodejs_eventloop_lag_p99_seconds{}', '0.05x19 1', '0.2x20']],
+  ConclaveQuotaNearlyFull: [
+    ['etcd_mvcc_db_total_size_in_use_in_bytes{}', '80x20', '86x20'],
+    ['etcd_server_quota_backend_bytes{}', '100x20', '100x20'],
+  ],
+  ConclaveFileDescriptorsLow: [
+    ['process_open_fds{}', '79x20', '81x20'],
+    ['process_max_fds{}', '100x20', '100x20'],
+  ],
+}
+
+function createRuleTest(alert: string, isBad: boolean) {
+  return {
+    interval: '1m',
+    input_series: INPUTS[alert]!.map(([series, good, bad]) => ({
+      series: series.replace('{', '{job="conclave-staging",'),
+      values: isBad ? bad : good,
+    })),
+    promql_expr_test: [
+      {
+        expr: `count(ALERTS{alertname="${alert}",alertstate="firing"})`,
+        eval_time: '20m',
+        exp_samples: isBad ? [{ labels: '{}', value: 1 }] : [],
+      },
+    ],
+  }
+}
+
+test('every alert has inputs here and a row in the documentation', () => {
+  expect(Object.keys(INPUTS)).toEqual(RULES.map(({ alert }) => alert))
+  const page = readFileSync('docs/deployment/prometheus.md', 'utf8')
+  const rows = [...page.matchAll(/^\| `(\w+)` \|.*\| (\d+) min \| (\w+) \|$/gm)]
+  expect(rows.map(([, alert, minutes, severity]) => [alert, `${minutes}m`, severity])).toEqual(
+    RULES.map((rule) => [rule.alert, rule.for, rule.labels.severity]),
+  )
+})
+
+promtool.describe('promtool', () => {
+  test.each([
+    ['rules', RULES_PATH],
+    ['config', 'deploy/prometheus/prometheus.yaml'],
+  ])('check %s passes', async (kind, path) => {
+    expect(await run(promtool, ['check', kind, path])).toMatchObject({ code: 0, stderr: '' })
+  })
+
+  test('test rules passes', async () => {
+    const tests = RULES.flatMap(({ alert }) => [
+      createRuleTest(alert, false),
+      createRuleTest(alert, true),
+    ])
+    const directory = mkdtempSync(join(tmpdir(), 'conclave-alerts-'))
+    try {
+      const path = join(directory, 'tests.yaml')
+      writeFileSync(path, stringify({ rule_files: [RULES_PATH], tests }))
+      const result = await run(promtool, ['test', 'rules', path])
+      expect(result).toEqual({ code: 0, stdout: expect.stringContaining('SUCCESS'), stderr: '' })
+    } finally {
+      rmSync(directory, { recursive: true })
+    }
+  })
+})

@@ -1,0 +1,31 @@
+/** The contents of the alert rules and the dashboard. */
+
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { parse } from 'yaml'
+
+interface Rule {
+  readonly alert: string
+  readonly expr: string
+  readonly for: string
+  readonly labels: { readonly severity: string }
+  readonly annotations: { readonly summary: string }
+}
+
+interface Dashboard {
+  readonly templating: { readonly list: { name: string; query: string }[] }
+  readonly panels: { title: string; targets?: { expr: string; legendFormat?: string }[] }[]
+}
+
+/** Absolute path of the alert rules. */
+export const RULES_PATH = resolve('deploy/prometheus/alerts.yaml')
+
+/** All alert rules. */
+export const RULES: readonly Rule[] = parse(readFileSync(RULES_PATH, 'utf8')).groups.flatMap(
+  (group: { rules: Rule[] }) => group.rules,
+)
+
+/** The Grafana dashboard. */
+export const DASHBOARD: Dashboard = JSON.parse(
+  readFileSync('deploy/grafana/dashboard.json', 'utf8'),
+)

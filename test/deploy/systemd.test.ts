@@ -1,0 +1,55 @@
+/** Checks the unit with systemd-analyze, and runs its command with its environment. Needs `dist`. */
+
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { run } from '../compat/command-run.js'
+import { COMMAND } from '../process/process-cluster.js'
+import { LocalMachine, parseVariables } from './local-machine.js'
+import { requireTool } from './required-tool.js'
+
+const analyze = requireTool('systemd-analyze', 'SYSTEMD_ANALYZE_BIN')
+const read = (name: string) => readFileSync(`deploy/systemd/${name}`, 'utf8')
+const readSettings = (name: string) => parseVariables(read(name).match(/^\w+=.*/gm)!)
+const unit = readSettings('conclave.service')
+
+let machine: LocalMachine
+let unitPath: string
+
+beforeAll(async () => {
+  machine = (await LocalMachine.create('m1'))[0]!
+  const program = machine.map('/usr/local/bin/conclave')
+  mkdirSync(dirname(program), { recursive: true })
+  writeFileSync(program, `#!/bin/sh\nexec node '${COMMAND}' "$@"\n`, { mode: 0o755 })
+  unitPath = join(machine.root, 'conclave.service')
+  writeFileSync(unitPath, machine.map(read('conclave.service')))
+})
+afterAll(() => machine.remove())
+
+analyze.describe('systemd-analyze', () => {
+  test('verifies the unit without a warning', async () => {
+    const result = await run(analyze, ['verify', '--recursive-errors=no', unitPath])
+    expect(result).toEqual({ code: 0, stdout: '', stderr: '' })
+  })
+
+  test('rates the exposure at 2 of 10 or less', async () => {
+    const { stdout } = await run(analyze, ['security', '--offline=true', unitPath])
+    expect(Number(/Overall exposure level.*: ([\d.]+)/.exec(stdout)?.[1])).toBeLessThanOrEqual(2)
+  })
+})
+
+test('the command keeps its keys in the state directory across a crash, and stops with 0', async () => {
+  machine.start(unit['ExecStart']!.split(' '), {
+    ...parseVariables(unit['Environment']!.split(' ')),
+    ...readSettings('conclave.env'),
+  })
+  await machine.waitUntilReady()
+  await machine.withClient(({ kv }) => kv.put('a', 'kept'))
+  expect(machine.member.stderr).not.toMatch(/unrecognized|no effect/)
+  await machine.member.end('SIGKILL')
+  expect(readdirSync(join(machine.root, 'var/lib', unit['StateDirectory']!))).toEqual(['data'])
+  machine.member.start()
+  await machine.waitUntilReady()
+  expect((await machine.withClient(({ kv }) => kv.get('a')))?.text()).toBe('kept')
+  expect(await machine.member.end('SIGTERM')).toBe(0)
+})
