@@ -17,8 +17,11 @@ export class MetricsRegistry {
 
   constructor() {
     // Not on import, because a bundle may evaluate this file when the program starts.
-    if (processRegistry.getMetricsAsArray().length === 0)
-      client.collectDefaultMetrics({ register: processRegistry })
+    if (processRegistry.getMetricsAsArray().length > 0) return
+    client.collectDefaultMetrics({ register: processRegistry })
+    // promtool rejects these gauges for their suffix. They are sums of the gauges without it.
+    for (const kind of ['handles', 'requests', 'resources'])
+      processRegistry.removeSingleMetric(`nodejs_active_${kind}_total`)
   }
 
   /** Returns the given metrics and those of the process, in the text format. */
