@@ -171,12 +171,11 @@ export class MaintenanceClient {
   }
 
   /**
-   * Defragments a member's database, which returns free space to the file system. The member serves
-   * no requests in the meantime, so defragment one member at a time, the leader last.
+   * Defragments a member's database, which returns free space to the file system. An etcd member
+   * serves no requests in the meantime, so defragment one member at a time, the leader last.
    *
    * @param options.timeoutMs set it higher than the default: the whole database is rewritten.
-   * @throws {ConclaveError} `unimplemented` (conclave servers need no defragmentation),
-   *   `outcome-unknown`.
+   * @throws {ConclaveError} `outcome-unknown`.
    */
   async defragment(endpoint: string, options: RequestOptions = {}): Promise<void> {
     checkRequestOptions(options, 'maintenance.defragment()')
@@ -189,7 +188,6 @@ export class MaintenanceClient {
    * Returns a checksum of a member's database file.
    *
    * @param endpoint default: the endpoint in use.
-   * @throws {ConclaveError} `unimplemented` (conclave servers).
    */
   async hash(endpoint?: string, options: RequestOptions = {}): Promise<DatabaseHash> {
     checkRequestOptions(options, 'maintenance.hash()')
@@ -224,8 +222,8 @@ export class MaintenanceClient {
    * Do not use the copy unless the iteration ends without an error: only then is it complete and
    * its checksum verified.
    *
-   * @throws {ConclaveError} `snapshot-damaged` (incomplete, or wrong checksum), `unimplemented`
-   *   (conclave servers), `unavailable`, `deadline-exceeded`, `cancelled`, `closed`.
+   * @throws {ConclaveError} `snapshot-damaged` (incomplete, or wrong checksum), `unavailable`,
+   *   `deadline-exceeded`, `cancelled`, `closed`.
    */
   snapshot(options: SnapshotOptions = {}): AsyncGenerator<SnapshotChunk, void, undefined> {
     checkOptions(options, SNAPSHOT_NAMES.snapshot, 'maintenance.snapshot()')

@@ -66,24 +66,21 @@ subject(
         })
     })
 
-    server.testWithFeature('snapshot')(
-      'maintenance calls without permission are rejected, and their outcome is known',
-      async () => {
-        const rejected: readonly [code: string, auth: false | typeof READER][] = [
-          ['unauthenticated', false],
-          ['permission-denied', READER],
-        ]
-        for (const [code, auth] of rejected) {
-          const { maintenance } = server.connect({ auth })
-          for (const act of [
-            () => maintenance.snapshot()[Symbol.asyncIterator]().next(),
-            () => maintenance.hashKv(),
-            () => maintenance.defragment(server.endpoints[0]!),
-          ])
-            expect(await expectFailure(act)).toMatchObject({ code, outcomeUnknown: false })
-        }
-      },
-    )
+    test('maintenance calls without permission are rejected, and their outcome is known', async () => {
+      const rejected: readonly [code: string, auth: false | typeof READER][] = [
+        ['unauthenticated', false],
+        ['permission-denied', READER],
+      ]
+      for (const [code, auth] of rejected) {
+        const { maintenance } = server.connect({ auth })
+        for (const act of [
+          () => maintenance.snapshot()[Symbol.asyncIterator]().next(),
+          () => maintenance.hashKv(),
+          () => maintenance.defragment(server.endpoints[0]!),
+        ])
+          expect(await expectFailure(act)).toMatchObject({ code, outcomeUnknown: false })
+      }
+    })
 
     test('a watch also needs permission to read', async () => {
       const reader = as(READER)

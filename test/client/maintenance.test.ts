@@ -12,9 +12,6 @@ import { subject } from './subject.js'
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')
 
 subject('maintenance', (server) => {
-  const lacks = (feature: 'snapshot' | 'hash' | 'defragment' | 'downgrade') =>
-    server.kind.missingFeatures.includes(feature)
-
   test('a member reports its status', async () => {
     const { maintenance } = server.client
     const status = await maintenance.status(server.endpoints[0])
@@ -37,39 +34,26 @@ subject('maintenance', (server) => {
     expect(error.code).toBe('future-revision')
   })
 
-  server.testWithFeature('hash')(
-    'the checksum of the database comes from a single member',
-    async () => {
-      const { maintenance } = server.client
-      const { hash, header } = await maintenance.hash(server.endpoints[0])
-      expect(hash).toBeGreaterThan(0)
-      expect(header.memberId).not.toBe(0n)
-    },
-  )
+  test('the checksum of the database comes from a single member', async () => {
+    const { maintenance } = server.client
+    const { hash, header } = await maintenance.hash(server.endpoints[0])
+    expect(hash).toBeGreaterThan(0)
+    expect(header.memberId).not.toBe(0n)
+  })
 
-  server.testWithFeature('defragment')('a defragmented database keeps its keys', async () => {
+  test('a defragmented database keeps its keys', async () => {
     const { kv, maintenance } = server.client
     await kv.put(`${server.keyPrefix}a`, 'stays')
     await maintenance.defragment(server.endpoints[0]!, { timeoutMs: 20_000 })
     expect((await kv.get(`${server.keyPrefix}a`))?.text()).toBe('stays')
   })
 
-  test('a call that the server does not support fails with an error that names it', async () => {
-    const { maintenance } = server.client
-    const [endpoint] = server.endpoints
-    const absent: [boolean, string, () => Promise<unknown>][] = [
-      [lacks('snapshot'), 'Snapshot', () => maintenance.snapshot().next()],
-      [lacks('hash'), 'Hash', () => maintenance.hash(endpoint)],
-      [lacks('defragment'), 'Defragment', () => maintenance.defragment(endpoint!)],
-      [lacks('downgrade'), 'Downgrade', () => maintenance.validateDowngrade('3.4')],
-    ]
-    for (const [isAbsent, method, call] of absent) {
-      if (!isAbsent) continue
-      const error = await expectFailure(call())
+  if (server.kind.missingFeatures.includes('downgrade'))
+    test('a call that the server does not support fails with an error that names it', async () => {
+      const error = await expectFailure(server.client.maintenance.validateDowngrade('3.4'))
       expect(error).toMatchObject({ code: 'unimplemented', outcomeUnknown: false })
-      expect(error.message).toContain(method)
-    }
-  })
+      expect(error.message).toContain('Downgrade')
+    })
 
   describe('a snapshot', () => {
     let directory: string
@@ -77,9 +61,8 @@ subject('maintenance', (server) => {
       directory = mkdtempSync(join(tmpdir(), 'conclave-snapshot-'))
     })
     afterEach(() => rmSync(directory, { recursive: true, force: true }))
-    const snapshotTest = server.testWithFeature('snapshot')
 
-    snapshotTest('can be restored by etcdctl', async () => {
+    test('can be restored by etcdctl', async () => {
       if (etcdctl === undefined) {
         if (process.env['CI'] === 'true') throw new Error('no etcdctl on the PATH')
         return
@@ -108,7 +91,7 @@ subject('maintenance', (server) => {
       expect(readdirSync(join(directory, 'data'))).toEqual(['member'])
     })
 
-    snapshotTest('can be read in part, and the client still works afterwards', async () => {
+    test('can be read in part, and the client still works afterwards', async () => {
       const { kv, maintenance } = server.client
       for await (const { receivedBytes } of maintenance.snapshot()) {
         expect(receivedBytes).toBeGreaterThan(0)
@@ -117,7 +100,7 @@ subject('maintenance', (server) => {
       await kv.put(`${server.keyPrefix}a`, '1')
     })
 
-    snapshotTest('can be aborted', async () => {
+    test('can be aborted', async () => {
       const aborted = server.client.maintenance.snapshot({ signal: AbortSignal.abort() })
       expect((await expectFailure(aborted.next())).code).toBe('cancelled')
     })
@@ -142,8 +125,7 @@ subject(
       expect(await maintenance.alarms()).toEqual([{ memberId: leader, kind: 'no-space' }])
       const { revision } = await kv.delete({ prefix: server.keyPrefix })
       await kv.compact(revision, { physical: true })
-      if (!server.kind.missingFeatures.includes('defragment'))
-        await maintenance.defragment(server.endpoints[0]!)
+      await maintenance.defragment(server.endpoints[0]!)
       expect(await maintenance.disarm()).toEqual([{ memberId: leader, kind: 'no-space' }])
       expect(await maintenance.alarms()).toEqual([])
       await kv.put(`${server.keyPrefix}small`, 'fits')

@@ -10,8 +10,8 @@ import type { ConnectOptions } from '../../client/index.js'
 import { findEtcd } from '../compat/find-tool.js'
 import { etcdServer, OUR_COMMAND, type ServerProgram } from '../process/process-cluster.js'
 
-/** A feature that a server may lack; its tests are listed as pending there. */
-export type Feature = 'snapshot' | 'defragment' | 'hash' | 'downgrade'
+/** A feature that a server may lack. */
+export type Feature = 'downgrade'
 
 /** A feature that some servers will never have. Its tests are listed as differences there. */
 export type Difference = 'pipeline'
@@ -33,9 +33,6 @@ export const KIND_NAMES = ['conclave', 'conclave-unary', 'etcd'] as const
 /** See {@link KIND_NAMES}. */
 export type KindName = (typeof KIND_NAMES)[number]
 
-/** Features that our server does not have yet. */
-const MISSING_FEATURES: readonly Feature[] = ['snapshot']
-
 const etcd = findEtcd()
 
 const KINDS: readonly ServerKind[] = [
@@ -44,7 +41,7 @@ const KINDS: readonly ServerKind[] = [
     program: OUR_COMMAND,
     flags: [],
     options: {},
-    missingFeatures: MISSING_FEATURES,
+    missingFeatures: [],
     differences: [],
   },
   {
@@ -52,7 +49,7 @@ const KINDS: readonly ServerKind[] = [
     program: OUR_COMMAND,
     flags: [],
     options: { pipeline: 'off' },
-    missingFeatures: MISSING_FEATURES,
+    missingFeatures: [],
     differences: ['pipeline'],
   },
   {

@@ -9,7 +9,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { ProcessCluster, type ServerProgram } from '../process/process-cluster.js'
-import { type Difference, type Feature, type ServerKind, selectServerKinds } from './server-kind.js'
+import { type Difference, type ServerKind, selectServerKinds } from './server-kind.js'
 
 const START_TIMEOUT_MS = 60_000
 
@@ -73,11 +73,6 @@ export class ServerUnderTest {
     if (!this.#isPaused) return
     this.#isPaused = false
     for (const member of this.cluster.members) member.signal('SIGCONT')
-  }
-
-  /** Registers tests that need a feature; they are pending on a server without it. */
-  testWithFeature(feature: Feature): Register {
-    return this.kind.missingFeatures.includes(feature) ? (name) => test.todo(name) : test
   }
 
   /**
