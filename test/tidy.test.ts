@@ -31,6 +31,7 @@ const SERVER_SIDE = [
   'server/start-cluster.ts',
   'server/testing',
   'server/index.ts',
+  'server/proxy',
   'server/cli',
 ] as const
 /** Shared definitions that every server folder may import. */
@@ -134,7 +135,7 @@ function findImportError(from: string, to: string): string | undefined {
     CLIENT_SIDE.indexOf(here as never),
     CLIENT_SIDE.indexOf(there as never),
   ]
-  if (here === 'server/cli' || here === 'server/index.ts') return undefined
+  if (['server/cli', 'server/proxy', 'server/index.ts'].includes(here)) return undefined
   if (here === 'recipes' || here === 'recipes/host') {
     if (['client/index.ts', 'client/internal.ts'].includes(to) || there === 'recipes')
       return undefined

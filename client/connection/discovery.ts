@@ -102,7 +102,7 @@ export class Discovery {
     for (let failures = 1; ; failures++) {
       connection.assertOpen()
       try {
-        const found = await lookUp(this.#records, this.#options)
+        const found = await lookUpEndpoints(this.#records, this.#options)
         connection.endpoints.replace(found)
         connection.log.debug('discovered endpoints', { endpoints: found })
         this.#isPending = false
@@ -142,7 +142,7 @@ export class Discovery {
  * Members without TLS are used only if none has TLS, since credentials would be sent to them
  * unencrypted.
  */
-async function lookUp(
+export async function lookUpEndpoints(
   records: ServiceRecords,
   { domain, name, tlsOnly }: DiscoveryOptions & { readonly tlsOnly: boolean },
 ): Promise<string[]> {

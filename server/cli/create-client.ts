@@ -1,7 +1,13 @@
 /** Creates a client from the global flags. */
 
 import { readFileSync } from 'node:fs'
-import { type Client, ConclaveError, connect, type TlsOptions } from '../../client/index.js'
+import {
+  type Client,
+  ConclaveError,
+  type ConnectOptions,
+  connect,
+  type TlsOptions,
+} from '../../client/index.js'
 import { badArguments, CliError, ExitCode, formatError } from './cli-error.js'
 import { toCredentials } from './credentials.js'
 import type { GlobalOptions } from './global-options.js'
@@ -14,6 +20,7 @@ import type { GlobalOptions } from './global-options.js'
 export function createClient(
   options: GlobalOptions,
   endpoints: readonly string[] = options.endpoints,
+  overrides: ConnectOptions = {},
 ): Client {
   if (endpoints.length === 0)
     throw new CliError(ExitCode.BAD_CONNECTION, 'etcdclient: no available endpoints')
@@ -35,6 +42,7 @@ export function createClient(
       ...(isTls && { tls }),
       // The flags already include the values of `ETCDCTL_` variables.
       env: {},
+      ...overrides,
     })
   } catch (error) {
     if (error instanceof ConclaveError)
@@ -44,7 +52,7 @@ export function createClient(
 }
 
 /** Returns undefined if no flag asks for TLS. */
-function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
+export function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
   const tls: TlsOptions = {
     ...(options.cacert !== undefined && { ca: readPem('cacert', options.cacert) }),
     ...(options.cert !== undefined && { cert: readPem('cert', options.cert) }),

@@ -6,7 +6,7 @@ import type { ConnectionOptions, SecureContext } from 'node:tls'
 import { parseAddress } from '../../../client/host/address-grpc.js'
 import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
 import type { MemberConfig } from '../../config.js'
-import { isTlsUrl, listClientSideUrls } from '../../urls.js'
+import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../urls.js'
 import type { Host } from '../host.js'
 import type { ListenTlsOptions } from '../listener.js'
 import { CertificateRules, isValidForHost, readCommonName } from './certificate-rules.js'
@@ -62,9 +62,14 @@ export async function loadMemberTls(
   }
 }
 
-async function loadClientTls(
-  host: Host,
-  member: MemberConfig,
+type TlsHost = Pick<Host, 'log' | 'isVolatile'>
+type TlsOwner = ListenUrls &
+  Pick<MemberConfig, 'dataDir' | 'advertiseClientUrls' | 'initialAdvertisePeerUrls'>
+
+/** Loads the settings for client URLs; undefined if none uses TLS. @throws {ConfigError} */
+export async function loadClientTls(
+  host: TlsHost,
+  member: TlsOwner,
   config: TlsConfig,
 ): Promise<ListenTlsOptions | undefined> {
   if (!listClientSideUrls(member).some(isTlsUrl)) return undefined
@@ -83,8 +88,8 @@ async function loadClientTls(
 
 async function loadContext(
   side: TlsSide,
-  { log, isVolatile }: Host,
-  member: MemberConfig,
+  { log, isVolatile }: TlsHost,
+  member: TlsOwner,
   config: TlsConfig,
 ): Promise<() => SecureContext> {
   const { protocol, selfSignedYears } = config
