@@ -62,6 +62,12 @@ export interface MemberOptions {
   readonly tls?: TlsOptions | undefined
 }
 
+/** Options for {@link ProcessMember.start}. */
+export interface StartOptions {
+  readonly server?: ServerProgram
+  readonly flags?: readonly string[]
+}
+
 /** A member and its current process. The object stays the same across restarts. */
 export class ProcessMember {
   readonly name: string
@@ -95,12 +101,13 @@ export class ProcessMember {
     return this.#stderr
   }
 
-  start(): void {
+  /** Starts the process. `server` and the additional `flags` apply to this start only. */
+  start({ server = this.#server, flags = [] }: StartOptions = {}): void {
     if (this.#child !== undefined) throw new Error(`Member ${this.name} is already running`)
-    const { program, first } = this.#server
+    const { program, first } = server
     if (first.includes(COMMAND) && !existsSync(COMMAND))
       throw new Error(`${COMMAND} does not exist: run npm run build first`)
-    const child = spawn(program, [...first, ...this.#args], {
+    const child = spawn(program, [...first, ...this.#args, ...flags], {
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     endWithParent(child)

@@ -8,23 +8,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '../../../client/index.js'
-import { checkRevisions } from '../../check/check-revisions.js'
-import { checkClientWatch } from '../../check/client-watch.js'
-import { checkRegisterSample } from '../../check/linearizability/register-sample.js'
-import { checkLocks } from '../../check/lock-rules.js'
 import type { Answer, Operation, Violation } from '../../check/operation.js'
-import { intentOf } from '../../check/recorder.js'
-import { checkWatch } from '../../check/watch-rules.js'
-import { forkRandom } from '../../sim/simulation/fork.js'
-import { NO_WORK } from '../../sim/workloads/table.js'
-import type { WorkPlan } from '../../sim/workloads/work-plan.js'
-import { startWorkloads, type Workloads } from '../../sim/workloads/workloads.js'
+import type { Workloads } from '../../sim/workloads/workloads.js'
 import { countBy, type RoundOptions, type RoundResult } from '../fault-rounds.js'
 import { ChangeObserver } from './change-observer.js'
 import { ChaosCluster } from './chaos-cluster.js'
 import { FaultDriver } from './fault-driver.js'
-import { checkLeaseExpirations } from './lease-expirations.js'
 import { withPeerCertificates } from './peer-certificates.js'
+import { CLIENTS, checkHistory, isAcknowledgedWrite, startRealWorkloads } from './real-workloads.js'
 
 /** Options for {@link runChaosRound}. */
 export interface ChaosOptions extends RoundOptions {
@@ -56,7 +47,6 @@ export interface ChaosResult extends RoundResult {
   readonly history: { readonly operations: readonly Operation[]; readonly material: unknown }
 }
 
-const CLIENTS = ['c1', 'c2', 'c3', 'c4', 'c5']
 const PROGRESS_MS = 5_000
 /** Time limit in milliseconds for each step of the recovery after the faults. */
 const SETTLE_TIMEOUT_MS = 45_000
@@ -87,17 +77,11 @@ class ChaosRound {
   }
 
   async run(): Promise<ChaosResult> {
-    const { seed } = this.#options
+    const { seed, stepsPerSecond = 60 } = this.#options
     const clients = new Map<string, Client>()
     for (const name of CLIENTS)
       clients.set(name, await this.#cluster.connect(name, { pipeline: 'off' }))
-    const environment = {
-      clock: { now: () => performance.now() },
-      log: { add: () => {} },
-      fork: (name: string) => forkRandom(seed, name),
-      process: (name: string) => ({ connect: () => clients.get(name)! }),
-    }
-    this.#workloads = startWorkloads(environment, createWorkPlan(this.#options))
+    this.#workloads = startRealWorkloads(seed, stepsPerSecond, (name) => clients.get(name)!)
     try {
       await this.#runFaults()
       await this.#settle()
@@ -207,65 +191,22 @@ class ChaosRound {
 
   #report(): ChaosResult {
     const { operations, material } = this.#workloads
-    const found: Violation[] = [
-      ...this.#driver.violations,
-      ...this.#violations,
-      ...material.violations,
-    ]
-    const storeHistory = this.#observer.storeHistory()
-    const leases = checkLeaseExpirations(material.leases, storeHistory, this.#observer.observedMs)
-    found.push(
-      ...leases.violations,
-      ...checkRevisions(operations, storeHistory),
-      ...checkRegisterSample(operations),
-      ...checkLocks(material.locks, operations, storeHistory),
-      ...material.watchTraces.flatMap((trace) => checkWatch(trace, storeHistory)),
-      ...[this.#observer.record(), ...material.clientWatches].flatMap((one) =>
-        checkClientWatch(one, storeHistory),
-      ),
+    const { violations, storeHistory, leasesExpired } = checkHistory(
+      operations,
+      material,
+      this.#observer,
     )
     return {
       seed: this.#options.seed,
       outcomes: countBy(operations.map(({ answer }) => describeOutcome(answer))),
       faults: this.#driver.counts,
       longestGapMs: longestGapMs(operations, this.#stoppedMs),
-      leasesExpired: leases.expired,
+      leasesExpired,
       revisions: storeHistory.revision,
-      violations: found,
+      violations: [...this.#driver.violations, ...this.#violations, ...violations],
       history: { operations, material: { ...material, storeHistory: storeHistory.events } },
     }
   }
-}
-
-/** All workloads except compaction, which could remove events before the observer reads them. */
-function createWorkPlan({ stepsPerSecond = 60 }: ChaosOptions): WorkPlan {
-  return {
-    clients: CLIENTS.length,
-    pipelineShare: 0,
-    sessionTtlSeconds: 5,
-    stepsPerSecond,
-    stepsUnderWayMax: 8,
-    operationsMax: 1_000_000,
-    weights: {
-      ...NO_WORK,
-      ...{ registers: 30, append: 20, transactions: 10 },
-      ...{ watch: 2, clientWatch: 3, lease: 8, mutex: 5, election: 2 },
-    },
-    keys: 6,
-    valueBytes: 0,
-    timeoutMsMin: 500,
-    timeoutMsMax: 3_000,
-    slowReaderMs: 20,
-    compactionIntervalMs: 60_000,
-    watchersMax: 3,
-    leaseTtlSecondsMin: 2,
-    leaseTtlSecondsMax: 5,
-    locks: 2,
-  }
-}
-
-function isAcknowledgedWrite({ call, answer }: Operation): boolean {
-  return answer?.kind === 'ok' && intentOf(call) === 'write'
 }
 
 function longestGapMs(operations: readonly Operation[], untilMs: number): number {
