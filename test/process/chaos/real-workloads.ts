@@ -41,7 +41,11 @@ export function checkHistory(
   material: Material,
   observer: ChangeObserver,
 ): { violations: Violation[]; storeHistory: StoreHistory; leasesExpired: number } {
-  const storeHistory = observer.storeHistory()
+  // The observer's watch does not show compactions.
+  const compacted = operations.flatMap(({ call }) =>
+    call.kind === 'compaction' ? [call.request.revision] : [],
+  )
+  const storeHistory = { ...observer.storeHistory(), compactRevision: Math.max(-1, ...compacted) }
   const leases = checkLeaseExpirations(material.leases, storeHistory, observer.observedMs)
   const violations = [
     ...material.violations,
