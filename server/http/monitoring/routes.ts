@@ -1,8 +1,9 @@
 /** The HTTP endpoints for monitoring a member. */
 
+import { readClusterVersion } from '../../api/downgrade.js'
 import type { Host } from '../../host/host.js'
 import type { Member } from '../../member/member.js'
-import { CLUSTER_VERSION, ETCD_VERSION, STORAGE_VERSION } from '../../version.js'
+import { ETCD_VERSION } from '../../version.js'
 import { JSON_HEADERS, send } from '../responses.js'
 import type { HttpRoute } from '../router.js'
 import { createDebugVarsRoute } from './debug-vars.js'
@@ -12,11 +13,10 @@ import { Probes } from './probes.js'
 import { createProfileRoutes } from './profiles.js'
 import type { Scraper } from './scraper.js'
 
-const VERSIONS = JSON.stringify({
-  etcdserver: ETCD_VERSION,
-  etcdcluster: CLUSTER_VERSION,
-  storage: STORAGE_VERSION,
-})
+function formatVersions(member: Member): string {
+  const version = readClusterVersion(member)
+  return JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: version, storage: version })
+}
 
 /** The monitoring routes of each kind of listener. */
 export interface MonitoringRoutes {
@@ -33,7 +33,7 @@ export function createMonitoringRoutes(member: Member, host: Host): MonitoringRo
   const version: HttpRoute = {
     path: '/version',
     method: 'GET',
-    handle: ({ response }) => send(response, 200, JSON_HEADERS, VERSIONS),
+    handle: ({ response }) => send(response, 200, JSON_HEADERS, formatVersions(member)),
   }
   let scraper: Promise<Scraper> | undefined
   const scrape: HttpRoute = {
