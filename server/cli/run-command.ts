@@ -8,6 +8,7 @@ import { addClientCommands, type Runner } from './client-commands.js'
 import { type CommandLine, readCommandLine } from './command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './global-options.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
+import { addToolCommands } from './tool-commands.js'
 
 /** Runs the command in `args`. Returns the exit code. */
 export async function runCommand(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -86,6 +87,7 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     })
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
+  addToolCommands(program, run)
   return program
 }
 

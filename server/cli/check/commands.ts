@@ -1,0 +1,37 @@
+/** Names, flags and help texts of `conclave check`. */
+
+import type { Command } from 'commander'
+import { valueFlag } from '../benchmark/flags.js'
+import type { Runner } from '../client-commands.js'
+import type { CheckFlags } from './check-load.js'
+
+/** Adds `check perf` and `check datascale` to the program. */
+export function addCheckCommands(program: Command, run: Runner): void {
+  const group = program
+    .command('check')
+    .usage('<command>')
+    .description('Check the cluster under load')
+    .helpCommand(false)
+  const add = (name: string, text: string) =>
+    group
+      .command(name)
+      .usage('[options]')
+      .description(text)
+      .argument('[words...]')
+      .addOption(valueFlag('load', 's|m|l|xl', 'Size of the load', 's'))
+      .addOption(
+        valueFlag('prefix', 'prefix', 'Prefix of the temporary keys', `/etcdctl-check-${name}/`),
+      )
+      .option('--auto-compact', 'Afterwards, remove the history of all keys')
+      .option('--auto-defrag', 'Afterwards, defragment the endpoints')
+  add('perf', 'Write for 60 seconds, and judge throughput and latency').action(
+    run<CheckFlags>(async (context, _, flags) =>
+      (await import('./perf.js')).checkPerf(context, flags),
+    ),
+  )
+  add('datascale', 'Write keys, and print the memory that the first endpoint needs').action(
+    run<CheckFlags>(async (context, _, flags) =>
+      (await import('./datascale.js')).checkDatascale(context, flags),
+    ),
+  )
+}

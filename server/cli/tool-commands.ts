@@ -1,0 +1,15 @@
+/** The group of commands that load, mirror or proxy a cluster. */
+
+import type { Command } from 'commander'
+import { addBenchmarkCommands } from './benchmark/commands.js'
+import { addCheckCommands } from './check/commands.js'
+import type { Runner } from './client-commands.js'
+import { addMirrorCommand } from './mirror/commands.js'
+
+/** Adds the commands to the program. Their code loads when they run. */
+export function addToolCommands(program: Command, run: Runner): void {
+  program.commandsGroup('Tools:')
+  addBenchmarkCommands(program, run)
+  addCheckCommands(program, run)
+  addMirrorCommand(program, run)
+}
