@@ -77,6 +77,20 @@ test('a member defragments at its start if the free space has reached the thresh
   expect(statSync(path).size).toBeLessThan(MIB)
 })
 
+test('a copy that cannot be written is reported and removed', async () => {
+  for (let i = 0; i < 20; i++) await client.kv.put(`limit/${i}`, Buffer.alloc(MIB, i))
+  const hash = await member.hashKv()
+  await member.end('SIGTERM')
+  const command = [process.execPath, COMMAND, 'defrag', '--data-dir', member.dataDir]
+  const limited = ['-c', 'ulimit -f 8000; exec "$@"', 'sh', ...command]
+  const { status, stderr } = spawnSync('sh', limited, { encoding: 'utf8' })
+  expect(stderr).toMatch(/Error: Could not defragment .* No data is lost.*\n$/)
+  expect(status).toBe(1)
+  expect(existsSync(`${path}.defrag`)).toBe(false)
+  await restart()
+  expect(await member.hashKv()).toBe(hash)
+})
+
 test('a member that is killed while it copies keeps its data, and removes the copy', async () => {
   for (let i = 0; i < 30; i++) await client.kv.put(`large/${i}`, Buffer.alloc(MIB, i))
   const hash = await member.hashKv()

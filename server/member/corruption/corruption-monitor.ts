@@ -1,5 +1,6 @@
 /** The leader's corruption checks: periodic, and after compactions. They raise CORRUPT alarms. */
 
+import { setMaxListeners } from 'node:events'
 import type { Timer } from '../../../client/host/clock.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import type { MemberComponents } from '../components.js'
@@ -15,6 +16,8 @@ export class CorruptionMonitor {
 
   constructor(components: MemberComponents) {
     this.#components = components
+    // Each check adds a listener for each peer. Node would warn about more than ten.
+    setMaxListeners(0, this.#stopping.signal)
   }
 
   /** Starts a timer for each enabled check. */
