@@ -3,14 +3,19 @@
 import type { ServiceTable } from '../../client/host/service.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { Maintenance } from '../../client/wire/methods.js'
+import { RpcError, Status } from '../../client/wire/status.js'
 import type { Member } from '../member/member.js'
+import { DefragmentationError } from '../storage/defragmentable-database.js'
 import { createCheckedUnaryRoute } from './checked-routes.js'
 
 /** Creates the routes for Defragment, Hash and HashKV. */
 export function createDatabaseMaintenanceRoutes(member: Member): ServiceTable {
   return [
     createCheckedUnaryRoute(member, Maintenance.defragment, async () => {
-      await withStateErrors(member, member.database.defragment())
+      await withStateErrors(member, member.database.defragment()).catch((error: unknown) => {
+        if (!(error instanceof DefragmentationError)) throw error
+        throw new RpcError(Status.FAILED_PRECONDITION, error.message)
+      })
       // The response has no header, as in etcd.
       return {}
     }),

@@ -125,8 +125,13 @@ export class LmdbDatabases implements Databases {
     await this.remove(draft)
     // LMDB would sync once for each table, and block the event loop meanwhile.
     const environment = await this.#openEnvironment(draft, tables, { noSync: true })
-    const database = new LmdbDatabase({ path: draft }, environment, tables, () => {})
-    await database.close()
+    try {
+      await new LmdbDatabase({ path: draft }, environment, tables, () => {}).close()
+    } catch (error) {
+      await environment.close()
+      await this.remove(draft)
+      throw error
+    }
     await syncPath(draft)
     await move(draft, path)
   }
