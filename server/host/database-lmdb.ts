@@ -24,6 +24,7 @@ import type {
 import { assertKey, KEY_BYTES_MAX } from './database-key.js'
 import { checkDatabase } from './database-lmdb-check.js'
 import { withPooledValues } from './database-lmdb-scan.js'
+import { shrinkUnlinkedFile } from './database-lmdb-shrink.js'
 
 /** Options for {@link LmdbDatabases}. */
 export interface LmdbDatabasesOptions {
@@ -50,6 +51,8 @@ interface OpenFile {
    * long. LMDB would do that on the event loop, so this handle is closed after LMDB's.
    */
   lastHandle?: FileHandle
+  /** Whether the replacement is durable, so that no crash can bring this file back. */
+  isObsolete?: boolean
 }
 
 /**
@@ -105,7 +108,7 @@ export class LmdbDatabases implements Databases {
 
   async #replaceOpen(moved: OpenFile, replaced: OpenFile): Promise<void> {
     const [from, to] = [moved.path, replaced.path]
-    replaced.lastHandle = await openFile(to, 'r')
+    replaced.lastHandle = await openFile(to, 'r+')
     // If root runs a command on a member's directory, the member must still own its files.
     if (process.geteuid?.() === 0) {
       const { uid, gid } = await replaced.lastHandle.stat()
@@ -117,6 +120,7 @@ export class LmdbDatabases implements Databases {
     this.#open.delete(from)
     await rename(toLockFilePath(from), toLockFilePath(to))
     await syncPath(dirname(to))
+    replaced.isObsolete = true
   }
 
   /** Creates a file under a temporary name, so that a crash leaves no incomplete database. */
@@ -270,8 +274,11 @@ class LmdbDatabase implements Database {
     if (this.#isClosed) return
     this.#isClosed = true
     for (const snapshot of this.#snapshots) snapshot.close()
+    const { lastHandle, isObsolete } = this.#file
+    // After a failure, closing frees the rest of the file.
+    if (lastHandle && isObsolete) await shrinkUnlinkedFile(lastHandle).catch(() => {})
     await this.#root.close()
-    await this.#file.lastHandle?.close()
+    await lastHandle?.close()
     this.#onClosed()
   }
 

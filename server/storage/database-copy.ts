@@ -8,8 +8,9 @@
 import type { Database, DatabaseWrite } from '../host/database.js'
 import type { TableScan } from './table-scan.js'
 
-/** Number of slices that may wait for the disk. They share one sync. */
-const PENDING_SLICES_MAX = 12
+/** Upper bounds on the slices that wait for the disk. A large sync would delay those of the log. */
+const PENDING_SLICES_MAX = 64
+const PENDING_BYTES_MAX = 4 * 2 ** 20
 
 /** The scan must copy this many bytes for each byte written to the source, so that it ends. */
 const SCAN_BYTES_PER_WRITTEN_BYTE = 2
@@ -23,7 +24,8 @@ export class DatabaseCopy {
   readonly #target: Database
   /** Resolves when all writes to the target so far have succeeded or failed. */
   #written: Promise<unknown> = Promise.resolve()
-  readonly #pendingSlices: Promise<unknown>[] = []
+  readonly #pendingSlices: { written: Promise<unknown>; bytes: number }[] = []
+  #pendingBytes = 0
   #failure: { readonly error: unknown } | undefined
   #lagBytes = 0
 
@@ -41,10 +43,19 @@ export class DatabaseCopy {
   /** Copies the next slice. Rejects if a write to the target has failed. */
   async copySlice(): Promise<void> {
     const slice = this.#scan.readSlice()
-    this.#lagBytes = Math.max(0, this.#lagBytes - countBytes(slice))
+    const bytes = countBytes(slice)
+    this.#lagBytes = Math.max(0, this.#lagBytes - bytes)
     this.#write(slice.map(({ table, key, value }) => ({ table, key, value, isAppend: true })))
-    this.#pendingSlices.push(this.#written)
-    if (this.#pendingSlices.length >= PENDING_SLICES_MAX) await this.#pendingSlices.shift()
+    this.#pendingSlices.push({ written: this.#written, bytes })
+    this.#pendingBytes += bytes
+    while (
+      this.#pendingSlices.length > PENDING_SLICES_MAX ||
+      this.#pendingBytes > PENDING_BYTES_MAX
+    ) {
+      const oldest = this.#pendingSlices.shift()!
+      await oldest.written
+      this.#pendingBytes -= oldest.bytes
+    }
     if (this.#failure) throw this.#failure.error
   }
 

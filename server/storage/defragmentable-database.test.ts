@@ -1,6 +1,6 @@
 /** Defragmentation beside writes, snapshots and `close`, and with a fault at each step. */
 
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { linkSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
@@ -177,6 +177,19 @@ test('the file shrinks, and values that were read from the old one stay valid', 
   expect(statSync(path).size).toBeLessThan(1e6)
   expect(readdirSync(directory).sort()).toEqual(['db', 'db-lock'])
   for (const bytes of read) expect(value.equals(bytes)).toBe(true)
+  await database.close()
+})
+
+test.each(['hard link', 'snapshot'])('a large old file stays whole for a %s', async (user) => {
+  const database = await open(new LmdbDatabases())
+  const value = Buffer.alloc(20e6, 7)
+  await database.write([{ table: 'kv', key: 'a', value }])
+  const snapshot = user === 'snapshot' ? database.snapshot() : undefined
+  if (!snapshot) linkSync(path, `${path}.link`)
+  await database.defragment()
+  const old = snapshot ?? (await new LmdbDatabases().open(`${path}.link`, TABLES))
+  expect(value.equals(old.get('kv', 'a')!)).toBe(true)
+  await old.close()
   await database.close()
 })
 

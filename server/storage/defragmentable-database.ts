@@ -26,7 +26,7 @@ export interface DefragmentableDatabaseOptions {
   readonly databases: Databases
   readonly clock: Clock
   readonly path: string
-  /** Number of records that are copied in one turn of the event loop. */
+  /** Upper bound on the records that are copied in one turn of the event loop. */
   readonly sliceRecords: number
 }
 

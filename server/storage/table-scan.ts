@@ -2,8 +2,9 @@
 
 import type { DatabaseReader } from '../host/database.js'
 
-/** A slice ends once it has this many bytes. */
-const SLICE_BYTES = 2 ** 20
+/** Upper bounds on a slice. They are low because a write takes several turns, each with a slice. */
+const SLICE_BYTES = 128 * 1024
+const SLICE_RECORDS_MAX = 250
 
 /** A record of a database. */
 export interface TableRecord {
@@ -23,7 +24,7 @@ export class TableScan {
   constructor(reader: DatabaseReader, tables: readonly string[], sliceRecords: number) {
     this.#reader = reader
     this.#tables = [...tables]
-    this.#sliceRecords = sliceRecords
+    this.#sliceRecords = Math.min(sliceRecords, SLICE_RECORDS_MAX)
   }
 
   get isDone(): boolean {

@@ -135,6 +135,16 @@ describe('the initial check', () => {
     await expect(sim.boot(bad)).rejects.toThrow('This member is corrupt')
   })
 
+  test('starts a member that has missed a compaction', async () => {
+    const { leader, other } = await start(3, { initialCorruptCheck: true })
+    const { header } = await sim.put(leader, 'a', 'new')
+    await sim.run(500)
+    await sim.kill(other)
+    await compact(leader, header!.revision)
+    await sim.boot(other)
+    expect(await sim.get(other, 'a')).toBe('new')
+  })
+
   test('starts an intact member beside a corrupt one only if a majority agrees', async () => {
     const { leader, bad, other } = await start(3, {})
     await restartWith(bad, changeValue)
