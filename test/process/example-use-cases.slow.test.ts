@@ -1,0 +1,49 @@
+/** Runs the examples of the pages in docs/use-cases that have no test file of their own. */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, jest, test } from '@jest/globals'
+import { runProgram } from './run-program.js'
+
+jest.setTimeout(90_000)
+
+async function runExample(name: string): Promise<string> {
+  const { stdout, stderr, code } = await runProgram('dist/examples/main.js', [name], {
+    CONCLAVE_ENDPOINTS: '',
+  })
+  expect({ stderr, code }).toEqual({ stderr: '', code: 0 })
+  return stdout
+}
+
+test('each use case has a page and an example of the same name', async () => {
+  const names = (await runExample('--help')).split(/[,\s]+/)
+  const pages = readdirSync('docs/use-cases').filter((page) => page !== 'README.md')
+  expect(pages).toHaveLength(9)
+  for (const name of pages.map((page) => page.replace('.md', ''))) {
+    expect(names).toContain(name)
+    expect(readFileSync(`docs/use-cases/${name}.md`, 'utf8')).toContain(`example -- ${name}\n`)
+  }
+  expect(names).toEqual(expect.arrayContaining(['registry', 'leader', 'cron']))
+})
+
+test('requests follow the weights, and avoid a killed server after a few failures', async () => {
+  const output = await runExample('load-balancing')
+  expect(output).toContain('60 requests served: ann 30, bob 20, cid 10; 0 retried')
+  expect(output).toMatch(/killed.*\n60 requests served: bob \d+, cid \d+; \d retried/)
+})
+
+test('a restarted subscriber receives the messages that it missed, in order', async () => {
+  expect(await runExample('publish-and-subscribe')).toMatch(
+    /is killed.*billing received 1 2 3 4 5 6\nshipping received 1 2 3 4 5 6\n$/s,
+  )
+})
+
+test('no worker starts before the barrier opens, and the coordinator waits for all', async () => {
+  expect(await runExample('notification-and-coordination')).toMatch(
+    /is killed.*finished:\n( {2}\w+ imported for Monday\n){3}$/s,
+  )
+})
+
+test('the monitor notices a process that shuts down and one that is killed', async () => {
+  const output = await runExample('who-is-alive')
+  expect(output.match(/(?<=Alive: ).*/g)).toEqual(['ann, bob, cid', 'bob, cid', 'cid'])
+})
