@@ -12,6 +12,7 @@ import { InProcessTransport } from '../client/host/transport-inprocess.js'
 import { createClientServices } from './api/services.js'
 import { createPeerService } from './cluster/peer-service.js'
 import { ConfigError, type MemberOptions, resolveConfig } from './config.js'
+import type { Application } from './host/application.js'
 import type { Host } from './host/host.js'
 import { createNodeHost } from './host/host-node.js'
 import type { InProcessNetwork } from './host/network-inprocess.js'
@@ -46,7 +47,8 @@ export interface ServerOptions extends MemberOptions {
   readonly lockWaitMs?: number
 }
 
-const OPTION_TYPES: OptionTypes<ServerOptions> = {
+/** The type of each option. */
+export const OPTION_TYPES: OptionTypes<ServerOptions> = {
   ...SHARED_OPTION_TYPES,
   name: 'string',
   dataDir: 'string',
@@ -123,6 +125,17 @@ export async function startServerAfter(
   options: ServerOptions,
   beforeOpen: () => Promise<void>,
 ): Promise<Server> {
+  return (await startMember(options, { beforeOpen })).server
+}
+
+/**
+ * Starts a server like {@link startServerAfter}, and also returns its member. With `application`,
+ * the member is a replica of that state machine.
+ */
+export async function startMember(
+  options: ServerOptions,
+  { beforeOpen, application }: { beforeOpen?: () => Promise<void>; application?: Application },
+): Promise<{ server: Server; member: Member }> {
   checkOptionTypes(options, OPTION_TYPES)
   const config = resolveConfig(options)
   const tlsConfig = resolveTlsConfig(options, config)
@@ -149,12 +162,12 @@ export async function startServerAfter(
   const onDirectoryLocked = async (): Promise<void> => {
     tls = await loadMemberTls(host, config, tlsConfig)
     await listeners.listen(tls)
-    await beforeOpen()
+    await beforeOpen?.()
   }
   let member: Member | undefined
   try {
     member = await retryWhileLocked(host, lockWaitMs, () =>
-      Member.open(host, config, { onDirectoryLocked }),
+      Member.open({ ...host, application }, config, { onDirectoryLocked }),
     )
     fatalErrorHandler.attach(member)
     const { authentication } = member
@@ -164,7 +177,7 @@ export async function startServerAfter(
         .ready()
         .then(() => warnAboutExposure(host.log, config, tlsConfig, authentication.isEnabled))
         .catch(() => {})
-    return new RunningServer(host, member, fatalErrorHandler, listeners)
+    return { server: new RunningServer(host, member, fatalErrorHandler, listeners), member }
   } catch (error) {
     await member?.stop().catch(() => {})
     await listeners.close()

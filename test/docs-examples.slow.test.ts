@@ -64,6 +64,7 @@ const documents = [
   'docs/lock-service.md',
   'docs/client.md',
   'docs/embedding.md',
+  'docs/raft.md',
   'docs/migrating.md',
   ...readdirSync(join(root, 'docs/recipes')).map((name) => `docs/recipes/${name}`),
 ]

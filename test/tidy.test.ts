@@ -29,6 +29,7 @@ const SERVER_SIDE = [
   'server/http',
   'server/start-server.ts',
   'server/start-cluster.ts',
+  'server/replica',
   'server/testing',
   'server/index.ts',
   'server/proxy',

@@ -4,6 +4,7 @@ import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import type { Random } from '../../client/host/random.js'
 import type { Transport } from '../../client/host/transport.js'
+import type { Application } from './application.js'
 import type { AuditFile } from './audit-file.js'
 import type { Databases } from './database.js'
 import type { Disk } from './disk.js'
@@ -25,6 +26,8 @@ export interface Host {
   readonly listener: Listener
   readonly log: Log
   readonly passwords: Passwords
+  /** The state machine of a replica. If omitted, the member is a key-value server. */
+  readonly application?: Application | undefined
   /** If omitted, a member measures no durations. */
   readonly meters?: Meters
   /** If omitted, a member keeps no audit log. @throws {ConfigError} */

@@ -203,6 +203,8 @@ async function openBackendAndMachine({
       backend,
       clock,
       quotaBytes,
+      application: host.application,
+      snapshotCount: config.snapshotCount,
       leaseCheckpointIntervalMs: tuning.leaseCheckpointIntervalMs,
       sliceRecords: tuning.sliceRecords,
       log,

@@ -24,6 +24,11 @@ export interface BatchResponse {
   readonly answers: readonly Uint8Array[]
 }
 
+/** Response to the command of an application. */
+export interface ApplicationResponse {
+  readonly outcome: unknown
+}
+
 /**
  * The response to a command. Its header contains only the revision. Responses to membership changes
  * have no header.
@@ -40,6 +45,7 @@ export type ApplyResponse =
   | Init<MembershipResponse>
   | AuthCommandResponse
   | BatchResponse
+  | ApplicationResponse
 
 /** The outcome of a command. All members reject the same commands. */
 export type ApplyResult =

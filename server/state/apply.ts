@@ -14,6 +14,7 @@ import {
 } from '../../client/wire/generated/rpc.js'
 import type { Steps } from '../mvcc/steps.js'
 import type { Alarms } from './alarms.js'
+import type { ApplicationState } from './application-state.js'
 import type { ApplyResponse } from './applied.js'
 import type { AppliedState } from './applied-state.js'
 import { applyAuth } from './apply-auth.js'
@@ -32,6 +33,7 @@ export interface ReplicatedState extends KvState {
   readonly members: Members
   readonly alarms: Alarms
   readonly auth: AuthStore
+  readonly application?: ApplicationState | undefined
   /** Receives each write. Not replicated. */
   readonly writeObserver?: WriteObserver | undefined
 }
@@ -80,6 +82,8 @@ export function* runCommand(
     applied.setClusterVersion(command.clusterVersion.version)
     return {}
   }
+  if (command.application && state.application)
+    return { outcome: yield* state.application.apply(command.application.data, index) }
   throw new Error('Unknown command in the log: was it written by a newer version?')
 }
 

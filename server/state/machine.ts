@@ -33,6 +33,7 @@ import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { Store } from '../mvcc/store.js'
 import type { Backend } from '../storage/backend.js'
 import { Alarms } from './alarms.js'
+import { ApplicationState, type ApplicationStateOptions } from './application-state.js'
 import type { AppliedEntry, ApplyResult } from './applied.js'
 import { AppliedState } from './applied-state.js'
 import { isClientWrite, needsSpace, runCommand } from './apply.js'
@@ -56,8 +57,7 @@ export type { AppliedEntry, ApplyResponse, ApplyResult } from './applied.js'
 const COMMAND_DEPTH = -1
 
 /** Options for {@link StateMachine}. */
-export interface StateMachineOptions {
-  readonly backend: Backend
+export interface StateMachineOptions extends ApplicationStateOptions {
   /** Clock for background work and lease deadlines. It does not affect how entries are applied. */
   readonly clock: Clock
   /**
@@ -97,14 +97,17 @@ export class StateMachine {
   readonly alarms: Alarms
   readonly auth: AuthStore
   readonly quota: Quota
+  /** Undefined on a key-value server. */
+  readonly application: ApplicationState | undefined
   writeObserver: WriteObserver | undefined
   readonly #applied: AppliedState
   readonly #backend: Backend
   readonly #log: Log
 
-  private constructor(options: StateMachineOptions, store: Store) {
+  private constructor(options: StateMachineOptions, store: Store, application?: ApplicationState) {
     const { backend, clock, leaseCheckpointIntervalMs } = options
     this.store = store
+    this.application = application
     this.#backend = backend
     this.#log = options.log ?? silentLog
     this.#applied = new AppliedState(backend)
@@ -121,7 +124,9 @@ export class StateMachine {
   /** Loads the state from the backend, on start and after a snapshot has been installed. */
   static async open(options: StateMachineOptions): Promise<StateMachine> {
     const { backend, clock, sliceRecords, onFatal } = options
-    return new StateMachine(options, await Store.open(backend, { clock, sliceRecords, onFatal }))
+    const application = ApplicationState.open(options)
+    const store = await Store.open(backend, { clock, sliceRecords, onFatal })
+    return new StateMachine(options, store, application)
   }
 
   /** Index of the last applied entry; 0 before the first. */

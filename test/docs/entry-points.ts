@@ -8,6 +8,7 @@ export const ENTRY_POINTS: Readonly<Record<string, string>> = {
   conclave: 'client/index.ts',
   'conclave/recipes': 'recipes/index.ts',
   'conclave/server': 'server/index.ts',
+  'conclave/raft': 'server/replica/index.ts',
   'conclave/testing': 'server/testing/index.ts',
   'conclave/grpc': 'recipes/host/grpc-resolver.ts',
   'conclave/undici': 'recipes/host/undici-dispatcher.ts',

@@ -35,6 +35,7 @@ const STAND_INS: Readonly<Record<string, string>> = {
   conclave: 'test/docs/conclave.ts',
   'conclave/recipes': 'recipes/index.ts',
   'conclave/server': 'test/docs/server.ts',
+  'conclave/raft': 'server/replica/index.ts',
   'conclave/testing': 'server/testing/index.ts',
   'conclave/grpc': 'recipes/host/grpc-resolver.ts',
   'conclave/undici': 'recipes/host/undici-dispatcher.ts',

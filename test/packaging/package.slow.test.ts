@@ -65,6 +65,7 @@ describe('the package', () => {
       '.',
       './recipes',
       './server',
+      './raft',
       './testing',
       './grpc',
       './undici',

@@ -71,6 +71,7 @@ import { type Client, ConclaveError, connect, type WatchEvent } from 'conclave'
 import { type ConclaveResolver, registerConclaveResolver } from 'conclave/grpc'
 import { distribute, scheduleOn } from 'conclave/node-cron'
 import { instrument } from 'conclave/opentelemetry'
+import { startReplica } from 'conclave/raft'
 import { Election, Mutex, Registry, Session } from 'conclave/recipes'
 import { startCluster } from 'conclave/server'
 import { startTestCluster } from 'conclave/testing'
@@ -97,6 +98,11 @@ export async function use(): Promise<string | undefined> {
     await request('http://orders.conclave/', { dispatcher: registryDispatcher(registry) })
     distribute(client, { prefix: 'jobs' })
     await scheduleOn(client, '@daily', () => {}, { name: 'report' }).destroy()
+    const machine = { apply: (text: string) => text.length, snapshot: () => 0, restore: () => {} }
+    await using replica = await startReplica(machine, { name: 'a', initialCluster: {} })
+    void (await replica.propose('a')).toFixed()
+    // @ts-expect-error commands have the type that apply accepts.
+    await replica.propose(1)
     // @ts-expect-error keys are text or bytes. Without working types, everything would be 'any'.
     await client.kv.get(1)
     return (await client.kv.get('a'))?.text()

@@ -47,6 +47,7 @@ describe('the type declarations', () => {
         '.',
         './recipes',
         './server',
+        './raft',
         './testing',
         './grpc',
         './undici',

@@ -82,6 +82,7 @@ export interface Command {
   clusterVersion: ClusterVersion | undefined
   pipeline: PipelineBatch | undefined
   auth: AuthCommand | undefined
+  application: ApplicationCommand | undefined
 }
 /** Codec for `conclavepb.Command`. */
 export const Command: Codec<Command> = {
@@ -106,6 +107,7 @@ export const Command: Codec<Command> = {
       clusterVersion: init.clusterVersion && ClusterVersion.create(init.clusterVersion),
       pipeline: init.pipeline && PipelineBatch.create(init.pipeline),
       auth: init.auth && AuthCommand.create(init.auth),
+      application: init.application && ApplicationCommand.create(init.application),
     }
   },
   encode(message: Init<Command>, w: Writer = Writer.create()): Writer {
@@ -136,6 +138,8 @@ export const Command: Codec<Command> = {
     if (message.pipeline !== undefined)
       PipelineBatch.encode(message.pipeline, w.uint32(162).fork()).ldelim()
     if (message.auth !== undefined) AuthCommand.encode(message.auth, w.uint32(170).fork()).ldelim()
+    if (message.application !== undefined)
+      ApplicationCommand.encode(message.application, w.uint32(178).fork()).ldelim()
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: Command): Command {
@@ -162,6 +166,7 @@ export const Command: Codec<Command> = {
         clusterVersion: undefined,
         pipeline: undefined,
         auth: undefined,
+        application: undefined,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -196,6 +201,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.put = PutRequest.decode(reader, reader.size(), depth + 1, message.put)
             break
           case 90:
@@ -210,6 +216,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.deleteRange = DeleteRangeRequest.decode(
               reader,
               reader.size(),
@@ -229,6 +236,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.txn = TxnRequest.decode(reader, reader.size(), depth + 1, message.txn)
             break
           case 106:
@@ -243,6 +251,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.compaction = CompactionRequest.decode(
               reader,
               reader.size(),
@@ -262,6 +271,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.leaseGrant = LeaseGrantRequest.decode(
               reader,
               reader.size(),
@@ -281,6 +291,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.leaseRevoke = LeaseRevoke.decode(
               reader,
               reader.size(),
@@ -300,6 +311,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.leaseCheckpoint = LeaseCheckpointRequest.decode(
               reader,
               reader.size(),
@@ -319,6 +331,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.alarm = AlarmRequest.decode(reader, reader.size(), depth + 1, message.alarm)
             break
           case 146:
@@ -333,6 +346,7 @@ export const Command: Codec<Command> = {
             message.clusterVersion = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.memberAttributes = MemberAttributes.decode(
               reader,
               reader.size(),
@@ -352,6 +366,7 @@ export const Command: Codec<Command> = {
             message.memberAttributes = undefined
             message.pipeline = undefined
             message.auth = undefined
+            message.application = undefined
             message.clusterVersion = ClusterVersion.decode(
               reader,
               reader.size(),
@@ -371,6 +386,7 @@ export const Command: Codec<Command> = {
             message.memberAttributes = undefined
             message.clusterVersion = undefined
             message.auth = undefined
+            message.application = undefined
             message.pipeline = PipelineBatch.decode(
               reader,
               reader.size(),
@@ -390,7 +406,28 @@ export const Command: Codec<Command> = {
             message.memberAttributes = undefined
             message.clusterVersion = undefined
             message.pipeline = undefined
+            message.application = undefined
             message.auth = AuthCommand.decode(reader, reader.size(), depth + 1, message.auth)
+            break
+          case 178:
+            message.put = undefined
+            message.deleteRange = undefined
+            message.txn = undefined
+            message.compaction = undefined
+            message.leaseGrant = undefined
+            message.leaseRevoke = undefined
+            message.leaseCheckpoint = undefined
+            message.alarm = undefined
+            message.memberAttributes = undefined
+            message.clusterVersion = undefined
+            message.pipeline = undefined
+            message.auth = undefined
+            message.application = ApplicationCommand.decode(
+              reader,
+              reader.size(),
+              depth + 1,
+              message.application,
+            )
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -401,6 +438,54 @@ export const Command: Codec<Command> = {
       return message
     } catch (error) {
       throw invalid('conclavepb.Command', error)
+    }
+  },
+}
+
+/** A command for the state machine of a program that uses conclave/raft. Servers never propose one. */
+export interface ApplicationCommand {
+  data: Uint8Array
+}
+/** Codec for `conclavepb.ApplicationCommand`. */
+export const ApplicationCommand: Codec<ApplicationCommand> = {
+  name: 'conclavepb.ApplicationCommand',
+  create(init: Init<ApplicationCommand> = {}): ApplicationCommand {
+    return {
+      data: init.data ?? NO_BYTES,
+    }
+  },
+  encode(message: Init<ApplicationCommand>, w: Writer = Writer.create()): Writer {
+    if (message.data?.length) w.uint32(10).bytes(message.data)
+    return w
+  },
+  decode(
+    source: Reader | Uint8Array,
+    length?: number,
+    depth = 0,
+    into?: ApplicationCommand,
+  ): ApplicationCommand {
+    const reader = openReader(source, depth, 'conclavepb.ApplicationCommand')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: ApplicationCommand = into ?? {
+        data: NO_BYTES,
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 10:
+            message.data = reader.bytes()
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('conclavepb.ApplicationCommand', error)
     }
   },
 }

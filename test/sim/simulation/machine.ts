@@ -4,6 +4,7 @@
  */
 
 import { type MemberOptions, resolveConfig } from '../../../server/config.js'
+import type { Application } from '../../../server/host/application.js'
 import { MemoryDatabases } from '../../../server/host/database-memory.js'
 import type { Member, MemberHooks } from '../../../server/member/member.js'
 import type { MemberObserver } from '../../../server/member/observer.js'
@@ -30,6 +31,8 @@ export class Machine {
   readonly device: Device
   /** Decides which database commits fail. Default: none. */
   commitFaults: CommitFaults = () => undefined
+  /** The state machine that the next process replicates. Default: it is a key-value server. */
+  application: Application | undefined
   readonly #simulation: Simulation
   readonly #random: SeededRandom
   readonly #isFounder: boolean
@@ -115,6 +118,7 @@ export class Machine {
       databases: withCommitFaults(this.#databases, () => this.commitFaults()),
       log: this.#simulation.log,
       hooks: this.#hooks(),
+      application: this.application,
       onEnded: (reason) => {
         this.#databases.crash(this.#random.between(0, SURVIVORS_MAX))
         this.#failure = reason

@@ -36,6 +36,7 @@ export interface MemberProcessDependencies {
   readonly databases: Databases
   readonly log: EventLog
   readonly hooks: MemberHooks
+  readonly application: Host['application']
   /** Called once when the process has ended. `reason` is set if it failed or could not start. */
   readonly onEnded: (reason: Error | undefined) => void
 }
@@ -123,6 +124,7 @@ export class MemberProcess {
       listener: node,
       log: createProcessLog(log, name, clock),
       passwords: fastPasswords,
+      application: this.#deps.application,
       exit: (reason) => this.fail(reason),
     }
     const member = await Member.open(host, config, this.#deps.hooks)
