@@ -3,16 +3,13 @@
  *
  * The first signal stops all members gracefully, and the second one kills them. Members also stop
  * if this process is killed. If a member exits by itself, the others keep running.
+ * `conclave proc run` stops and starts single members.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import pRetry from 'p-retry'
-import { nodeClock } from '../../client/host/clock-node.js'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { isPortFree } from '../host/free-port.js'
-import { createShutdownSignal, waitForAnyAbort } from './interruption.js'
 import {
   createLocalMembers,
   findDataConflict,
@@ -20,6 +17,11 @@ import {
   type LocalClusterOptions,
   type LocalMember,
 } from './local-cluster.js'
+import { DEFAULT_CONTROL_PORT, listenForControl } from './proc/control.js'
+import { readControlPort } from './proc/proc-options.js'
+import { ProcessManager, STOP_TIMEOUT_MS } from './proc/process-manager.js'
+import { CONCLAVE_ARGV } from './proc/resolve-command.js'
+import { createUpLog } from './up-log.js'
 
 /** Options for {@link upCommand}. */
 export interface UpOptions extends LocalClusterOptions {
@@ -31,11 +33,8 @@ export interface UpOptions extends LocalClusterOptions {
   readonly autoCompactionRetention?: string
 }
 
-const MEMBER_SCRIPT = fileURLToPath(new URL('up-member.js', import.meta.url))
 const READY_POLL_INTERVAL_MS = 100
 const READY_TIMEOUT_MS = 30_000
-/** A member that has not stopped after this time is killed. */
-const STOP_TIMEOUT_MS = 10_000
 
 /** Runs the cluster until a signal arrives. Resolves with the exit code. */
 export async function upCommand(options: UpOptions): Promise<number> {
@@ -45,26 +44,41 @@ export async function upCommand(options: UpOptions): Promise<number> {
     process.stderr.write(`conclave: ${problem}\n`)
     return 1
   }
-  const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',')
-  const processes = members.map(
-    (member) => new MemberProcess(member.name, createArguments(member, cluster, options)),
-  )
-  const signal = waitForAnyAbort(createShutdownSignal()).then(() => 'signal' as const)
-  // When this process exits, members are still running only after a second signal or a crash.
-  process.once('exit', () => {
-    for (const each of processes) each.kill()
+  const manager = createManager(members, options)
+  // A cluster on other ports leaves the default control port to the default cluster.
+  const controlPort =
+    readControlPort(process.env) ?? (options.port === undefined ? DEFAULT_CONTROL_PORT : 0)
+  const control = await listenForControl(manager, controlPort)
+  const ready = waitForLeader(members, manager.stopping).then((leader) => {
+    if (leader === undefined) return
+    printReady(members, leader, options.dataDir)
+    const flag = control.port === DEFAULT_CONTROL_PORT ? '' : ` -p ${control.port}`
+    // Scripts read the lines on stdout.
+    process.stderr.write(`       conclave proc${flag} run stop ${leader}\n`)
   })
-  const allEnded = Promise.all(processes.map(({ ended }) => ended)).then(() => 'ended' as const)
-  const stopping = new AbortController()
-  const ready = waitForLeader(members, stopping.signal).then((leader) => {
-    if (leader !== undefined) printReady(members, leader, options.dataDir)
-  })
-  const reason = await Promise.race([signal, allEnded])
-  stopping.abort()
-  await Promise.all(processes.map((each) => each.stop()))
+  const { wasSignalled, exits } = await manager.run()
+  control.close()
   await ready
-  if (reason === 'signal') process.stdout.write('stopped\n')
-  return reason === 'signal' && processes.every((each) => each.hasStoppedCleanly) ? 0 : 1
+  if (wasSignalled) process.stdout.write('stopped\n')
+  return wasSignalled && exits.every(({ status }) => status === 0) ? 0 : 1
+}
+
+function createManager(members: readonly LocalMember[], options: UpOptions): ProcessManager {
+  const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',')
+  const specs = members.map((member) => ({
+    name: member.name,
+    argv: [...CONCLAVE_ARGV, 'server', ...createArguments(member, cluster, options)],
+    port: Number(new URL(member.clientUrl).port),
+    readyUrl: `${member.clientUrl}/health`,
+  }))
+  return new ProcessManager(specs, {
+    log: createUpLog(process.stderr),
+    stopTimeoutMs: STOP_TIMEOUT_MS,
+    stopSignal: 'SIGTERM',
+    choosePolicy: () => 'keep',
+    // The user may want to start a stopped member again.
+    endsWhenIdle: (exits) => !exits.some(({ wasRequested }) => wasRequested),
+  })
 }
 
 /** Returns the reason why the cluster cannot start, or undefined if it can. Writes no data. */
@@ -149,52 +163,5 @@ async function waitForLeader(
     return undefined
   } finally {
     for (const channel of channels) channel.close()
-  }
-}
-
-/**
- * A `conclave server` process. Its stderr is printed with the member's name in front of each line.
- */
-class MemberProcess {
-  readonly ended: Promise<void>
-  readonly #child: ChildProcess
-  #isStopping = false
-  hasStoppedCleanly = false
-
-  constructor(name: string, args: readonly string[]) {
-    this.#child = spawn(process.execPath, [MEMBER_SCRIPT, 'server', ...args], {
-      stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
-      // In its own process group, a member does not receive the terminal's Ctrl-C.
-      detached: true,
-    })
-    let rest = ''
-    this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      const lines = (rest + text).split('\n')
-      rest = lines.pop() ?? ''
-      for (const line of lines) process.stderr.write(`${name} | ${line}\n`)
-    })
-    this.ended = new Promise((resolve) => {
-      this.#child.once('exit', (code, signal) => {
-        this.hasStoppedCleanly = code === 0
-        if (!this.#isStopping)
-          process.stderr.write(`${name} | exited (${signal ?? `exit code ${code}`})\n`)
-        resolve()
-      })
-    })
-  }
-
-  /** Kills the process. */
-  kill(): void {
-    this.#child.kill('SIGKILL')
-  }
-
-  /** Stops the process gracefully. Kills it after {@link STOP_TIMEOUT_MS}. */
-  async stop(): Promise<void> {
-    this.#isStopping = true
-    if (this.#child.exitCode === null && this.#child.signalCode === null)
-      this.#child.kill('SIGTERM')
-    const timer = nodeClock.after(STOP_TIMEOUT_MS, () => this.kill())
-    await this.ended
-    timer.cancel()
   }
 }

@@ -1,0 +1,124 @@
+/** One run of a program, with all processes that it starts. */
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import type { Writable } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
+import { forwardLines } from './output-lines.js'
+import { SHELL, Watchdog } from './watchdog.js'
+
+/** A program to run. */
+export interface Program {
+  /** Path of the program, and its arguments. */
+  readonly argv: readonly string[]
+  /** Default: the manager's environment. */
+  readonly env?: NodeJS.ProcessEnv
+  /** Default: the manager's working directory. */
+  readonly cwd?: string
+}
+
+/** How a program has ended. */
+export interface ProcessExit {
+  /** The exit code, or the signal that has ended the program. */
+  readonly status: number | NodeJS.Signals
+  /** Whether the manager had asked the program to stop. */
+  readonly wasRequested: boolean
+  /** Whether the manager had to kill the program. */
+  readonly wasKilled: boolean
+}
+
+/** Options for {@link ProcessGroup}. */
+export interface ProcessGroupOptions {
+  /** Time from the request to stop until SIGKILL. */
+  readonly stopTimeoutMs: number
+  /** The stream that `onLine` writes to. */
+  readonly output: Writable
+  readonly onLine: (line: string) => void
+}
+
+const HAS_GROUPS = process.platform !== 'win32'
+const POLL_INTERVAL_MS = 20
+/** The shell's exit code for a program that cannot be started. */
+const CANNOT_START = 127
+/** Starts the program only once its watchdog exists. One pipe keeps stdout and stderr in order. */
+const LAUNCHER = [SHELL, '-c', 'read -r _ && exec "$@" </dev/null 2>&1', 'sh']
+
+/** Formats an exit as `exit code 3` or `SIGKILL`. */
+export function describeExit({ status }: ProcessExit): string {
+  return typeof status === 'number' ? `exit code ${status}` : status
+}
+
+/** Starts a program in its own process group, which does not receive the terminal's Ctrl-C. */
+export class ProcessGroup {
+  /** Resolves when the whole group has ended and its output has been read. */
+  readonly ended: Promise<ProcessExit>
+  readonly #child: ChildProcess
+  readonly #watchdog: Watchdog | undefined
+  readonly #stopTimeoutMs: number
+  #killTimer: NodeJS.Timeout | undefined
+  #wasKilled = false
+
+  constructor({ argv, env, cwd }: Program, { stopTimeoutMs, output, onLine }: ProcessGroupOptions) {
+    // `conclave up` also runs on systems without a shell.
+    const hasShell = existsSync(SHELL)
+    const [file, ...args] = hasShell ? [...LAUNCHER, ...argv] : argv
+    const onError = (error: Error) => {
+      onLine(`cannot start: ${error.message}`)
+      this.kill()
+    }
+    this.#stopTimeoutMs = stopTimeoutMs
+    this.#child = spawn(file!, args, { env, cwd, detached: HAS_GROUPS }).on('error', onError)
+    if (hasShell && this.id !== undefined)
+      this.#watchdog = new Watchdog(this.id, stopTimeoutMs, onError)
+    this.#child.stdin?.on('error', () => {}).end('\n')
+    for (const stream of [this.#child.stdout, this.#child.stderr])
+      if (stream) forwardLines(stream, output, onLine)
+    this.ended = this.#waitForEnd()
+  }
+
+  /** ID of the group and of its first process. Undefined if the program could not be started. */
+  get id(): number | undefined {
+    return this.#child.pid
+  }
+
+  /** Sends a signal to the group, and SIGKILL after the timeout. Later calls do nothing. */
+  stop(signal: NodeJS.Signals): void {
+    if (this.#killTimer !== undefined) return
+    this.#signal(signal)
+    this.#watchdog?.skipSignal()
+    this.#killTimer = setTimeout(() => this.kill(), this.#stopTimeoutMs)
+  }
+
+  /** Kills the group. */
+  kill(): void {
+    this.#wasKilled = true
+    this.#signal('SIGKILL')
+    // A process that has left the group may keep the pipe open.
+    this.#child.stdout?.destroy()
+  }
+
+  async #waitForEnd(): Promise<ProcessExit> {
+    const status = await new Promise<ProcessExit['status']>((resolve) =>
+      this.#child.once('close', (code, signal) =>
+        resolve(signal ?? (code! < 0 ? CANNOT_START : code!)),
+      ),
+    )
+    const exit = { status, wasRequested: this.#killTimer !== undefined, wasKilled: this.#wasKilled }
+    // The program may have left processes in the background.
+    this.stop('SIGTERM')
+    while (!this.#wasKilled && this.#signal(0)) await delay(POLL_INTERVAL_MS)
+    clearTimeout(this.#killTimer)
+    this.#watchdog?.cancel()
+    return exit
+  }
+
+  /** Returns whether the group exists. */
+  #signal(signal: NodeJS.Signals | 0): boolean {
+    if (this.id === undefined) return false
+    try {
+      return HAS_GROUPS ? process.kill(-this.id, signal) : this.#child.kill(signal)
+    } catch {
+      return false
+    }
+  }
+}
