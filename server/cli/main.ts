@@ -20,6 +20,10 @@ const EXIT_DELAY_MS = 100
 process.exitCode = await main(process.argv.slice(2))
 
 async function main(args: readonly string[]): Promise<number> {
+  if (args[0] === 'proc') {
+    const { procCommand } = await import('./proc/proc-command.js')
+    return procCommand(args.slice(1), process)
+  }
   if (args[0] !== 'server') {
     const { runCommand } = await import('./run-command.js')
     return runCommand(args, process)

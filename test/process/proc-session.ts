@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { procCommand } from '../../server/cli/proc/proc-command.js'
 import { runCommand } from '../../server/cli/run-command.js'
 import { findFreePorts } from '../../server/host/free-port.js'
 import type { CommandResult } from '../compat/command-run.js'
@@ -30,9 +31,9 @@ export async function createProcSession(files: Readonly<Record<string, string | 
   const env = { GOREMAN_RPC_PORT: String(port), PATH: process.env['PATH'] }
 
   /** Runs a `conclave` command in this process. */
-  async function conclave(...args: string[]): Promise<CommandResult> {
+  async function capture(command: typeof runCommand, args: string[]): Promise<CommandResult> {
     const [stdout, stderr] = [new PassThrough(), new PassThrough()]
-    const code = await runCommand(args, { stdin: Readable.from([]), stdout, stderr, env })
+    const code = await command(args, { stdin: Readable.from([]), stdout, stderr, env })
     return { code, stdout: await text(stdout.end()), stderr: await text(stderr.end()) }
   }
 
@@ -60,6 +61,7 @@ export async function createProcSession(files: Readonly<Record<string, string | 
     return { child, ended, end, waitForOutput }
   }
 
-  const proc = (line: string) => conclave('proc', '-basedir', directory, ...line.split(' '))
+  const proc = (line: string) => capture(procCommand, ['-basedir', directory, ...line.split(' ')])
+  const conclave = (...args: string[]) => capture(runCommand, args)
   return { directory, port: port!, conclave, proc, start }
 }
