@@ -253,7 +253,8 @@ function findEndpoints(
   return new Discovery(records, { domain, name, tlsOnly: tls !== undefined })
 }
 
-function parseEndpoints(
+/** Checks endpoints and adds missing schemes, unless `isLiteral`. @throws {ConclaveError} */
+export function parseEndpoints(
   endpoints: string | readonly string[],
   isLiteral: boolean,
   isTls: boolean,

@@ -45,12 +45,18 @@ export async function importState(
   source: BoltReader,
   database: Database,
   bumpRevision: number,
+  onProgress: (bytes: number) => void = () => {},
 ): Promise<ImportedState> {
   await assertKnownVersion(source)
   const target = new BatchWriter(database)
   await importAuth(source, target)
   const leases = await importLeases(source, target)
-  const { lastRevision, withMissingLease } = await importVersions(source, target, leases)
+  const { lastRevision, withMissingLease } = await importVersions(
+    source,
+    target,
+    leases,
+    onProgress,
+  )
   await target.flush()
   // etcd starts with such keys and never expires them. A member would refuse to start.
   for (const position of withMissingLease.values()) {
@@ -103,17 +109,24 @@ async function importLeases(source: BoltReader, target: BatchWriter): Promise<Se
   return ids
 }
 
-async function importVersions(source: BoltReader, target: BatchWriter, leases: Set<bigint>) {
+async function importVersions(
+  source: BoltReader,
+  target: BatchWriter,
+  leases: Set<bigint>,
+  onProgress: (bytes: number) => void,
+) {
   /** Positions of the versions whose lease does not exist, by key, until a later one follows. */
   const withMissingLease = new Map<string, string>()
   let lastRevision = 1
   let lastPosition = ''
+  let bytes = 0
   const importVersion = (position: string, record: Uint8Array): void => {
     const revision = parseRevision(position)
     if (isTombstone(position) && position === `${lastPosition}t`)
       throw new SnapshotDamaged(`a change at revision ${revision} is both a put and a deletion`)
     lastRevision = Math.max(lastRevision, revision)
     lastPosition = position
+    bytes += position.length + record.length
     const kv = parseVersion(position, record)
     if (kv === undefined) return
     if (kv.lease !== 0n && !leases.has(kv.lease)) withMissingLease.set(kv.key, position)
@@ -123,13 +136,14 @@ async function importVersions(source: BoltReader, target: BatchWriter, leases: S
   }
   for await (const leaf of source.leaves('key')) {
     for (const [position, record] of leaf) importVersion(position, record)
+    onProgress(bytes)
     await target.writeIfFull()
   }
   return { lastRevision, withMissingLease }
 }
 
 /** Returns -1 if the mark does not exist. */
-async function readCompactionMark(source: BoltReader, name: string): Promise<number> {
+export async function readCompactionMark(source: BoltReader, name: string): Promise<number> {
   const mark = await source.find('meta', name)
   return mark === undefined ? -1 : parseRevision(mark.toString('latin1'))
 }

@@ -29,6 +29,8 @@ export interface RestoreOptions {
   readonly skipHashCheck?: boolean
   /** If above 0, is added to the revision, and all earlier history is compacted. Default 0. */
   readonly bumpRevision?: number
+  /** Receives the bytes of keys and values restored so far, and the size of the backup. */
+  readonly onProgress?: (bytes: number, totalBytes: number) => void
 }
 
 /** The member that a restore has created. */
@@ -45,7 +47,7 @@ export interface RestoredMember extends ImportedState {
 export async function restoreBackup(
   host: Host,
   config: MemberConfig,
-  { source, skipHashCheck = false, bumpRevision = 0 }: RestoreOptions,
+  { source, skipHashCheck = false, bumpRevision = 0, onProgress }: RestoreOptions,
 ): Promise<RestoredMember> {
   const cluster = await planNewCluster(host, config)
   // A mistyped path must not leave a directory behind.
@@ -57,7 +59,7 @@ export async function restoreBackup(
       host.disk,
       path,
       skipHashCheck ? 'skip' : 'required',
-      (backup) => createDatabase(host, directory, backup, cluster, bumpRevision),
+      (backup) => createDatabase(host, directory, backup, cluster, bumpRevision, onProgress),
     )
     const wal = await Wal.create({
       disk: host.disk,
@@ -80,12 +82,15 @@ async function createDatabase(
   backup: BackupFile,
   cluster: ClusterBootstrap,
   bumpRevision: number,
+  onProgress: RestoreOptions['onProgress'],
 ): Promise<RestoredMember> {
   const database = await databases.open(directory.databasePath, TABLES)
   // `commit` reports errors.
   const backend = new Backend({ database, clock, onFatal: () => {} })
   try {
-    const imported = await importState(backup.database, database, bumpRevision)
+    const imported = await importState(backup.database, database, bumpRevision, (bytes) =>
+      onProgress?.(bytes, backup.database.totalBytes),
+    )
     // Raft assumes that founders have the same state. With the data in the id, members refuse peers
     // that were restored from another file, or not at all.
     const data = [backup.digest.readBigUInt64BE(), BigInt(imported.revision)]

@@ -5,17 +5,25 @@ import type { Client } from '../../client/index.js'
 import { unsupportedFormat } from './cli-error.js'
 import { createClient } from './create-client.js'
 import { isPasswordMissing } from './credentials.js'
+import { findEndpoints } from './find-endpoints.js'
 import type { GlobalOptions } from './global-options.js'
-import type { ClusterPrinter, Line, Printer } from './output.js'
-import { fieldsPrinter } from './output-fields.js'
-import { jsonPrinter } from './output-json.js'
 import {
-  jsonMembershipPrinter,
+  type ClusterPrinter,
+  EncodedMessage,
+  type Line,
+  type OutputStyle,
+  type Printer,
+} from './output.js'
+import { createFieldsPrinter } from './output-fields.js'
+import { createJsonPrinter } from './output-json.js'
+import {
+  createJsonMembershipPrinter,
   type MembershipPrinter,
   simpleMembershipPrinter,
 } from './output-membership.js'
+import { protobufPrinter } from './output-protobuf.js'
 import { createSimplePrinter } from './output-simple.js'
-import { tablePrinter } from './output-table.js'
+import { createTablePrinter } from './output-table.js'
 import { promptForPassword } from './password-input.js'
 
 /** Standard streams and environment. `process` in production. */
@@ -57,6 +65,18 @@ export class CliContext {
     this.#options = { ...this.#options, password }
   }
 
+  /** Looks up the endpoints of `--discovery-srv`, then prompts for a missing password. */
+  async prepareConnection(): Promise<void> {
+    this.#options = { ...this.#options, endpoints: await findEndpoints(this.#options) }
+    await this.askForMissingPassword()
+  }
+
+  /** Details of the output, from `--output-version` and `--hex`. */
+  get style(): OutputStyle {
+    const isCurrent = this.options.outputVersion === '3.7'
+    return { isCurrent, hasHexIds: isCurrent && this.options.hex === true }
+  }
+
   /** Client for `--endpoints`, created on first use. */
   get client(): Client {
     this.#client ??= createClient(this.options)
@@ -71,22 +91,24 @@ export class CliContext {
    */
   get printer(): Printer {
     const { writeOut, hex = false } = this.options
-    if (writeOut === 'simple') return createSimplePrinter(hex)
-    if (writeOut === 'fields') return fieldsPrinter
-    if (writeOut === 'json') return jsonPrinter
+    if (writeOut === 'simple') return createSimplePrinter(hex, this.style)
+    if (writeOut === 'fields') return createFieldsPrinter(this.style)
+    if (writeOut === 'json') return createJsonPrinter(this.style)
+    if (writeOut === 'protobuf') return protobufPrinter
     throw unsupportedFormat(writeOut)
   }
 
   /** Like {@link printer}, for lists of members and endpoints. */
   get clusterPrinter(): ClusterPrinter {
-    return this.options.writeOut === 'table' ? tablePrinter : this.printer
+    return this.options.writeOut === 'table' ? createTablePrinter(this.style) : this.printer
   }
 
   /** Like {@link printer}, for membership changes. */
   get membershipPrinter(): MembershipPrinter {
     const { writeOut } = this.options
     if (writeOut === 'simple') return simpleMembershipPrinter
-    if (writeOut === 'json') return jsonMembershipPrinter
+    if (writeOut === 'json') return createJsonMembershipPrinter(this.style)
+    if (writeOut === 'protobuf') return protobufPrinter
     throw unsupportedFormat(writeOut)
   }
 
@@ -120,15 +142,13 @@ export class CliContext {
 
   #write(stream: NodeJS.WritableStream, lines: readonly Line[]): void {
     if (lines.length === 0) return
-    stream.write(
-      Buffer.concat(
-        lines.flatMap((line) => [
-          typeof line === 'string' ? Buffer.from(line) : line,
-          Buffer.from('\n'),
-        ]),
-      ),
-    )
+    stream.write(Buffer.concat(lines.flatMap(toBytes)))
   }
+}
+
+function toBytes(line: Line): Uint8Array[] {
+  if (typeof line === 'string') return [Buffer.from(`${line}\n`)]
+  return line instanceof EncodedMessage ? [line] : [line, Buffer.from('\n')]
 }
 
 /** Runs a command. Resolves with its exit code; undefined means success. */

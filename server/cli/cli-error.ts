@@ -35,7 +35,7 @@ export function badArguments(message: string): CliError {
 
 /** Creates the error for a value of `--write-out` that the command does not support. */
 export function unsupportedFormat(format: string): CliError {
-  const isKnown = format === 'table' || format === 'fields'
+  const isKnown = ['table', 'fields', 'protobuf'].includes(format)
   const message = isKnown ? `${format} not supported as output format` : 'unsupported output format'
   return new CliError(ExitCode.BAD_FEATURE, message)
 }

@@ -14,6 +14,7 @@ import { createFlagParser, createSwitch } from './flag-values.js'
 import { addGetFlags, get } from './get.js'
 import { leaseGrant, leaseKeepAlive, leaseList, leaseRevoke, leaseTimeToLive } from './lease.js'
 import { memberAdd, memberList, memberPromote, memberRemove, memberUpdate } from './member.js'
+import { createLockTimeout } from './offline/commands.js'
 import { addPutFlags, put } from './put.js'
 import {
   roleAdd,
@@ -36,8 +37,8 @@ import {
 import { addWatchFlags, watch } from './watch.js'
 
 /**
- * Creates the handler that runs an action with the parsed command line. The handler first prompts
- * for a missing password of `--user`, unless `skipsPrompt` is set.
+ * Creates the handler that runs an action with the parsed command line. The handler first looks
+ * up `--discovery-srv` and prompts for a missing password of `--user`, unless `skipsPrompt` is set.
  */
 export type Runner = <Options>(
   action: Action<Options>,
@@ -82,8 +83,9 @@ export function addClientCommands(program: Command, run: Runner): void {
   )
   addEndpointCommands(add, addGroup('endpoint', 'Check the health and status of endpoints'), run)
   add(program, 'defrag', '[options]', 'Return free space in the database to the file system')
-    .option(...CLUSTER_FLAG)
+    .addOption(createSwitch(...CLUSTER_FLAG))
     .option('--data-dir <path>', 'Defragment the data directory of a stopped member')
+    .addOption(createLockTimeout())
     .action(run(loadOnRun(async () => (await import('./defrag.js')).defrag)))
   const alarm = addGroup('alarm', 'Manage alarms')
   add(alarm, 'list', '[options]', 'List the alarms').action(run(alarmList))
@@ -171,13 +173,13 @@ function addDowngradeCommands(add: AddSubcommand, downgrade: Command, run: Runne
 
 function addEndpointCommands(add: AddSubcommand, endpoint: Command, run: Runner): void {
   add(endpoint, 'health', '[options]', 'Check that each endpoint can commit a proposal')
-    .option(...CLUSTER_FLAG)
+    .addOption(createSwitch(...CLUSTER_FLAG))
     .action(run(loadOnRun(async () => (await import('./endpoint.js')).endpointHealth)))
   add(endpoint, 'status', '[options]', 'Print the version, database size, leader and Raft state')
-    .option(...CLUSTER_FLAG)
+    .addOption(createSwitch(...CLUSTER_FLAG))
     .action(run(loadOnRun(async () => (await import('./endpoint.js')).endpointStatus)))
   add(endpoint, 'hashkv', '[options]', 'Print a hash of the keys and their history')
-    .option(...CLUSTER_FLAG)
+    .addOption(createSwitch(...CLUSTER_FLAG))
     .option('--rev <n>', 'Hash up to this revision', createFlagParser('rev', parseCount))
     .action(run(loadOnRun(async () => (await import('./endpoint.js')).endpointHashKv)))
 }

@@ -1,13 +1,14 @@
 /**
  * Translates etcdctl's command lines for commander, the package that parses them.
  *
- * etcdctl also accepts values for switches (`--hex=false`), `=` after short flags (`-w=json`), and
- * unambiguous prefixes of commands (`endp st`).
+ * etcdctl also accepts values for switches (`--hex=false`), `=` after short flags (`-w=json`),
+ * prefixes of commands (`endp st`), and flags before their command (`endpoint --cluster health`).
  */
 
 import type { Command, Option } from 'commander'
 import { parseBool } from '../go-values.js'
 import { CliError, ExitCode } from './cli-error.js'
+import { matchCommands } from './command-prefixes.js'
 import { createFlagParser } from './flag-values.js'
 
 /** A translated command line. */
@@ -29,7 +30,7 @@ export interface CommandLine {
  */
 export function readCommandLine(root: Command, words: readonly string[]): CommandLine {
   const dashes = words.indexOf('--')
-  const before = dashes < 0 ? words : words.slice(0, dashes)
+  const before = moveEarlyFlags(root, dashes < 0 ? words : words.slice(0, dashes))
   const args: string[] = []
   let command = root
   for (let i = 0; i < before.length; i++) {
@@ -44,8 +45,8 @@ export function readCommandLine(root: Command, words: readonly string[]): Comman
         // Commander would take a separate value such as the password `-wx` for a global flag.
         args.push(value.startsWith('-') ? `${args.pop()}=${value}` : value)
       }
-    } else if (word === 'help' && command === root && command.commands.length > 0) {
-      args.push(word)
+    } else if (/^h(e|el|elp)?$/.test(word) && command === root && command.commands.length > 0) {
+      args.push('help')
     } else if (command.commands.length > 0) {
       command = findSubcommand(command, word)
       args.push(command.name())
@@ -67,12 +68,44 @@ interface Flag {
   readonly needsValue: boolean
 }
 
-function readFlag(command: Command, word: string): Flag {
+/** Moves the flags of a command that stand before its name to after it. */
+function moveEarlyFlags(root: Command, words: readonly string[]): readonly string[] {
+  const rest = [...words]
+  const path: string[] = []
+  const early: string[] = []
+  for (let command = root; command.commands.length > 0; ) {
+    const word = rest.shift() ?? ''
+    if (/^-./.test(word)) {
+      const { option, value } = findOption(command, word)
+      // Like etcdctl, assume that a flag which is not known yet has a value.
+      const needsValue = value === undefined && (option?.required ?? word !== '--cluster')
+      const target = option === undefined ? early : path
+      target.push(word, ...rest.splice(0, Number(needsValue)))
+      continue
+    }
+    const found = matchCommands(command, word)
+    if (found.length !== 1) return words
+    command = found[0]!
+    path.push(word)
+  }
+  return [...path, ...early, ...rest]
+}
+
+/** Finds the option that a word such as `-w` or `--limit=1` names, and the value in the word. */
+export function findOption(
+  command: Command,
+  word: string,
+): { option: Option | undefined; value: string | undefined } {
   const isShort = !word.startsWith('--')
-  const [, name, value] = (isShort ? /^-(.)=?(.+)?$/s : /^--([^=]*)(?:=(.*))?$/s).exec(word)!
+  const [, name, value] = (isShort ? /^-(.)=?(.+)?$/s : /^--([^=]*)(?:=(.*))?$/s).exec(word) ?? []
   const option = listOptions(command).find((one) =>
     isShort ? one.short === `-${name}` : one.long === `--${name}`,
   )
+  return { option, value }
+}
+
+function readFlag(command: Command, word: string): Flag {
+  const { option, value } = findOption(command, word)
   if (option === undefined) throw createUnknownFlagError(word)
   const long = option.long!
   if (option.required) {
@@ -86,21 +119,17 @@ function readFlag(command: Command, word: string): Flag {
 }
 
 /** Lists the options of a command and of its parent commands. */
-function listOptions(command: Command): readonly Option[] {
+export function listOptions(command: Command): readonly Option[] {
   const help = { short: '-h', long: '--help', required: false } as Option
   return [...command.options, ...(command.parent === null ? [] : listOptions(command.parent)), help]
 }
 
 /** Finds a command by its name, alias or unambiguous prefix. @throws {CliError} */
 function findSubcommand(command: Command, word: string): Command {
-  const filter = (matches: (name: string) => boolean) =>
-    command.commands.filter((one) => [one.name(), ...one.aliases()].some(matches))
-  const found = [filter((name) => name === word), filter((name) => name.startsWith(word))].find(
-    (commands) => commands.length > 0,
-  )
-  if (found?.length === 1) return found[0]!
-  const candidates = found?.map((one) => one.name()).join(', ')
-  const hint = candidates === undefined ? '' : ` (did you mean one of these: ${candidates}?)`
+  const found = matchCommands(command, word)
+  if (found.length === 1) return found[0]!
+  const candidates = found.map((one) => one.name()).join(', ')
+  const hint = candidates === '' ? '' : ` (did you mean one of these: ${candidates}?)`
   throw new CliError(
     ExitCode.ERROR,
     `unknown command "${word}" for "${formatCommandPath(command)}"${hint}\nRun '${formatCommandPath(command)} --help' for usage.`,

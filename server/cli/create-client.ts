@@ -8,8 +8,10 @@ import {
   connect,
   type TlsOptions,
 } from '../../client/index.js'
+import { parseEndpoints } from '../../client/options/options.js'
 import { badArguments, CliError, ExitCode, formatError } from './cli-error.js'
 import { toCredentials } from './credentials.js'
+import { createFlagTransport } from './flag-transport.js'
 import type { GlobalOptions } from './global-options.js'
 
 /**
@@ -27,9 +29,13 @@ export function createClient(
   const tls = readTlsOptions(options)
   // As in etcdctl, the scheme `http` overrides the TLS flags.
   const isTls = tls !== undefined && !endpoints.every((endpoint) => endpoint.startsWith('http://'))
+  const addresses = isTls ? endpoints.map((one) => one.replace(/^unix:/, 'unixs:')) : endpoints
+  const transport = createFlagTransport(options)
   try {
     return connect({
-      endpoints: isTls ? endpoints.map((one) => one.replace(/^unix:/, 'unixs:')) : endpoints,
+      // With a custom transport, the client would neither check nor complete the addresses.
+      endpoints: transport ? parseEndpoints(addresses, false, isTls) : addresses,
+      transport,
       auth: toCredentials(options),
       // Opening a pipeline costs more than the single call that most commands make.
       pipeline: 'off',
@@ -58,6 +64,9 @@ export function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
     ...(options.cert !== undefined && { cert: readPem('cert', options.cert) }),
     ...(options.key !== undefined && { key: readPem('key', options.key) }),
     ...(options.insecureSkipTlsVerify && { insecureSkipVerify: true }),
+    // A forged SRV record could name any host that has a valid certificate.
+    ...(options.discoverySrv &&
+      options.insecureDiscovery === false && { serverName: options.discoverySrv }),
   }
   return Object.keys(tls).length > 0 || options.insecureTransport === false ? tls : undefined
 }

@@ -1,24 +1,24 @@
 /** `conclave defrag`: shrinks the database files of running members, or of a stopped one. */
 
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { ConclaveError } from '../../client/errors.js'
 import { nodeClock } from '../../client/host/clock-node.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { formatDuration } from '../go-values.js'
 import { LmdbDatabases } from '../host/database-lmdb.js'
-import { NodeDisk } from '../host/disk-node.js'
 import { SLICE_RECORDS } from '../mvcc/slices.js'
-import { DataDirectory } from '../storage/data-directory.js'
 import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
 import type { Action, CliContext } from './cli-context.js'
-import { badArguments, CliError, ExitCode, formatError, isLoginFailure } from './cli-error.js'
+import { badArguments, ExitCode, formatError, isLoginFailure } from './cli-error.js'
 import { type EndpointFlags, resolveEndpoints, withClient } from './endpoint.js'
+import { withStoppedMember } from './offline/stopped-member.js'
+import { withProgress } from './progress.js'
 
 /** The flags of `defrag`. */
 export interface DefragFlags extends EndpointFlags {
   /** Data directory of a stopped member. */
   readonly dataDir?: string
+  /** Longest wait for the lock on `dataDir`, in milliseconds. */
+  readonly timeout?: number
 }
 
 /** Runs `defrag` on one endpoint after the other. A failure does not skip the later endpoints. */
@@ -27,7 +27,10 @@ export const defrag: Action<DefragFlags> = async (context, args, flags) => {
     throw badArguments('defrag takes no arguments: use --endpoints or --data-dir')
   if (flags.dataDir !== undefined) {
     if (flags.cluster) throw badArguments('--data-dir and --cluster cannot be used together')
-    await defragmentDirectory(flags.dataDir)
+    const { dataDir, timeout } = flags
+    await withProgress(context.terminal, { label: `Defragmenting ${dataDir}` }, () =>
+      withStoppedMember(dataDir, timeout, defragmentFile),
+    )
     return ExitCode.SUCCESS
   }
   let exitCode: number = ExitCode.SUCCESS
@@ -43,7 +46,9 @@ async function defragmentEndpoint(context: CliContext, endpoint: string): Promis
     `etcd member[${endpoint}]. took ${formatDuration(nodeClock.now() - startedAtMs)}`
   try {
     await withClient(context, endpoint, (client) =>
-      client.rpc(Maintenance.defragment, {}, { intent: 'write' }),
+      withProgress(context.terminal, { label: `Defragmenting ${endpoint}` }, () =>
+        client.rpc(Maintenance.defragment, {}, { intent: 'write' }),
+      ),
     )
     context.print([`Finished defragmenting ${describe()}`])
     return true
@@ -56,23 +61,12 @@ async function defragmentEndpoint(context: CliContext, endpoint: string): Promis
   }
 }
 
-async function defragmentDirectory(dataDir: string): Promise<void> {
-  const path = join(dataDir, 'member', 'db')
-  if (!existsSync(path))
-    throw new CliError(
-      ExitCode.ERROR,
-      `${path} does not exist: --data-dir must be the data directory of a conclave member`,
-    )
-  const directory = await DataDirectory.open(new NodeDisk(), dataDir)
-  try {
-    const database = await DefragmentableDatabase.open({
-      databases: new LmdbDatabases(),
-      clock: nodeClock,
-      path,
-      sliceRecords: SLICE_RECORDS,
-    })
-    await database.defragment().finally(() => database.close())
-  } finally {
-    await directory.close()
-  }
+async function defragmentFile(path: string): Promise<void> {
+  const database = await DefragmentableDatabase.open({
+    databases: new LmdbDatabases(),
+    clock: nodeClock,
+    path,
+    sliceRecords: SLICE_RECORDS,
+  })
+  await database.defragment().finally(() => database.close())
 }

@@ -17,6 +17,7 @@ export interface GetFlags extends RangeFlags {
   readonly sortBy?: string
   readonly limit?: number
   readonly rev?: number
+  readonly stream?: boolean
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
   readonly printValueOnly?: boolean
@@ -42,6 +43,7 @@ export function addGetFlags(command: Command): Command {
     .option('--keys-only', 'Print keys without their values')
     .option('--count-only', 'Print only the count (with -w fields or -w json)')
     .option('--print-value-only', 'Print values without their keys')
+    .option('--stream', 'Receive the range in pieces, with the method RangeStream')
   number('min-mod-rev', 'Minimum modification revision')
   number('max-mod-rev', 'Maximum modification revision')
   number('min-create-rev', 'Minimum creation revision')
@@ -103,7 +105,9 @@ export const get: Action<GetFlags> = async (context, args, flags) => {
   const request = createGetRequest(args, flags)
   if (flags.printValueOnly && context.options.writeOut !== 'simple')
     throw badArguments('print-value-only is only for `--write-out=simple`')
-  const response = await context.client.rpc(KV.range, request, { intent: 'read' })
+  const response = flags.stream
+    ? await (await import('./get-stream.js')).readRangeStream(context, request)
+    : await context.client.rpc(KV.range, request, { intent: 'read' })
   context.print(printer.get(response, flags.printValueOnly))
   return ExitCode.SUCCESS
 }

@@ -1,6 +1,7 @@
 /** The flags that all client commands accept. */
 
 import { type Command, Option } from 'commander'
+import { GoSyntaxError, parseCount } from '../go-values.js'
 import {
   createFlagParser,
   createSwitch,
@@ -25,6 +26,13 @@ export interface GlobalOptions {
   readonly user?: string
   readonly password?: string
   readonly authJwtToken?: string
+  readonly outputVersion?: string
+  readonly debug?: boolean
+  readonly discoverySrv?: string
+  readonly discoverySrvName?: string
+  readonly insecureDiscovery?: boolean
+  readonly maxRequestBytes?: number
+  readonly maxRecvBytes?: number
 }
 
 const ENDPOINTS = '127.0.0.1:2379'
@@ -38,10 +46,13 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
     new Option('--endpoints <list>', 'Comma-separated client URLs of members')
       .argParser(parseEndpoints)
       .default([ENDPOINTS], ENDPOINTS),
-    new Option('-w, --write-out <format>', 'Output format: simple, fields, json or table').default(
-      'simple',
-      'simple',
-    ),
+    new Option(
+      '-w, --write-out <format>',
+      'Output format: simple, fields, json, protobuf or table',
+    ).default('simple', 'simple'),
+    new Option('--output-version <3.4|3.7>', 'Print the columns and fields of this etcdctl version')
+      .argParser(createFlagParser('output-version', parseOutputVersion))
+      .default('3.4', '3.4'),
     createSwitch('--hex', 'Print keys and values as \\xNN'),
     new Option('--dial-timeout <time>', 'Timeout for connecting')
       .argParser(duration('dial-timeout'))
@@ -68,13 +79,38 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
     new Option('--user <name[:password]>', 'User to log in as; prompts for a missing password'),
     new Option('--password <password>', 'Password of --user, whose name may then contain colons'),
     new Option('--auth-jwt-token <token>', 'Token to send instead of logging in'),
+    new Option('-d, --discovery-srv <domain>', 'Find the endpoints in the SRV records of a domain'),
+    new Option('--discovery-srv-name <name>', 'Suffix of the service name in the SRV records'),
+    createSwitch('--insecure-discovery', 'With =false, use only SRV records for TLS').default(
+      true,
+      'true',
+    ),
+    new Option(
+      '--max-request-bytes <n>',
+      'Largest request to send (default 0: no limit)',
+    ).argParser(createFlagParser('max-request-bytes', parseCount)),
+    new Option('--max-recv-bytes <n>', 'Largest response to accept (default 0: 2 GiB)').argParser(
+      createFlagParser('max-recv-bytes', parseCount),
+    ),
+    createSwitch('--debug', 'Log each call to standard error, without its contents'),
   ]
-  for (const option of options) {
-    const variable = `ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`
-    if (trimCarriageReturn(env[variable] ?? '') !== '') option.env(variable)
-    const parse = option.parseArg ?? String
-    program.addOption(option.argParser((text) => parse(trimCarriageReturn(text), undefined)))
-  }
+  for (const option of options) program.addOption(bindVariable(option, env))
+  // etcdctl also has a variable for --cluster, which the endpoint commands inherit from their group.
+  const endpoint = program.commands.find((command) => command.name() === 'endpoint')
+  for (const option of endpoint?.commands.flatMap((command) => command.options) ?? [])
+    if (option.name() === 'cluster') bindVariable(option, env)
+}
+
+function bindVariable(option: Option, env: NodeJS.ProcessEnv): Option {
+  const variable = `ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`
+  if (trimCarriageReturn(env[variable] ?? '') !== '') option.env(variable)
+  const parse = option.parseArg ?? String
+  return option.argParser((text) => parse(trimCarriageReturn(text), undefined))
+}
+
+function parseOutputVersion(text: string): string {
+  if (text !== '3.4' && text !== '3.7') throw new GoSyntaxError('must be 3.4 or 3.7')
+  return text
 }
 
 /** Removes the character that a script or env file with CRLF line breaks leaves after a value. */

@@ -16,7 +16,7 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { formatDuration } from '../go-values.js'
-import type { Printer } from './output.js'
+import type { OutputStyle, Printer } from './output.js'
 
 /** A JSON value. Undefined properties are omitted. */
 export type Json =
@@ -29,98 +29,112 @@ export type Json =
   | readonly Json[]
   | { readonly [name: string]: Json | undefined }
 
-/** Printer for `-w json`: one document per line. */
-export const jsonPrinter: Printer = {
-  put: (response) => [toJson(putJson(response))],
-  get: (response) => [toJson(rangeJson(response))],
-  del: (response) => [toJson(deleteRangeJson(response))],
-  txn: (response) => [toJson(txnJson(response))],
-  watch: ({ header: head, events }) => [
-    toJson({
-      Header: headerJson(head),
-      Events: events.map(({ type, kv, prevKv }) => ({
-        type: type === 'delete' ? 1 : undefined,
-        kv: keyValueJson(kv),
-        prev_kv: keyValueJson(prevKv),
-      })),
-      CompactRevision: 0,
-      Canceled: false,
-      Created: false,
-    }),
-  ],
-  grant: ({ header: head, ID, TTL, error }) => [
-    toJson({ ...headerJson(head), ID, TTL, Error: error }),
-  ],
-  revoke: ({ header: head }) => [toJson({ header: headerJson(head) })],
-  keepAlive: ({ header: head, ID, TTL }) => [toJson({ ...headerJson(head), ID, TTL })],
-  timeToLive: ({ header: head, ID, TTL, grantedTTL, keys }) => [
-    toJson({
-      ...headerJson(head),
-      id: ID,
-      ttl: TTL,
-      'granted-ttl': grantedTTL,
-      keys: keys.length === 0 ? null : keys,
-    }),
-  ],
-  leases: ({ header: head, leases }) => [
-    toJson({ ...headerJson(head), leases: leases.map(({ ID }) => ({ id: ID })) }),
-  ],
-  alarms: ({ header: head, alarms }) => [
-    toJson({
-      header: headerJson(head),
-      alarms: omitEmptyList(
-        alarms.map(({ memberID, alarm }) => omitEmptyFields({ memberID, alarm })),
+/** Creates the printer for `-w json`: one document per line. */
+export function createJsonPrinter(style: OutputStyle = {}): Printer {
+  const { isCurrent = false } = style
+  return {
+    put: (response) => [toJson(putJson(response))],
+    get: (response) => [toJson(rangeJson(response))],
+    del: (response) => [toJson(deleteRangeJson(response))],
+    txn: (response) => [toJson(txnJson(response, isCurrent))],
+    watch: ({ header: head, events }) => [
+      toJson({
+        Header: headerJson(head),
+        Events: events.map(({ type, kv, prevKv }) => ({
+          type: type === 'delete' ? 1 : undefined,
+          kv: keyValueJson(kv),
+          prev_kv: keyValueJson(prevKv),
+        })),
+        CompactRevision: 0,
+        Canceled: false,
+        Created: false,
+        ...(isCurrent && { CancelReason: '' }),
+      }),
+    ],
+    grant: ({ header: head, ID, TTL, error }) => [
+      toJson({ ...headerJson(head), ID, TTL, Error: error }),
+    ],
+    revoke: ({ header: head }) => [toJson({ header: headerJson(head) })],
+    keepAlive: ({ header: head, ID, TTL }) => [toJson({ ...headerJson(head), ID, TTL })],
+    timeToLive: ({ header: head, ID, TTL, grantedTTL, keys }) => [
+      toJson({
+        ...headerJson(head),
+        id: ID,
+        ttl: TTL,
+        'granted-ttl': grantedTTL,
+        keys: keys.length === 0 ? null : keys,
+      }),
+    ],
+    leases: ({ header: head, leases }) => [
+      toJson({ ...headerJson(head), leases: leases.map(({ ID }) => ({ id: ID })) }),
+    ],
+    alarms: ({ header: head, alarms }) => [
+      toJson({
+        header: headerJson(head),
+        alarms: omitEmptyList(
+          alarms.map(({ memberID, alarm }) => omitEmptyFields({ memberID, alarm })),
+        ),
+      }),
+    ],
+    memberList: ({ header: head, members }) => [
+      toJson({
+        header: headerJson(head, style),
+        members: omitEmptyList(members.map((member) => memberJson(member, style))),
+      }),
+    ],
+    endpointHealth: (answers) => [
+      toJson(
+        answers.map(({ endpoint, isHealthy, tookMs, error }) => ({
+          endpoint,
+          health: isHealthy,
+          took: formatDuration(tookMs),
+          ...omitEmptyFields({ error }),
+        })),
       ),
-    }),
-  ],
-  memberList: ({ header: head, members }) => [
-    toJson({
-      header: headerJson(head),
-      members: omitEmptyList(members.map(memberJson)),
-    }),
-  ],
-  endpointHealth: (answers) => [
-    toJson(
-      answers.map(({ endpoint, isHealthy, tookMs, error }) => ({
-        endpoint,
-        health: isHealthy,
-        took: formatDuration(tookMs),
-        ...omitEmptyFields({ error }),
-      })),
-    ),
-  ],
-  endpointStatus: (answers) => [
-    toJson(
-      answers.map(({ endpoint, response }) => ({
-        Endpoint: endpoint,
-        Status: {
-          header: headerJson(response.header),
-          ...omitEmptyFields({
-            version: response.version,
-            dbSize: response.dbSize,
-            leader: response.leader,
-            raftIndex: response.raftIndex,
-            raftTerm: response.raftTerm,
-            raftAppliedIndex: response.raftAppliedIndex,
-            errors: omitEmptyList(response.errors),
-            dbSizeInUse: response.dbSizeInUse,
-            isLearner: response.isLearner,
-          }),
-        },
-      })),
-    ),
-  ],
-  endpointHashKv: (answers) => [
-    toJson(
-      answers.map(({ endpoint, response }) => ({
-        Endpoint: endpoint,
-        HashKV: {
-          header: headerJson(response.header),
-          ...omitEmptyFields({ hash: response.hash, compact_revision: response.compactRevision }),
-        },
-      })),
-    ),
-  ],
+    ],
+    endpointStatus: (answers) => [
+      toJson(
+        answers.map(({ endpoint, response }) => ({
+          Endpoint: endpoint,
+          Status: {
+            header: headerJson(response.header),
+            ...omitEmptyFields({
+              version: response.version,
+              dbSize: response.dbSize,
+              leader: response.leader,
+              raftIndex: response.raftIndex,
+              raftTerm: response.raftTerm,
+              raftAppliedIndex: response.raftAppliedIndex,
+              errors: omitEmptyList(response.errors),
+              dbSizeInUse: response.dbSizeInUse,
+              isLearner: response.isLearner,
+              ...(isCurrent && {
+                storageVersion: response.storageVersion,
+                dbSizeQuota: response.dbSizeQuota,
+                downgradeInfo:
+                  response.downgradeInfo && omitEmptyFields({ ...response.downgradeInfo }),
+              }),
+            }),
+          },
+        })),
+      ),
+    ],
+    endpointHashKv: (answers) => [
+      toJson(
+        answers.map(({ endpoint, response }) => ({
+          Endpoint: endpoint,
+          HashKV: {
+            header: headerJson(response.header),
+            ...omitEmptyFields({
+              hash: response.hash,
+              compact_revision: response.compactRevision,
+              hash_revision: isCurrent && response.hashRevision,
+            }),
+          },
+        })),
+      ),
+    ],
+  }
 }
 
 /** Encodes a value the way Go does. */
@@ -145,9 +159,12 @@ function escapeHtml(text: string): string {
 }
 
 /** Converts a member of the cluster to JSON. */
-export function memberJson({ ID, name, peerURLs, clientURLs, isLearner }: Member): Json {
+export function memberJson(
+  { ID, name, peerURLs, clientURLs, isLearner }: Member,
+  style: OutputStyle = {},
+): Json {
   return omitEmptyFields({
-    ID,
+    ID: idJson(ID, style),
     name,
     peerURLs: omitEmptyList(peerURLs),
     clientURLs: omitEmptyList(clientURLs),
@@ -175,14 +192,21 @@ export function omitEmptyList<Item extends Json>(
 }
 
 /** Converts a response header to JSON. */
-export function headerJson(head: ResponseHeader | undefined): { [name: string]: Json } | undefined {
+export function headerJson(
+  head: ResponseHeader | undefined,
+  style: OutputStyle = {},
+): { [name: string]: Json } | undefined {
   if (head === undefined) return undefined
   return omitEmptyFields({
-    cluster_id: head.clusterId,
-    member_id: head.memberId,
+    cluster_id: idJson(head.clusterId, style),
+    member_id: idJson(head.memberId, style),
     revision: head.revision,
     raft_term: head.raftTerm,
   })
+}
+
+function idJson(id: bigint, { hasHexIds }: OutputStyle): Json {
+  return hasHexIds ? id.toString(16) : id
 }
 
 function keyValueJson(kv: KeyValue | undefined): Json | undefined {
@@ -217,19 +241,28 @@ function deleteRangeJson({ header: head, deleted, prevKvs }: DeleteRangeResponse
   }
 }
 
-function txnJson({ header: head, succeeded, responses }: TxnResponse): Json {
+function txnJson({ header: head, succeeded, responses }: TxnResponse, isCurrent: boolean): Json {
   return {
     header: headerJson(head),
     ...omitEmptyFields({ succeeded }),
-    responses: omitEmptyList(responses.map((response) => ({ Response: operationJson(response) }))),
+    responses: omitEmptyList(
+      responses.map((response) => ({ Response: operationJson(response, isCurrent) })),
+    ),
   }
 }
 
-function operationJson(response: ResponseOp): Json {
-  const { responseRange, responsePut, responseDeleteRange, responseTxn } = response
-  if (responseRange !== undefined) return { ResponseRange: rangeJson(responseRange) }
-  if (responsePut !== undefined) return { ResponsePut: putJson(responsePut) }
-  if (responseDeleteRange !== undefined)
-    return { ResponseDeleteRange: deleteRangeJson(responseDeleteRange) }
-  return responseTxn === undefined ? null : { ResponseTxn: txnJson(responseTxn) }
+function operationJson(response: ResponseOp, isCurrent: boolean): Json {
+  const range = response.responseRange && rangeJson(response.responseRange)
+  const put = response.responsePut && putJson(response.responsePut)
+  const del = response.responseDeleteRange && deleteRangeJson(response.responseDeleteRange)
+  const txn = response.responseTxn && txnJson(response.responseTxn, isCurrent)
+  if (isCurrent)
+    return {
+      response_range: range,
+      response_put: put,
+      response_delete_range: del,
+      response_txn: txn,
+    }
+  if (!(range || put || del || txn)) return null
+  return { ResponseRange: range, ResponsePut: put, ResponseDeleteRange: del, ResponseTxn: txn }
 }

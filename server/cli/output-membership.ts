@@ -1,6 +1,6 @@
 /**
  * Output for membership changes, leader transfers and downgrades. As in etcdctl, the only formats
- * are `simple` and `json`.
+ * are `simple`, `json` and `protobuf`.
  */
 
 import type {
@@ -10,7 +10,7 @@ import type {
   MemberListResponse,
   ResponseHeader,
 } from '../../client/wire/generated/rpc.js'
-import type { Line } from './output.js'
+import type { Line, OutputStyle } from './output.js'
 import { headerJson, type Json, memberJson, omitEmptyFields, toJson } from './output-json.js'
 
 /** A response that lists the members after the change. */
@@ -39,21 +39,23 @@ export const simpleMembershipPrinter: MembershipPrinter = {
   downgrade: ({ version }, action) => [`Downgrade ${action} success, cluster version ${version}`],
 }
 
-/** Printer for `-w json`. */
-export const jsonMembershipPrinter: MembershipPrinter = {
-  memberAdd: ({ header, member, members }) => [
-    toJson({
-      header: headerJson(header),
-      member: member && memberJson(member),
-      ...membersJson(members),
-    }),
-  ],
-  memberChange: ({ header, members }) => [
-    toJson({ header: headerJson(header), ...membersJson(members) }),
-  ],
-  // etcd's response is empty.
-  moveLeader: () => ['{}'],
-  downgrade: ({ header, version }) => [toJson({ header: headerJson(header), version })],
+/** Creates the printer for `-w json`. */
+export function createJsonMembershipPrinter(style: OutputStyle = {}): MembershipPrinter {
+  return {
+    memberAdd: ({ header, member, members }) => [
+      toJson({
+        header: headerJson(header, style),
+        member: member && memberJson(member, style),
+        ...membersJson(members, style),
+      }),
+    ],
+    memberChange: ({ header, members }) => [
+      toJson({ header: headerJson(header, style), ...membersJson(members, style) }),
+    ],
+    // etcd's response is empty.
+    moveLeader: () => ['{}'],
+    downgrade: ({ header, version }) => [toJson({ header: headerJson(header), version })],
+  }
 }
 
 /** Formats an id in hexadecimal, padded with spaces to 16 columns. */
@@ -69,6 +71,6 @@ function formatMembershipChange(
   return `Member ${formatId(id)} ${change} cluster ${formatId(header?.clusterId ?? 0n)}`
 }
 
-function membersJson(members: readonly Member[]): { [name: string]: Json } {
-  return omitEmptyFields({ members: members.map(memberJson) })
+function membersJson(members: readonly Member[], style: OutputStyle): { [name: string]: Json } {
+  return omitEmptyFields({ members: members.map((member) => memberJson(member, style)) })
 }

@@ -4,7 +4,6 @@ import type { KeyValue } from '../../client/wire/generated/kv.js'
 import type {
   HashKVResponse,
   MemberListResponse,
-  ResponseOp,
   StatusResponse,
 } from '../../client/wire/generated/rpc.js'
 import { formatDuration } from '../go-values.js'
@@ -14,12 +13,14 @@ import {
   type EndpointAnswer,
   type EndpointHealth,
   formatLeaseId,
+  formatOperation,
   type Line,
+  type OutputStyle,
   type Printer,
 } from './output.js'
 
 /** Creates the printer for `-w simple`. With `isHex`, prints keys and values as `\xNN`. */
-export function createSimplePrinter(isHex: boolean): Printer {
+export function createSimplePrinter(isHex: boolean, style: OutputStyle = {}): Printer {
   const bytes = (data: Uint8Array): Line => (isHex ? formatHex(data) : data)
   const pair = ({ key, value }: KeyValue) => [bytes(key), bytes(value)]
   const prev = (kv: KeyValue | undefined) => (kv === undefined ? [] : pair(kv))
@@ -53,12 +54,13 @@ export function createSimplePrinter(isHex: boolean): Printer {
     ],
     alarms: ({ alarms }) =>
       alarms.map(
-        ({ memberID, alarm }) => `memberID:${memberID} alarm:${ALARM_NAMES[alarm] ?? alarm} `,
+        ({ memberID, alarm }) =>
+          `memberID:${memberID} alarm:${ALARM_NAMES[alarm] ?? alarm}${style.isCurrent ? '' : ' '}`,
       ),
     memberList: (response) => memberRows(response).map((row) => row.join(', ')),
     endpointHealth: (answers) => answers.map(formatHealth),
-    endpointStatus: (answers) => statusRows(answers).map((row) => row.join(', ')),
-    endpointHashKv: (answers) => hashRows(answers).map((row) => row.join(', ')),
+    endpointStatus: (answers) => statusRows(answers, style).map((row) => row.join(', ')),
+    endpointHashKv: (answers) => hashRows(answers, style).map((row) => row.join(', ')),
   }
   return printer
 }
@@ -83,32 +85,50 @@ export function memberRows({ members }: MemberListResponse): string[][] {
 }
 
 /** Returns the table rows for `endpoint status`. */
-export function statusRows(answers: readonly EndpointAnswer<StatusResponse>[]): string[][] {
+export function statusRows(
+  answers: readonly EndpointAnswer<StatusResponse>[],
+  { isCurrent }: OutputStyle,
+): string[][] {
   return answers.map(({ endpoint, response }) => [
     endpoint,
     (response.header?.memberId ?? 0n).toString(16),
     response.version,
-    formatByteSize(response.dbSize),
+    ...(isCurrent ? storageCells(response) : [formatByteSize(response.dbSize)]),
     `${response.header?.memberId === response.leader}`,
     `${response.isLearner}`,
     `${response.raftTerm}`,
     `${response.raftIndex}`,
     `${response.raftAppliedIndex}`,
     response.errors.join(', '),
+    ...(isCurrent ? downgradeCells(response) : []),
   ])
 }
 
 /** Returns the table rows for `endpoint hashkv`. */
-export function hashRows(answers: readonly EndpointAnswer<HashKVResponse>[]): string[][] {
-  return answers.map(({ endpoint, response }) => [endpoint, `${response.hash}`])
+export function hashRows(
+  answers: readonly EndpointAnswer<HashKVResponse>[],
+  { isCurrent }: OutputStyle,
+): string[][] {
+  return answers.map(({ endpoint, response }) => [
+    endpoint,
+    `${response.hash}`,
+    ...(isCurrent ? [`${response.hashRevision}`] : []),
+  ])
 }
 
-function formatOperation(printer: Printer, response: ResponseOp): Line[] {
-  const { responseRange, responsePut, responseDeleteRange, responseTxn } = response
-  if (responseRange !== undefined) return printer.get(responseRange)
-  if (responsePut !== undefined) return printer.put(responsePut)
-  if (responseDeleteRange !== undefined) return printer.del(responseDeleteRange)
-  return responseTxn === undefined ? [] : printer.txn(responseTxn)
+function storageCells({ storageVersion, dbSize, dbSizeInUse, dbSizeQuota }: StatusResponse) {
+  const unusedPercent = dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize)
+  return [
+    storageVersion,
+    formatByteSize(dbSize),
+    formatByteSize(dbSizeInUse),
+    `${unusedPercent}%`,
+    formatByteSize(dbSizeQuota),
+  ]
+}
+
+function downgradeCells({ downgradeInfo }: StatusResponse): string[] {
+  return [downgradeInfo?.targetVersion ?? '', `${downgradeInfo?.enabled ?? false}`]
 }
 
 function formatHex(data: Uint8Array): string {

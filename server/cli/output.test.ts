@@ -14,10 +14,10 @@ import {
 } from '../../client/wire/generated/rpc.js'
 import { formatByteSize } from './byte-size.js'
 import type { Line } from './output.js'
-import { fieldsPrinter } from './output-fields.js'
-import { jsonPrinter, toJson } from './output-json.js'
+import { createFieldsPrinter } from './output-fields.js'
+import { createJsonPrinter, toJson } from './output-json.js'
 import { createSimplePrinter } from './output-simple.js'
-import { formatTable, tablePrinter } from './output-table.js'
+import { createTablePrinter, formatTable } from './output-table.js'
 
 const bytes = (text: string) => Buffer.from(text)
 const header = {
@@ -95,12 +95,14 @@ describe('the simple format', () => {
 
 describe('the json format', () => {
   test('prints ids with all digits and bytes as base64, and omits zeros', () => {
-    expect(jsonPrinter.get(RangeResponse.create({ header, kvs: [foo], count: 1 }))).toEqual([
-      '{"header":{"cluster_id":7222109305586591426,"member_id":17767816877210000001,"revision":7,"raft_term":2},' +
-        '"kvs":[{"key":"Zm9v","create_revision":2,"mod_revision":7,"version":6,"value":"YmFy",' +
-        '"lease":9223372036854775807}],"count":1}',
-    ])
-    expect(jsonPrinter.get(RangeResponse.create())).toEqual(['{}'])
+    expect(createJsonPrinter().get(RangeResponse.create({ header, kvs: [foo], count: 1 }))).toEqual(
+      [
+        '{"header":{"cluster_id":7222109305586591426,"member_id":17767816877210000001,"revision":7,"raft_term":2},' +
+          '"kvs":[{"key":"Zm9v","create_revision":2,"mod_revision":7,"version":6,"value":"YmFy",' +
+          '"lease":9223372036854775807}],"count":1}',
+      ],
+    )
+    expect(createJsonPrinter().get(RangeResponse.create())).toEqual(['{}'])
   })
 
   test('names each response in a transaction by its type', () => {
@@ -112,7 +114,7 @@ describe('the json format', () => {
         { responseDeleteRange: { deleted: 1 } },
       ],
     })
-    const { responses } = JSON.parse(String(jsonPrinter.txn(response)[0]))
+    const { responses } = JSON.parse(String(createJsonPrinter().txn(response)[0]))
     expect(responses).toEqual([
       { Response: { ResponsePut: { header: { revision: 8 } } } },
       { Response: { ResponseRange: { kvs: [expect.anything()], more: true, count: 2 } } },
@@ -122,7 +124,7 @@ describe('the json format', () => {
 
   test('prints null for the keys of a lease without keys', () => {
     const response = LeaseTimeToLiveResponse.create({ ID: 1n, TTL: 2, grantedTTL: 3 })
-    expect(jsonPrinter.timeToLive(response, true)).toEqual([
+    expect(createJsonPrinter().timeToLive(response, true)).toEqual([
       '{"id":1,"ttl":2,"granted-ttl":3,"keys":null}',
     ])
   })
@@ -134,7 +136,7 @@ describe('the json format', () => {
 
 describe('the fields format', () => {
   test('prints a put with the previous value', () => {
-    expect(fieldsPrinter.put(PutResponse.create({ header, prevKv: foo }))).toEqual([
+    expect(createFieldsPrinter().put(PutResponse.create({ header, prevKv: foo }))).toEqual([
       ...['"ClusterID" : 7222109305586591426', '"MemberID" : 17767816877210000001'],
       ...['"Revision" : 7', '"RaftTerm" : 2', '"PrevKey" : "foo"', '"PrevCreateRevision" : 2'],
       ...['"PrevModRevision" : 7', '"PrevVersion" : 6', '"PrevValue" : "bar"'],
@@ -143,7 +145,7 @@ describe('the fields format', () => {
   })
 
   test('prints a deletion', () => {
-    const lines = fieldsPrinter.del(DeleteRangeResponse.create({ header, deleted: 1 }))
+    const lines = createFieldsPrinter().del(DeleteRangeResponse.create({ header, deleted: 1 }))
     expect(lines.at(-1)).toBe('"Deleted" : 1')
   })
 })
@@ -179,7 +181,7 @@ describe('tables', () => {
       raftAppliedIndex: 35,
       errors: ['memberID:1 alarm:NOSPACE', 'x'],
     })
-    const [, head, , row] = tablePrinter.endpointStatus([{ endpoint: 'a:1', response }])
+    const [, head, , row] = createTablePrinter().endpointStatus([{ endpoint: 'a:1', response }])
     const cells = (line: Line | undefined) =>
       String(line)
         .split('|')

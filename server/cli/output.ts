@@ -14,12 +14,24 @@ import type {
   PutResponse,
   RangeResponse,
   ResponseHeader,
+  ResponseOp,
   StatusResponse,
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 
 /** A line without its line break: text, or the raw bytes of a key or value. */
 export type Line = string | Uint8Array
+
+/** Binary output, which is printed without a line break. */
+export class EncodedMessage extends Uint8Array {}
+
+/** Details of the output that the flags choose. */
+export interface OutputStyle {
+  /** Whether to print the columns, fields and borders of etcdctl 3.7, not 3.4. Default false. */
+  readonly isCurrent?: boolean
+  /** Whether `fields` and `json` print ids in hexadecimal. Default false. */
+  readonly hasHexIds?: boolean
+}
 
 /** A batch of watch events. */
 export interface WatchAnswer {
@@ -76,3 +88,12 @@ export function formatLeaseId(id: bigint): string {
 
 /** Names of the alarm types, by value. */
 export const ALARM_NAMES = ['NONE', 'NOSPACE', 'CORRUPT'] as const
+
+/** Formats the response to one request of a transaction. */
+export function formatOperation(printer: Printer, response: ResponseOp): Line[] {
+  const { responseRange, responsePut, responseDeleteRange, responseTxn } = response
+  if (responseRange !== undefined) return printer.get(responseRange)
+  if (responsePut !== undefined) return printer.put(responsePut)
+  if (responseDeleteRange !== undefined) return printer.del(responseDeleteRange)
+  return responseTxn === undefined ? [] : printer.txn(responseTxn)
+}

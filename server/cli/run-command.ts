@@ -6,7 +6,9 @@ import type { Terminal } from './cli-context.js'
 import { CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './client-commands.js'
 import { type CommandLine, readCommandLine } from './command-line.js'
+import { addHelpCommands } from './completion/commands.js'
 import { addGlobalOptions, type GlobalOptions } from './global-options.js'
+import { addOfflineCommands } from './offline/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
 
@@ -19,7 +21,7 @@ export async function runCommand(args: readonly string[], terminal: Terminal): P
     const options = command.optsWithGlobals<GlobalOptions>()
     const context = new CliContext(options, terminal, line?.afterDashes)
     try {
-      if (!settings?.skipsPrompt) await context.askForMissingPassword()
+      if (!settings?.skipsPrompt) await context.prepareConnection()
       exitCode = (await action(context, words, flags as never)) ?? ExitCode.SUCCESS
     } finally {
       context.close()
@@ -28,7 +30,11 @@ export async function runCommand(args: readonly string[], terminal: Terminal): P
   const program = createProgram(run, (code) => {
     exitCode = code
   })
+  addHelpCommands(program, terminal)
+  setOutput(program, terminal)
   addGlobalOptions(program, terminal.env)
+  if (args[0] === '__complete')
+    return (await import('./completion/complete.js')).complete(program, args.slice(1), terminal)
   try {
     line = readCommandLine(program, args)
     if (line.command.commands.length > 0 && line.isPlainCommand) line.command.outputHelp()
@@ -87,8 +93,17 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     })
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
+  addOfflineCommands(program, run)
   addToolCommands(program, run)
   return program
+}
+
+function setOutput(command: Command, terminal: Terminal): void {
+  command.configureOutput({
+    writeOut: (text) => terminal.stdout.write(text),
+    writeErr: (text) => terminal.stderr.write(text),
+  })
+  for (const subcommand of command.commands) setOutput(subcommand, terminal)
 }
 
 function parseSize(text: string): number {

@@ -22,7 +22,7 @@ interface UserAddFlags extends PasswordFlags {
 /** Runs `user add`. Asks for the new password before the caller's own. */
 export const userAdd: Action<UserAddFlags> = async (context, args, flags) => {
   const { username, password } = await readNewUser(context, parseName('add', args), flags)
-  await context.askForMissingPassword()
+  await context.prepareConnection()
   const request = { name: username, password, options: { noPassword: flags.noPassword ?? false } }
   return printAuthChange(context, Auth.userAdd, request, `User ${username} created`)
 }
@@ -31,7 +31,7 @@ export const userAdd: Action<UserAddFlags> = async (context, args, flags) => {
 export const userPasswd: Action<PasswordFlags> = async (context, args, flags) => {
   const name = parseName('passwd', args)
   const password = await readNewPassword(context, name, flags)
-  await context.askForMissingPassword()
+  await context.prepareConnection()
   return printAuthChange(context, Auth.userChangePassword, { name, password }, 'Password updated')
 }
 

@@ -75,7 +75,8 @@ async function printEvents(
         header: await headerAt(context, revision),
         events: events.map(({ type, kv, prev }) => ({ type, kv, prevKv: prev ?? undefined })),
       }
-      if (events.length === 0) context.print([`progress notify: ${revision}`])
+      if (events.length === 0 && context.options.writeOut !== 'protobuf')
+        context.print([`progress notify: ${revision}`])
       context.print(printer.watch(answer))
       if (words.command.length > 0) await runForEach(words.command, answer, revision)
     }

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { parseInteger } from '../../go-values.js'
 import type { Runner } from '../client-commands.js'
 import { createFlagParser, parseEndpoints } from '../flag-values.js'
+import { createLockTimeout } from '../offline/commands.js'
 import type { ImportFlags } from './import.js'
 import type { RestoreFlags } from './restore.js'
 import type { StatusFlags } from './status.js'
@@ -29,11 +30,13 @@ export function addSnapshotCommands(program: Command, run: Runner): void {
   )
   add('status', 'Check a file, and print its hash, revision, keys and size')
     .option(...SKIP_HASH_CHECK)
+    .addOption(createLockTimeout().hideHelp())
     .action(
       run<StatusFlags>(async (...call) => (await import('./status.js')).status(...call), OFFLINE),
     )
   addMemberFlags(add('restore', 'Create the data directory of a new member from a file'))
     .option(...SKIP_HASH_CHECK)
+    .addOption(createLockTimeout().hideHelp())
     .option('--initial-memory-map-size <bytes>', 'No effect: the map grows as needed')
     .action(
       run<RestoreFlags>(

@@ -8,6 +8,7 @@ import { parseInitialCluster } from '../../config.js'
 import type { CliContext } from '../cli-context.js'
 import { badArguments, ExitCode, toCliError } from '../cli-error.js'
 import { createClient } from '../create-client.js'
+import type { Progress } from '../progress.js'
 import { checkBumpFlags, type RestoreFlags, restoreMember } from './restore.js'
 import { download } from './save.js'
 
@@ -33,9 +34,11 @@ export async function importCluster(
       'all members of --initial-cluster must start from the same snapshot: add --save-snapshot <file>, and run "snapshot restore" with that file for the other members',
     )
   const client = createClient(context.options, fromEtcd)
-  const fetchBackup = async (path: string): Promise<void> => {
-    await download(client, path, hasTimeout ? context.options.commandTimeout : undefined)
+  const fetchBackup = async (path: string, progress: Progress): Promise<void> => {
+    progress.startStep('Downloading snapshot')
+    await download(client, path, hasTimeout ? context.options.commandTimeout : undefined, progress)
     if (saveSnapshot) await writeFileAtomically(saveSnapshot, createReadStream(path))
+    progress.startStep('Restoring')
   }
   try {
     // After a linearizable read, the member has applied all writes that were acknowledged before.

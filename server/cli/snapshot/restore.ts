@@ -1,10 +1,12 @@
 /** `conclave snapshot restore`: creates a data directory from a backup, with etcdutl's flags. */
 
-import { type RestoredMember, type RestoreOptions, restoreBackup } from '../../backup/restore.js'
+import { type RestoredMember, restoreBackup } from '../../backup/restore.js'
 import { ConfigError, parseInitialCluster, resolveConfig } from '../../config.js'
 import { createNodeHost } from '../../host/host-node.js'
+import { formatByteSize } from '../byte-size.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { type Progress, withProgress } from '../progress.js'
 import { toFlagNames } from '../server-flags.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
 
@@ -40,7 +42,7 @@ export function checkBumpFlags({ bumpRevision = 0, markCompacted = false }: Rest
 /** Restores the member that the flags describe, and reports it on stderr. @throws {CliError} */
 export async function restoreMember(
   context: CliContext,
-  source: RestoreOptions['source'],
+  source: string | ((path: string, progress: Progress) => Promise<void>),
   flags: RestoreFlags,
 ): Promise<RestoredMember> {
   const { name, initialCluster, initialClusterToken, skipHashCheck, bumpRevision } = flags
@@ -57,7 +59,17 @@ export async function restoreMember(
     const host = await createNodeHost({ storage: 'disk', exit: () => {} })
     const restored = await withFileErrors(`restore into ${config.dataDir}`, () => {
       if (typeof source === 'string') assertRegularFile(source)
-      return restoreBackup(host, config, { source, skipHashCheck, bumpRevision })
+      return withProgress(
+        context.terminal,
+        { label: 'Restoring', format: formatByteSize },
+        (progress) =>
+          restoreBackup(host, config, {
+            source: typeof source === 'string' ? source : (path) => source(path, progress),
+            skipHashCheck,
+            bumpRevision,
+            onProgress: progress.update,
+          }),
+      )
     })
     const { revision, memberId, clusterId, detachedKeys } = restored
     if (detachedKeys > 0)

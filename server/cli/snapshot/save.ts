@@ -1,9 +1,11 @@
 /** `conclave snapshot save`: downloads a backup from one member. */
 
 import type { Client, SavedSnapshot } from '../../../client/index.js'
+import { formatByteSize } from '../byte-size.js'
 import type { CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../cli-error.js'
 import { createInterruptSignal } from '../interruption.js'
+import { type Progress, withProgress } from '../progress.js'
 
 /** Longest wait for data in milliseconds. A member reads its whole database before it sends any. */
 const SILENCE_MS = 300_000
@@ -22,7 +24,11 @@ export async function save(
       `snapshot must be requested to one selected node, not multiple [${endpoints.join(' ')}]`,
     )
   const path = args[0]!
-  const { version } = await download(context.client, path, hasTimeout ? commandTimeout : undefined)
+  const { version } = await withProgress(
+    context.terminal,
+    { label: 'Saving snapshot', format: formatByteSize },
+    (progress) => download(context.client, path, hasTimeout ? commandTimeout : undefined, progress),
+  )
   context.print([`Snapshot saved at ${path}`, ...(version ? [`Server version ${version}`] : [])])
   return ExitCode.SUCCESS
 }
@@ -36,11 +42,18 @@ export async function download(
   client: Client,
   path: string,
   timeoutMs: number | undefined,
+  progress: Progress,
 ): Promise<SavedSnapshot> {
   const finished = new AbortController()
   const signal = createInterruptSignal(finished.signal)
   try {
-    return await client.maintenance.saveSnapshot(path, { signal, timeoutMs, silenceMs: SILENCE_MS })
+    return await client.maintenance.saveSnapshot(path, {
+      signal,
+      timeoutMs,
+      silenceMs: SILENCE_MS,
+      onProgress: ({ receivedBytes, remainingBytes }) =>
+        progress.update(receivedBytes, receivedBytes + remainingBytes),
+    })
   } catch (error) {
     throw new CliError(ExitCode.INTERRUPTED, toCliError(error).message)
   } finally {

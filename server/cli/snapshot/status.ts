@@ -6,7 +6,9 @@ import { NodeDisk } from '../../host/disk-node.js'
 import { formatByteSize } from '../byte-size.js'
 import type { Action } from '../cli-context.js'
 import { badArguments, ExitCode, unsupportedFormat } from '../cli-error.js'
+import type { OutputStyle } from '../output.js'
 import { formatTable } from '../output-table.js'
+import { withProgress } from '../progress.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
 
 /** Flags of `snapshot status`. */
@@ -16,9 +18,9 @@ export interface StatusFlags {
 
 const HEADINGS = ['HASH', 'REVISION', 'TOTAL KEYS', 'TOTAL SIZE', 'VERSION']
 
-const FORMATS = new Map<string, (summary: BackupStatus) => string[]>([
+const FORMATS = new Map<string, (summary: BackupStatus, style: OutputStyle) => string[]>([
   ['simple', (summary) => [toRow(summary).join(', ')]],
-  ['table', (summary) => formatTable(HEADINGS, [toRow(summary)])],
+  ['table', (summary, style) => formatTable(HEADINGS, [toRow(summary)], style)],
   ['json', (summary) => [JSON.stringify(summary)]],
   ['fields', toFields],
 ])
@@ -32,11 +34,11 @@ export const status: Action<StatusFlags> = async (context, args, { skipHashCheck
   const summary = await withFileErrors(`read ${path}`, () => {
     assertRegularFile(path)
     const hashCheck = skipHashCheck ? 'skip' : 'if-present'
-    return withBackupFile(new NodeDisk(), path, hashCheck, ({ database }) =>
-      readBackupStatus(database),
+    return withProgress(context.terminal, { label: 'Checking snapshot' }, () =>
+      withBackupFile(new NodeDisk(), path, hashCheck, ({ database }) => readBackupStatus(database)),
     )
   })
-  context.print(format(summary))
+  context.print(format(summary, context.style))
   return ExitCode.SUCCESS
 }
 
