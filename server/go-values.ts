@@ -207,3 +207,11 @@ function formatParseError(name: string, text: string, problem: string): string {
 function toHex(value: number, digits: number): string {
   return value.toString(16).padStart(digits, '0')
 }
+
+/** Escapes the characters in a JSON text that Go escapes for HTML. */
+export function escapeJsonLikeGo(text: string): string {
+  return text.replace(
+    /[<>&\u2028\u2029]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+}

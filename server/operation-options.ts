@@ -26,6 +26,8 @@ export interface MemberOperationOptions {
   readonly cors?: readonly string[]
   /** Host names that HTTP requests without TLS may name. Empty or `['*']` (default) allows all. */
   readonly hostWhitelist?: readonly string[]
+  /** Whether to serve etcd's v2 API under `/v2/`. Default false. */
+  readonly enableV2?: boolean
   /** Whether to serve profiles under `/debug/pprof/`. Default false. */
   readonly enablePprof?: boolean
   /** `extensive` adds histograms of the duration of gRPC calls. Default `basic`. */
@@ -65,6 +67,7 @@ export const OPERATION_DEFAULTS: Required<MemberOperationOptions> = {
   enableGrpcGateway: true,
   cors: ['*'],
   hostWhitelist: ['*'],
+  enableV2: false,
   enablePprof: false,
   metrics: 'basic',
   warningApplyDurationMs: 100,

@@ -26,6 +26,7 @@ const SERVER_SIDE = [
   'server/member',
   'server/backup',
   'server/api',
+  'server/v2',
   'server/http',
   'server/start-server.ts',
   'server/start-cluster.ts',

@@ -77,7 +77,7 @@ async function checkHealth(endpoint: string, client: Client): Promise<EndpointHe
 }
 
 /** Describes why an endpoint is unhealthy. Returns an empty string if it is healthy. */
-async function findHealthProblem(client: Client): Promise<string> {
+export async function findHealthProblem(client: Client): Promise<string> {
   try {
     const options = { intent: 'read' } as const
     // A denied read also shows that a quorum has responded.

@@ -11,7 +11,7 @@ import type { FlagKind } from './flag-kinds.js'
 export type FlagWithoutEffect = readonly [kind: FlagKind, reason: string]
 
 const NO_TRACES = 'the server exports no traces'
-const NO_V2 = 'there is no v2 API and no v2 proxy'
+const NO_V2 = 'there is no separate v2 store and no v2 proxy'
 const SLICED_COMPACTION = 'compaction runs in short slices between requests'
 const PEER_PINGS = 'members detect broken connections with HTTP/2 pings'
 
@@ -71,8 +71,10 @@ export const OLD_FLAGS: Readonly<Record<string, FlagWithoutEffect>> = {
 /** Flags of older versions of etcd that are accepted only if they are false or empty, by name. */
 export const REJECTED_FLAGS: Readonly<Record<string, readonly [kind: FlagKind, remedy: string]>> = {
   discovery: ['text', 'instead of v2 discovery, use --discovery-endpoints or --initial-cluster'],
-  'enable-v2': ['bool', 'there is no v2 API; leave the flag out'],
-  'experimental-enable-v2v3': ['text', 'there is no v2 API; leave the flag out'],
+  'experimental-enable-v2v3': [
+    'text',
+    'use --enable-v2, which stores v2 keys as v3 keys without a prefix',
+  ],
 }
 
 /** Help texts of the feature gates that have an effect, by name. All are off by default. */

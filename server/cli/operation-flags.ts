@@ -17,6 +17,7 @@ export const OPERATION_FLAGS: Readonly<Record<string, ServerFlag>> = {
     "Host names that HTTP requests without TLS may name (default '*')",
     'list',
   ],
+  'enable-v2': ['bool', 'Serve the v2 API under /v2/ (default false)', 'bool'],
   'enable-pprof': ['bool', 'Serve profiles under /debug/pprof/ (default false)', 'bool'],
   metrics: [
     'basic|extensive',

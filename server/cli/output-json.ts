@@ -15,7 +15,7 @@ import type {
   ResponseOp,
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
-import { formatDuration } from '../go-values.js'
+import { escapeJsonLikeGo, formatDuration } from '../go-values.js'
 import type { OutputStyle, Printer } from './output.js'
 
 /** A JSON value. Undefined properties are omitted. */
@@ -141,21 +141,13 @@ export function createJsonPrinter(style: OutputStyle = {}): Printer {
 export function toJson(value: Json): string {
   if (value instanceof Uint8Array) return `"${Buffer.from(value).toString('base64')}"`
   if (typeof value === 'bigint') return `${value}`
-  if (typeof value === 'string') return escapeHtml(JSON.stringify(value))
+  if (typeof value === 'string') return escapeJsonLikeGo(JSON.stringify(value))
   if (typeof value !== 'object' || value === null) return JSON.stringify(value)
   if (Array.isArray(value)) return `[${value.map(toJson).join(',')}]`
   const members = Object.entries(value).flatMap(([name, member]) =>
     member === undefined ? [] : [`${toJson(name)}:${toJson(member)}`],
   )
   return `{${members.join(',')}}`
-}
-
-/** Escapes the characters that Go escapes for HTML. */
-function escapeHtml(text: string): string {
-  return text.replace(
-    /[<>&\u2028\u2029]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  )
 }
 
 /** Converts a member of the cluster to JSON. */

@@ -11,6 +11,7 @@ import { addGlobalOptions, type GlobalOptions } from './global-options.js'
 import { addOfflineCommands } from './offline/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
+import { addV2Commands } from './v2/commands.js'
 
 /** Runs the command in `args`. Returns the exit code. */
 export async function runCommand(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -93,6 +94,7 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     })
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
+  addV2Commands(program, run)
   addOfflineCommands(program, run)
   addToolCommands(program, run)
   return program

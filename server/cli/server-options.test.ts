@@ -131,7 +131,7 @@ describe('parses', () => {
     ['--client-cert-auth=F', { clientCertAuth: false }],
     ['--corrupt-check-time=0h', { corruptCheckTimeMs: 0 }],
     ['--experimental-corrupt-check-time=1m', { corruptCheckTimeMs: 60_000 }],
-    ['--enable-v2=false', {}],
+    ['--enable-v2=false', { enableV2: false }],
     [
       '--feature-gates=CompactHashCheck=false,AllAlpha=true',
       { initialCorruptCheck: true, compactHashCheck: false },

@@ -162,6 +162,7 @@ export class PeerLink {
       this.stats.sendFailures += messages.length
       return
     }
+    for (const { type } of messages) if (type === MessageType.APPEND) this.stats.sentAppends++
     if (!this.#isBlocked && this.#queue.length === 0) {
       this.#write(messages)
       return

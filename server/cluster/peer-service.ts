@@ -16,6 +16,7 @@ import type {
   SnapshotHeader,
   SnapshotReceipt,
 } from '../../client/wire/generated/peer.js'
+import { MessageType } from '../../client/wire/generated/raft.js'
 import type {
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
@@ -75,9 +76,11 @@ export function memberToWire(record: MemberRecord): Member {
 
 /** Creates the handlers of the Peer service. */
 export function createPeerService(target: PeerTarget): ServiceTable {
-  const batchCodec = countDecoded(Peer.exchange.request, (bytes, { from }) => {
+  const batchCodec = countDecoded(Peer.exchange.request, (bytes, { from, messages }) => {
     const stats = target.findStats?.(from)
-    if (stats !== undefined) stats.receivedBytes += bytes
+    if (stats === undefined) return
+    stats.receivedBytes += bytes
+    for (const { type } of messages) if (type === MessageType.APPEND) stats.receivedAppends++
   })
   return [
     streaming({ ...Peer.exchange, request: batchCodec }, (stream, { peer }) =>

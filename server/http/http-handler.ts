@@ -27,17 +27,29 @@ export function createHttpHandlers(
     withAccessControl(createRouter(routes, host.log), config, host.log)
   const { client, metrics } = createMonitoringRoutes(member, host)
   const gateway = config.enableGrpcGateway ? createGatewayRoutes(member, host, services) : []
-  return { client: toHandler([...client, ...gateway]), metrics: toHandler(metrics) }
+  const v2 = config.enableV2 ? createV2Routes(member, host, services) : []
+  return { client: toHandler([...client, ...gateway, ...v2]), metrics: toHandler(metrics) }
 }
 
-/** Creates routes that load the JSON gateway on its first request. */
 function createGatewayRoutes({ config }: Member, host: Host, services: ServiceTable): HttpRoute[] {
+  return createLazyRoutes(['/v3/', '/v3beta/'], async () =>
+    (await import('./gateway/gateway.js')).createGateway(services, config, host),
+  )
+}
+
+function createV2Routes(member: Member, { clock }: Host, services: ServiceTable): HttpRoute[] {
+  const startedAtMs = clock.wall()
+  return createLazyRoutes(['/v2/'], async () =>
+    (await import('./v2/v2-api.js')).createV2Api(member, clock, services, startedAtMs),
+  )
+}
+
+/** Creates routes that load their handler on the first request. */
+function createLazyRoutes(paths: string[], load: () => Promise<HttpRoute['handle']>): HttpRoute[] {
   let loading: Promise<HttpRoute['handle']> | undefined
   const handle: HttpRoute['handle'] = async (exchange) => {
-    loading ??= import('./gateway/gateway.js').then(({ createGateway }) =>
-      createGateway(services, config, host),
-    )
+    loading ??= load()
     return (await loading)(exchange)
   }
-  return ['/v3/', '/v3beta/'].map((path) => ({ path, handle }))
+  return paths.map((path) => ({ path, handle }))
 }

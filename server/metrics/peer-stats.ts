@@ -7,6 +7,9 @@ export class PeerStats {
   /** Encoded size of the Raft messages, without the data of snapshots. */
   sentBytes = 0
   receivedBytes = 0
+  /** Raft messages of the type APPEND. */
+  sentAppends = 0
+  receivedAppends = 0
   /** Dropped messages and failed streams. */
   sendFailures = 0
   snapshotsSent = 0

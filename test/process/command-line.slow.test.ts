@@ -50,7 +50,7 @@ describe('`conclave server` rejects', () => {
     [['--election-timeout=abc'], /--election-timeout must be a whole number/],
     [['--election-timeout=300', '--heartbeat-interval=100'], /at least as 5 times/],
     [['--log-level=loud'], /--log-level must be one of/],
-    [['--enable-v2'], /--enable-v2 is not supported/],
+    [['--experimental-enable-v2v3=/v2'], /--experimental-enable-v2v3 is not supported/],
     [['stray'], /'stray' is not a valid flag/],
     [['--data-dir'], /--data-dir needs a value/],
     [['--initial-cluster=nonsense'], /expected name=URL/],

@@ -28,6 +28,8 @@ export class Monitor implements WriteObserver {
   slowApplies = 0
   lateHeartbeats = 0
   leaderChanges = 0
+  /** Monotonic time of the last change. */
+  leaderSinceMs: number | undefined
   readonly #config: MemberConfig
   readonly #slowApplyWarning: RepeatedWarning
   readonly #lateHeartbeatWarning: RepeatedWarning
@@ -77,7 +79,10 @@ export class Monitor implements WriteObserver {
 
   /** Counts a new leader. @param leader 0n if there is none. */
   onLeader(leader: bigint): void {
-    if (leader !== 0n && leader !== this.#leader) this.leaderChanges++
+    if (leader !== 0n && leader !== this.#leader) {
+      this.leaderChanges++
+      this.leaderSinceMs = this.now()
+    }
     this.#leader = leader
   }
 
