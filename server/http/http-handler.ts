@@ -6,6 +6,7 @@ import type { HttpHandler } from '../host/http.js'
 import type { Member } from '../member/member.js'
 import { withAccessControl } from './access.js'
 import { createMonitoringRoutes } from './monitoring/routes.js'
+import { createPeerRoutes } from './peer-routes.js'
 import { createRouter, type HttpRoute } from './router.js'
 
 /** The handler of each kind of listener. */
@@ -14,6 +15,8 @@ export interface HttpHandlers {
   readonly client: HttpHandler
   /** For `--listen-metrics-urls`. */
   readonly metrics: HttpHandler
+  /** For the peer port. */
+  readonly peer: HttpHandler
 }
 
 /** Creates the HTTP handlers of a member. @param services its gRPC routes for clients. */
@@ -28,7 +31,11 @@ export function createHttpHandlers(
   const { client, metrics } = createMonitoringRoutes(member, host)
   const gateway = config.enableGrpcGateway ? createGatewayRoutes(member, host, services) : []
   const v2 = config.enableV2 ? createV2Routes(member, host, services) : []
-  return { client: toHandler([...client, ...gateway, ...v2]), metrics: toHandler(metrics) }
+  return {
+    client: toHandler([...client, ...gateway, ...v2]),
+    metrics: toHandler(metrics),
+    peer: createRouter(createPeerRoutes(member, client), host.log),
+  }
 }
 
 function createGatewayRoutes({ config }: Member, host: Host, services: ServiceTable): HttpRoute[] {

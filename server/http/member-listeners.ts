@@ -54,6 +54,7 @@ export class MemberListeners {
       requestBytesMax: PEER_MESSAGE_BYTES_MAX,
       filesKept: FILE_DESCRIPTORS_KEPT_FROM_PEERS,
       tls: tls.peers,
+      http: (request, response) => this.#http!.peer(request, response),
     })
     const options = {
       requestBytesMax: maxRequestBytes + REQUEST_OVERHEAD_BYTES,
