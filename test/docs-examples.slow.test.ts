@@ -66,6 +66,7 @@ const documents = [
   'docs/embedding.md',
   'docs/raft.md',
   'docs/migrating.md',
+  ...readdirSync(join(root, 'docs/use-cases')).map((name) => `docs/use-cases/${name}`),
   ...readdirSync(join(root, 'docs/recipes')).map((name) => `docs/recipes/${name}`),
 ]
 const commented = new Set([...exportsByEntryPoint.values()].flat().map(({ file }) => file))
