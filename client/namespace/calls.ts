@@ -26,7 +26,8 @@ interface Renaming<Request, Response> {
 const keepUnchanged = <T>(message: T): T => message
 const noKeys: Renaming<never, never> = { request: keepUnchanged, response: () => {} }
 
-const RENAMINGS = new Map<unknown, Renaming<never, never>>([
+/** The renaming for each unary method that a namespace supports. */
+export const RENAMINGS = new Map<unknown, Renaming<never, never>>([
   createRenaming(KV.range, {
     request: (request, prefix) => prefix.prefixRange(request),
     response: stripRange,

@@ -5,6 +5,7 @@ import { addBenchmarkCommands } from './benchmark/commands.js'
 import { addCheckCommands } from './check/commands.js'
 import type { Runner } from './client-commands.js'
 import { addMirrorCommand } from './mirror/commands.js'
+import { addProxyCommands } from './proxy/commands.js'
 
 /** Adds the commands to the program. Their code loads when they run. */
 export function addToolCommands(program: Command, run: Runner): void {
@@ -12,4 +13,5 @@ export function addToolCommands(program: Command, run: Runner): void {
   addBenchmarkCommands(program, run)
   addCheckCommands(program, run)
   addMirrorCommand(program, run)
+  addProxyCommands(program, run)
 }

@@ -1,0 +1,88 @@
+/** Runs either proxy: finds and checks the endpoints, starts it, and stops it on a signal. */
+
+import { type Command, Option } from 'commander'
+import { parseAddress } from '../../../client/host/address-grpc.js'
+import { type Log, type LogFields, toLog } from '../../../client/host/log.js'
+import { checkNoLoop } from '../../proxy/host/own-address.js'
+import type { CliContext } from '../cli-context.js'
+import { CliError, ExitCode } from '../cli-error.js'
+import { findEndpoints } from '../find-endpoints.js'
+import type { GlobalOptions } from '../global-options.js'
+import { createInterruptSignal, waitForAnyAbort } from '../interruption.js'
+
+/** The flags of both proxies. */
+export interface ProxyFlags extends GlobalOptions {
+  readonly listenAddr: string
+  readonly trustedCaFile?: string
+}
+
+/** Registers a function to run when the proxy stops or fails to start. The last runs first. */
+export type OnStop = (stop: () => unknown) => void
+
+/** Starts a proxy. Resolves with the address on which it listens. */
+export type StartProxy<Flags> = (flags: Flags, log: Log, onStop: OnStop) => Promise<string>
+
+/**
+ * Runs a proxy until SIGINT or SIGTERM. Returns the exit code.
+ *
+ * @param ignored for each flag without effect, the reason.
+ */
+export async function runProxy(
+  context: CliContext,
+  command: Command,
+  ignored: Readonly<Record<string, string>>,
+  start: StartProxy<never>,
+): Promise<number> {
+  const log = createProxyLog(context)
+  for (const [flag, reason] of Object.entries(ignored)) {
+    const option = new Option(flag)
+    if (command.optsWithGlobals()[option.attributeName()])
+      log.warn(`${option.long} has no effect: ${reason}`)
+  }
+  const finished = new AbortController()
+  const interrupted = createInterruptSignal(finished.signal)
+  const stops: (() => unknown)[] = []
+  try {
+    const flags = await resolveFlags(command)
+    const address = await start(flags as never, log, (stop) => stops.unshift(stop))
+    log.info('ready to proxy client requests', { address, endpoints: flags.endpoints })
+    await waitForAnyAbort(interrupted)
+    return ExitCode.SUCCESS
+  } catch (error) {
+    throw new CliError(ExitCode.ERROR, withFlagNames((error as Error).message))
+  } finally {
+    finished.abort()
+    for (const stop of stops) await stop()
+  }
+}
+
+async function resolveFlags(command: Command): Promise<ProxyFlags> {
+  if (command.args.length > 0) throw new Error('start takes no arguments: use --endpoints')
+  const flags = command.optsWithGlobals<ProxyFlags>()
+  // Unlike the client commands, proxies use only the SRV records for TLS by default.
+  const isDefault = command.getOptionValueSourceWithGlobals('insecureDiscovery') === 'default'
+  const endpoints = await findEndpoints(isDefault ? { ...flags, insecureDiscovery: false } : flags)
+  if (endpoints.length === 0) throw new Error('no endpoints found: set --endpoints')
+  const listenAddr = flags.listenAddr.replace(/^:(?=\d+$)/, '0.0.0.0:')
+  if (parseAddress(listenAddr).secure)
+    throw new Error(`--listen-addr must be host:port, not ${listenAddr}`)
+  await checkNoLoop(listenAddr, endpoints)
+  return { ...flags, endpoints, listenAddr }
+}
+
+/** Replaces the names of server options, such as `certFile`, with those of their flags. */
+function withFlagNames(message: string): string {
+  return message
+    .replace('`cipherSuites`', '`listenCipherSuites`')
+    .replace(
+      /`([a-z]\w+)`/g,
+      (_, name: string) => `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`,
+    )
+}
+
+function createProxyLog(context: CliContext): Log {
+  const write = (level: string) => (msg: string, fields?: LogFields) =>
+    context.printError([JSON.stringify({ level, ts: new Date().toISOString(), msg, ...fields })])
+  const debug = context.options.debug ? write('debug') : () => {}
+  return toLog({ debug, info: write('info'), warn: write('warn'), error: write('error') })
+}
