@@ -73,7 +73,9 @@ describe('grpc-proxy', () => {
     const other = await startProxy('gateway', address)
     await startProxy('grpc-proxy', other.url, `--listen-addr=${address}`)
     await expect(openChannel(address).call(KV.put, { key })).rejects.toThrow('same proxy')
-    await expect(connectTo(address).lease.keepAliveOnce(1n)).rejects.toThrow('same proxy')
+    const stream = openChannel(address).stream(Lease.leaseKeepAlive)
+    const error = await new Promise((close) => stream.receive({ message() {}, close }))
+    expect(`${error}`).toContain('same proxy')
   })
 
   test('keeps keys, watches, locks and elections in the namespace', async () => {
