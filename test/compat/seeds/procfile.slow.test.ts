@@ -50,6 +50,9 @@ testWithEtcdctl('a cluster of three loses a member, gets it back, and adds a lea
       .replace('conclave server', 'bin/etcd')
       .replaceAll('conclave server', 'etcd')
       .replaceAll('--log-format console', '--enable-pprof --logger=zap --log-outputs=stderr'),
+    'Procfile.proxy': movePorts(
+      'proxy: etcd grpc-proxy start --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 --listen-addr=127.0.0.1:23790 --advertise-client-url=127.0.0.1:23790 --enable-pprof',
+    ),
     'Procfile.learner': movePorts(await readFile('Procfile.learner', 'utf8')),
   })
   const withoutEtcd = { PATH: directory }
@@ -74,6 +77,11 @@ testWithEtcdctl('a cluster of three loses a member, gets it back, and adds a lea
   expect(await proc('run restart etcd2')).toEqual(SILENT)
   expect(await proc('run wait etcd2')).toEqual(SILENT)
   expect((await etcdctl('--endpoints=127.0.0.1:22379 get key')).stdout).toBe('key\nhello\n')
+
+  const proxy = start('proc -f Procfile.proxy -rpc-server=false start', withoutEtcd)
+  const getThroughProxy = () => etcdctl('--endpoints=127.0.0.1:23790 get key')
+  await waitFor('the proxy', async () => (await getThroughProxy()).stdout === 'key\nhello\n')
+  expect((await proxy.end('SIGINT')).code).toBe(0)
 
   // A cluster accepts a new member only after all members have been connected for some time.
   let id: string | undefined
