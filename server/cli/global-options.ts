@@ -1,7 +1,7 @@
 /** The flags that all client commands accept. */
 
 import { type Command, Option } from 'commander'
-import { GoSyntaxError, parseCount } from '../go-values.js'
+import { GoSyntaxError, parseBool, parseCount } from '../go-values.js'
 import {
   createFlagParser,
   createSwitch,
@@ -97,8 +97,15 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
   for (const option of options) program.addOption(bindVariable(option, env))
   // etcdctl also has a variable for --cluster, which the endpoint commands inherit from their group.
   const endpoint = program.commands.find((command) => command.name() === 'endpoint')
-  for (const option of endpoint?.commands.flatMap((command) => command.options) ?? [])
-    if (option.name() === 'cluster') bindVariable(option, env)
+  const cluster = trimCarriageReturn(env['ETCDCTL_CLUSTER'] ?? '')
+  endpoint?.hook('preSubcommand', (_group, command) => {
+    if (cluster !== '')
+      command.setOptionValueWithSource(
+        'cluster',
+        createFlagParser('cluster', parseBool)(cluster),
+        'env',
+      )
+  })
 }
 
 function bindVariable(option: Option, env: NodeJS.ProcessEnv): Option {

@@ -73,6 +73,17 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     .usage('[flags]')
     .description("Start one member (with etcd's flags; see conclave server --help)")
   program
+    .command('proc')
+    .usage('[flags] <check|start|run|help>')
+    .description('Run the processes of a Procfile (like goreman; see conclave proc help)')
+    .argument('[words...]')
+    .action(() => {
+      throw new CliError(
+        ExitCode.BAD_ARGUMENTS,
+        "'proc' must be the first word, in full: put all flags after it",
+      )
+    })
+  program
     .command('up')
     .description('Start a cluster on this machine')
     .option('--size <n>', 'Number of members: 1, 3 or 5 (default 3)', parseSize, 3)

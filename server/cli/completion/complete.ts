@@ -45,6 +45,8 @@ async function listCandidates(
       ? kind
       : queryCluster(kind, prefix, globalFlags, env)
   if (command.name() === 'server') return /^-[^=]*$/.test(current) ? listServerFlags() : 'files'
+  // `proc` has none of the global flags.
+  if (command.name() === 'proc' && current.startsWith('-')) return []
   if (pending) return list(findFlagKind(pending), current)
   if (current.startsWith('-') && !isAfterDashes) {
     const { option, value } = findOption(command, current)

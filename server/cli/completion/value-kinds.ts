@@ -41,7 +41,7 @@ export function findFlagKind(option: Option): ValueKind {
 /** Returns the kind of a command's argument. The first one has index 0. */
 export function findArgumentKind(command: Command, index: number): ValueKind {
   if (command.name() === 'add') return []
-  const usage = command.usage().replace('[options]', '')
+  const usage = command.usage().replace(/\[(options|flags)\]/, '')
   const placeholder = usage.match(/(?<=[<[])[\w|]+/g)?.[index] ?? ''
   const top = command.parent?.parent ? command.parent : command
   return PLACEHOLDERS.get(`${top.name()} ${placeholder}`) ?? toKind(placeholder)

@@ -60,6 +60,13 @@ test('--output-version chooses the columns and the form of ids', async () => {
   expect(await output('member list -w json --hex --output-version=3.7')).toMatch(/"ID":"[\da-f]+"/)
 })
 
+test('ETCDCTL_CLUSTER selects the client URLs of the members', async () => {
+  const stdout = new PassThrough()
+  const env = { ETCDCTL_CLUSTER: 'true' }
+  await runCommand(toArgs('endpoint health'), { stdin: stdout, stdout, stderr: stdout, env })
+  expect(String(stdout.read())).toContain(`${member.endpoint} is healthy`)
+})
+
 test('flags may stand before their command', async () => {
   expect(await output('endpoint --cluster health')).toContain(`${member.endpoint} is healthy`)
   expect(await output('--rev 6 get a')).toBe('a\n2\n')
