@@ -1,4 +1,4 @@
-/** Generates the same keys as etcd's `benchmark`: signed varints, padded with zeros. */
+/** Generates keys in the format of etcd's `benchmark`: signed varints, padded with zeros. */
 
 import { benchmarkError } from './run.js'
 
