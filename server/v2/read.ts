@@ -7,6 +7,8 @@ import { findFailureName, type V3Store } from './v3-store.js'
 
 /** Nodes in one listing. */
 const LISTING_NODES_MAX = 100_000
+/** Nodes that are added to a listing in one turn of the event loop. */
+const NODES_PER_TURN = 2_000
 /** Attempts of a read whose revision is compacted between two pages. */
 const ATTEMPTS_MAX = 3
 
@@ -38,15 +40,21 @@ export async function readNode(store: V3Store, request: ReadRequest): Promise<V2
 
 async function listChildren(view: PathView, { recursive = false, sorted }: ReadRequest) {
   const lists = new Map<string, V2Node[]>([[view.path, []]])
-  for (const node of await scanNodes(view, recursive, LISTING_NODES_MAX)) {
+  for (const [i, node] of (await scanNodes(view, recursive, LISTING_NODES_MAX)).entries()) {
+    if ((i + 1) % NODES_PER_TURN === 0)
+      await new Promise<void>((resolve) => view.store.clock.soon(resolve))
     if (isHiddenIn(view.path, node.path)) continue
-    const children = node.isDirectory ? [] : undefined
-    if (children) lists.set(node.path, children)
-    lists.get(parentOf(node.path))!.push(children ? { ...node, children } : node)
+    const siblings = lists.get(parentOf(node.path))!
+    if (!node.isDirectory) {
+      siblings.push(node)
+      continue
+    }
+    const children: V2Node[] = []
+    lists.set(node.path, children)
+    // Nodes arrive in the order of their keys, in which the directory `a/` follows `a.b`.
+    let at = siblings.length
+    while (sorted && siblings[at - 1]?.path.startsWith(node.path)) at--
+    siblings.splice(at, 0, { ...node, children })
   }
-  // Files arrive in order, but the key of the directory `a` follows that of the file `a.b`.
-  for (const list of sorted ? lists.values() : [])
-    if (list.some((node) => node.isDirectory))
-      list.sort((a, b) => Buffer.compare(Buffer.from(a.path), Buffer.from(b.path)))
   return lists.get(view.path)!
 }

@@ -1,8 +1,11 @@
 /** Runs the v2 commands, with the errors and exit codes of `ETCDCTL_API=2 etcdctl`. */
 
+import { ConclaveError } from '../../../client/errors.js'
+import { Status } from '../../../client/wire/status.js'
 import { cleanPath, type V2Event } from '../../v2/layout.js'
 import { readNode } from '../../v2/read.js'
 import { V2Error } from '../../v2/v2-error.js'
+import { findFailureName } from '../../v2/v3-store.js'
 import { writeNode } from '../../v2/write.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode, toCliError } from '../cli-error.js'
@@ -58,10 +61,15 @@ export async function runVerb(
             SERVER_ERROR_EXIT_CODE,
             `${error.errorCode}: ${error.message} (${error.detail}) [${error.index}]`,
           )
-        : toCliError(error, SERVER_ERROR_EXIT_CODE)
+        : toCliError(error, isUnreachable(error) ? ExitCode.BAD_CONNECTION : SERVER_ERROR_EXIT_CODE)
     // etcdctl prints two spaces after `Error:`.
     throw new CliError(exitCode, ` ${message}`)
   }
+}
+
+function isUnreachable(error: unknown): boolean {
+  const isUnavailable = error instanceof ConclaveError && error.etcd?.status === Status.UNAVAILABLE
+  return isUnavailable && findFailureName(error) === undefined
 }
 
 async function write(

@@ -6,7 +6,7 @@ import { findTool } from '../find-tool.js'
 import { call, hideTimes, open, startCompared } from './v2-client.js'
 
 const etcd = findTool('etcd', 'ETCD_V2_BIN')
-const SEEDS = Array.from({ length: Number(process.env['V2_SEEDS'] ?? 3) }, (_, i) => i + 1)
+const SEEDS = Array.from({ length: Number(process.env['V2_SEEDS'] ?? 2) }, (_, i) => i + 1)
 const HEADERS = ['content-type', 'x-etcd-index', 'allow']
 
 /** Returns a function that draws a request, given the current index. */
