@@ -23,5 +23,5 @@ export function matchCommands(parent: Command, word: string): Command[] {
   const preferred = PRECEDENCE.map((names) =>
     found.filter((one) => names.includes(one.name())),
   ).find((commands) => commands.length > 0)
-  return preferred?.length === 1 ? preferred : found
+  return preferred ?? found
 }
