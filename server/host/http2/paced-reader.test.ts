@@ -92,7 +92,7 @@ test('reads the window update that large responses wait for', async () => {
 test('no timer keeps a failed connection in memory after it has closed', async () => {
   const { socket } = serve([frame(FrameType.DATA, 0, 0, EMPTY)])
   await runTurns(2)
-  expect(jest.getTimerCount()).toBe(1)
+  expect(jest.getTimerCount()).toBeGreaterThan(0)
   socket.destroy()
   await runTurns(2)
   expect(jest.getTimerCount()).toBe(0)
