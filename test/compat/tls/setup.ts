@@ -60,7 +60,8 @@ export async function startMember(options: ServerOptions) {
   const server = await startServer({
     storage: 'memory',
     listenClientUrls: ['https://127.0.0.1:0'],
-    advertiseClientUrls: ['https://127.0.0.1:2379'],
+    // The port is not known yet, and clients must not discover one that belongs to another server.
+    advertiseClientUrls: [],
     listenPeerUrls: ['http://127.0.0.1:0'],
     log,
     ...options,
