@@ -137,6 +137,8 @@ export interface MemberConfig extends Required<MemberOperationOptions> {
   readonly advertiseClientUrls: readonly string[]
   readonly listenPeerUrls: readonly string[]
   readonly initialAdvertisePeerUrls: readonly string[]
+  /** Whether `initialAdvertisePeerUrls` was set in the options. */
+  readonly hasExplicitPeerUrls: boolean
   readonly initialCluster: InitialCluster
   readonly discoverCluster?: MemberOptions['discoverCluster']
   readonly initialClusterToken: string
@@ -200,6 +202,7 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
     advertiseClientUrls: options.advertiseClientUrls ?? ['http://localhost:2379'],
     listenPeerUrls: options.listenPeerUrls ?? ['http://localhost:2380'],
     initialAdvertisePeerUrls,
+    hasExplicitPeerUrls: options.initialAdvertisePeerUrls !== undefined,
     initialCluster: options.initialCluster ?? { [name]: initialAdvertisePeerUrls },
     discoverCluster: options.discoverCluster,
     initialClusterToken: options.initialClusterToken ?? 'etcd-cluster',
@@ -352,6 +355,11 @@ function checkUrls(config: MemberConfig): void {
   if (shared !== undefined)
     throw new ConfigError(
       `cannot bind both \`listenClientUrls\` and \`listenClientHttpUrls\` on the same url ${shared}`,
+    )
+  const metricsUrl = config.listenMetricsUrls.find((url) => grpcUrls.includes(withoutTls(url)))
+  if (metricsUrl !== undefined && !config.socketReusePort)
+    throw new ConfigError(
+      `cannot bind both \`listenClientUrls\` and \`listenMetricsUrls\` on the same url ${metricsUrl}: choose another port for the metrics`,
     )
   if (config.initialAdvertisePeerUrls.length === 0)
     throw new ConfigError('`initialAdvertisePeerUrls` must have at least one URL')

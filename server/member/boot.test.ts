@@ -147,6 +147,34 @@ describe('for a member with data, --initial-cluster', () => {
   })
 })
 
+test('a member with data warns if it is given other peer URLs than the stored ones', async () => {
+  const warnings: unknown[] = []
+  const sim = {
+    disk: new MemoryDisk(),
+    databases: new MemoryDatabases(),
+    warn: (_message: string, fields: unknown) => warnings.push(fields),
+  }
+  const urls = ['http://one:1', 'http://one:2']
+  const { memberId } = await openOnce({ initialAdvertisePeerUrls: urls }, sim)
+  await openOnce({ initialAdvertisePeerUrls: [...urls].reverse() }, sim)
+  await openOnce({}, sim)
+  expect(warnings).toEqual([])
+  await openOnce({ initialAdvertisePeerUrls: ['http://two:1'] }, sim)
+  const command = `member update ${memberId.toString(16)} --peer-urls=http://two:1`
+  expect(warnings).toEqual([
+    { stored: urls.join(), configured: 'http://two:1', remedy: expect.stringContaining(command) },
+  ])
+})
+
+test('a member refuses the same URL for clients and metrics', async () => {
+  const openOn = (urls: string[]) =>
+    openOnce({ listenClientUrls: urls, advertiseClientUrls: urls, listenMetricsUrls: urls })
+  await expect(openOn(['http://127.0.0.1:1'])).rejects.toThrow(
+    '`listenClientUrls` and `listenMetricsUrls` on the same url http://127.0.0.1:1',
+  )
+  expect(await openOn(['http://127.0.0.1:0'])).toMatchObject({ isFirstStart: true })
+})
+
 describe('a directory with etcd data', () => {
   const create = async (disk: Disk, path: string) => {
     await disk.makeDirectory(dirname(path))

@@ -381,6 +381,7 @@ async function bootFromLog(
       )
     })
     warnAboutInitialCluster(host, config, machine.members)
+    warnAboutPeerUrls(host, config, machine.members, contents.memberId)
     return {
       clusterId: contents.clusterId,
       memberId: contents.memberId,
@@ -425,6 +426,25 @@ function warnAboutInitialCluster({ log }: Host, config: MemberConfig, members: M
       members: known.map(({ name, peerUrls }) => `${name}=${peerUrls.join()}`).join(),
       cluster: members.clusterId.toString(16),
       remedy: `add members with "member add"; or, to start a new cluster without this data, use an empty directory instead of ${dataDir}`,
+    },
+  )
+}
+
+/**
+ * Warns if `--initial-advertise-peer-urls` differs from the stored URLs, to which peers connect.
+ * Does not resolve host names, because that could delay the start.
+ */
+function warnAboutPeerUrls(host: Host, config: MemberConfig, members: Members, id: bigint): void {
+  const stored = members.list().find(({ ID }) => ID === id)?.peerUrls
+  if (!config.hasExplicitPeerUrls || stored === undefined) return
+  const configured = config.initialAdvertisePeerUrls
+  if (new PeerUrlComparer(host).areSameAsWritten(stored, configured)) return
+  host.log.warn(
+    '--initial-advertise-peer-urls has no effect on a member with data, and differs from its stored peer URLs',
+    {
+      stored: stored.join(),
+      configured: configured.join(),
+      remedy: `run "conclave member update ${id.toString(16)} --peer-urls=${configured.join()}"; or, if the stored URLs are correct, set the flag to them`,
     },
   )
 }

@@ -34,6 +34,8 @@ export interface Comparison {
   readonly corruptIds: readonly bigint[]
   /** Whether no member was skipped. */
   readonly isComplete: boolean
+  /** Number of other members that were compared with this one. */
+  readonly peerCount: number
   /** Name, id and hash of each compared member, for messages. */
   readonly summary: string
 }
@@ -82,6 +84,7 @@ export async function compareHashes(
   return {
     corruptIds: findCorruptIds(digests, members),
     isComplete: digests.length === members.length,
+    peerCount: digests.filter(({ member }) => member.ID !== booted.memberId).length,
     summary: digests
       .map(({ member, digest }) => `${member.name} (${member.ID.toString(16)}): ${digest}`)
       .join('; '),

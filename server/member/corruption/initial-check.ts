@@ -24,7 +24,7 @@ async function assertSameData(host: Host, booted: BootResult): Promise<void> {
   const { log } = host
   const { memberId, directory } = booted
   const { revision } = booted.state.machine.store
-  const { corruptIds, summary } = await compareHashes({ host, booted, log }, revision)
+  const { corruptIds, peerCount, summary } = await compareHashes({ host, booted, log }, revision)
   const finding = `${memberId.toString(16)} found data inconsistency with peers at revision ${revision} [${summary}]`
   if (corruptIds.includes(memberId))
     throw new BootError(
@@ -36,5 +36,7 @@ async function assertSameData(host: Host, booted: BootResult): Promise<void> {
     )
   const fields = { revision, hashes: summary }
   if (corruptIds.length > 0) log.error('the data of another member is corrupt', fields)
+  else if (peerCount === 0)
+    log.info('the initial corruption check had no other member to compare with', fields)
   else log.info('the initial corruption check found no difference', fields)
 }
