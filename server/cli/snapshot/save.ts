@@ -1,5 +1,6 @@
 /** `conclave snapshot save`: downloads a backup from one member. */
 
+import { lstat } from 'node:fs/promises'
 import type { Client, SavedSnapshot } from '../../../client/index.js'
 import { formatByteSize } from '../byte-size.js'
 import type { CliContext } from '../cli-context.js'
@@ -44,6 +45,13 @@ export async function download(
   timeoutMs: number | undefined,
   progress: Progress,
 ): Promise<SavedSnapshot> {
+  // Other problems with the path are reported when the file is created.
+  const existing = await lstat(path).catch(() => undefined)
+  if (existing?.isDirectory())
+    throw new CliError(
+      ExitCode.INTERRUPTED,
+      `could not save the snapshot: ${path} is a directory. Give the path of a file.`,
+    )
   const finished = new AbortController()
   const signal = createInterruptSignal(finished.signal)
   try {

@@ -145,6 +145,14 @@ test('an import and a restore of its --save-snapshot create members of one clust
   expect((await restore(kept, b, '--name=b', cluster)).stderr).toContain(clusterId)
 })
 
+test('save refuses a directory', async () => {
+  const path = workspace.path('backups')
+  mkdirSync(path)
+  expect(await conclave('snapshot', 'save', path, '--endpoints', source.endpoint)).toEqual(
+    failure(5, `${path} is a directory. Give the path of a file.`),
+  )
+})
+
 test('if files cannot grow, save keeps the previous file and restore can be repeated', async () => {
   const limited = {
     program: 'sh',
