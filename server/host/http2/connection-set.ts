@@ -30,6 +30,11 @@ const OPENING_TIMEOUT_MS = 10_000
 const REFUSAL_TIMEOUT_MS = 1_000
 /** After the grace period, connections get this long to write their last frames. */
 const FINAL_WRITE_MS = 50
+/**
+ * A client whose connection was closed during the start tries the other protocol to find the
+ * reason. For this long, that causes no warning.
+ */
+const DIAGNOSIS_MS = 2_000
 
 const REFUSAL_TEXT = 'too many connections: the server has reached its limit'
 
@@ -46,6 +51,7 @@ interface Client {
 export class ConnectionSet {
   #options: ConnectionOptions
   #isServing = false
+  #diagnosisEndMs = Number.NEGATIVE_INFINITY
   readonly #limiter: ConnectionLimiter
   readonly #http: HttpHandler | undefined
   readonly #http1: Http1Server
@@ -99,6 +105,7 @@ export class ConnectionSet {
 
   accept(socket: Socket): void {
     if (!this.#isServing) {
+      this.#diagnosisEndMs = performance.now() + DIAGNOSIS_MS
       socket.destroy()
       return
     }
@@ -168,7 +175,8 @@ export class ConnectionSet {
 
   /** Closes the connection of a client that uses TLS on a port without it, or vice versa. */
   #rejectMismatch(socket: Socket, protocol: Protocol): void {
-    this.#protocolMismatches.report({ peer: socket.remoteAddress })
+    if (performance.now() > this.#diagnosisEndMs)
+      this.#protocolMismatches.report({ peer: socket.remoteAddress })
     // TLS clients cannot read the response either, but report that the server does not use TLS.
     if (protocol === 'http2') socket.destroy()
     else if (protocol === 'tls')
