@@ -27,7 +27,8 @@ const TYPES = {
   strings: { description: 'a list of strings', matches: isStringList },
   urls: { description: 'a list of URLs', matches: isStringList },
   initialCluster: {
-    description: "an object such as { m1: ['http://10.0.0.1:2380'] }",
+    description:
+      "an object with a list of URLs for each name, such as { m1: ['http://10.0.0.1:2380'] }",
     matches: (value) => isObject(value) && Object.values(value).every(isStringList),
   },
   logger: {
