@@ -56,11 +56,13 @@ function commandFlags(root: string): Record<string, string[]> {
   const program = join(root, 'dist/server/cli/main.js')
   if (!existsSync(program)) throw new Error(`${program} is missing: run npm run build first`)
   const flags: Record<string, string[]> = {}
-  const visit = (path: readonly string[]): void => {
+  const visit = (path: readonly string[], parentHelp = ''): void => {
     const help = execFileSync(process.execPath, [program, ...path, '--help'], { encoding: 'utf8' })
     flags[path.join(' ')] = [...new Set(help.match(/--[a-z][a-z0-9-]+/g))].sort()
+    // The commands of `proc` share one help text.
+    if (help === parentHelp) return
     for (const [, name] of help.matchAll(/^ {2}([a-z][\w-]*) +[[<]/gm))
-      if (name !== 'help') visit([...path, name!])
+      if (name !== 'help') visit([...path, name!], help)
   }
   visit([])
   return flags
