@@ -12,6 +12,7 @@ import { Connection, type ConnectionOptions } from './connection.js'
 import { FlushScheduler } from './flush-scheduler.js'
 import { Http1Server, rejectHttpRequest } from './http1-server.js'
 import { detectProtocol, type Protocol } from './protocol-detection.js'
+import { formatRemoteAddress } from './remote-address.js'
 import type { ServedConnection } from './served-connection.js'
 import { TlsAcceptor } from './tls-acceptor.js'
 
@@ -167,7 +168,7 @@ export class ConnectionSet {
     } else if (isRefused) respondHttp1(socket, '503 Service Unavailable', REFUSAL_TEXT)
     else {
       client.connection = this.#http1
-      const peer = socket.remoteAddress ? `${socket.remoteAddress}:${socket.remotePort}` : 'unix'
+      const peer = formatRemoteAddress(socket)
       this.#http1.accept(socket, { peer, isSecure, commonName })
     }
     socket.resume()

@@ -31,6 +31,7 @@ import { HEADER_LIST_BYTES_MAX } from './hpack-decoder.js'
 import { KeepAlive } from './keep-alive.js'
 import { PacedReader } from './paced-reader.js'
 import { STREAM_WINDOW_BYTES } from './receive-windows.js'
+import { formatRemoteAddress } from './remote-address.js'
 import { ResponseWriter } from './response-writer.js'
 import type { ServedConnection } from './served-connection.js'
 import { encodeSettings } from './settings.js'
@@ -125,8 +126,7 @@ export class Connection implements ServedConnection, CallsConnection {
 
   /** Address of the client, for logs. */
   get peer(): string {
-    const { remoteAddress, remotePort } = this.#socket
-    this.#peer ??= remoteAddress === undefined ? 'unix' : `${remoteAddress}:${remotePort}`
+    this.#peer ??= formatRemoteAddress(this.#socket)
     return this.#peer
   }
 
