@@ -2,8 +2,8 @@
  * Two workers, one lock, and a resource that checks fencing tokens.
  *
  * The worker that holds the lock is paused for longer than the TTL of its lease, so the other
- * worker gets the lock and writes. When the first worker resumes, it writes before it can notice
- * that it has lost the lock. Its token is lower than one that the resource has already seen, so
+ * worker gets the lock and writes. When the first worker resumes, it finishes the write that it
+ * began while it held the lock. Its token is lower than one that the resource has already seen, so
  * the resource rejects the write.
  */
 

@@ -2,8 +2,8 @@
  * A worker in its own process. In a loop, it acquires the lock, writes several times and releases
  * the lock, until its parent disconnects.
  *
- * It checks `lock.signal` before each write. A process that was paused can still write once
- * before its timers run; only the fencing token protects the resource from that write.
+ * It checks `lock.signal`, works, and then writes. A process that is paused after the check still
+ * writes when it resumes; only the fencing token protects the resource from that write.
  *
  * Environment: `WORKER_NAME`, `WORKER_ENDPOINTS` (comma-separated), `WORKER_TTL_SECONDS`.
  */
@@ -42,8 +42,9 @@ async function writeUnderLock(lock: Lock): Promise<void> {
   lock.signal.addEventListener('abort', () => send({ kind: 'lost', token }))
   const responses: Promise<boolean>[] = []
   for (let i = 0; i < WRITES_PER_LOCK && !lock.signal.aborted; i++) {
-    responses.push(write(token))
+    // Stands for the work that computes the data to write.
     await pause()
+    responses.push(write(token))
   }
   await Promise.all(responses)
 }

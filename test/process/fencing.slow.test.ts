@@ -44,8 +44,9 @@ async function pauseLockHolders(write: (token: number) => boolean): Promise<void
       const lost = workers.next(({ kind, worker }) => kind === 'lost' && worker === first.worker)
       workers.pause(first.worker)
       highest = (await others).token
+      const outdated = workers.next(({ kind, token }) => kind !== 'lost' && token === first.token)
       workers.resume(first.worker)
-      await lost
+      await Promise.all([lost, outdated])
     }
   } finally {
     await workers.close()
@@ -67,8 +68,8 @@ test('a resource that checks tokens accepts no outdated write', async () => {
   })
   expect(countOutdated(resource.accepted)).toBe(0)
   expect(new Set(resource.accepted).size).toBeGreaterThan(ROUNDS)
-  // Paused holders write once more before they notice that they have lost the lock.
-  expect(rejected).toBeGreaterThan(0)
+  // Each paused holder had checked the lock before the pause, so it writes once more.
+  expect(rejected).toBeGreaterThanOrEqual(ROUNDS)
 }, 120_000)
 
 test('a resource that does not check tokens accepts outdated writes', async () => {
