@@ -16,6 +16,13 @@ export class UnaryCall extends Call {
   onMessage(bytes: Buffer, from: number, end: number): void {
     if (this.#hasRequest) return
     this.#hasRequest = true
+    const { backlog } = this.connection
+    if (backlog.delaysCalls) backlog.delay(this, bytes.subarray(from, end))
+    else this.start(bytes, from, end)
+  }
+
+  /** Runs the handler with the request between two offsets of a buffer. */
+  start(bytes: Buffer, from: number, end: number): void {
     const { method, unary } = this.headers.route!
     let request: unknown
     try {
@@ -44,6 +51,10 @@ export class UnaryCall extends Call {
     this.connection.finish(this, new RpcError(Status.UNIMPLEMENTED, details))
   }
 
+  override onClose(): void {
+    this.connection.backlog.remove(this)
+  }
+
   readonly #respond = (response: object): void => {
     if (this.isHandlerRunning) this.connection.onHandlerEnd(this)
     if (this.isClosed) return
@@ -52,6 +63,9 @@ export class UnaryCall extends Call {
       this.connection.finish(this, undefined)
     } else
       this.connection.respond(this, this.headers.route!.method.response.encode(response).finish())
+    if (this.unsent === undefined) return
+    const unsentBytes = this.unsent.reduce((sum, { bytes }) => sum + bytes.length, 0)
+    this.connection.backlog.addResponse(this, unsentBytes)
   }
 
   readonly #fail = (error: unknown): void => {

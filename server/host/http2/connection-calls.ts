@@ -19,6 +19,7 @@ import { HttpCall, isHttpRequest } from './http-call.js'
 import { MessageReceiver } from './message-receiver.js'
 import { ReceiveWindows } from './receive-windows.js'
 import { RequestHeaderReader, type RequestHeaders } from './request-headers.js'
+import { ResponseBacklog } from './response-backlog.js'
 import { ResponseSender } from './response-sender.js'
 import type { ResponseWriter } from './response-writer.js'
 import { StreamTable } from './stream-table.js'
@@ -70,6 +71,7 @@ export class ConnectionCalls implements CallConnection {
   readonly #receiver: MessageReceiver
   readonly #windows: ReceiveWindows
   readonly sender: ResponseSender
+  readonly backlog: ResponseBacklog
   /** Number of handlers that still run although their call has ended. */
   #abandonedHandlers = 0
 
@@ -80,6 +82,7 @@ export class ConnectionCalls implements CallConnection {
     const { requestBytesMax } = options
     this.#receiver = new MessageReceiver(requestBytesMax, INCOMPLETE_BYTES_MAX + requestBytesMax)
     this.#windows = new ReceiveWindows(connection.writer)
+    this.backlog = new ResponseBacklog(connection.meter)
     this.sender = new ResponseSender(connection.writer, connection.meter, (call, error) => {
       if (!call.hasClientEnded) this.#reset(call.id, ErrorCode.NO_ERROR)
       this.#close(call, error)

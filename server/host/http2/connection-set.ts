@@ -14,6 +14,7 @@ import { Http1Server, rejectHttpRequest } from './http1-server.js'
 import { detectProtocol, type Protocol } from './protocol-detection.js'
 import { formatRemoteAddress } from './remote-address.js'
 import type { ServedConnection } from './served-connection.js'
+import { SLOW_READERS_INTERVAL_MS, SlowReaders } from './slow-readers.js'
 import { TlsAcceptor } from './tls-acceptor.js'
 
 /** Interval of the checks for stalled clients. */
@@ -61,7 +62,7 @@ export class ConnectionSet {
   readonly #protocolMismatches: RepeatedWarning
   /** Keyed by TCP connection, oldest first. */
   readonly #clients = new Map<Socket, Client>()
-  readonly #checks: NodeJS.Timeout
+  readonly #checks: readonly NodeJS.Timeout[]
 
   /** @throws {TypeError} if the TLS settings are not valid. */
   constructor(options: ListenOptions, isSecure: boolean, log: Log) {
@@ -91,10 +92,16 @@ export class ConnectionSet {
         ? `a client without TLS connected to ${url}, which requires it`
         : `a client with TLS connected to ${url}, which does not support it`,
     )
-    this.#checks = setInterval(() => {
-      for (const { connection } of this.#clients.values()) connection?.check()
-    }, CHECK_INTERVAL_MS)
-    this.#checks.unref()
+    const slowReaders = new SlowReaders(log)
+    this.#checks = [
+      setInterval(() => {
+        for (const { connection } of this.#clients.values()) connection?.check()
+      }, CHECK_INTERVAL_MS).unref(),
+      setInterval(
+        () => slowReaders.check(this.#http2Connections()),
+        SLOW_READERS_INTERVAL_MS,
+      ).unref(),
+    ]
   }
 
   /** Starts serving new connections. Until this is called, they are closed immediately. */
@@ -153,7 +160,12 @@ export class ConnectionSet {
     }, graceMs + FINAL_WRITE_MS)
     await closed
     clearTimeout(cut)
-    clearInterval(this.#checks)
+    for (const interval of this.#checks) clearInterval(interval)
+  }
+
+  *#http2Connections(): Iterable<Connection> {
+    for (const { connection } of this.#clients.values())
+      if (connection instanceof Connection) yield connection
   }
 
   #serve(socket: Socket, client: Client, protocol: Protocol, commonName?: string): void {

@@ -35,6 +35,7 @@ import { formatRemoteAddress } from './remote-address.js'
 import { ResponseWriter } from './response-writer.js'
 import type { ServedConnection } from './served-connection.js'
 import { encodeSettings } from './settings.js'
+import type { ResponseReader } from './slow-readers.js'
 
 /** Options that all connections of a listener share. */
 export interface ConnectionOptions extends ConnectionCallsOptions {
@@ -67,7 +68,7 @@ function encodeServerSettings({ limits }: ConnectionOptions): Buffer {
 }
 
 /** The server side of one connection. */
-export class Connection implements ServedConnection, CallsConnection {
+export class Connection implements ServedConnection, CallsConnection, ResponseReader {
   readonly #socket: Socket
   readonly #options: ConnectionOptions
   readonly #reader: PacedReader
@@ -134,6 +135,18 @@ export class Connection implements ServedConnection, CallsConnection {
     return this.#calls.lastStreamId > 0
   }
 
+  get unsentBytes(): number {
+    return this.#calls.sender.unsentBytes + this.writer.bufferedBytes
+  }
+
+  get sentBytes(): number {
+    return this.#calls.sender.sentBytes
+  }
+
+  destroy(): void {
+    this.#socket.destroy()
+  }
+
   /**
    * Stops accepting calls, and closes the connection when the open ones have finished.
    *
@@ -181,11 +194,11 @@ export class Connection implements ServedConnection, CallsConnection {
 
   /** Whether the client has responses to read, and has read none since the last check. */
   #isStalled(): boolean {
-    const { sentBytes, unsentBytes } = this.#calls.sender
+    const { sentBytes, unsentBytes } = this
     const hasProgress = this.#hasDrained || sentBytes !== this.#sentBytesAtCheck
     this.#hasDrained = false
     this.#sentBytesAtCheck = sentBytes
-    return !hasProgress && unsentBytes + this.writer.bufferedBytes >= STALLED_BYTES_MIN
+    return !hasProgress && unsentBytes >= STALLED_BYTES_MIN
   }
 
   #stopAccepting(): void {
