@@ -115,7 +115,7 @@ const LARGE_MAX = 200
 subject(
   'a full database',
   (server) => {
-    test('raises an alarm that can be disarmed once space has been freed', async () => {
+    test('raises an alarm that can be disarmed, and accepts writes once space has been freed', async () => {
       const { kv, maintenance } = server.client
       const fill = async () => {
         for (let i = 0; i < LARGE_MAX; i++) await kv.put(`${server.keyPrefix}${i}`, LARGE)
@@ -123,11 +123,12 @@ subject(
       expect(await expectFailure(fill())).toMatchObject({ code: 'no-space' })
       const { leader } = await maintenance.status()
       expect(await maintenance.alarms()).toEqual([{ memberId: leader, kind: 'no-space' }])
+      // Before space is freed, because conclave then disarms the alarm by itself.
+      expect(await maintenance.disarm()).toEqual([{ memberId: leader, kind: 'no-space' }])
+      expect(await maintenance.alarms()).toEqual([])
       const { revision } = await kv.delete({ prefix: server.keyPrefix })
       await kv.compact(revision, { physical: true })
       await maintenance.defragment(server.endpoints[0]!)
-      expect(await maintenance.disarm()).toEqual([{ memberId: leader, kind: 'no-space' }])
-      expect(await maintenance.alarms()).toEqual([])
       await kv.put(`${server.keyPrefix}small`, 'fits')
     })
   },
