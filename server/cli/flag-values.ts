@@ -17,6 +17,11 @@ export function createFlagParser<T>(name: string, parse: (text: string) => T): (
   }
 }
 
+/** Returns the environment variable of a flag, such as `ETCDCTL_DIAL_TIMEOUT`. */
+export function toVariableName(option: Option): string {
+  return `ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`
+}
+
 /**
  * Creates a switch that keeps its value, so that `--flag=false` overrides a default or a variable.
  * Commander's own switches can only be turned on, and it takes `--no-x` for the opposite of `--x`.
@@ -31,7 +36,7 @@ export function createSwitch(flag: string, description: string): Option {
     } catch (error) {
       if (!(error instanceof GoSyntaxError)) throw error
       // Values from the command line have already been checked.
-      const message = `invalid value "${text}" for ${option.envVar}: ${error.message}`
+      const message = `invalid value "${text}" for ${toVariableName(option)}: ${error.message}`
       throw new CliError(ExitCode.ERROR, message)
     }
   })

@@ -7,6 +7,7 @@ import {
   createSwitch,
   parseEndpoints,
   parsePositiveDurationMs,
+  toVariableName,
 } from './flag-values.js'
 
 /** The parsed flags. Times are in milliseconds. */
@@ -94,7 +95,8 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
     ),
     createSwitch('--debug', 'Log each call to standard error, without its contents'),
   ]
-  for (const option of options) program.addOption(bindVariable(option, env))
+  for (const option of options) program.addOption(acceptCarriageReturn(option))
+  program.hook('preSubcommand', () => readVariables(program, env))
   // etcdctl also has a variable for --cluster, which the endpoint commands inherit from their group.
   const endpoint = program.commands.find((command) => command.name() === 'endpoint')
   const cluster = trimCarriageReturn(env['ETCDCTL_CLUSTER'] ?? '')
@@ -108,9 +110,23 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
   })
 }
 
-function bindVariable(option: Option, env: NodeJS.ProcessEnv): Option {
-  const variable = `ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`
-  if (trimCarriageReturn(env[variable] ?? '') !== '') option.env(variable)
+/**
+ * Sets the global flags that are not on the command line from their variables. A program with
+ * commands does this by itself. Commander's `Option.env` can only read `process.env`.
+ *
+ * @throws {CliError} if a value is invalid.
+ */
+export function readVariables(program: Command, env: NodeJS.ProcessEnv): void {
+  for (const option of program.options) {
+    const name = option.attributeName()
+    const text = trimCarriageReturn(env[toVariableName(option)] ?? '')
+    // `--version` is the only option without a parser.
+    if (text === '' || !option.parseArg || program.getOptionValueSource(name) === 'cli') continue
+    program.setOptionValueWithSource(name, option.parseArg(text, undefined), 'env')
+  }
+}
+
+function acceptCarriageReturn(option: Option): Option {
   const parse = option.parseArg ?? String
   return option.argParser((text) => parse(trimCarriageReturn(text), undefined))
 }

@@ -5,7 +5,7 @@ import { ConclaveError } from '../../../client/errors.js'
 import type { Terminal } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
 import { findOption, listOptions } from '../command-line.js'
-import { addGlobalOptions, type GlobalOptions } from '../global-options.js'
+import { addGlobalOptions, type GlobalOptions, readVariables } from '../global-options.js'
 import { findPosition, type Position } from './position.js'
 import { splitShellLine, toBashReplies } from './shell-words.js'
 import { findArgumentKind, findFlagKind, type LiveKind, type ValueKind } from './value-kinds.js'
@@ -81,9 +81,10 @@ async function queryCluster(
 ): Promise<string[]> {
   try {
     const parser = new Command()
-    addGlobalOptions(parser, env)
+    addGlobalOptions(parser)
     parser.setOptionValueWithSource('commandTimeout', TIMEOUT_MS, 'default')
-    const options = parser.parse(flags, { from: 'user' }).opts<GlobalOptions>()
+    readVariables(parser.parse(flags, { from: 'user' }), env)
+    const options = parser.opts<GlobalOptions>()
     // The shell has not expanded the line, so these are not host names yet.
     if (/[$`(]/.test(options.discoverySrv || options.endpoints.join())) return []
     const { listLiveValues } = await import('./live-values.js')
