@@ -9,7 +9,7 @@ import { runCommand } from '../../../server/cli/run-command.js'
 import { NodeDisk } from '../../../server/host/disk-node.js'
 import { DataDirectory } from '../../../server/storage/data-directory.js'
 import { run } from '../command-run.js'
-import { findTool } from '../find-tool.js'
+import { currentEtcd, describeWithCurrentEtcd } from '../current-etcd.js'
 import { conclave, type MemberSetup, succeed, Workspace } from '../snapshot/workspace.js'
 
 jest.setTimeout(60_000)
@@ -145,56 +145,56 @@ test('migrate succeeds only for a data directory of conclave', async () => {
   expect((await migrate(workspace.path('none'), '3.6')).code).toBe(1)
 })
 
-// These comparisons need the tools of 3.7, which Debian does not have.
-const etcdutl = findTool('etcdutl', 'ETCDUTL_BIN')
-const etcdctl = process.env['ETCDCTL_BIN']
-const testWithTools = etcdutl && etcdctl ? test : test.skip
 const FORMATS = ['simple', 'fields', 'fields --hex', 'json', 'json --hex', 'table', 'protobuf']
 
-testWithTools.each([
-  'get a z',
-  'get a z --stream',
-  'del none',
-  'txn',
-  'member list',
-  'endpoint status',
-  'endpoint hashkv',
-  'alarm list',
-  'lease list',
-  'role list',
-  'auth status',
-])('%s prints the same as etcdctl 3.7', async (command) => {
-  const input = '\nget a\ndel none\n\n\n'
-  for (const format of FORMATS) {
-    if (command === 'lease list' && format === 'protobuf') continue
-    const args = toArgs(`${command} -w ${format}`)
-    const [stdin, stdout, stderr] = [
-      new PassThrough().end(input),
-      new PassThrough(),
-      new PassThrough(),
-    ]
-    const code = await runCommand([...args, '--output-version=3.7'], {
-      stdin,
-      stdout,
-      stderr,
-      env: {},
-    })
-    const theirs = await run({ program: etcdctl!, first: [] }, args, { stdin: input })
-    expect([format, code, String(stdout.read() ?? '')]).toEqual([
-      format,
-      theirs.code,
-      theirs.stdout,
-    ])
-  }
-})
+describeWithCurrentEtcd('compared with the tools of etcd 3.7', () => {
+  test.each([
+    'get a z',
+    'get a z --stream',
+    'del none',
+    'txn',
+    'member list',
+    'endpoint status',
+    'endpoint hashkv',
+    'alarm list',
+    'lease list',
+    'role list',
+    'auth status',
+  ])('%s prints the same as etcdctl 3.7', async (command) => {
+    const input = '\nget a\ndel none\n\n\n'
+    for (const format of FORMATS) {
+      if (command === 'lease list' && format === 'protobuf') continue
+      const args = toArgs(`${command} -w ${format}`)
+      const [stdin, stdout, stderr] = [
+        new PassThrough().end(input),
+        new PassThrough(),
+        new PassThrough(),
+      ]
+      const code = await runCommand([...args, '--output-version=3.7'], {
+        stdin,
+        stdout,
+        stderr,
+        env: {},
+      })
+      const theirs = await run({ program: currentEtcd.etcdctl, first: [] }, args, { stdin: input })
+      expect([format, code, String(stdout.read() ?? '')]).toEqual([
+        format,
+        theirs.code,
+        theirs.stdout,
+      ])
+    }
+  })
 
-testWithTools.each(['-w=simple', '-w=fields', '-w=json', '-w=table', '--rev=5', '--rev=7'])(
-  'hashkv %s prints the same as etcdutl',
-  async (flag) => {
-    // etcdutl writes to the file.
-    const copy = workspace.path('copy.db')
-    copyFileSync(backup, copy)
-    const theirs = await succeed(run({ program: etcdutl!, first: [] }, ['hashkv', copy, flag]))
-    expect(await output(`hashkv ${backup} ${flag} --output-version=3.7`)).toBe(theirs)
-  },
-)
+  test.each(['-w=simple', '-w=fields', '-w=json', '-w=table', '--rev=5', '--rev=7'])(
+    'hashkv %s prints the same as etcdutl',
+    async (flag) => {
+      // etcdutl writes to the file.
+      const copy = workspace.path('copy.db')
+      copyFileSync(backup, copy)
+      const theirs = await succeed(
+        run({ program: currentEtcd.etcdutl, first: [] }, ['hashkv', copy, flag]),
+      )
+      expect(await output(`hashkv ${backup} ${flag} --output-version=3.7`)).toBe(theirs)
+    },
+  )
+})

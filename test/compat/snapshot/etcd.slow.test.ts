@@ -1,21 +1,28 @@
 /** Snapshots move between conclave and a real etcd, in both directions. */
 
-import { existsSync, readdirSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { Auth, KV, Lease, Maintenance } from '../../../client/wire/methods.js'
 import { enableUsers, ROOT, USER } from '../../member/enable-users.js'
 import { run } from '../command-run.js'
-import { findEtcd, findTool } from '../find-tool.js'
+import { currentEtcd, describeWithCurrentEtcd } from '../current-etcd.js'
+import { findTool } from '../find-tool.js'
 import { conclave, type MemberSetup, succeed, Workspace } from './workspace.js'
 
-const etcd = findEtcd() ?? ''
-const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN') ?? ''
-if (!(etcd && etcdctl) && process.env['CI'] === 'true') throw new Error('etcd is not on the PATH')
-/** In etcd 3.4, etcdctl has the commands of etcdutl. */
-const etcdutl = [join(dirname(etcd), 'etcdutl')].find(existsSync)
-const testWithEtcd = etcd && etcdctl ? test : test.skip
-const testWithEtcdutl = etcdutl && etcdctl ? test : test.skip
+/** The programs of one version. In etcd 3.4, etcdctl has the commands of etcdutl. */
+interface Programs {
+  readonly etcd: string
+  readonly etcdctl: string
+  readonly etcdutl?: string
+}
+
+const oldEtcd: Programs = {
+  etcd: findTool('etcd', 'ETCD_V2_BIN') ?? '',
+  etcdctl: findTool('etcdctl', 'ETCDCTL_V2_BIN') ?? '',
+}
+const describeWithOldEtcd =
+  (oldEtcd.etcd && oldEtcd.etcdctl) || process.env['CI'] === 'true' ? describe : describe.skip
 
 const AS_ROOT = `--user=${ROOT.username}:${ROOT.password}`
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
@@ -24,6 +31,7 @@ const LEASE = 0x7fed_cba9_8765_4321n
 
 let workspace: Workspace
 let file: string
+let programs: Programs
 beforeEach(() => {
   workspace = new Workspace()
   file = workspace.path('backup.db')
@@ -32,7 +40,7 @@ afterEach(() => workspace.close())
 
 const runTool = (program: string, args: string[]) =>
   succeed(run({ program, first: ['snapshot'] }, args))
-const theirs = (...args: string[]) => runTool(etcdutl ?? etcdctl, args)
+const theirs = (...args: string[]) => runTool(programs.etcdutl ?? programs.etcdctl, args)
 const ours = (...args: string[]) => succeed(conclave('snapshot', ...args))
 const saveArgs = ({ endpoint }: MemberSetup) => ['save', file, `--endpoints=${endpoint}`, AS_ROOT]
 
@@ -40,7 +48,9 @@ async function start(kind: 'etcd' | 'conclave', restoreArgs?: string[]): Promise
   const member = await workspace.planMember()
   if (restoreArgs)
     await (kind === 'etcd' ? theirs : ours)('restore', ...restoreArgs, ...member.flags)
-  await (kind === 'etcd' ? workspace.startEtcd(etcd, member) : workspace.startConclave(member))
+  await (kind === 'etcd'
+    ? workspace.startEtcd(programs.etcd, member)
+    : workspace.startConclave(member))
   return member
 }
 
@@ -92,31 +102,35 @@ async function compareStatus(): Promise<void> {
     revision,
     totalSize,
   })
-  for (const format of etcdutl ? ['simple', 'json', 'fields'] : [])
+  for (const format of programs.etcdutl ? ['simple', 'json', 'fields'] : [])
     expect(await ours('status', file, '-w', format)).toBe(
       await theirs('status', file, '-w', format),
     )
 }
 
-testWithEtcd('etcd starts from a snapshot of conclave, and can compact it', async () => {
-  const source = await fill(await start('conclave'))
-  await runTool(etcdctl, saveArgs(source))
-  await compareStatus()
-  const target = await start('etcd', [file])
-  expect(await observe(target)).toEqual(await observe(source))
+/** Defines the tests that every version passes. */
+function testBothDirections(version: Programs): void {
+  beforeEach(() => {
+    programs = version
+  })
 
-  const client = workspace.connect(target, ROOT)
-  const { header } = await client.rpc(KV.deleteRange, ALL_KEYS)
-  await client.rpc(KV.compact, { revision: header!.revision, physical: true })
-  await client.rpc(Maintenance.defragment, {})
-  expect((await client.rpc(KV.range, ALL_KEYS)).count).toBe(0)
-})
+  test('etcd starts from a snapshot of conclave, and can compact it', async () => {
+    const source = await fill(await start('conclave'))
+    await runTool(programs.etcdctl, saveArgs(source))
+    await compareStatus()
+    const target = await start('etcd', [file])
+    expect(await observe(target)).toEqual(await observe(source))
 
-testWithEtcd(
-  'conclave starts from a snapshot, an import and the database file of etcd',
-  async () => {
+    const client = workspace.connect(target, ROOT)
+    const { header } = await client.rpc(KV.deleteRange, ALL_KEYS)
+    await client.rpc(KV.compact, { revision: header!.revision, physical: true })
+    await client.rpc(Maintenance.defragment, {})
+    expect((await client.rpc(KV.range, ALL_KEYS)).count).toBe(0)
+  })
+
+  test('conclave starts from a snapshot, an import and the database file of etcd', async () => {
     const source = await workspace.planMember()
-    const server = await workspace.startEtcd(etcd, source)
+    const server = await workspace.startEtcd(programs.etcd, source)
     const expected = await observe(await fill(source))
     await ours(...saveArgs(source))
     await compareStatus()
@@ -134,17 +148,23 @@ testWithEtcd(
     expect(await observe(await start('conclave', [database, '--skip-hash-check']))).toEqual(
       expected,
     )
-  },
-)
+  })
+}
 
-testWithEtcdutl('bumped revisions add up across both servers', async () => {
-  let member = await fill(await start('conclave'))
-  const { count } = await workspace.connect(member, ROOT).rpc(KV.range, ALL_KEYS)
-  for (const [i, kind] of (['conclave', 'etcd', 'conclave'] as const).entries()) {
-    await ours(...saveArgs(member))
-    await compareStatus()
-    member = await start(kind, [file, '--bump-revision=1000', '--mark-compacted'])
-    const range = await workspace.connect(member, ROOT).rpc(KV.range, ALL_KEYS)
-    expect([range.count, range.header!.revision]).toEqual([count, 1012 + i * 1000])
-  }
+describeWithOldEtcd('etcd 3.4', () => testBothDirections(oldEtcd))
+
+describeWithCurrentEtcd('etcd 3.7', () => {
+  testBothDirections(currentEtcd)
+
+  test('bumped revisions add up across both servers', async () => {
+    let member = await fill(await start('conclave'))
+    const { count } = await workspace.connect(member, ROOT).rpc(KV.range, ALL_KEYS)
+    for (const [i, kind] of (['conclave', 'etcd', 'conclave'] as const).entries()) {
+      await ours(...saveArgs(member))
+      await compareStatus()
+      member = await start(kind, [file, '--bump-revision=1000', '--mark-compacted'])
+      const range = await workspace.connect(member, ROOT).rpc(KV.range, ALL_KEYS)
+      expect([range.count, range.header!.revision]).toEqual([count, 1012 + i * 1000])
+    }
+  })
 })
