@@ -20,7 +20,10 @@ export interface MemberOperationOptions {
   readonly listenClientHttpUrls?: readonly string[]
   /** Additional URLs that serve only metrics and health checks. Default: none. */
   readonly listenMetricsUrls?: readonly string[]
-  /** Whether to serve the API as JSON over HTTP. Default true. */
+  /**
+   * Whether to serve the API as JSON over HTTP, which also lets web pages call it; see `cors`.
+   * Default false. The flag of `conclave server` is on by default, as in etcd.
+   */
   readonly enableGrpcGateway?: boolean
   /** Origins from which browsers may send requests. Empty or `['*']` (default) allows all. */
   readonly cors?: readonly string[]
@@ -64,7 +67,7 @@ export const OPERATION_DEFAULTS: Required<MemberOperationOptions> = {
   grpcKeepaliveTimeoutMs: 20_000,
   listenClientHttpUrls: [],
   listenMetricsUrls: [],
-  enableGrpcGateway: true,
+  enableGrpcGateway: false,
   cors: ['*'],
   hostWhitelist: ['*'],
   enableV2: false,

@@ -32,7 +32,9 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
     process.stdout.write(command.wantsHelp ? formatHelp() : formatVersion())
     return 0
   }
-  const { options, storage, warnings } = command
+  const { storage, warnings } = command
+  // etcd's default. An embedded server has no gateway unless its program asks for one.
+  const options = { enableGrpcGateway: true, ...command.options }
   const shutdown = createShutdownSignal()
   // Until the server has started, a signal ends the process immediately: it may be waiting for
   // another process to release the data directory, and exiting is as safe as a crash.

@@ -51,6 +51,7 @@ async function startOurs(storage: 'disk' | 'memory') {
     name: 'ours',
     dataDir: join(directory, 'data'),
     storage,
+    enableGrpcGateway: true,
     listenClientUrls: [url],
     advertiseClientUrls: [url],
     listenPeerUrls: [peerUrl],

@@ -19,7 +19,7 @@ const parse = (text: string) =>
 async function startAudited(size = 1) {
   const auditLog = join(await createDirectory(), 'audit.log')
   const read = async (suffix = '') => parse(await readFile(auditLog + suffix, 'utf8'))
-  return { ...(await start({ auditLog, size })), read }
+  return { ...(await start({ enableGrpcGateway: true, auditLog, size })), read }
 }
 
 test('records unary, pipeline, gateway and administrative calls with their users', async () => {

@@ -151,3 +151,16 @@ async function damage(wal: string): Promise<void> {
   await file.write(Buffer.from([byte[0]! ^ 0xff]), 0, 1, at)
   await file.close()
 }
+
+test.each([
+  [[], 200],
+  [['--enable-grpc-gateway=false'], 404],
+])('`conclave server` with %j answers the JSON gateway with %i', async (flags, status) => {
+  const cluster = await ProcessCluster.start(1, { flags })
+  try {
+    const request = { method: 'POST', body: '{"key":"YQ=="}' }
+    expect((await fetch(`${cluster.endpoints[0]}/v3/kv/put`, request)).status).toBe(status)
+  } finally {
+    await cluster.stop()
+  }
+})

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
+import type { ServerOptions } from '../../../server/index.js'
 import { canWrite, clientFiles, describeTls, openChannel, startMember } from '../tls/setup.js'
 import { curl, curlPath, curlStream, openWebSocket } from './clients.js'
 
@@ -14,6 +15,9 @@ const WATCH = `{"create_request":${KEY}}`
 const ROOT = '{"name":"root","password":"p","user":"root","role":"root"}'
 const NO_USER = 'etcdserver: user name is empty'
 const OTHER_ORIGIN = 'https://other.example'
+
+const startGateway = (options: ServerOptions) =>
+  startMember({ ...options, enableGrpcGateway: true })
 
 /** Enables authentication, and returns a token of root. */
 async function enableAuth(url: string, ...args: string[]): Promise<string> {
@@ -34,7 +38,7 @@ describeTls(
       [HTTPS, '--http1.1', 'http/1.1'],
       [HTTP, '--http2', 'http/1.1'],
     ])('on %s with curl %s carries large values', async (listenUrl, flag, protocol) => {
-      const { url } = await startMember({ ...tls, listenClientUrls: [listenUrl] })
+      const { url } = await startGateway({ ...tls, listenClientUrls: [listenUrl] })
       const args = [...trust, flag]
       expect(await curl(`${url}/health`, ...args)).toMatchObject({ protocol, status: 200 })
       const watch = curlStream(`${url}/v3/watch`, '-d', WATCH, ...args)
@@ -52,7 +56,7 @@ describeTls(
     })
 
     test('returns a range of many keys', async () => {
-      const { url } = await startMember({ listenClientUrls: [HTTP], maxTxnOps: 5000 })
+      const { url } = await startGateway({ listenClientUrls: [HTTP], maxTxnOps: 5000 })
       const keys = Array.from({ length: 5000 }, (_, i) => btoa(`${10_000 + i}`))
       const body = JSON.stringify({ success: keys.map((key) => ({ request_put: { key } })) })
       await (await fetch(`${url}/v3/kv/txn`, { method: 'POST', body })).text()
@@ -64,7 +68,7 @@ describeTls(
     })
 
     test.each([HTTP, HTTPS])('moves to its own listeners on %s', async (listenUrl) => {
-      const { server, url } = await startMember({
+      const { server, url } = await startGateway({
         ...tls,
         listenClientUrls: ['http://localhost:0'],
         listenClientHttpUrls: [listenUrl],
@@ -85,13 +89,13 @@ describeTls(
       for (const base of urls) await expect(curl(base)).rejects.toThrow('Failed to connect')
     })
 
-    test('has no gateway if it is disabled', async () => {
-      const { url } = await startMember({ listenClientUrls: [HTTP], enableGrpcGateway: false })
+    test('has no gateway in an embedded server, unless its program asks for one', async () => {
+      const { url } = await startMember({ listenClientUrls: [HTTP] })
       expect((await curl(`${url}/v3/kv/put`, '-d', KEY)).status).toBe(404)
     })
 
     test('rejects unknown host names on every route', async () => {
-      const { server, url } = await startMember({
+      const { server, url } = await startGateway({
         ...tls,
         listenClientUrls: [HTTP, HTTPS],
         listenMetricsUrls: [HTTP],
@@ -108,7 +112,7 @@ describeTls(
 
     test('rejects writes and WebSockets from other origins', async () => {
       const listed = 'https://app.example'
-      const { url } = await startMember({ listenClientUrls: [HTTP], cors: [listed] })
+      const { url } = await startGateway({ listenClientUrls: [HTTP], cors: [listed] })
       const send = async (method: string, origin: string) => {
         const { status, headers } = await curl(
           `${url}/v3/kv/put`,
@@ -133,7 +137,7 @@ describeTls(
     })
 
     test('needs a token on every path of the gateway but those for logging in', async () => {
-      const { url } = await startMember({ listenClientUrls: [HTTP], bcryptCost: 4 })
+      const { url } = await startGateway({ listenClientUrls: [HTTP], bcryptCost: 4 })
       await curl(`${url}/v3/election/campaign`, '-d', '{"name":"root"}')
       await enableAuth(url)
       const body = '{"key":"YQ==","name":"root","password":"p","TTL":9,"compare":[{"key":"YQ=="}]}'
@@ -147,7 +151,7 @@ describeTls(
     })
 
     test('takes the token of a WebSocket from a header, the subprotocol or a cookie', async () => {
-      const { url } = await startMember({ listenClientUrls: [HTTP], bcryptCost: 4 })
+      const { url } = await startGateway({ listenClientUrls: [HTTP], bcryptCost: 4 })
       const token = await enableAuth(url)
       const watch = async (protocols: string[], headers = {}) => {
         const { socket, next } = await openWebSocket(`${url}/v3/watch`, protocols, { headers })
@@ -167,7 +171,7 @@ describeTls(
       "uses the caller's certificate, never the server's (%s)",
       async (flag) => {
         const root = certificates.issue('root')
-        const { server, url } = await startMember({
+        const { server, url } = await startGateway({
           ...clientFiles(root),
           listenClientUrls: [HTTP, HTTPS],
           listenMetricsUrls: [HTTPS],
@@ -198,7 +202,7 @@ describeTls(
     )
 
     test('ends open streams with an error when the server stops', async () => {
-      const { server, url } = await startMember(tls)
+      const { server, url } = await startGateway(tls)
       const webSocket = await openWebSocket(`${url}/v3/watch`, [], { ca })
       webSocket.socket.send(WATCH)
       const curls = ['--http2', '--http1.1'].map((flag) =>

@@ -14,6 +14,7 @@ beforeAll(async () => {
   cluster = await startCluster({
     storage: 'memory',
     enableV2: true,
+    enableGrpcGateway: true,
     bcryptCost: 4,
     strictReconfigCheck: false,
   })

@@ -29,7 +29,9 @@ export async function startCompared(etcdBinary: string, settings: readonly boole
   // etcd counts the cluster version, which it stores shortly after its start.
   while ((await call(reference, 'GET /missing?quorum=true')).index < 3);
   const ours = await Promise.all(
-    settings.map((enableV2) => startCluster({ size: 1, storage: 'memory', enableV2 })),
+    settings.map((enableV2) =>
+      startCluster({ size: 1, storage: 'memory', enableV2, enableGrpcGateway: true }),
+    ),
   )
   const urls = ours.map(({ endpoints }) => endpoints[0]!)
   for (const url of [...urls, ...urls])
