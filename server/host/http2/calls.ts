@@ -51,6 +51,11 @@ export class UnaryCall extends Call {
     this.connection.finish(this, new RpcError(Status.UNIMPLEMENTED, details))
   }
 
+  /** Ends the call without running the handler. */
+  refuse(error: RpcError): void {
+    this.connection.finish(this, error)
+  }
+
   override onClose(): void {
     this.connection.backlog.remove(this)
   }

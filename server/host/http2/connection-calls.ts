@@ -19,7 +19,7 @@ import { HttpCall, isHttpRequest } from './http-call.js'
 import { MessageReceiver } from './message-receiver.js'
 import { ReceiveWindows } from './receive-windows.js'
 import { RequestHeaderReader, type RequestHeaders } from './request-headers.js'
-import { ResponseBacklog } from './response-backlog.js'
+import { ResponseBacklog, UNSENT_BYTES_MAX } from './response-backlog.js'
 import { ResponseSender } from './response-sender.js'
 import type { ResponseWriter } from './response-writer.js'
 import { StreamTable } from './stream-table.js'
@@ -28,8 +28,6 @@ import { StreamTable } from './stream-table.js'
 export const CALLS_MAX = 10_000
 /** Total size in bytes of a connection's incomplete requests, in addition to one of any size. */
 const INCOMPLETE_BYTES_MAX = 64 * 1024 * 1024
-/** New calls are refused if more response bytes than this wait for the client. */
-const UNSENT_BYTES_MAX = 256 * 1024 * 1024
 /** This many rejected or discarded bytes count as much as one cheap frame. */
 const BYTES_PER_WASTE = 160
 /** A new call counts as waste if the one that was opened this many calls earlier has no data yet. */
@@ -147,7 +145,10 @@ export class ConnectionCalls implements CallConnection {
     const isFull =
       size + this.#abandonedHandlers >= CALLS_MAX ||
       size >= (this.#options.limits?.maxConcurrentStreams ?? CALLS_MAX)
-    if (isFull || this.sender.unsentBytes > UNSENT_BYTES_MAX)
+    // Unary calls wait in the backlog instead.
+    const isBacklogged =
+      this.sender.unsentBytes > UNSENT_BYTES_MAX && headers.route?.unary === undefined
+    if (isFull || isBacklogged)
       throw new StreamError(id, ErrorCode.REFUSED_STREAM, 'too many open calls')
     if (this.#streams.get(id - 2 * CALLS_AHEAD_MAX)?.contentBytes === 0)
       this.#recordWaste(CALL_AHEAD_WASTE, 0)

@@ -85,7 +85,8 @@ test('reads the window update that large responses wait for', async () => {
   await runTurns(10)
   // The slices stay small while responses wait.
   expect(countCalls()).toBeLessThan(100)
-  await runTurns(500)
+  // Calls that the backlog has delayed start from a timer.
+  await runTurns(500, 1)
   expect(countCalls()).toBe(501)
 })
 

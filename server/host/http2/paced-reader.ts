@@ -33,6 +33,8 @@ export interface PacedReaderOptions {
   readonly meter: AbuseMeter
   /** The responses that have not been passed to the socket yet. */
   readonly sender: { readonly unsentBytes: number }
+  /** While its queue is long, requests cause no responses, and the meter sets the pace. */
+  readonly backlog: { readonly hasLongQueue: boolean }
   readonly onFrame: FrameHandler
 }
 
@@ -96,8 +98,9 @@ export class PacedReader {
   }
 
   readonly #startSlice = (): void => {
-    const hasBacklog = this.#options.sender.unsentBytes >= BACKLOG_BYTES
-    this.#workMax = hasBacklog ? SLICE_WORK_MIN : Math.min(2 * this.#workMax, SLICE_WORK_MAX)
+    const { sender, backlog } = this.#options
+    const isBacklogGrowing = sender.unsentBytes >= BACKLOG_BYTES && !backlog.hasLongQueue
+    this.#workMax = isBacklogGrowing ? SLICE_WORK_MIN : Math.min(2 * this.#workMax, SLICE_WORK_MAX)
     this.#work = 0
     this.#options.meter.waste = 0
     this.#sliceStartMs = performance.now()

@@ -162,6 +162,22 @@ test('starts the oldest calls if the delayed requests are large', async () => {
   expect(started).toEqual(upTo(FULL + 8))
 })
 
+test('delays calls behind very large responses, and refuses only those that cannot wait', async () => {
+  const { started, connect } = await listen(100 * MiB)
+  const client = connect()
+  client.range(4)
+  client.range(33, Buffer.alloc(511 * KiB))
+  const { stream, payload } = await client.receive(
+    ({ type, flags }) => type === FrameType.HEADERS && (flags & Flag.END_STREAM) !== 0,
+  )
+  expect(stream).toBe(client.lastStream)
+  expect(payload.toString()).toContain('too many unread responses')
+  expect(started).toEqual(upTo(3))
+  client.reset(1)
+  await client.receive(({ stream }) => stream === 7)
+  expect(started).toEqual(upTo(4))
+})
+
 test('disconnects clients whose unread responses take too much memory together', async () => {
   jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask', 'performance'] })
   cleanups.push(() => jest.useRealTimers())

@@ -6,13 +6,19 @@
  * for the client's WINDOW_UPDATE frames.
  */
 
+import { RpcError, Status } from '../../../client/wire/status.js'
 import type { AbuseMeter } from './abuse-meter.js'
 
 /** The backlog is full when its responses reach this total size in bytes, and the number below. */
 const FULL_BYTES = 4 * 1024 * 1024
-/** Fewer responses never delay a call, so that small calls can overtake a few large ranges. */
+/** Small calls can overtake fewer responses than this, such as a few large ranges. */
 const FULL_RESPONSES = 16
-/** Total size in bytes of the delayed requests. Beyond this, the oldest calls start anyway. */
+/** No call starts while more response bytes than this wait for the client. */
+export const UNSENT_BYTES_MAX = 256 * 1024 * 1024
+/**
+ * Total size in bytes of the delayed requests. Beyond this, the oldest calls start anyway, or fail
+ * if {@link UNSENT_BYTES_MAX} is exceeded as well.
+ */
 const DELAYED_BYTES_MAX = 16 * 1024 * 1024
 /**
  * Delayed calls start in batches, because their responses take some time to fill the backlog again.
@@ -20,13 +26,16 @@ const DELAYED_BYTES_MAX = 16 * 1024 * 1024
  */
 const BATCH_GROWTH = 8
 const BATCH_INTERVAL_MS = 1
-/** Slows down the reading of further requests. The call's response takes this amount off again. */
+/** Beyond this many delayed calls, each one counts as waste, which slows down the reading. */
+const DELAYED_CALLS_FREE = 1_000
 const DELAYED_CALL_WASTE = 4
 
 /** A unary call whose request has arrived. */
 export interface DelayedCall {
   /** Runs the handler with the request between two offsets of a buffer. */
   start(bytes: Buffer, from: number, end: number): void
+  /** Ends the call without running the handler. */
+  refuse(error: RpcError): void
 }
 
 /** The unsent unary responses of one connection, and the calls that wait because of them. */
@@ -50,12 +59,25 @@ export class ResponseBacklog {
     return this.#delayed.size > 0 || this.#isFull()
   }
 
+  /** Whether so many calls are delayed that further requests should be read slowly. */
+  get hasLongQueue(): boolean {
+    return this.#delayed.size >= DELAYED_CALLS_FREE
+  }
+
   /** Starts a call once the client has read enough. @param request is copied. */
   delay(call: DelayedCall, request: Buffer): void {
-    this.#meter.waste += DELAYED_CALL_WASTE
+    if (this.hasLongQueue) this.#meter.waste += DELAYED_CALL_WASTE
     this.#delayed.set(call, Buffer.from(request))
     this.#delayedBytes += request.length
-    while (this.#delayedBytes > DELAYED_BYTES_MAX) this.#startOldest()
+    while (this.#delayedBytes > DELAYED_BYTES_MAX) {
+      if (this.#responseBytes <= UNSENT_BYTES_MAX) this.#startOldest()
+      else {
+        this.remove(call)
+        const details = 'too many unread responses: read them before sending more requests'
+        call.refuse(new RpcError(Status.RESOURCE_EXHAUSTED, details))
+        return
+      }
+    }
   }
 
   /** Counts a response that could not be sent at once, until {@link remove} is called. */
@@ -76,6 +98,7 @@ export class ResponseBacklog {
   }
 
   #isFull(): boolean {
+    if (this.#responseBytes > UNSENT_BYTES_MAX) return true
     return this.#responseBytes >= FULL_BYTES && this.#responses.size >= FULL_RESPONSES
   }
 
