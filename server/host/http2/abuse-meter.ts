@@ -13,6 +13,8 @@ const SCORE_MAX = 10_000
  * window updates.
  */
 const RESPONSE_CREDIT = 4
+/** This many sent bytes count as one more response, since large ones need many window updates. */
+const BYTES_PER_CREDIT = 16 * 1024
 
 /** How much each frame adds to the score, depending on what it costs the server. */
 export const FrameScore = {
@@ -25,6 +27,8 @@ export const FrameScore = {
 /** The score of one connection. */
 export class AbuseMeter {
   #score = 0
+  /** Sent bytes that have already lowered the score. */
+  #creditedBytes = 0
   /**
    * Recent work without a result, in the unit of the score. It slows a connection down but never
    * closes it, so it also counts what honest clients may cause, such as rejected requests.
@@ -38,8 +42,14 @@ export class AbuseMeter {
 
   /** Lowers the score after a message was sent to the client. */
   recordResponse(): void {
-    this.#score = Math.max(0, this.#score - RESPONSE_CREDIT)
-    this.waste = Math.max(0, this.waste - RESPONSE_CREDIT)
+    this.#lower(RESPONSE_CREDIT)
+  }
+
+  /** Lowers the score for sent data. @param sentBytes total since the connection was opened. */
+  recordSentBytes(sentBytes: number): void {
+    const credits = Math.floor((sentBytes - this.#creditedBytes) / BYTES_PER_CREDIT)
+    this.#creditedBytes += credits * BYTES_PER_CREDIT
+    this.#lower(credits * RESPONSE_CREDIT)
   }
 
   /** Halves the score. Called at regular intervals. */
@@ -51,5 +61,10 @@ export class AbuseMeter {
   check(): void {
     if (this.#score > SCORE_MAX)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, 'too many frames without a call')
+  }
+
+  #lower(credit: number): void {
+    this.#score = Math.max(0, this.#score - credit)
+    this.waste = Math.max(0, this.waste - credit)
   }
 }

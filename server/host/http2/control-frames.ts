@@ -38,12 +38,13 @@ export class ControlFrames {
 
   /** @throws {ConnectionError | StreamError} if the frame is not valid. */
   handle(type: number, flags: number, streamId: number, payload: Buffer): void {
-    const { calls, meter } = this.#connection
+    const { calls, meter, sender } = this.#connection
     const { length } = payload
     switch (type) {
       case FrameType.WINDOW_UPDATE:
         assertLength(length === 4)
         meter.add(FrameScore.CHEAP)
+        meter.recordSentBytes(sender.sentBytes)
         this.#onWindowUpdate(streamId, readUint31(payload, 0))
         break
       case FrameType.PING:
