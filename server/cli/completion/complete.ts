@@ -6,7 +6,7 @@ import type { Terminal } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
 import { findOption, listOptions } from '../command-line.js'
 import { addGlobalOptions, type GlobalOptions, readVariables } from '../global-options.js'
-import { findPosition, type Position } from './position.js'
+import { findPosition } from './position.js'
 import { splitShellLine, toBashReplies } from './shell-words.js'
 import { findArgumentKind, findFlagKind, type LiveKind, type ValueKind } from './value-kinds.js'
 
@@ -20,8 +20,7 @@ export async function complete(
   { stdout, env }: Terminal,
 ): Promise<number> {
   const { words, current } = splitShellLine(line, shell)
-  const position = findPosition(program, words.slice(1))
-  const found = position === undefined ? [] : await listCandidates(position, current, env)
+  const found = await listCandidates(program, words.slice(1), current, env)
   if (found === 'files') stdout.write('files\n')
   else {
     // Control characters would split the reply, or act on the terminal.
@@ -35,18 +34,24 @@ export async function complete(
 }
 
 async function listCandidates(
-  position: Position,
+  program: Command,
+  words: readonly string[],
   current: string,
   env: NodeJS.ProcessEnv,
 ): Promise<readonly string[] | 'files'> {
+  if (words[0] === 'proc') {
+    const { listProcCandidates } = await import('./proc-candidates.js')
+    return listProcCandidates(words.slice(1), current, env)
+  }
+  const position = findPosition(program, words)
+  // `proc` works only as the first word.
+  if (position === undefined || position.command.name() === 'proc') return []
   const { command, pending, isAfterDashes, globalFlags } = position
   const list = async (kind: ValueKind, prefix: string) =>
     kind === 'files' || typeof kind !== 'string'
       ? kind
       : queryCluster(kind, prefix, globalFlags, env)
   if (command.name() === 'server') return /^-[^=]*$/.test(current) ? listServerFlags() : 'files'
-  // `proc` has none of the global flags.
-  if (command.name() === 'proc' && current.startsWith('-')) return []
   if (pending) return list(findFlagKind(pending), current)
   if (current.startsWith('-') && !isAfterDashes) {
     const { option, value } = findOption(command, current)

@@ -64,6 +64,23 @@ test.each([
   expect(await complete(line)).toEqual(expected)
 })
 
+test.each([
+  ['r', ['words', 'run']],
+  ['run restart-', ['words', 'restart-all']],
+  ['-exit-on-e', ['words', '-exit-on-error']],
+  ['-any-exit ', ['words', 'keep', 'stop', 'restart']],
+  ['-f ', ['files']],
+  ['start ', ['words', 'web', 'worker']],
+  ['run stop web ', ['words', 'worker']],
+  ['run list ', ['words']],
+  ['-t ', ['words']],
+  ['-f missing start ', ['words']],
+])('candidates after "proc %s"', async (line, expected) => {
+  writeFileSync(workspace.path('Procfile'), 'web: serve\nworker: work\n')
+  const typed = `conclave proc -basedir ${workspace.path('')} ${line}`
+  expect(await succeed(conclave('__complete', 'zsh', typed))).toBe(`${expected.join('\n')}\n`)
+})
+
 test('a key that looks like a flag is not offered before --', async () => {
   expect((await complete('del '))[0]).toBe('dir/')
 })
