@@ -3,16 +3,16 @@
 import { join } from 'node:path'
 import { describe } from '@jest/globals'
 
-const directory = process.env['ETCD_37_DIR']
-const find = (name: string) => join(directory ?? 'ETCD_37_DIR is not set', name)
+const directory = process.env['ETCD37_DIR']
+const find = (name: string) => join(directory ?? 'ETCD37_DIR is not set', name)
 
-/** Paths of the programs in the directory that `ETCD_37_DIR` names. */
+/** Paths of the programs in the directory that `ETCD37_DIR` names. */
 export const currentEtcd = {
   etcd: find('etcd'),
   etcdctl: find('etcdctl'),
   etcdutl: find('etcdutl'),
 }
 
-/** Groups tests that need these programs. Without `ETCD_37_DIR` they are skipped, or fail in CI. */
+/** Groups tests that need these programs. Without `ETCD37_DIR` they are skipped, or fail in CI. */
 export const describeWithCurrentEtcd: (title: string, body: () => void) => void =
   directory === undefined && process.env['CI'] !== 'true' ? describe.skip : describe
