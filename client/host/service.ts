@@ -17,6 +17,11 @@ export interface CallContext {
   readonly commonName?: string | undefined
   /** Aborted when the caller disconnects, the call's deadline passes, or the stream closes. */
   readonly signal: AbortSignal
+  /**
+   * Waits until the caller has read some of its responses, or the call has ended. Returns undefined
+   * unless many responses are unread. Only for unary calls, and not on every transport.
+   */
+  waitForReader?(): Promise<void> | undefined
 }
 
 /** Handles one request. Errors other than `RpcError` become UNKNOWN. */

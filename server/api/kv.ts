@@ -27,13 +27,15 @@ import { isReadOnly, isSerializable, readTxnSteps } from '../state/txn.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
 import { proposeCommand } from './propose-command.js'
 import { serveRangeStream } from './range-stream.js'
+import { ReadPacer } from './read-pacer.js'
 import { validateRequest } from './validate-request.js'
 
 /** Creates the routes for the KV service. */
 export function createKvService(member: Member, clock: Clock): ServiceTable {
+  const pacer = new ReadPacer(clock)
   return [
     createCheckedUnaryRoute(member, KV.range, (request, context) =>
-      range(member, request, context),
+      range(member, pacer, request, context),
     ),
     createCheckedStreamRoute(member, clock, KV.rangeStream, (stream, context) =>
       serveRangeStream(member, clock, stream, context),
@@ -52,16 +54,22 @@ export function createKvService(member: Member, clock: Clock): ServiceTable {
 
 async function range(
   member: Member,
+  pacer: ReadPacer,
   request: RangeRequest,
   context: CallContext,
 ): Promise<Init<RangeResponse>> {
   validateRequest.range(member, request)
   if (!request.serializable) await member.readBarrier()
+  for (let pause = pacer.findPause(context); pause; pause = pacer.findPause(context)) await pause
   member.assertReadable()
   const { store } = member.machine
   member.monitor.store.ranges++
-  if (isSmallRange(store, request)) return { header: member.header(), ...readRange(store, request) }
   const header = member.header()
+  if (isSmallRange(store, request)) {
+    const { kvs, more, count } = executeRange(store, request)
+    pacer.record(kvs.reduce((sum, { value }) => sum + value.length, 0))
+    return { header, kvs: kvs.map(toWire), more, count }
+  }
   const view = store.view(request.revision, () => context.signal)
   try {
     const { pieces, ...rest } = await encodeRange(view, request)

@@ -14,7 +14,7 @@ import { type Interval, isPoint } from './interval.js'
 import { KeyIndex } from './key-index.js'
 import { decodeRecord, KV_TABLE } from './kv-record.js'
 import { isTombstone, mainOf, revisionKey, subOf } from './revision.js'
-import { SliceScheduler, walkInSlices } from './slices.js'
+import { SLICE_BYTES, SliceScheduler, walkInSlices } from './slices.js'
 import type { Steps } from './steps.js'
 import type { Change, StoreBackend } from './store-backend.js'
 import { readMark, writeMark } from './store-meta.js'
@@ -121,7 +121,9 @@ export class Store {
   isSmall(interval: Interval): boolean {
     const { reader, scheduler, isChanging } = this.#state
     if (isPoint(interval)) return true
-    return !isChanging && reader.index.countLive(interval) <= scheduler.sliceRecords
+    if (isChanging) return false
+    const keys = reader.index.countLive(interval)
+    return keys <= scheduler.sliceRecords && keys * reader.valueBytesMax <= SLICE_BYTES
   }
 
   /** Returns the newest version of a key. */
@@ -328,18 +330,22 @@ async function load(backend: StoreBackend, options: StoreOptions): Promise<Loade
     throw new Error(
       `Corrupt database: revision ${revision}, compact revision ${compactRevision}, compacted up to ${finished}`,
     )
+  let recordBytesMax = 0
   await walkInSlices({
     backend,
     from: '',
     to: revisionKey(revision + 1, 0),
     sliceRecords: scheduler.sliceRecords,
-    visit: (key, record) =>
-      index.restore(decodeRecord(record), mainOf(key), subOf(key), isTombstone(key)),
+    visit(key, record) {
+      recordBytesMax = Math.max(recordBytesMax, record.length)
+      index.restore(decodeRecord(record), mainOf(key), subOf(key), isTombstone(key))
+    },
     waitForNextSlice: () => scheduler.nextTurn(),
   })
   await removeUnfinished(backend, revision, scheduler)
   const cache = new ValueCache(options.cacheBytesMax ?? CACHE_BYTES_DEFAULT)
   const reader = new VersionReader(index, backend, cache)
+  reader.valueBytesMax = recordBytesMax
   const { onFatal } = options
   const compaction = new Compaction({ backend, index, scheduler, finished, onFatal })
   if (compactRevision > finished) compaction.schedule(compactRevision)

@@ -43,6 +43,9 @@ export interface ReadBounds {
 
 /** Reads the versions of one backend. */
 export class VersionReader {
+  /** Upper bound on the size in bytes of any stored value. The index does not know their sizes. */
+  valueBytesMax = 0
+
   constructor(
     readonly index: KeyIndex,
     readonly backend: DatabaseReader,

@@ -117,6 +117,7 @@ export class WriteTransaction {
     const entry = reader.index.put(before, key, main, sub, lease)
     const { createRevision, version } = entry
     const kv = { key, createRevision, modRevision: main, version, value, lease }
+    reader.valueBytesMax = Math.max(reader.valueBytesMax, value.length)
     backend.put(KV_TABLE, revisionKey(main, sub), encodeRecord(kv))
     this.#changes.push(createStoreEvent('put', kv, this.#scope.previous))
     return { kv, prev }

@@ -5,15 +5,15 @@ import type { Metadata } from '../../../client/host/transport.js'
 import type { RpcError } from '../../../client/wire/status.js'
 import type { UnsentBytes } from './data-sender.js'
 import type { MessageAssembler } from './message-assembler.js'
+import type { MethodBacklogs } from './method-backlogs.js'
 import type { RequestHeaders } from './request-headers.js'
-import type { ResponseBacklog } from './response-backlog.js'
 
 /** The methods of a connection that its calls use. */
 export interface CallConnection {
   /** Address of the client, for logs. */
   readonly peer: string
   readonly commonName?: string | undefined
-  readonly backlog: ResponseBacklog
+  readonly backlogs: MethodBacklogs
   /** Sends the response to a unary call, which ends the call. */
   respond(call: Call, message: Uint8Array): void
   /** Sends one message in pieces. Calls `onWritten` when the operating system has accepted it. */

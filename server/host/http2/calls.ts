@@ -9,20 +9,37 @@ import { CallStream } from './call-stream.js'
 import type { RequestHeaders } from './request-headers.js'
 import { UnreadMessages } from './unread-messages.js'
 
+const NO_REQUEST: Buffer = Buffer.alloc(0)
+
 /** A call with one request and one response. */
 export class UnaryCall extends Call {
   #hasRequest = false
+  /** Lets the handler continue. Set once it has called `waitForReader`. */
+  #resume: (() => void) | undefined
 
   onMessage(bytes: Buffer, from: number, end: number): void {
     if (this.#hasRequest) return
     this.#hasRequest = true
-    const { backlog } = this.connection
-    if (backlog.delaysCalls) backlog.delay(this, bytes.subarray(from, end))
+    const backlog = this.connection.backlogs.find(this.headers)
+    if (backlog?.delaysCalls) backlog.delay(this, bytes.subarray(from, end))
     else this.start(bytes, from, end)
   }
 
-  /** Runs the handler with the request between two offsets of a buffer. */
+  waitForReader(): Promise<void> | undefined {
+    const backlog = this.connection.backlogs.find(this.headers)
+    if (!backlog?.isFull || this.isClosed) return undefined
+    return new Promise((resolve) => {
+      this.#resume = resolve
+      backlog.delay(this, NO_REQUEST)
+    })
+  }
+
+  /** Runs the handler with the request between two offsets of a buffer, or lets it continue. */
   start(bytes: Buffer, from: number, end: number): void {
+    if (this.#resume !== undefined) {
+      this.#resume()
+      return
+    }
     const { method, unary } = this.headers.route!
     let request: unknown
     try {
@@ -57,7 +74,8 @@ export class UnaryCall extends Call {
   }
 
   override onClose(): void {
-    this.connection.backlog.remove(this)
+    this.connection.backlogs.find(this.headers)?.remove(this)
+    this.#resume?.()
   }
 
   readonly #respond = (response: object): void => {
@@ -70,7 +88,7 @@ export class UnaryCall extends Call {
       this.connection.respond(this, this.headers.route!.method.response.encode(response).finish())
     if (this.unsent === undefined) return
     const unsentBytes = this.unsent.reduce((sum, { bytes }) => sum + bytes.length, 0)
-    this.connection.backlog.addResponse(this, unsentBytes)
+    this.connection.backlogs.open(this.headers).addResponse(this, unsentBytes)
   }
 
   readonly #fail = (error: unknown): void => {

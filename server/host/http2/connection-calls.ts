@@ -17,9 +17,10 @@ import { callClassFor, StreamCall } from './calls.js'
 import { ConnectionError, ErrorCode, encodeUint32, Flag, FrameType, StreamError } from './frames.js'
 import { HttpCall, isHttpRequest } from './http-call.js'
 import { MessageReceiver } from './message-receiver.js'
+import { MethodBacklogs } from './method-backlogs.js'
 import { ReceiveWindows } from './receive-windows.js'
 import { RequestHeaderReader, type RequestHeaders } from './request-headers.js'
-import { ResponseBacklog, UNSENT_BYTES_MAX } from './response-backlog.js'
+import { UNSENT_BYTES_MAX } from './response-backlog.js'
 import { ResponseSender } from './response-sender.js'
 import type { ResponseWriter } from './response-writer.js'
 import { StreamTable } from './stream-table.js'
@@ -69,7 +70,7 @@ export class ConnectionCalls implements CallConnection {
   readonly #receiver: MessageReceiver
   readonly #windows: ReceiveWindows
   readonly sender: ResponseSender
-  readonly backlog: ResponseBacklog
+  readonly backlogs: MethodBacklogs
   /** Number of handlers that still run although their call has ended. */
   #abandonedHandlers = 0
 
@@ -80,7 +81,7 @@ export class ConnectionCalls implements CallConnection {
     const { requestBytesMax } = options
     this.#receiver = new MessageReceiver(requestBytesMax, INCOMPLETE_BYTES_MAX + requestBytesMax)
     this.#windows = new ReceiveWindows(connection.writer)
-    this.backlog = new ResponseBacklog(connection.meter)
+    this.backlogs = new MethodBacklogs(connection.meter)
     this.sender = new ResponseSender(connection.writer, connection.meter, (call, error) => {
       if (!call.hasClientEnded) this.#reset(call.id, ErrorCode.NO_ERROR)
       this.#close(call, error)
@@ -145,10 +146,7 @@ export class ConnectionCalls implements CallConnection {
     const isFull =
       size + this.#abandonedHandlers >= CALLS_MAX ||
       size >= (this.#options.limits?.maxConcurrentStreams ?? CALLS_MAX)
-    // Unary calls wait in the backlog instead.
-    const isBacklogged =
-      this.sender.unsentBytes > UNSENT_BYTES_MAX && headers.route?.unary === undefined
-    if (isFull || isBacklogged)
+    if (isFull || (headers.route?.unary === undefined && this.#areStreamsBacklogged()))
       throw new StreamError(id, ErrorCode.REFUSED_STREAM, 'too many open calls')
     if (this.#streams.get(id - 2 * CALLS_AHEAD_MAX)?.contentBytes === 0)
       this.#recordWaste(CALL_AHEAD_WASTE, 0)
@@ -253,6 +251,12 @@ export class ConnectionCalls implements CallConnection {
 
   logFailure(call: Call, error: unknown): void {
     this.#options.log.error('a request handler failed', { method: call.headers.path, error })
+  }
+
+  /** Whether too much data of streams is unsent. Unary calls have backlogs of their own. */
+  #areStreamsBacklogged(): boolean {
+    const excessBytes = this.sender.unsentBytes - UNSENT_BYTES_MAX
+    return excessBytes > 0 && excessBytes > this.backlogs.responseBytes
   }
 
   #start(id: number, headers: RequestHeaders, isLastFrame: boolean): void {

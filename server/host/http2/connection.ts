@@ -110,7 +110,7 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
     this.#reader = new PacedReader(socket, {
       meter: this.meter,
       sender: calls.sender,
-      backlog: calls.backlog,
+      backlog: calls.backlogs,
       onFrame: (bytes, at, end) => this.#onFrame(bytes, at, end),
     })
     this.#keepAlive = this.#startKeepAlive()

@@ -81,7 +81,7 @@ class ClosedWindowClient extends RawClient {
   /** Resolves when the server has read everything so far. Streaming calls are never delayed. */
   async sync(): Promise<void> {
     const id = this.call(Lease.leaseKeepAlive.path, EMPTY)
-    await this.receive(({ stream }) => stream === id)
+    await this.receive(({ stream, type }) => stream === id && type === FrameType.HEADERS)
   }
 
   openWindows(): void {
@@ -173,6 +173,8 @@ test('delays calls behind very large responses, and refuses only those that cann
   expect(stream).toBe(client.lastStream)
   expect(payload.toString()).toContain('too many unread responses')
   expect(started).toEqual(upTo(3))
+  // New streams, such as those for keep-alives, are still served.
+  await client.sync()
   client.reset(1)
   await client.receive(({ stream }) => stream === 7)
   expect(started).toEqual(upTo(4))

@@ -1,5 +1,5 @@
 /**
- * Delays the unary calls of a connection while its client has many responses left to read.
+ * Delays the calls of a unary method while the client has many of its responses left to read.
  *
  * Small requests can have large responses, so the server would otherwise compute them faster than
  * the client reads them. It cannot stop reading from the socket instead, because the responses wait
@@ -32,13 +32,13 @@ const DELAYED_CALL_WASTE = 4
 
 /** A unary call whose request has arrived. */
 export interface DelayedCall {
-  /** Runs the handler with the request between two offsets of a buffer. */
+  /** Runs the handler with the request between two offsets of a buffer, or lets it continue. */
   start(bytes: Buffer, from: number, end: number): void
   /** Ends the call without running the handler. */
   refuse(error: RpcError): void
 }
 
-/** The unsent unary responses of one connection, and the calls that wait because of them. */
+/** The unsent responses of one method on one connection, and the calls that wait for them. */
 export class ResponseBacklog {
   readonly #meter: AbuseMeter
   /** Size in bytes of each response that waits for a flow-control window or for the socket. */
@@ -54,9 +54,20 @@ export class ResponseBacklog {
     this.#meter = meter
   }
 
+  /** Total size in bytes of the responses that have not been sent completely. */
+  get responseBytes(): number {
+    return this.#responseBytes
+  }
+
+  /** Whether the client must read before more responses are computed. */
+  get isFull(): boolean {
+    if (this.#responseBytes > UNSENT_BYTES_MAX) return true
+    return this.#responseBytes >= FULL_BYTES && this.#responses.size >= FULL_RESPONSES
+  }
+
   /** Whether a new call must be passed to {@link delay}. Calls start in the order of arrival. */
   get delaysCalls(): boolean {
-    return this.#delayed.size > 0 || this.#isFull()
+    return this.#delayed.size > 0 || this.isFull
   }
 
   /** Whether so many calls are delayed that further requests should be read slowly. */
@@ -84,7 +95,7 @@ export class ResponseBacklog {
   addResponse(call: DelayedCall, bytes: number): void {
     this.#responses.set(call, bytes)
     this.#responseBytes += bytes
-    if (this.#isFull()) this.#batchCalls = 0
+    if (this.isFull) this.#batchCalls = 0
   }
 
   /** Forgets a call that has ended. If it was delayed, it never starts. */
@@ -97,13 +108,8 @@ export class ResponseBacklog {
     this.#scheduleBatch()
   }
 
-  #isFull(): boolean {
-    if (this.#responseBytes > UNSENT_BYTES_MAX) return true
-    return this.#responseBytes >= FULL_BYTES && this.#responses.size >= FULL_RESPONSES
-  }
-
   get #canStart(): boolean {
-    return this.#delayed.size > 0 && !this.#isFull()
+    return this.#delayed.size > 0 && !this.isFull
   }
 
   #scheduleBatch(): void {
