@@ -76,6 +76,9 @@ function readPem(flag: string, path: string): Uint8Array {
   try {
     return readFileSync(path)
   } catch (error) {
-    throw new CliError(ExitCode.BAD_CONNECTION, (error as Error).message)
+    throw new CliError(
+      ExitCode.BAD_CONNECTION,
+      `cannot read the file of --${flag}: ${(error as Error).message}`,
+    )
   }
 }

@@ -145,6 +145,16 @@ test('migrate succeeds only for a data directory of conclave', async () => {
   expect((await migrate(workspace.path('none'), '3.6')).code).toBe(1)
 })
 
+test.each(['cacert', 'cert', 'key'])('names --%s if its file is missing', async (flag) => {
+  const files = ['cacert', 'cert', 'key'].map(
+    (name) => `--${name}=${name === flag ? workspace.path('missing') : backup}`,
+  )
+  expect(await ours(`get a ${files.join(' ')}`)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(`cannot read the file of --${flag}: ENOENT`),
+  })
+})
+
 const FORMATS = ['simple', 'fields', 'fields --hex', 'json', 'json --hex', 'table', 'protobuf']
 
 describeWithCurrentEtcd('compared with the tools of etcd 3.7', () => {
