@@ -66,9 +66,9 @@ async function range(
   member.monitor.store.ranges++
   const header = member.header()
   if (isSmallRange(store, request)) {
-    const { kvs, more, count } = executeRange(store, request)
-    pacer.record(kvs.reduce((sum, { value }) => sum + value.length, 0))
-    return { header, kvs: kvs.map(toWire), more, count }
+    const response = readRange(store, request)
+    pacer.record(response.kvs!.reduce((sum, { value }) => sum + value!.length, 0))
+    return { header, ...response }
   }
   const view = store.view(request.revision, () => context.signal)
   try {

@@ -119,9 +119,10 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
 export function readVariables(program: Command, env: NodeJS.ProcessEnv): void {
   for (const option of program.options) {
     const name = option.attributeName()
-    const text = trimCarriageReturn(env[toVariableName(option)] ?? '')
+    const text = env[toVariableName(option)] ?? ''
+    if (trimCarriageReturn(text) === '') continue
     // `--version` is the only option without a parser.
-    if (text === '' || !option.parseArg || program.getOptionValueSource(name) === 'cli') continue
+    if (!option.parseArg || program.getOptionValueSource(name) === 'cli') continue
     program.setOptionValueWithSource(name, option.parseArg(text, undefined), 'env')
   }
 }

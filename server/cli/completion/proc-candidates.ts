@@ -1,12 +1,9 @@
 /** The candidates after `conclave proc`, whose command line is in goreman's style. */
 
-import { resolve } from 'node:path'
 import { CliError } from '../cli-error.js'
-import { readTextFile } from '../config/text-file.js'
-import { withPath } from '../proc/proc-error.js'
+import { readProcfile } from '../proc/load-processes.js'
 import { FLAGS, type ProcOptions, readProcOptions } from '../proc/proc-options.js'
 import { EXIT_POLICIES } from '../proc/process-manager.js'
-import { parseProcfile } from '../proc/procfile.js'
 
 const COMMANDS = ['check', 'start', 'run', 'version', 'help']
 const VERBS_WITH_NAMES = ['start', 'stop', 'restart', 'wait']
@@ -37,13 +34,13 @@ export async function listProcCandidates(
   }
 }
 
-async function listArguments({ words, basedir, f }: ProcOptions): Promise<readonly string[]> {
+async function listArguments(options: ProcOptions): Promise<readonly string[]> {
+  const { words } = options
   const [command, verb] = words
   if (command === undefined) return COMMANDS
   if (command === 'run' && verb === undefined) return VERBS
   if (command !== 'start' && !(command === 'run' && VERBS_WITH_NAMES.includes(verb!))) return []
-  const path = resolve(basedir, f)
-  const entries = await withPath(path, async () => parseProcfile(await readTextFile(path)))
+  const entries = await readProcfile(options)
   const given = words.slice(command === 'run' ? 2 : 1)
   return entries.map(({ name }) => name).filter((name) => !given.includes(name))
 }

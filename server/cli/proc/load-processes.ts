@@ -26,11 +26,7 @@ export async function loadProcesses(
   inherited: NodeJS.ProcessEnv,
 ): Promise<(ProcessSpec & ResolvedCommand)[]> {
   const cwd = resolve(options.basedir)
-  const path = resolve(cwd, options.f)
-  if (!existsSync(cwd)) throw procError(`${cwd} does not exist. Choose another -basedir.`)
-  if (!existsSync(path))
-    throw procError(`${path} does not exist. Create it, or name another Procfile with -f.`)
-  const entries = await withPath(path, async () => parseProcfile(await readTextFile(path)))
+  const entries = await readProcfile(options)
   const variables = await loadVariables(options, inherited)
   return entries.map(({ name, command }, index) => {
     const port = options['set-ports'] ? options.b + PORT_STEP * index : undefined
@@ -41,6 +37,18 @@ export async function loadProcesses(
     const argv = [SHELL, '-c', TRAP + resolved.command]
     return { ...resolved, name, argv, cwd, env, port, readyUrl: findReadyUrl(command, env) }
   })
+}
+
+/** Reads the Procfile that the options name. @throws {CliError} if it is missing or invalid. */
+export async function readProcfile(
+  options: ProcOptions,
+): Promise<ReturnType<typeof parseProcfile>> {
+  const cwd = resolve(options.basedir)
+  const path = resolve(cwd, options.f)
+  if (!existsSync(cwd)) throw procError(`${cwd} does not exist. Choose another -basedir.`)
+  if (!existsSync(path))
+    throw procError(`${path} does not exist. Create it, or name another Procfile with -f.`)
+  return withPath(path, async () => parseProcfile(await readTextFile(path)))
 }
 
 async function loadVariables(

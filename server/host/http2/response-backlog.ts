@@ -34,7 +34,7 @@ const DELAYED_CALL_WASTE = 4
 export interface DelayedCall {
   /** Runs the handler with the request between two offsets of a buffer, or lets it continue. */
   start(bytes: Buffer, from: number, end: number): void
-  /** Ends the call without running the handler. */
+  /** Ends the call without running the handler. Like any call that ends, it then calls `remove`. */
   refuse(error: RpcError): void
 }
 
@@ -83,7 +83,6 @@ export class ResponseBacklog {
     while (this.#delayedBytes > DELAYED_BYTES_MAX) {
       if (this.#responseBytes <= UNSENT_BYTES_MAX) this.#startOldest()
       else {
-        this.remove(call)
         const details = 'too many unread responses: read them before sending more requests'
         call.refuse(new RpcError(Status.RESOURCE_EXHAUSTED, details))
         return
