@@ -40,7 +40,7 @@ subject('abort and deadline', (server) => {
   const stuck = async () => {
     const one = server.connect()
     await one.kv.put(`${server.keyPrefix}a`, '1')
-    server.pause()
+    await server.pause()
     return one
   }
   const outcomes = async (calls: Readonly<Record<string, Call>>, run: (call: Call) => unknown) => {

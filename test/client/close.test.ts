@@ -30,7 +30,7 @@ subject('closing a client', (server) => {
   test('pending calls fail; the outcome of a write that was sent is unknown', async () => {
     const one = server.connect()
     await one.kv.put(`${server.keyPrefix}a`, '1')
-    server.pause()
+    await server.pause()
     const write = expectFailure(one.kv.put(`${server.keyPrefix}a`, '2'))
     const read = expectFailure(one.kv.get(`${server.keyPrefix}a`))
     expect((await expectFailure(one.kv.get('a', { timeoutMs: 50 }))).code).toBe('deadline-exceeded')

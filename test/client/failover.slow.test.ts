@@ -45,7 +45,7 @@ subject(
         signal: AbortSignal.timeout(SWITCH_MS_MAX),
       })
       await watcher.created
-      server.pause([follower])
+      await server.pause([follower])
       expect((await one.kv.get(`${server.keyPrefix}a`))?.text()).toBe('1')
       await server.connect({ endpoints: [leader.endpoint] }).kv.put(`${server.keyPrefix}a`, '2')
       expect((await takeEvents(watcher, 1))[0]?.kv.text()).toBe('2')
@@ -57,7 +57,7 @@ subject(
       // Without the pipeline, only the timeout ends a call to a paused member, so keep it short.
       const one = startingAt(follower, server.kind.differences.includes('pipeline') ? 2_000 : 4_000)
       await one.kv.put(`${server.keyPrefix}warm`, '1')
-      server.pause([follower])
+      await server.pause([follower])
       const write = one.kv.put(`${server.keyPrefix}a`, '1')
       if (server.kind.differences.includes('pipeline'))
         expect(await expectFailure(write)).toMatchObject({

@@ -63,9 +63,9 @@ export class ServerUnderTest {
    * Pauses members: connections stay open, but no request gets a response. They are resumed after
    * the test.
    */
-  pause(members = this.cluster.members): void {
-    for (const member of members) member.signal('SIGSTOP')
+  async pause(members = this.cluster.members): Promise<void> {
     this.#isPaused = true
+    await Promise.all(members.map((member) => member.pause()))
   }
 
   /** Ends a {@link pause} early. */

@@ -15,6 +15,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type ConnectOptions, connect } from '../../client/index.js'
 import { findFreePorts } from '../../server/host/free-port.js'
 import { endWithParent } from './end-with-parent.js'
+import { pauseProcess } from './pause-process.js'
 import { ProcessCluster, waitFor } from './process-cluster.js'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../..')
@@ -137,7 +138,7 @@ describe('a process exits if its client is closed', () => {
     full = spawn(process.execPath, ['-e', LISTENER], { stdio: ['ignore', 'pipe', 'inherit'] })
     endWithParent(full)
     const port = Number(await once(full.stdout!, 'data'))
-    full.kill('SIGSTOP')
+    await pauseProcess(full.pid!)
     fullAddress = `127.0.0.1:${port}`
     for (let i = 0; i < QUEUE_MAX + 4; i++) {
       const socket = connectTcp(port, '127.0.0.1')
@@ -208,8 +209,8 @@ describe('a process exits if its client with a pipeline session is closed', () =
 
   test('while its member is paused', async () => {
     const member = cluster.members[0]!
-    const outcomes = await closeDuringCalls((child) => {
-      member.signal('SIGSTOP')
+    const outcomes = await closeDuringCalls(async (child) => {
+      await member.pause()
       child.stdin?.write('go')
     }).finally(() => member.signal('SIGCONT'))
     expect(outcomes).toEqual({ closed: 300 })

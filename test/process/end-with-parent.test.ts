@@ -17,7 +17,7 @@ const PARENT = `
 const { ProcessCluster } = await import(${JSON.stringify(MODULE)})
 const { server, isPaused } = JSON.parse(process.argv[1])
 const { members: [member] } = await ProcessCluster.start(1, { server })
-if (isPaused) member.signal('SIGSTOP')
+if (isPaused) await member.pause()
 console.log(new URL(member.endpoint).port)
 setInterval(() => {}, 60_000)
 `

@@ -108,7 +108,7 @@ test('no write is lost when leaders are killed and followers are paused', async 
     const leader = await cluster.leader()
     const stalled = kill % 3 === 1 ? cluster.members.find((member) => member !== leader) : undefined
     if (stalled !== undefined) {
-      stalled.signal('SIGSTOP')
+      await stalled.pause()
       await waitForWrites(writers, WRITES_BETWEEN_FAULTS)
       stalled.signal('SIGCONT')
     }

@@ -17,6 +17,7 @@ import type { StatusResponse } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { findFreePorts } from '../../server/host/free-port.js'
 import { endWithParent } from './end-with-parent.js'
+import { pauseProcess } from './pause-process.js'
 
 /** The compiled command. */
 export const COMMAND = resolve('dist/server/cli/main.js')
@@ -141,8 +142,13 @@ export class ProcessMember {
   }
 
   /** Sends a signal to the process. */
-  signal(signal: NodeJS.Signals): void {
+  signal(signal: Exclude<NodeJS.Signals, 'SIGSTOP'>): void {
     this.#child?.kill(signal)
+  }
+
+  /** Pauses the process, if one runs, and waits until it has stopped. SIGCONT resumes it. */
+  async pause(): Promise<void> {
+    if (this.pid !== undefined) await pauseProcess(this.pid)
   }
 
   /**

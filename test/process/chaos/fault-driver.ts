@@ -214,7 +214,7 @@ function createCutEffect(cutMode: CutMode): Effect {
 }
 
 async function freeze(member: ProcessMember, forMs: number, signal: AbortSignal): Promise<void> {
-  member.signal('SIGSTOP')
+  await member.pause()
   await pause(forMs, signal)
   member.signal('SIGCONT')
 }
