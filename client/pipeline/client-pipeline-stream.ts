@@ -199,7 +199,7 @@ export class ClientPipelineStream
       grantedIndex = 0,
       answeredSequence: answered = 0,
     } = this.#session ?? {}
-    this.#stream.send({ hello: { session, grantedIndex, answered } })
+    this.#stream.send({ hello: { session, grantedIndex, answered, acceptsRangeParts: true } })
   }
 
   onMessage(response: PipelineResponse): void {

@@ -31,7 +31,9 @@ export function moveToLeader(options: LeaderMoveOptions): void {
     stream.move({
       endpoint: leader.endpoint,
       // Without `answered`, the member first confirms with a majority that its state is current.
-      request: { hello: { session: session.id, grantedIndex: session.grantedIndex } },
+      request: {
+        hello: { session: session.id, grantedIndex: session.grantedIndex, acceptsRangeParts: true },
+      },
       timeoutMs: MOVE_TIMEOUT_MS,
       // Behind a load balancer, the stream may reach another member than the status request did.
       accepts: ({ welcome, memberId }) =>

@@ -17,11 +17,10 @@ import {
 } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
 import type { Member } from '../member/member.js'
-import { toInterval } from '../mvcc/interval.js'
-import { encodeRange } from '../mvcc/large-range.js'
+import { encodeRange, isSmallRange } from '../mvcc/large-range.js'
 import { executeRange, type RangeSource } from '../mvcc/range-query.js'
 import { runInTurns } from '../mvcc/steps.js'
-import { type Store, toWire } from '../mvcc/store.js'
+import { toWire } from '../mvcc/store.js'
 import { storeAt } from '../mvcc/store-at.js'
 import { isReadOnly, isSerializable, readTxnSteps } from '../state/txn.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
@@ -78,11 +77,6 @@ async function range(
   } finally {
     view.close()
   }
-}
-
-/** Whether a range is small enough to be read without yielding to the event loop. */
-function isSmallRange(store: Store, { key, rangeEnd, revision }: RangeRequest): boolean {
-  return rangeEnd.length === 0 || (revision <= 0 && store.isSmall(toInterval(key, rangeEnd)))
 }
 
 /** Reads a range. The response has no header. @throws compacted, futureRev */

@@ -5,16 +5,13 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import { toRpcError } from '../../client/host/failure.js'
-import type { ServiceTable } from '../../client/host/service.js'
+import type { CallContext, ServiceTable } from '../../client/host/service.js'
 import type { MessageStream } from '../../client/host/stream.js'
-import { encodeBytes, type Init, InvalidMessage } from '../../client/wire/codec.js'
-import { type EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
-import {
-  PipelineAnswer,
-  type PipelineCall,
-  type PipelineHello,
-  type PipelineRequest,
-  type PipelineResponse,
+import { type Init, InvalidMessage } from '../../client/wire/codec.js'
+import type {
+  PipelineHello,
+  PipelineRequest,
+  PipelineResponse,
 } from '../../client/wire/generated/pipeline.js'
 import { Pipeline } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
@@ -27,22 +24,11 @@ import {
   type PipelineClient,
   type ServerPipelineStream,
 } from '../member/server-pipeline-stream.js'
-import { storeAt } from '../mvcc/store-at.js'
-import {
-  ANONYMOUS,
-  type Caller,
-  findRejection,
-  isRevoked,
-  renewCaller,
-} from '../state/authorize.js'
-import { callEffects } from '../state/effects.js'
-import type { StateMachine } from '../state/machine.js'
-import { encodeRefusal } from '../state/pipeline-answer.js'
-import { readTxn } from '../state/txn.js'
+import { ANONYMOUS, type Caller, isRevoked } from '../state/authorize.js'
 import { identifyUser } from './authorize-read.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
-import { readRange } from './kv.js'
 import { createCallMeters, PipelineMeter } from './monitoring/pipeline-meter.js'
+import { PipelineReader } from './pipeline-reader.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 
 type Stream = MessageStream<PipelineRequest, Init<PipelineResponse>>
@@ -57,12 +43,7 @@ export function createPipelineService(member: Member, clock: Clock): ServiceTabl
   ]
 }
 
-function serve(
-  member: Member,
-  stream: Stream,
-  credentials: Credentials,
-  meter: PipelineMeter,
-): void {
+function serve(member: Member, stream: Stream, context: CallContext, meter: PipelineMeter): void {
   let pipeline: ServerPipelineStream | undefined
   let user = ANONYMOUS
   let hasHello = false
@@ -73,7 +54,8 @@ function serve(
     if (isClosed) return
     member.assertReadable()
     const { session, grantedIndex: expectedIndex } = hello
-    const client = createPipelineClient(member, stream, caller, meter)
+    const reader = new PipelineReader(member, caller, hello.acceptsRangeParts, context)
+    const client = createPipelineClient(member, stream, reader, meter)
     const opened = member.pipelines.open(session, client, expectedIndex, caller)
     pipeline = opened.stream
     user = caller
@@ -90,11 +72,11 @@ function serve(
       if (pipeline !== undefined) {
         // A certificate stays valid when its user is replaced. The client repeats the calls on a new
         // stream, which belongs to the new user.
-        if (isRevoked(member.machine.auth, user) && credentials.commonName)
+        if (isRevoked(member.machine.auth, user) && context.commonName)
           return stream.fail(
             new RpcError(Status.UNAVAILABLE, 'the user of the pipeline has changed'),
           )
-        checkToken(member, stream, credentials)
+        checkToken(member, stream, context)
         return handleRequest(member, stream, pipeline, meter, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
@@ -108,7 +90,7 @@ function serve(
       const isCurrent = member.pipelines.isCurrent(hello)
       const ready = isCurrent ? Promise.resolve() : member.readBarrier()
       ready
-        .then(() => identifyUser(member, credentials))
+        .then(() => identifyUser(member, context))
         .then((caller) => open(hello, caller))
         .catch((error: unknown) => stream.fail(toRpcError(error)))
     },
@@ -167,7 +149,7 @@ function handleRequest(
 function createPipelineClient(
   member: Member,
   stream: Stream,
-  caller: Caller,
+  reader: PipelineReader,
   meter: PipelineMeter,
 ): PipelineClient {
   return {
@@ -177,59 +159,12 @@ function createPipelineClient(
       const leaderId = member.isLeader ? 0n : member.raft.leader
       return stream.send({ answers, clusterId, memberId, raftTerm, leaderId })
     },
+    sendRangePart: (rangePart) => stream.send({ rangePart }),
     pause: () => stream.pause(),
     resume: () => stream.resume(),
     end: () => stream.end(),
     fail: (error) => stream.fail(error),
     revision: () => member.machine.store.revision,
-    read: (call, revision) => answerRead(member, caller, call, revision),
-  }
-}
-
-/** Returns why a caller may not make a call in a pipeline; undefined if it may. */
-function findPipelineRejection(
-  machine: StateMachine,
-  caller: Caller,
-  call: PipelineCall,
-): EtcdStatus | undefined {
-  const { auth } = machine
-  return auth.isEnabled
-    ? findRejection(machine, renewCaller(auth, caller), callEffects(call))
-    : undefined
-}
-
-/**
- * Runs a read and returns the encoded PipelineAnswer. Never throws, because it may run while a log
- * entry is being applied.
- *
- * @param revision revision to read at. Default: the current one.
- */
-function answerRead(
-  member: Member,
-  caller: Caller,
-  call: PipelineCall,
-  revision: number | undefined,
-): Uint8Array {
-  const { range, txn } = call
-  const { machine } = member
-  const rejection = findPipelineRejection(machine, caller, call)
-  if (rejection !== undefined) return encodeRefusal(machine.store.revision, rejection.error())
-  const isCompacted = revision !== undefined && revision < machine.store.compactRevision
-  if (isCompacted) return encodeRefusal(revision, etcdErrors.requestTooManyRequests.error())
-  const store = revision === undefined ? machine.store : storeAt(machine.store, revision)
-  try {
-    if (range !== undefined) {
-      member.monitor.store.ranges++
-      return encodeBytes(PipelineAnswer, {
-        revision: store.revision,
-        range: readRange(store, range),
-      })
-    }
-    const { header, ...rest } = readTxn(store, txn!)
-    member.monitor.store.countTxn(rest)
-    return encodeBytes(PipelineAnswer, { revision: header?.revision ?? store.revision, txn: rest })
-  } catch (error) {
-    if (!(error instanceof RpcError)) member.log.error('pipeline read failed', { error })
-    return encodeRefusal(store.revision, toRpcError(error))
+    read: (call, revision) => reader.read(call, revision),
   }
 }

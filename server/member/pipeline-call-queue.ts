@@ -27,6 +27,8 @@ export interface QueuedCall {
   readonly bytes: number
   /** Encoded `PipelineAnswer`. Set from the start if a read was refused. */
   answer: Uint8Array | undefined
+  /** Unsent parts of a large range, which precede its answer. The next one is last. */
+  rangeParts: Uint8Array[] | undefined
   /** The revision that a read must return, if a later write has been applied first. */
   revision: number | undefined
   /** Position in the stream, starting at 1. Set by the queue. */
@@ -47,6 +49,7 @@ export function createQueuedCall(
     isMultiKey: call.isMultiKey ?? false,
     bytes: call.bytes,
     answer: call.answer,
+    rangeParts: undefined,
     revision: undefined,
     number: 0,
     next: undefined,
@@ -116,10 +119,18 @@ export class PipelineCallQueue {
     this.#skipAnswered()
   }
 
-  /** Sets the response to the oldest unanswered call. */
-  answer(answer: Uint8Array): void {
+  /**
+   * Sets the response to the oldest unanswered call.
+   *
+   * @param rangeParts parts of a large range to send before the response, in order.
+   */
+  answer(answer: Uint8Array, rangeParts?: readonly Uint8Array[]): void {
     if (this.#open === undefined) throw new Error('no unanswered call')
     this.#open.answer = answer
+    if (rangeParts !== undefined) {
+      this.#open.rangeParts = [...rangeParts].reverse()
+      for (const { length } of rangeParts) this.#unsentBytes += length
+    }
     if (this.#open === this.#unboundRead) this.#unboundRead = findNext(this.#open, isUnboundRead)
     this.#skipAnswered()
   }
@@ -149,15 +160,23 @@ export class PipelineCallQueue {
     }
   }
 
+  /** Removes the next part of the oldest response; undefined if it has none left. */
+  takeRangePart(): Uint8Array | undefined {
+    const part = this.#first?.rangeParts?.pop()
+    if (part !== undefined) this.#unsentBytes -= part.length
+    return part
+  }
+
   /**
    * Removes up to about `bytesMax` bytes of responses in order. Stops at the oldest unanswered
-   * call.
+   * call, and at a response with unsent parts.
    */
   take(bytesMax: number): Uint8Array[] {
     const answers: Uint8Array[] = []
     let bytes = 0
     let call = this.#first
     while (call !== undefined && call !== this.#open && bytes < bytesMax) {
+      if (call.rangeParts?.length) break
       const answer = call.answer!
       answers.push(answer)
       bytes += answer.length

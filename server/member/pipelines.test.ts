@@ -18,7 +18,7 @@ import { DEFAULT_TUNING } from '../tuning.js'
 import { InFlightCalls } from './in-flight-calls.js'
 import { createQueuedCall, type QueuedCall } from './pipeline-call-queue.js'
 import { Pipelines } from './pipelines.js'
-import type { PipelineClient } from './server-pipeline-stream.js'
+import type { PipelineClient, SlicedAnswer } from './server-pipeline-stream.js'
 
 const SESSION = 5n
 const ELECTION_MS = 1000
@@ -83,6 +83,10 @@ function setup(batchBytesMax = 1_000_000) {
     reads: 0,
     /** Size of the response to a read. */
     readBytes: 10,
+    /** Whether reads run in slices. */
+    isSliced: false,
+    /** Completes the reads that run in slices, oldest first. */
+    slicedReads: [] as ((parts: SlicedAnswer['rangeParts']) => void)[],
     /** What the client received: a short text for each response, and other calls. */
     received: [] as string[],
     /** Whether the client has room for responses. */
@@ -90,8 +94,13 @@ function setup(batchBytesMax = 1_000_000) {
   }
   const client: PipelineClient = {
     send(answers) {
+      if (answers.length === 0) harness.received.push('empty')
       for (const bytes of answers)
         harness.received.push(describeAnswer(PipelineAnswer.decode(bytes)))
+      return harness.hasRoom
+    },
+    sendRangePart(part) {
+      harness.received.push(`part ${part[0]}`)
       return harness.hasRoom
     },
     pause: () => harness.received.push('pause'),
@@ -103,7 +112,11 @@ function setup(batchBytesMax = 1_000_000) {
       harness.reads++
       const value = new Uint8Array(harness.readBytes)
       const range = { kvs: [{ value }], count: revision }
-      return encodeBytes(PipelineAnswer, { range })
+      const answer = encodeBytes(PipelineAnswer, { range })
+      if (!harness.isSliced) return answer
+      return new Promise((resolve) =>
+        harness.slicedReads.push((rangeParts = []) => resolve({ answer, rangeParts })),
+      )
     },
   }
   const pipelines = new Pipelines({
@@ -472,5 +485,64 @@ describe('a stream fails', () => {
     stream.close()
     await harness.turn()
     expect(harness.clock.timerCount).toBe(0)
+  })
+})
+
+describe('a read that runs in slices', () => {
+  const PARTS = [Uint8Array.of(1), Uint8Array.of(2)]
+
+  test('runs once, and delays later responses but not later writes', async () => {
+    const harness = setup()
+    harness.isSliced = true
+    harness.open().receiveCalls([write(1), read(), write(2), read(), write(3)], 0)
+    harness.applyFrom()
+    await harness.turn()
+    expect(harness.session.applied).toBe(3)
+    expect(harness.received).toEqual(['w1'])
+    harness.isSliced = false
+    harness.slicedReads[0]!(PARTS)
+    await harness.turn()
+    expect(harness.received).toEqual(['w1', 'part 1', 'part 2', 'r1', 'w2', 'r2', 'w3'])
+    expect(harness.reads).toBe(2)
+  })
+
+  test('sends its parts only as fast as the client reads them', async () => {
+    const harness = setup()
+    Object.assign(harness, { isSliced: true, hasRoom: false })
+    const stream = harness.open()
+    stream.receiveCalls([read(true)], 0)
+    await harness.turn()
+    harness.slicedReads[0]!(PARTS)
+    await harness.turn()
+    expect(harness.received).toEqual(['part 1'])
+    stream.onDrain()
+    expect(harness.received).toEqual(['part 1', 'part 2'])
+    stream.onDrain()
+    expect(harness.received).toEqual(['part 1', 'part 2', 'r0'])
+  })
+
+  test('keeps the stream open for longer than the request timeout', async () => {
+    const harness = setup()
+    harness.isSliced = true
+    harness.open().receiveCalls([read(true)], 0)
+    await harness.clock.run(2 * TIMEOUT_MS)
+    harness.slicedReads[0]!([])
+    await harness.turn()
+    const emptyMessages = Array((2 * TIMEOUT_MS) / ELECTION_MS).fill('empty')
+    expect(harness.received).toEqual([...emptyMessages, 'r0'])
+  })
+
+  test('is refused if the session ends, so that later writes get their responses', async () => {
+    const harness = setup()
+    harness.isSliced = true
+    const stream = harness.open()
+    stream.receiveCalls([read(), write(1)], 0)
+    harness.applyFrom()
+    stream.lost()
+    harness.slicedReads[0]!(PARTS)
+    await harness.turn()
+    const { requestTooManyRequests, leaseNotFound } = etcdErrors
+    const [refusal, failure] = [requestTooManyRequests, leaseNotFound].map((e) => e.error().details)
+    expect(harness.received).toEqual([refusal, 'w1', failure])
   })
 })

@@ -78,6 +78,11 @@ export class Pipelines {
     return { callsMax, bytesMax }
   }
 
+  /** Size in bytes at which a message with responses is full. */
+  get responseBytes(): number {
+    return this.#options.tuning.pipelineResponseBytes
+  }
+
   /** Number of open streams. */
   get size(): number {
     return this.#streams.size

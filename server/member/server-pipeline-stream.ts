@@ -17,6 +17,8 @@
  * before the write contains everything that was acknowledged when the read was sent. If such reads
  * would block apply for too long, they are bound to the current revision and run later, on the data
  * of that revision.
+ *
+ * A large read runs in slices, at a fixed revision. Later reads wait for it; writes do not.
  */
 
 import type { Clock } from '../../client/host/clock.js'
@@ -30,6 +32,14 @@ import type { Tuning } from '../tuning.js'
 import { PipelineCallQueue, type QueuedCall } from './pipeline-call-queue.js'
 import type { PipelineWrites } from './pipeline-writes.js'
 
+/** The response to a read that ran in slices. */
+export interface SlicedAnswer {
+  /** Encoded `PipelineAnswer`. */
+  readonly answer: Uint8Array
+  /** Parts of a range that are sent before the answer. */
+  readonly rangeParts?: readonly Uint8Array[]
+}
+
 /** The client's side of a stream, and the execution of its reads. */
 export interface PipelineClient {
   /**
@@ -37,6 +47,8 @@ export interface PipelineClient {
    * called {@link ServerPipelineStream.onDrain}.
    */
   send(answers: readonly Uint8Array[]): boolean
+  /** Sends a part of the next response. Returns the same as {@link send}. */
+  sendRangePart(part: Uint8Array): boolean
   /** Stops reading calls until `resume`. */
   pause(): void
   resume(): void
@@ -45,8 +57,11 @@ export interface PipelineClient {
   fail(error: RpcError): void
   /** Returns the revision of this member's state. */
   revision(): number
-  /** Runs a read at a revision, by default the current one. Returns an encoded `PipelineAnswer`. */
-  read(call: PipelineCall, revision: number | undefined): Uint8Array
+  /**
+   * Runs a read at a revision, by default the current one. Returns an encoded `PipelineAnswer`, or
+   * a promise if the read runs in slices. Neither throws nor rejects.
+   */
+  read(call: PipelineCall, revision: number | undefined): Uint8Array | Promise<SlicedAnswer>
 }
 
 /** The session of one stream. */
@@ -113,6 +128,8 @@ export class ServerPipelineStream implements SessionObserver {
   #isFlushScheduled = false
   /** Until when {@link applying} may run reads in this turn, in monotonic milliseconds. */
   #readsUntilMs: number | undefined
+  /** Whether the oldest unanswered call is a read that is running in slices. */
+  #isSlicing = false
   /** Whether the client's buffer is full. */
   #isBlocked = false
   #isPaused = false
@@ -206,9 +223,10 @@ export class ServerPipelineStream implements SessionObserver {
     const { clock, client, tuning } = this.#options
     this.#readsUntilMs ??= clock.now() + PIPELINE_SLICE_MS
     for (let { open } = calls; open?.read !== undefined; open = calls.open) {
-      if (open.revision !== undefined || calls.unsentBytes >= tuning.pipelineUnsentBytes) break
+      if (this.#isSlicing || open.revision !== undefined) break
+      if (calls.unsentBytes >= tuning.pipelineUnsentBytes) break
       if (open.number % READS_PER_CLOCK_CHECK === 0 && clock.now() >= this.#readsUntilMs) break
-      calls.answer(client.read(open.read, undefined))
+      this.#runRead(open.read, undefined, this.#readsUntilMs)
     }
     if (!calls.hasUnboundRead) return
     calls.bindReads(client.revision())
@@ -250,8 +268,10 @@ export class ServerPipelineStream implements SessionObserver {
 
   /** Repeats proposals that may be lost, and fails the stream after the timeout. */
   checkTimeouts(nowMs: number, timeouts: PipelineTimeouts): void {
-    // There is no timeout while the client does not read its responses.
-    if (this.#calls.open === undefined || this.#isBlocked) {
+    // A message without responses tells the client that the member is still working.
+    if (this.#isSlicing && !this.#isBlocked) this.#isBlocked = !this.#options.client.send([])
+    // There is no timeout while a large read runs, or the client does not read its responses.
+    if (this.#calls.open === undefined || this.#isSlicing || this.#isBlocked) {
       this.#recordProgress(nowMs)
       return
     }
@@ -345,11 +365,11 @@ export class ServerPipelineStream implements SessionObserver {
     })
   }
 
-  #flush(): void {
+  /** @param untilMs time at which the remaining reads are left to the next turn. */
+  #flush(untilMs = this.#options.clock.now() + PIPELINE_SLICE_MS): void {
     if (this.#isClosed) return
     this.#readsUntilMs = undefined
     const { clock } = this.#options
-    const untilMs = clock.now() + PIPELINE_SLICE_MS
     for (;;) {
       const hasMore = this.#runReads(untilMs)
       this.#send()
@@ -363,25 +383,48 @@ export class ServerPipelineStream implements SessionObserver {
 
   /** Runs the reads that are due. Returns whether more are due, but time or space ran out. */
   #runReads(untilMs: number): boolean {
-    const { clock, client, tuning } = this.#options
+    const { clock, tuning } = this.#options
     const calls = this.#calls
     for (let { open } = calls; open?.read !== undefined; open = calls.open) {
+      if (this.#isSlicing) return false
       if (!open.isLocal && open.number > this.#readableUpTo) return false
       if (calls.unsentBytes >= tuning.pipelineUnsentBytes) return true
       // Reading the clock takes a tenth as long as a read.
       if (open.number % READS_PER_CLOCK_CHECK === 0 && clock.now() >= untilMs) return true
-      calls.answer(client.read(open.read, open.revision))
+      this.#runRead(open.read, open.revision, untilMs)
     }
     return false
   }
 
+  /** Answers the oldest unanswered call, or starts to read it in slices. */
+  #runRead(read: PipelineCall, revision: number | undefined, untilMs: number): void {
+    const { client, clock } = this.#options
+    const result = client.read(read, revision)
+    if (!(result instanceof Promise)) {
+      this.#calls.answer(result)
+      return
+    }
+    this.#isSlicing = true
+    void result.then(({ answer, rangeParts }) => {
+      if (this.#isClosed) return
+      this.#isSlicing = false
+      this.#calls.answer(answer, rangeParts)
+      // Most of these reads need only one slice, so the next ones may run in the same turn.
+      if (clock.now() < untilMs) this.#flush(untilMs)
+      else this.#scheduleFlush()
+    })
+  }
+
   /** @param all whether to send all responses, even if the client's buffer is full. */
   #send(all = false): void {
+    const { client, clock, tuning } = this.#options
     while (all || !this.#isBlocked) {
-      const answers = this.#calls.take(this.#options.tuning.pipelineResponseBytes)
-      if (answers.length === 0) return
-      this.#recordProgress(this.#options.clock.now())
-      if (!this.#options.client.send(answers)) this.#isBlocked = true
+      const answers = this.#calls.take(tuning.pipelineResponseBytes)
+      const part = answers.length === 0 ? this.#calls.takeRangePart() : undefined
+      if (answers.length === 0 && part === undefined) return
+      this.#recordProgress(clock.now())
+      const hasRoom = part === undefined ? client.send(answers) : client.sendRangePart(part)
+      if (!hasRoom) this.#isBlocked = true
     }
   }
 

@@ -14,6 +14,7 @@ import { canLimitEarly, createComparator, hasFilters, matchesFilters } from './r
 import type { Revision } from './revision.js'
 import { sortSteps } from './sort-steps.js'
 import { runInTurns } from './steps.js'
+import type { Store } from './store.js'
 import type { StoreView } from './store-view.js'
 import type { StoredKv } from './stored-kv.js'
 
@@ -29,6 +30,15 @@ export interface EncodedRange {
 interface FoundKey {
   readonly kv: StoredKv
   readonly at: Revision
+}
+
+/** Whether a request is small enough for `executeRange`, which does not yield to the event loop. */
+export function isSmallRange(store: Store, request: RangeRequest): boolean {
+  const { key, rangeEnd, revision, limit, countOnly } = request
+  if (rangeEnd.length === 0) return true
+  if (revision > 0 && revision !== store.revision) return false
+  const keysMax = limit > 0 && canLimitEarly(request) ? limit : Number.POSITIVE_INFINITY
+  return store.isSmall(toInterval(key, rangeEnd), countOnly ? 0 : keysMax)
 }
 
 /** Executes a validated request. `view` must be open at the requested revision. */

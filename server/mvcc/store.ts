@@ -117,12 +117,16 @@ export class Store {
     return new StoreView({ revision, reader, scheduler, isNewest, release, signal })
   }
 
-  /** Whether an interval can be read in one turn at the newest revision. */
-  isSmall(interval: Interval): boolean {
+  /**
+   * Whether an interval can be read in one turn at the newest revision.
+   *
+   * @param keysMax number of keys after which the read stops.
+   */
+  isSmall(interval: Interval, keysMax: number): boolean {
     const { reader, scheduler, isChanging } = this.#state
     if (isPoint(interval)) return true
     if (isChanging) return false
-    const keys = reader.index.countLive(interval)
+    const keys = Math.min(keysMax, reader.index.countLive(interval))
     return keys <= scheduler.sliceRecords && keys * reader.valueBytesMax <= SLICE_BYTES
   }
 

@@ -21,7 +21,7 @@ import type {
 } from '../../client/wire/generated/rpc.js'
 import { contains, decodeKey, type Interval, toInterval } from '../mvcc/interval.js'
 import { executeRangeSteps, type RangeSource } from '../mvcc/range-query.js'
-import { runAtOnce, type Steps } from '../mvcc/steps.js'
+import type { Steps } from '../mvcc/steps.js'
 import { toWire } from '../mvcc/store.js'
 import type { ReadableStore } from '../mvcc/store-at.js'
 import type { WriteTransaction } from '../mvcc/write-transaction.js'
@@ -76,15 +76,11 @@ export function* applyTxn(state: KvState, request: TxnRequest): Steps<Init<TxnRe
   }
 }
 
-/** Executes a read-only transaction. @throws compacted, futureRev */
-export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResponse> {
-  return runAtOnce(readTxnSteps(store, request, Number.POSITIVE_INFINITY))
-}
-
 /**
  * Executes a read-only transaction in steps. The store must not change between them.
  *
  * @param stepKeys maximum number of keys to read in one step.
+ * @throws compacted, futureRev
  */
 export function* readTxnSteps(
   store: ReadableStore,

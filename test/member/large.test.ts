@@ -4,6 +4,7 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { type Client, connect, op } from '../../client/index.js'
 import type { Init } from '../../client/wire/codec.js'
 import {
   type RangeRequest,
@@ -12,7 +13,9 @@ import {
   SortTarget,
 } from '../../client/wire/generated/rpc.js'
 import { KV, Lease } from '../../client/wire/methods.js'
+import { SeededRandom } from '../model/random.js'
 import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { RawPipeline } from './raw-pipeline.js'
 
 /** Number of keys. A member handles them in slices of 1000, and other requests in between. */
 const KEYS = 12_000
@@ -93,6 +96,71 @@ describe('reads', () => {
     expect(puts.length).toBeGreaterThanOrEqual(ANSWERED_MIN)
     const { responses } = await large
     expect(responses.map(({ responseRange }) => responseRange!.count)).toEqual([KEYS, KEYS])
+  })
+})
+
+describe('reads on the pipeline', () => {
+  let client: Client
+  const smallPut = () => sim.client(leader).call(KV.put, { key: Buffer.from('small') })
+  const largeValue = (i: number) => Buffer.alloc(300_000, i)
+  const LARGE_VALUES = 40
+
+  beforeAll(async () => {
+    client = connect({
+      endpoints: [leader.clientUrl],
+      transport: sim.network.createView('client'),
+      clock: sim.clock,
+      random: new SeededRandom(1),
+      pipeline: 'require',
+    })
+    await fill()
+    for (let i = 0; i < LARGE_VALUES; i++)
+      await sim.runUntilSettled(client.kv.put(`v${String(i).padStart(2, '0')}`, largeValue(i)))
+  })
+  afterAll(() => client.close())
+
+  test('a range: puts of other clients are served in the meantime', async () => {
+    const large = client.kv.getAll('k')
+    expect((await sendDuring(large, smallPut)).length).toBeGreaterThanOrEqual(ANSWERED_MIN)
+    expect((await large).kvs).toHaveLength(KEYS)
+  })
+
+  test('a transaction: puts of other clients are served in the meantime', async () => {
+    const large = client
+      .txn()
+      .then(op.get({ prefix: 'k' }))
+      .commit()
+    expect((await sendDuring(large, smallPut)).length).toBeGreaterThanOrEqual(ANSWERED_MIN)
+    expect((await large).responses[0]?.kvs).toHaveLength(KEYS)
+  })
+
+  test('ranges see the writes before them and none after them', async () => {
+    const calls = ['1', '2', '3'].map((value) =>
+      Promise.all([client.kv.put(LAST, value), client.kv.getAll('k')]),
+    )
+    const results = await sim.runUntilSettled(Promise.all(calls))
+    expect(results.map(([, { kvs }]) => kvs.at(-1)!.text())).toEqual(['1', '2', '3'])
+    for (const [put, range] of results) expect(range.revision).toBe(put.revision)
+  })
+
+  test('large values arrive whole and in order, and do not mix with the next range', async () => {
+    const both = Promise.all([client.kv.getAll('v'), client.kv.getAll('v', { limit: 30 })])
+    const ranges = await sim.runUntilSettled(both)
+    expect(ranges.map(({ kvs, more }) => [kvs.length, more])).toEqual([
+      [LARGE_VALUES, false],
+      [30, true],
+    ])
+    for (const { kvs } of ranges)
+      expect(kvs.findIndex(({ value }, i) => !largeValue(i).equals(value))).toBe(-1)
+  })
+
+  test('a client that does not accept parts gets one answer', async () => {
+    const pipeline = new RawPipeline(sim.client(leader))
+    pipeline.send([{ range: { key: Buffer.from('v'), rangeEnd: Buffer.from('w') } }])
+    await sim.until('an answer', () => pipeline.answers.length > 0)
+    pipeline.stream.end()
+    expect(pipeline.answers[0]!.range).toMatchObject({ count: LARGE_VALUES })
+    expect(pipeline.answers[0]!.range!.kvs.length).toBe(LARGE_VALUES)
   })
 })
 

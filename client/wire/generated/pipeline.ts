@@ -17,6 +17,7 @@ import {
   type Init,
   InvalidMessage,
   invalid,
+  NO_BYTES,
   openReader,
   type Reader,
   readInt64,
@@ -124,6 +125,8 @@ export interface PipelineHello {
    * has applied this write accepts the stream without asking the leader.
    */
   answered: number
+  /** Whether the client understands `range_part` in responses. */
+  acceptsRangeParts: boolean
 }
 /** Codec for `conclavepb.PipelineHello`. */
 export const PipelineHello: Codec<PipelineHello> = {
@@ -133,12 +136,14 @@ export const PipelineHello: Codec<PipelineHello> = {
       session: init.session ?? 0n,
       grantedIndex: init.grantedIndex ?? 0,
       answered: init.answered ?? 0,
+      acceptsRangeParts: init.acceptsRangeParts ?? false,
     }
   },
   encode(message: Init<PipelineHello>, w: Writer = Writer.create()): Writer {
     if (message.session) writeBigint(w.uint32(8), message.session)
     if (message.grantedIndex) writeNumber(w.uint32(16), message.grantedIndex)
     if (message.answered) writeNumber(w.uint32(24), message.answered)
+    if (message.acceptsRangeParts) w.uint32(32).bool(message.acceptsRangeParts)
     return w
   },
   decode(
@@ -155,6 +160,7 @@ export const PipelineHello: Codec<PipelineHello> = {
         session: 0n,
         grantedIndex: 0,
         answered: 0,
+        acceptsRangeParts: false,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -167,6 +173,9 @@ export const PipelineHello: Codec<PipelineHello> = {
             break
           case 24:
             message.answered = readUint53(reader)
+            break
+          case 32:
+            message.acceptsRangeParts = reader.bool()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -391,6 +400,11 @@ export interface PipelineResponse {
    * the leader or knows none.
    */
   leaderId: bigint
+  /**
+   * An encoded RangeResponse with only `kvs`, in a message without answers. They precede the `kvs`
+   * of the next answer.
+   */
+  rangePart: Uint8Array
 }
 /** Codec for `conclavepb.PipelineResponse`. */
 export const PipelineResponse: Codec<PipelineResponse> = {
@@ -403,6 +417,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
       memberId: init.memberId ?? 0n,
       raftTerm: init.raftTerm ?? 0,
       leaderId: init.leaderId ?? 0n,
+      rangePart: init.rangePart ?? NO_BYTES,
     }
   },
   encode(message: Init<PipelineResponse>, w: Writer = Writer.create()): Writer {
@@ -413,6 +428,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
     if (message.memberId) writeBigint(w.uint32(32), message.memberId)
     if (message.raftTerm) writeNumber(w.uint32(40), message.raftTerm)
     if (message.leaderId) writeBigint(w.uint32(48), message.leaderId)
+    if (message.rangePart?.length) w.uint32(58).bytes(message.rangePart)
     return w
   },
   decode(
@@ -432,6 +448,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
         memberId: 0n,
         raftTerm: 0,
         leaderId: 0n,
+        rangePart: NO_BYTES,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -458,6 +475,9 @@ export const PipelineResponse: Codec<PipelineResponse> = {
             break
           case 48:
             message.leaderId = readUint64(reader)
+            break
+          case 58:
+            message.rangePart = reader.bytes()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
