@@ -114,7 +114,10 @@ subject('watch events', (server) => {
         })
     })
     await watcher.created
+    // The response to a put may arrive before its event.
+    const delivered = new Promise((resolve) => watcher.on('put', resolve))
     await one.kv.put(`${server.keyPrefix}a`, 'before')
+    await delivered
     await server.cluster.restart()
     await one.kv.put(`${server.keyPrefix}a`, 'after')
     await done
