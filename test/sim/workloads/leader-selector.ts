@@ -68,8 +68,10 @@ class LeaderSelectors implements Workload {
     }
     selector.start(work)
     await this.#worker.sleep(this.#random.between(1_000, RUN_MS_MAX))
+    // A closed selector gives up on work that ignores its signal, and then emits no `lost`.
+    const giveUp = client.clock.after(STOP_TIMEOUT_MS, () => lost.abort({ reason: 'stuck' }))
     try {
-      await selector.close()
+      await selector.close().finally(() => giveUp.cancel())
     } catch (error) {
       if (!(error instanceof WorkStuckError)) throw error
       // The selector has given up waiting for work that ignores its signal. Wait until the work is
