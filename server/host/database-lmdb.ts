@@ -217,7 +217,8 @@ class LmdbDatabase implements Database {
 
   entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
     this.#assertOpen()
-    return readEntries(getTable(this.#tables, table), range, undefined)
+    const store = getTable(this.#tables, table)
+    return readEntries(range.sharesBuffers ? withPooledValues(store) : store, range, undefined)
   }
 
   async write(batch: readonly DatabaseWrite[]): Promise<void> {

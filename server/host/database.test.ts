@@ -92,11 +92,13 @@ describe.each(implementations)('database: %s', (_, make) => {
       )
       const got = new Map(sizes.map((size) => [String(size), database.get('b', String(size))]))
       const listed = new Map(database.entries('b'))
+      const shared = new Map(database.entries('b', { sharesBuffers: true }))
       await database.write(sizes.map((size) => drop('b', String(size))))
       await database.write([put('c', 'other', 'x'.repeat(2_000_000))])
       for (const size of sizes) {
         expect(Buffer.compare(got.get(String(size))!, value(size))).toBe(0)
         expect(Buffer.compare(listed.get(String(size))!, value(size))).toBe(0)
+        expect(Buffer.compare(shared.get(String(size))!, value(size))).toBe(0)
       }
       await database.close()
     }

@@ -23,6 +23,11 @@ export interface KeyRange {
   readonly to?: string
   readonly reverse?: boolean
   readonly limit?: number
+  /**
+   * Whether values may share buffers. This is faster, but a value that the caller keeps then keeps
+   * its whole buffer in memory. Default false; always true in a {@link DatabaseSnapshot}.
+   */
+  readonly sharesBuffers?: boolean
 }
 
 /** Read access. Iterators are valid until the next turn of the event loop. */

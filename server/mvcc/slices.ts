@@ -18,7 +18,7 @@ export interface Walk {
   /** First backend key after the range; undefined to scan to the end of the table. */
   readonly to: string | undefined
   readonly sliceRecords: number
-  /** Called for each record in order. */
+  /** Called for each record in order. Should not keep the record: it shares a buffer with others. */
   visit(key: string, record: Uint8Array): void
   /** Called after each slice, in the same turn, once no iterator is open. */
   onSliceEnd?(last: boolean): void
@@ -34,7 +34,8 @@ export async function walkInSlices(walk: Walk): Promise<boolean> {
     let bytes = 0
     let records = 0
     let last = true
-    for (const [key, record] of backend.entries(KV_TABLE, { from, ...(to && { to }) })) {
+    const range = { from, ...(to && { to }), sharesBuffers: true }
+    for (const [key, record] of backend.entries(KV_TABLE, range)) {
       if (records >= sliceRecords || bytes >= SLICE_BYTES) {
         from = key
         last = false

@@ -18,8 +18,11 @@ import {
 /** Receives the decoded parts of a snapshot in order. */
 export interface SnapshotSink {
   onMetadata(metadata: SnapshotMetadata): void
-  /** The values share memory with the chunks that were passed to the decoder. */
-  onRecords(table: string, entries: SnapshotEntry[]): void
+  /**
+   * The values share memory with the chunks that were passed to the decoder. Without this method,
+   * records are only verified.
+   */
+  onRecords?(table: string, entries: SnapshotEntry[]): void
 }
 
 /** The part of the snapshot that the decoder expects next. */
@@ -150,18 +153,21 @@ export class SnapshotDecoder {
     const table = bytes.toString('latin1', at, at + nameLength)
     at += nameLength
     const entries: SnapshotEntry[] = []
+    const isDecoded = this.#sink.onRecords !== undefined
     while (at < frame.length) {
       if (at + RECORD_HEADER_BYTES > frame.length)
         throw this.#createDamagedError('an incomplete record')
       const keyEnd = at + RECORD_HEADER_BYTES + view.getUint16(at, true)
       const end = keyEnd + view.getUint32(at + 2, true)
       if (end > frame.length) throw this.#createDamagedError('an incomplete record')
-      const key = bytes.toString('latin1', at + RECORD_HEADER_BYTES, keyEnd)
-      entries.push([key, frame.subarray(keyEnd, end)])
+      if (isDecoded) {
+        const key = bytes.toString('latin1', at + RECORD_HEADER_BYTES, keyEnd)
+        entries.push([key, frame.subarray(keyEnd, end)])
+      }
+      this.#records++
       at = end
     }
-    this.#records += entries.length
-    this.#sink.onRecords(table, entries)
+    this.#sink.onRecords?.(table, entries)
   }
 
   #createDamagedError(damage: string): SnapshotDamaged {

@@ -72,7 +72,6 @@ async function readMetadata(disk: Disk, path: string): Promise<SnapshotMetadata 
       onMetadata: (found) => {
         metadata = found
       },
-      onRecords: () => {},
     })
     for (let at = 0; at < end && !metadata; ) {
       const chunk = await file.readAt(at, Math.min(HEAD_READ_BYTES, end - at))

@@ -48,7 +48,6 @@ export class SnapshotReceiver {
     this.#metadata = options.metadata
     this.#decoder = new SnapshotDecoder({
       onMetadata: (metadata) => this.#checkMetadata(metadata),
-      onRecords: () => {},
     })
   }
 
