@@ -1,6 +1,6 @@
 /** Tests the store: revisions, write transactions, history and restarts. */
 
-import { describe, expect, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import {
   ALL,
   between,
@@ -363,3 +363,20 @@ describe('restart', () => {
     expect(changes.map(changeLine)).toEqual(['4: +c=4'])
   })
 })
+
+test.each(['ends', 'is cut short by close'])(
+  'waiting for a transaction uses no turns of the event loop until it %s',
+  async (end) => {
+    const sim = await StoreSimulation.open()
+    const soon = jest.spyOn(sim.clock, 'soon')
+    const transaction = sim.store.begin()
+    const onEnd = jest.fn()
+    const waiting = sim.store.waitForTransactionEnd().then(onEnd)
+    expect(soon).not.toHaveBeenCalled()
+    await sim.clock.run(1_000)
+    expect(onEnd).not.toHaveBeenCalled()
+    if (end === 'ends') transaction.end()
+    else sim.store.close()
+    await waiting
+  },
+)

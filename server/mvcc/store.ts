@@ -56,6 +56,8 @@ export class Store {
   readonly #options: StoreOptions
   #state: LoadedStore
   #transaction: WriteTransaction | undefined
+  /** Callers of {@link waitForTransactionEnd}. */
+  readonly #transactionWaiters: (() => void)[] = []
   #isReopening = false
   /**
    * Whether {@link group} is running. It writes the newest revision itself, so transactions do not.
@@ -151,7 +153,8 @@ export class Store {
    */
   async waitForTransactionEnd(): Promise<void> {
     const state = this.#state
-    while (state.isChanging && (await state.scheduler.nextTurn())) {}
+    while (state.isChanging && !state.scheduler.isStopped)
+      await new Promise<void>((resolve) => this.#transactionWaiters.push(resolve))
   }
 
   /** Maximum number of records to process in one turn. */
@@ -275,12 +278,18 @@ export class Store {
   /** Stops background work. It resumes when the store is opened again. */
   close(): void {
     this.#state.scheduler.stop()
+    this.#resumeTransactionWaiters()
+  }
+
+  #resumeTransactionWaiters(): void {
+    while (this.#transactionWaiters.length > 0) this.#transactionWaiters.pop()!()
   }
 
   readonly #onTransactionEnd = (change: Change, changes: number): void => {
     const state = this.#state
     this.#transaction = undefined
     state.isChanging = false
+    this.#resumeTransactionWaiters()
     if (changes === 0) return
     state.revision = change.revision
     if (!this.#isGrouping) this.#writeRevision()
