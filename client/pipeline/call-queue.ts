@@ -107,6 +107,22 @@ export class CallQueue implements Iterable<PendingCall> {
     return call
   }
 
+  /**
+   * Whether the oldest sent call is a read that its caller has given up, and the other sent calls
+   * can be repeated in order: a repeated read would see the writes that were sent after it.
+   */
+  get canSkipOldest(): boolean {
+    let isOldest = true
+    let hasRead = false
+    for (const call of this.#sent) {
+      if (isOldest && !call.isDroppable) return false
+      isOldest = false
+      if (call.sequence === 0) hasRead ||= !call.isSettled
+      else if (hasRead) return false
+    }
+    return !isOldest
+  }
+
   /** Makes the sent calls wait again, after their stream has broken. */
   requeueSent(): void {
     if (this.#sent.length === 0) return

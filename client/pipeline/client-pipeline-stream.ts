@@ -205,6 +205,8 @@ export class ClientPipelineStream
   onMessage(response: PipelineResponse): void {
     this.#responseTimeout.restart()
     if (response.welcome !== undefined) this.#handleWelcome(response.welcome)
+    // A message without answers belongs to a large read. Only closing the stream cancels that.
+    else if (response.answers.length === 0 && this.#queue.canSkipOldest) this.#reopen()
     else this.#handleAnswers(response)
   }
 

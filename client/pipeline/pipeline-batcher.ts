@@ -2,17 +2,16 @@
 
 import type { Connection } from '../connection/connection.js'
 import type { SharedStream } from '../connection/shared-stream.js'
-import type { KeyValue } from '../wire/generated/kv.js'
 import {
   PipelineAnswer,
   type PipelineRequest,
   type PipelineResponse,
 } from '../wire/generated/pipeline.js'
-import { RangeResponse } from '../wire/generated/rpc.js'
 import { encodeBatch } from './batch.js'
 import type { CallQueue, Window } from './call-queue.js'
 import type { PendingCall } from './pending-call.js'
 import type { PipelineSession } from './pipeline-session.js'
+import { RangeParts } from './range-parts.js'
 
 /** After this number of unacknowledged responses, a message is sent just to acknowledge them. */
 export const ACKNOWLEDGE_CALLS = 256
@@ -53,8 +52,8 @@ export class PipelineBatcher {
   #onIdle: (() => void) | undefined
   /** Number of bytes in responses that have not been acknowledged. */
   #unacknowledgedBytes = 0
-  /** The keys that the member has sent ahead of the next answer, a large range. */
-  #rangeKvs: KeyValue[] = []
+  /** The parts that have arrived ahead of the next answer. */
+  #rangeParts: RangeParts | undefined
 
   constructor(options: PipelineBatcherOptions) {
     this.#options = options
@@ -121,9 +120,12 @@ export class PipelineBatcher {
    * than calls, or if a part of a range is malformed.
    */
   handleResponse(response: PipelineResponse): boolean {
-    const { answers, rangePart, clusterId, memberId, raftTerm } = response
+    const { answers, rangePart, rangeIndex, clusterId, memberId, raftTerm } = response
     const { queue, session } = this.#options
-    if (rangePart.length > 0) return this.#addRangePart(rangePart)
+    if (rangePart.length > 0) {
+      this.#rangeParts ??= new RangeParts()
+      return queue.sentCount > 0 && this.#rangeParts.add(rangeIndex, rangePart)
+    }
     for (const bytes of answers) {
       const call = queue.takeAnswered()
       if (call === undefined) return false
@@ -131,12 +133,13 @@ export class PipelineBatcher {
         session.answeredSequence = call.sequence
         this.#unacknowledgedBytes += bytes.length
       }
-      const rangeKvs = this.#rangeKvs.length > 0 ? this.#rangeKvs.splice(0) : undefined
+      const rangeParts = this.#rangeParts
+      this.#rangeParts = undefined
       try {
         // The bytes are copied. Otherwise, a program that keeps one response would keep the whole
         // message in memory.
         const answer = PipelineAnswer.decode(Buffer.from(bytes))
-        if (rangeKvs && answer.range) answer.range.kvs = rangeKvs.concat(answer.range.kvs)
+        rangeParts?.mergeInto(answer)
         call.answer(answer, { clusterId, memberId, revision: answer.revision, raftTerm })
       } catch (error) {
         call.fail(call.createDecodeError(error))
@@ -145,16 +148,6 @@ export class PipelineBatcher {
     if (queue.waitingCount > 0 || this.#shouldAcknowledge) this.scheduleFlush()
     this.#notifyIfIdle()
     return true
-  }
-
-  #addRangePart(bytes: Uint8Array): boolean {
-    if (this.#options.queue.sentCount === 0) return false
-    try {
-      for (const kv of RangeResponse.decode(bytes).kvs) this.#rangeKvs.push(kv)
-      return true
-    } catch {
-      return false
-    }
   }
 
   #notifyIfIdle(): void {

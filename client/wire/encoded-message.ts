@@ -3,7 +3,10 @@
  * the event loop for too long.
  */
 
-import type { Codec, Init } from './codec.js'
+import { type Codec, type Init, Writer } from './codec.js'
+
+/** Protobuf's wire type for a nested message. */
+const LENGTH_DELIMITED = 2
 
 /** Encoded message, in consecutive parts. */
 export class EncodedMessage {
@@ -11,13 +14,24 @@ export class EncodedMessage {
   readonly length: number
 
   constructor(readonly pieces: readonly Uint8Array[]) {
-    this.length = pieces.reduce((sum, piece) => sum + piece.length, 0)
+    this.length = countBytes(pieces)
   }
 
   /** Creates a message that a handler can return like a decoded one. */
   static of<T>(pieces: readonly Uint8Array[]): Init<T> {
     return new EncodedMessage(pieces) as unknown as Init<T>
   }
+}
+
+/** Returns the total size of pieces in bytes. */
+export function countBytes(pieces: readonly Uint8Array[]): number {
+  return pieces.reduce((sum, piece) => sum + piece.length, 0)
+}
+
+/** Turns the pieces of a message into a field of another message, without copying them. */
+export function toField(fieldNumber: number, pieces: readonly Uint8Array[]): Uint8Array[] {
+  const tag = (fieldNumber << 3) | LENGTH_DELIMITED
+  return [Writer.create().uint32(tag).uint32(countBytes(pieces)).finish(), ...pieces]
 }
 
 /** Encodes a response, unless it is already encoded. */

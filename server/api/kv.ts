@@ -2,28 +2,27 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import type { CallContext, ServiceTable } from '../../client/host/service.js'
-import { encodeBytes, type Init } from '../../client/wire/codec.js'
+import type { Init } from '../../client/wire/codec.js'
 import { EncodedMessage } from '../../client/wire/encoded-message.js'
-import {
-  type CompactionRequest,
-  type CompactionResponse,
-  type DeleteRangeResponse,
-  type PutRequest,
-  type PutResponse,
-  type RangeRequest,
+import type {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
   RangeResponse,
-  type TxnRequest,
-  type TxnResponse,
+  TxnRequest,
+  TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
 import type { Member } from '../member/member.js'
-import { encodeRange, isSmallRange } from '../mvcc/large-range.js'
+import { countRangeKeys, encodeRange } from '../mvcc/large-range.js'
 import { executeRange, type RangeSource } from '../mvcc/range-query.js'
-import { runInTurns } from '../mvcc/steps.js'
 import { toWire } from '../mvcc/store.js'
-import { storeAt } from '../mvcc/store-at.js'
-import { isReadOnly, isSerializable, readTxnSteps } from '../state/txn.js'
+import { isReadOnly, isSerializable, readTxn } from '../state/txn.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
+import { isSmallTxn, readLargeTxn, toRangePieces, toTxnPieces } from './large-reads.js'
 import { proposeCommand } from './propose-command.js'
 import { serveRangeStream } from './range-stream.js'
 import { ReadPacer } from './read-pacer.js'
@@ -64,16 +63,14 @@ async function range(
   const { store } = member.machine
   member.monitor.store.ranges++
   const header = member.header()
-  if (isSmallRange(store, request)) {
+  if (store.fitsInSlice(countRangeKeys(store, request, store.revision))) {
     const response = readRange(store, request)
     pacer.record(response.kvs!.reduce((sum, { value }) => sum + value!.length, 0))
     return { header, ...response }
   }
   const view = store.view(request.revision, () => context.signal)
   try {
-    const { pieces, ...rest } = await encodeRange(view, request)
-    const [start, end] = [{ header }, rest].map((part) => encodeBytes(RangeResponse, part))
-    return EncodedMessage.of<RangeResponse>([start!, ...pieces, end!])
+    return EncodedMessage.of(toRangePieces(await encodeRange(view, request), header))
   } finally {
     view.close()
   }
@@ -105,12 +102,15 @@ async function txn(
   if (!isSerializable(request)) await member.readBarrier()
   member.assertReadable()
   const { store } = member.machine
+  if (isSmallTxn(store, request, store.revision)) {
+    const response = readTxn(store, request)
+    member.monitor.store.countTxn(response)
+    return { ...response, header: member.header(store.revision) }
+  }
   const view = store.view(0, () => context.signal)
   try {
-    const steps = readTxnSteps(storeAt(store, view.revision), request, store.sliceRecords)
-    const response = await runInTurns(steps, () => view.pause())
-    member.monitor.store.countTxn(response)
-    return { ...response, header: member.header(response.header?.revision) }
+    const result = await readLargeTxn(member, view, request, () => context.signal)
+    return EncodedMessage.of(toTxnPieces(result, member.header(view.revision)))
   } finally {
     view.close()
   }

@@ -2,27 +2,24 @@
 
 import { toRpcError } from '../../client/host/failure.js'
 import type { CallContext } from '../../client/host/service.js'
-import { encodeBytes, type Init } from '../../client/wire/codec.js'
+import { encodeBytes } from '../../client/wire/codec.js'
+import { countBytes } from '../../client/wire/encoded-message.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { PipelineAnswer, type PipelineCall } from '../../client/wire/generated/pipeline.js'
-import {
-  type RangeRequest,
-  RangeResponse,
-  type TxnRequest,
-  type TxnResponse,
-} from '../../client/wire/generated/rpc.js'
+import type { RangeRequest, TxnRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError } from '../../client/wire/status.js'
 import type { Member } from '../member/member.js'
+import type { RangePart } from '../member/pipeline-call-queue.js'
 import type { SlicedAnswer } from '../member/server-pipeline-stream.js'
-import { encodeRange, isSmallRange } from '../mvcc/large-range.js'
-import { runInTurns } from '../mvcc/steps.js'
+import { countRangeKeys, type EncodedRange, encodeRange } from '../mvcc/large-range.js'
 import { storeAt } from '../mvcc/store-at.js'
 import type { StoreView } from '../mvcc/store-view.js'
 import { type Caller, findRejection, renewCaller } from '../state/authorize.js'
 import { callEffects } from '../state/effects.js'
-import { encodeRangeAnswer, encodeRefusal } from '../state/pipeline-answer.js'
-import { readTxnSteps } from '../state/txn.js'
+import { encodeReadAnswer, encodeRefusal } from '../state/pipeline-answer.js'
+import { readTxn } from '../state/txn.js'
 import { readRange } from './kv.js'
+import { isSmallTxn, readLargeTxn, toRangePieces, toTxnPieces } from './large-reads.js'
 
 type ReadResult = Uint8Array | Promise<SlicedAnswer>
 
@@ -64,41 +61,51 @@ export class PipelineReader {
   }
 
   #readRange(request: RangeRequest, revision: number): ReadResult {
-    const { machine, monitor, pipelines } = this.#member
+    const { machine, monitor } = this.#member
     const { store } = machine
     monitor.store.ranges++
-    const isCurrent = revision === store.revision
-    if (isCurrent ? isSmallRange(store, request) : request.rangeEnd.length === 0) {
-      const range = readRange(isCurrent ? store : storeAt(store, revision), request)
+    if (store.fitsInSlice(countRangeKeys(store, request, revision))) {
+      const range = readRange(storeAt(store, revision), request)
       return encodeBytes(PipelineAnswer, { revision, range })
     }
     if (request.revision > revision) throw etcdErrors.futureRev.error()
     const viewRevision = request.revision > 0 ? request.revision : revision
     return this.#readInSlices(revision, viewRevision, async (view) => {
-      const { pieces, ...totals } = await encodeRange(view, request)
-      const end = encodeBytes(RangeResponse, totals)
-      const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0)
-      if (this.#acceptsRangeParts && bytes > pipelines.responseBytes)
-        return { rangeParts: pieces, answer: encodeRangeAnswer(revision, [end]) }
-      return { answer: encodeRangeAnswer(revision, [...pieces, end]) }
+      const { rangeParts, ranges } = this.#splitOffParts([await encodeRange(view, request)])
+      return { rangeParts, answer: encodeReadAnswer(revision, 'range', toRangePieces(ranges[0]!)) }
     })
   }
 
   #readTxn(request: TxnRequest, revision: number): ReadResult {
-    const { store } = this.#member.machine
-    const steps = readTxnSteps(storeAt(store, revision), request, store.sliceRecords)
-    const { done, value } = steps.next()
-    if (done) return this.#answerTxn(revision, value)
+    const member = this.#member
+    const { store } = member.machine
+    if (isSmallTxn(store, request, revision)) {
+      const { header: _, ...txn } = readTxn(storeAt(store, revision), request)
+      member.monitor.store.countTxn(txn)
+      return encodeBytes(PipelineAnswer, { revision, txn })
+    }
     return this.#readInSlices(revision, revision, async (view) => {
-      await view.pause()
-      return { answer: this.#answerTxn(revision, await runInTurns(steps, () => view.pause())) }
+      const result = await readLargeTxn(member, view, request, () => this.#context.signal)
+      const { rangeParts, ranges } = this.#splitOffParts(result.ranges)
+      const answer = encodeReadAnswer(revision, 'txn', toTxnPieces({ ...result, ranges }))
+      return { rangeParts, answer }
     })
   }
 
-  #answerTxn(revision: number, { succeeded, responses }: Init<TxnResponse>): Uint8Array {
-    const txn = { succeeded, responses }
-    this.#member.monitor.store.countTxn(txn)
-    return encodeBytes(PipelineAnswer, { revision, txn })
+  /** Moves the keys of ranges to parts, if they exceed one message and the client accepts parts. */
+  #splitOffParts(ranges: readonly EncodedRange[]): {
+    rangeParts: RangePart[]
+    ranges: readonly EncodedRange[]
+  } {
+    const bytes = ranges.reduce((sum, { pieces }) => sum + countBytes(pieces), 0)
+    if (!this.#acceptsRangeParts || bytes <= this.#member.pipelines.responseBytes)
+      return { rangeParts: [], ranges }
+    return {
+      rangeParts: ranges.flatMap(({ pieces }, rangeIndex) =>
+        pieces.map((rangePart) => ({ rangeIndex, rangePart })),
+      ),
+      ranges: ranges.map((range) => ({ ...range, pieces: [] })),
+    }
   }
 
   /**

@@ -159,7 +159,7 @@ function createPipelineClient(
       const leaderId = member.isLeader ? 0n : member.raft.leader
       return stream.send({ answers, clusterId, memberId, raftTerm, leaderId })
     },
-    sendRangePart: (rangePart) => stream.send({ rangePart }),
+    sendRangePart: (part) => stream.send(part),
     pause: () => stream.pause(),
     resume: () => stream.resume(),
     end: () => stream.end(),

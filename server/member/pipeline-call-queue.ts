@@ -9,7 +9,10 @@
  * client repeats may already have its response when it arrives.
  */
 
-import type { PipelineCall } from '../../client/wire/generated/pipeline.js'
+import type { PipelineCall, PipelineResponse } from '../../client/wire/generated/pipeline.js'
+
+/** Keys that are sent ahead of the answer to a large read; see `PipelineResponse`. */
+export type RangePart = Pick<PipelineResponse, 'rangeIndex' | 'rangePart'>
 
 /** One call, created by {@link createQueuedCall}. */
 export interface QueuedCall {
@@ -27,8 +30,8 @@ export interface QueuedCall {
   readonly bytes: number
   /** Encoded `PipelineAnswer`. Set from the start if a read was refused. */
   answer: Uint8Array | undefined
-  /** Unsent parts of a large range, which precede its answer. The next one is last. */
-  rangeParts: Uint8Array[] | undefined
+  /** Unsent parts of a large read, which precede its answer. The next one is last. */
+  rangeParts: RangePart[] | undefined
   /** The revision that a read must return, if a later write has been applied first. */
   revision: number | undefined
   /** Position in the stream, starting at 1. Set by the queue. */
@@ -122,14 +125,14 @@ export class PipelineCallQueue {
   /**
    * Sets the response to the oldest unanswered call.
    *
-   * @param rangeParts parts of a large range to send before the response, in order.
+   * @param rangeParts parts of a large read to send before the response, in order.
    */
-  answer(answer: Uint8Array, rangeParts?: readonly Uint8Array[]): void {
+  answer(answer: Uint8Array, rangeParts?: readonly RangePart[]): void {
     if (this.#open === undefined) throw new Error('no unanswered call')
     this.#open.answer = answer
     if (rangeParts !== undefined) {
       this.#open.rangeParts = [...rangeParts].reverse()
-      for (const { length } of rangeParts) this.#unsentBytes += length
+      for (const { rangePart } of rangeParts) this.#unsentBytes += rangePart.length
     }
     if (this.#open === this.#unboundRead) this.#unboundRead = findNext(this.#open, isUnboundRead)
     this.#skipAnswered()
@@ -161,9 +164,9 @@ export class PipelineCallQueue {
   }
 
   /** Removes the next part of the oldest response; undefined if it has none left. */
-  takeRangePart(): Uint8Array | undefined {
+  takeRangePart(): RangePart | undefined {
     const part = this.#first?.rangeParts?.pop()
-    if (part !== undefined) this.#unsentBytes -= part.length
+    if (part !== undefined) this.#unsentBytes -= part.rangePart.length
     return part
   }
 

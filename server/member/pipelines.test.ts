@@ -100,7 +100,7 @@ function setup(batchBytesMax = 1_000_000) {
       return harness.hasRoom
     },
     sendRangePart(part) {
-      harness.received.push(`part ${part[0]}`)
+      harness.received.push(`part ${part.rangePart[0]}`)
       return harness.hasRoom
     },
     pause: () => harness.received.push('pause'),
@@ -489,7 +489,7 @@ describe('a stream fails', () => {
 })
 
 describe('a read that runs in slices', () => {
-  const PARTS = [Uint8Array.of(1), Uint8Array.of(2)]
+  const PARTS = [1, 2].map((byte) => ({ rangeIndex: 0, rangePart: Uint8Array.of(byte) }))
 
   test('runs once, and delays later responses but not later writes', async () => {
     const harness = setup()

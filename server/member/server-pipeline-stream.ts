@@ -29,15 +29,15 @@ import { PIPELINE_SLICE_MS, SESSION_ANSWERS_BYTES_MAX, SESSION_ANSWERS_MAX } fro
 import { encodeRefusal } from '../state/pipeline-answer.js'
 import type { SessionObserver, SessionView } from '../state/sessions.js'
 import type { Tuning } from '../tuning.js'
-import { PipelineCallQueue, type QueuedCall } from './pipeline-call-queue.js'
+import { PipelineCallQueue, type QueuedCall, type RangePart } from './pipeline-call-queue.js'
 import type { PipelineWrites } from './pipeline-writes.js'
 
 /** The response to a read that ran in slices. */
 export interface SlicedAnswer {
   /** Encoded `PipelineAnswer`. */
   readonly answer: Uint8Array
-  /** Parts of a range that are sent before the answer. */
-  readonly rangeParts?: readonly Uint8Array[]
+  /** Keys that are sent before the answer. */
+  readonly rangeParts?: readonly RangePart[]
 }
 
 /** The client's side of a stream, and the execution of its reads. */
@@ -48,7 +48,7 @@ export interface PipelineClient {
    */
   send(answers: readonly Uint8Array[]): boolean
   /** Sends a part of the next response. Returns the same as {@link send}. */
-  sendRangePart(part: Uint8Array): boolean
+  sendRangePart(part: RangePart): boolean
   /** Stops reading calls until `resume`. */
   pause(): void
   resume(): void

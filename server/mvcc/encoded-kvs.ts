@@ -16,7 +16,8 @@ const HEADER_BYTES_MAX = 6
 const FIRST_PIECE_BYTES = 4 * 1024
 const PIECE_BYTES_MAX = 256 * 1024
 
-const tooLarge = new EtcdStatus(
+/** The error for a response above {@link RANGE_RESPONSE_BYTES_MAX}. */
+export const responseTooLarge = new EtcdStatus(
   Status.RESOURCE_EXHAUSTED,
   'conclave: the response is larger than 2 GiB; use a limit or RangeStream',
 )
@@ -44,7 +45,7 @@ export class EncodedKvs {
   add(record: Uint8Array): void {
     const { length } = record
     this.#bytes += HEADER_BYTES_MAX + length
-    if (this.#bytes > this.#bytesMax) throw tooLarge.error()
+    if (this.#bytes > this.#bytesMax) throw responseTooLarge.error()
     if (this.#used + HEADER_BYTES_MAX + length > this.#piece.length) this.#grow(length)
     const piece = this.#piece
     let at = this.#used

@@ -32,13 +32,17 @@ interface FoundKey {
   readonly at: Revision
 }
 
-/** Whether a request is small enough for `executeRange`, which does not yield to the event loop. */
-export function isSmallRange(store: Store, request: RangeRequest): boolean {
-  const { key, rangeEnd, revision, limit, countOnly } = request
-  if (rangeEnd.length === 0) return true
-  if (revision > 0 && revision !== store.revision) return false
+/**
+ * Returns how many keys a request reads at most; see {@link Store.countKeysToRead}.
+ *
+ * @param revision revision to read at, unless the request has its own.
+ */
+export function countRangeKeys(store: Store, request: RangeRequest, revision: number): number {
+  const { key, rangeEnd, limit, countOnly } = request
+  if (rangeEnd.length === 0) return 1
   const keysMax = limit > 0 && canLimitEarly(request) ? limit : Number.POSITIVE_INFINITY
-  return store.isSmall(toInterval(key, rangeEnd), countOnly ? 0 : keysMax)
+  const readAt = request.revision > 0 ? request.revision : revision
+  return store.countKeysToRead(toInterval(key, rangeEnd), readAt, countOnly ? 0 : keysMax)
 }
 
 /** Executes a validated request. `view` must be open at the requested revision. */

@@ -120,16 +120,24 @@ export class Store {
   }
 
   /**
-   * Whether an interval can be read in one turn at the newest revision.
+   * Returns how many keys a read of an interval visits at most, without visiting them. Infinity if
+   * only a scan can tell.
    *
    * @param keysMax number of keys after which the read stops.
    */
-  isSmall(interval: Interval, keysMax: number): boolean {
-    const { reader, scheduler, isChanging } = this.#state
-    if (isPoint(interval)) return true
-    if (isChanging) return false
-    const keys = Math.min(keysMax, reader.index.countLive(interval))
-    return keys <= scheduler.sliceRecords && keys * reader.valueBytesMax <= SLICE_BYTES
+  countKeysToRead(interval: Interval, revision: number, keysMax: number): number {
+    const state = this.#state
+    if (isPoint(interval)) return 1
+    if (state.isChanging || revision !== state.revision) return Number.POSITIVE_INFINITY
+    return Math.min(keysMax, state.reader.index.countLive(interval))
+  }
+
+  /** Whether this number of keys and their values can be read in one turn. */
+  fitsInSlice(keys: number): boolean {
+    const { reader, scheduler } = this.#state
+    return (
+      keys <= 1 || (keys <= scheduler.sliceRecords && keys * reader.valueBytesMax <= SLICE_BYTES)
+    )
   }
 
   /** Returns the newest version of a key. */

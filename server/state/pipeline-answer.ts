@@ -5,7 +5,8 @@
  * belong to puts and contain only a revision; those are encoded by hand, without the codec.
  */
 
-import { encodeBytes, type Init, Writer } from '../../client/wire/codec.js'
+import { encodeBytes, type Init } from '../../client/wire/codec.js'
+import { toField } from '../../client/wire/encoded-message.js'
 import { EtcdStatus } from '../../client/wire/etcd-errors.js'
 import type { KeyValue } from '../../client/wire/generated/kv.js'
 import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/pipeline.js'
@@ -40,8 +41,10 @@ export interface AnyResponse {
 /** Names of the fields in a PipelineAnswer that contain the response to a write. */
 export type AnswerKind = Exclude<keyof PipelineAnswer, 'revision' | 'range' | 'error'>
 
+/** Numbers of the fields in a PipelineAnswer that contain the response to a read. */
+const READ_FIELDS = { range: 10, txn: 13 } as const
+
 const TAG_REVISION = 0x08
-const TAG_RANGE = 0x52
 const TAG_PUT = 0x5a
 /** First of the tag's two bytes. */
 const TAG_ERROR = 0x8a
@@ -82,11 +85,14 @@ export function encodeAnswer(kind: AnswerKind, response: AnyResponse): Uint8Arra
   return encodeRefusal(revision, answerTooLarge.error())
 }
 
-/** Encodes the answer to a range from the pieces of its encoded RangeResponse. */
-export function encodeRangeAnswer(revision: number, pieces: readonly Uint8Array[]): Uint8Array {
-  const length = pieces.reduce((sum, piece) => sum + piece.length, 0)
-  const rangeStart = Writer.create().uint32(TAG_RANGE).uint32(length).finish()
-  return Buffer.concat([encodeBytes(PipelineAnswer, { revision }), rangeStart, ...pieces])
+/** Encodes the answer to a read from the pieces of its encoded response. */
+export function encodeReadAnswer(
+  revision: number,
+  kind: keyof typeof READ_FIELDS,
+  pieces: readonly Uint8Array[],
+): Uint8Array {
+  const start = encodeBytes(PipelineAnswer, { revision })
+  return Buffer.concat([start, ...toField(READ_FIELDS[kind], pieces)])
 }
 
 /** Encodes the answer to a call that was rejected at a revision. */

@@ -5,8 +5,7 @@ import type { Init } from '../../client/wire/codec.js'
 import { RequestOp, type TxnResponse } from '../../client/wire/generated/rpc.js'
 import { compare, op, put, txn } from '../../test/model/requests.js'
 import { MachineBed } from '../../test/state/machine-bed.js'
-import { runAtOnce } from '../mvcc/steps.js'
-import { isReadOnly, isSerializable, readTxnSteps } from './txn.js'
+import { isReadOnly, isSerializable, readTxn } from './txn.js'
 
 const nest = (...args: Parameters<typeof txn>) => RequestOp.create({ requestTxn: txn(...args) })
 
@@ -121,9 +120,9 @@ describe('read-only transactions', () => {
     const bed = await MachineBed.open()
     bed.ok({ put: put('a', '1') })
     const request = txn([compare('a', { version: 1 })], [op.range('a'), op.range('a', 'z')])
-    const read = runAtOnce(readTxnSteps(bed.machine.store, request, 1))
+    const read = readTxn(bed.machine.store, request)
     expect(read).toEqual(bed.ok({ txn: request }))
     const future = txn([], [op.range('a', '', { revision: 9 })])
-    expect(() => runAtOnce(readTxnSteps(bed.machine.store, future, 1))).toThrow('future revision')
+    expect(() => readTxn(bed.machine.store, future)).toThrow('future revision')
   })
 })

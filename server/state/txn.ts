@@ -21,7 +21,7 @@ import type {
 } from '../../client/wire/generated/rpc.js'
 import { contains, decodeKey, type Interval, toInterval } from '../mvcc/interval.js'
 import { executeRangeSteps, type RangeSource } from '../mvcc/range-query.js'
-import type { Steps } from '../mvcc/steps.js'
+import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { toWire } from '../mvcc/store.js'
 import type { ReadableStore } from '../mvcc/store-at.js'
 import type { WriteTransaction } from '../mvcc/write-transaction.js'
@@ -76,28 +76,35 @@ export function* applyTxn(state: KvState, request: TxnRequest): Steps<Init<TxnRe
   }
 }
 
+/** Executes a read-only transaction. @throws compacted, futureRev */
+export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResponse> {
+  const budget = { stepKeys: Number.POSITIVE_INFINITY, keysRead: 0 }
+  const { succeeded, ranges } = runAtOnce(selectRanges(store, request, budget.stepKeys))
+  const { revision } = store
+  const responses = ranges.map((range) => runAtOnce(runRange(store, range, revision, budget)))
+  return { header: { revision }, succeeded, responses }
+}
+
 /**
- * Executes a read-only transaction in steps. The store must not change between them.
+ * Evaluates the compares of a read-only transaction, and checks the ranges that it will read. The
+ * store must not change between the steps.
  *
  * @param stepKeys maximum number of keys to read in one step.
  * @throws compacted, futureRev
  */
-export function* readTxnSteps(
+export function* selectRanges(
   store: ReadableStore,
   request: TxnRequest,
   stepKeys: number,
-): Steps<Init<TxnResponse>> {
+): Steps<{ succeeded: boolean; ranges: RangeRequest[] }> {
   const { succeeded, steps } = yield* resolvePath(store, request, stepKeys)
-  const ranges = steps.map((step) => ('steps' in step ? undefined : step.requestRange))
-  for (const range of ranges) {
+  const ranges = steps.map((step) => {
+    const range = 'steps' in step ? undefined : step.requestRange
     if (range === undefined) throw new Error('The transaction is not read-only')
     checkRangeState(store, range)
-  }
-  const { revision } = store
-  const responses: Init<ResponseOp>[] = []
-  const budget = { stepKeys, keysRead: 0 }
-  for (const range of ranges) responses.push(yield* runRange(store, range!, revision, budget))
-  return { header: { revision }, succeeded, responses }
+    return range
+  })
+  return { succeeded, ranges }
 }
 
 function* resolvePath(

@@ -101,18 +101,22 @@ describe('reads', () => {
 
 describe('reads on the pipeline', () => {
   let client: Client
+  let clientCount = 0
   const smallPut = () => sim.client(leader).call(KV.put, { key: Buffer.from('small') })
   const largeValue = (i: number) => Buffer.alloc(300_000, i)
   const LARGE_VALUES = 40
 
-  beforeAll(async () => {
-    client = connect({
+  const connectClient = (pipeline: 'require' | 'off') =>
+    connect({
       endpoints: [leader.clientUrl],
-      transport: sim.network.createView('client'),
+      transport: sim.network.createView(`client ${++clientCount}`),
       clock: sim.clock,
-      random: new SeededRandom(1),
-      pipeline: 'require',
+      random: new SeededRandom(clientCount),
+      pipeline,
     })
+
+  beforeAll(async () => {
+    client = connectClient('require')
     await fill()
     for (let i = 0; i < LARGE_VALUES; i++)
       await sim.runUntilSettled(client.kv.put(`v${String(i).padStart(2, '0')}`, largeValue(i)))
@@ -152,6 +156,53 @@ describe('reads on the pipeline', () => {
     ])
     for (const { kvs } of ranges)
       expect(kvs.findIndex(({ value }, i) => !largeValue(i).equals(value))).toBe(-1)
+  })
+
+  test.each(['require', 'off'] as const)(
+    'a transaction over large values is read in slices, with the pipeline option %s',
+    async (pipeline) => {
+      await using reader = connectClient(pipeline)
+      const { revision } = await sim.runUntilSettled(reader.kv.put('w', 'old'))
+      await sim.runUntilSettled(reader.kv.put('w', 'new'))
+      const points = Array.from({ length: 100 }, () => op.get('v01'))
+      const large = reader
+        .txn()
+        .then(op.get({ prefix: 'v' }), op.get('none'), op.get('w', { revision }), ...points)
+        .commit()
+      expect((await sendDuring(large, smallPut)).length).toBeGreaterThanOrEqual(ANSWERED_MIN)
+      const [all, none, old, ...rest] = (await large).responses.map(({ kvs }) => kvs)
+      expect(all!.map(({ value }, i) => largeValue(i).equals(value))).toEqual(
+        Array(LARGE_VALUES).fill(true),
+      )
+      expect([none!.length, old![0]!.text()]).toEqual([0, 'old'])
+      expect(rest.map((kvs) => kvs.map(({ keyString }) => keyString))).toEqual(
+        Array(points.length).fill(['v01']),
+      )
+    },
+  )
+
+  /** Sends three large reads and aborts them. */
+  async function abandonReads(): Promise<void> {
+    const controller = new AbortController()
+    const reads = [1, 2, 3].map(() => client.kv.getAll('v', { signal: controller.signal }))
+    await new Promise<void>((resolve) => sim.clock.soon(resolve))
+    controller.abort()
+    await Promise.allSettled(reads)
+  }
+
+  test('reads that were aborted are not run to their end', async () => {
+    const stats = leader.member!.monitor.store
+    const before = stats.ranges
+    await sim.runUntilSettled(abandonReads().then(() => client.kv.put('w', 'after')))
+    await sim.runUntilSettled(client.kv.put('w', 'last'))
+    expect(stats.ranges - before).toBeLessThan(3)
+  })
+
+  test('a read after an aborted one still does not see the writes after it', async () => {
+    await sim.runUntilSettled(client.kv.put('w', 'before'))
+    const calls = [abandonReads(), client.kv.get('w'), client.kv.put('w', 'after')] as const
+    const [, read] = await sim.runUntilSettled(Promise.all(calls))
+    expect(read?.text()).toBe('before')
   })
 
   test('a client that does not accept parts gets one answer', async () => {

@@ -402,9 +402,11 @@ export interface PipelineResponse {
   leaderId: bigint
   /**
    * An encoded RangeResponse with only `kvs`, in a message without answers. They precede the `kvs`
-   * of the next answer.
+   * of a range in the next answer.
    */
   rangePart: Uint8Array
+  /** Position of that range in the responses of a transaction; 0 for a plain range. */
+  rangeIndex: number
 }
 /** Codec for `conclavepb.PipelineResponse`. */
 export const PipelineResponse: Codec<PipelineResponse> = {
@@ -418,6 +420,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
       raftTerm: init.raftTerm ?? 0,
       leaderId: init.leaderId ?? 0n,
       rangePart: init.rangePart ?? NO_BYTES,
+      rangeIndex: init.rangeIndex ?? 0,
     }
   },
   encode(message: Init<PipelineResponse>, w: Writer = Writer.create()): Writer {
@@ -429,6 +432,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
     if (message.raftTerm) writeNumber(w.uint32(40), message.raftTerm)
     if (message.leaderId) writeBigint(w.uint32(48), message.leaderId)
     if (message.rangePart?.length) w.uint32(58).bytes(message.rangePart)
+    if (message.rangeIndex) w.uint32(64).uint32(message.rangeIndex)
     return w
   },
   decode(
@@ -449,6 +453,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
         raftTerm: 0,
         leaderId: 0n,
         rangePart: NO_BYTES,
+        rangeIndex: 0,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -478,6 +483,9 @@ export const PipelineResponse: Codec<PipelineResponse> = {
             break
           case 58:
             message.rangePart = reader.bytes()
+            break
+          case 64:
+            message.rangeIndex = reader.uint32()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
