@@ -1,6 +1,7 @@
 /** Tests watch streams from a client's point of view. Numbers in the titles are etcd issues. */
 
 import { afterEach, describe, expect, test } from '@jest/globals'
+import { WatchCreateRequest } from '../../client/wire/generated/rpc.js'
 import { between, text } from '../../test/mvcc/store-simulation.js'
 import { WatchSimulation } from '../../test/mvcc/watch-simulation.js'
 import { ServerWatchHub } from './server-watch-hub.js'
@@ -519,4 +520,34 @@ test('closing the hub closes each stream once', async () => {
   sim.put('a', '1')
   expect(client.lines()).toEqual(['#0 r1: created'])
   expect(hub).toBeInstanceOf(ServerWatchHub)
+})
+
+describe('after a loss of permission, no event is delivered', () => {
+  test.each([
+    ['if another change of permissions came just before', { watchers: 1, startRevision: 0 }],
+    ['to watchers that have not been checked yet', { watchers: 1_200, startRevision: 0 }],
+    ['to watchers that read history', { watchers: 1_200, startRevision: 2 }],
+  ])('%s', async (_, { watchers, startRevision }) => {
+    const { sim, hub, settle } = await open()
+    sim.put('a', 'old')
+    const received = { events: 0, cancellations: 0 }
+    let rejection: string | undefined
+    const stream = hub.open({
+      send({ events = [], canceled }) {
+        received.events += events.length
+        if (canceled) received.cancellations++
+        return true
+      },
+      header: (revision) => ({ revision }),
+      findRejection: () => rejection,
+    })
+    for (let i = 0; i < watchers; i++)
+      stream.create(WatchCreateRequest.create({ key: text('a'), startRevision }))
+    void hub.checkPermissions()
+    rejection = 'denied'
+    void hub.checkPermissions()
+    sim.put('a', 'secret')
+    await settle()
+    expect(received).toEqual({ events: 0, cancellations: watchers })
+  })
 })

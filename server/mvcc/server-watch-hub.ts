@@ -118,7 +118,10 @@ export class ServerWatchHub {
     return this.#visitWatchers((stream) => stream.notifyIdle())
   }
 
-  /** Cancels the watchers of keys that their client may no longer read. */
+  /**
+   * Cancels the watchers of keys that their client may no longer read. This may take several turns
+   * of the event loop; until then, each delivery checks its watcher.
+   */
   async checkPermissions(): Promise<void> {
     this.#havePermissionsChanged = true
     if (this.#isCheckingPermissions) return
@@ -189,6 +192,7 @@ export class ServerWatchHub {
       get revision() {
         return revision()
       },
+      isCheckingPermissions: () => this.#isCheckingPermissions,
       addWatcher: (watcher) => this.#add(watcher),
       removeWatcher: (watcher) => this.#remove(watcher),
       onRoom: (watchers) => {

@@ -76,6 +76,8 @@ export interface ServerWatchStreamDependencies {
   readonly encoder: ResponseEncoder
   /** Revision up to which live watchers have received everything. */
   readonly revision: number
+  /** Whether some watchers may not have been checked since the last change of permissions. */
+  isCheckingPermissions(): boolean
   addWatcher(watcher: ServerWatcher): void
   removeWatcher(watcher: ServerWatcher): void
   /** Reports that the stream has room again for watchers whose events it has rejected. */
@@ -219,12 +221,14 @@ export class ServerWatchStream {
   }
 
   /**
-   * Queues all events for a watcher from one or more revisions. Called by the hub.
+   * Queues all events for a watcher from one or more revisions, or cancels the watcher if its client
+   * has just lost the permission. Called by the hub.
    *
    * @returns false if there is no room, or if another watcher is already waiting for room.
    */
   offer(watcher: ServerWatcher, events: readonly EncodedWatchEvent[], revision: number): boolean {
     const { queueBytesMax, fragmentBytes } = this.#deps.limits
+    if (this.#deps.isCheckingPermissions() && this.#cancelIfDenied(watcher)) return true
     if (this.#waiting.size > 0) return false
     if (this.#queueLength >= this.#responsesMax || this.#queueBytes >= queueBytesMax) return false
     watcher.isIdle = false
@@ -368,14 +372,19 @@ export class ServerWatchStream {
    */
   *checkPermissions(): Iterable<void> {
     for (const watcher of this.#watchers.values()) {
-      const cancelReason = this.#sink.findRejection?.(watcher.interval)
-      if (cancelReason !== undefined) {
-        this.#drop(watcher)
-        const response = { watchId: watcher.id, canceled: true, cancelReason }
-        this.#push(response, this.#deps.revision, NO_EVENTS)
-      }
+      this.#cancelIfDenied(watcher)
       yield
     }
+  }
+
+  /** Cancels a watcher if the client may not read its keys. Returns whether it did. */
+  #cancelIfDenied(watcher: ServerWatcher): boolean {
+    const cancelReason = this.#sink.findRejection?.(watcher.interval)
+    if (cancelReason === undefined) return false
+    this.#drop(watcher)
+    const response = { watchId: watcher.id, canceled: true, cancelReason }
+    this.#push(response, this.#deps.revision, NO_EVENTS)
+    return true
   }
 
   /** Sends the periodic progress notifications to synced watchers without recent events. */
