@@ -98,6 +98,8 @@ export class MemberRaftEvents implements RaftEvents {
     await deps.booted.state.install(snapshots.findReceivedFile(metadata))
     if (!deps.isRunning()) return
     watchHub.attach(this.#components.machine.store)
+    // Watches that have lost their permission must not get the events in the snapshot.
+    this.#components.authentication.onApplied()
     deps.observer?.installed?.(metadata.index)
     logCompactor.reset(metadata.index)
     reconfiguration.onStateOpened()
