@@ -388,7 +388,8 @@ describeEtcdctl('etcdctl', () => {
         '-c',
         'echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_VALUE',
       ]
-      const seen = await both.follow(command, 'foo', 4, () => change('put foo bar'))
+      // The command's line for the marker, three lines for the event, and the command's line for it.
+      const seen = await both.follow(command, 'foo', 5, () => change('put foo bar'))
       expect(seen).toContain('PUT\nfoo\nbar\n')
       expect(seen).toContain('"PUT" "bar"\n')
     })
