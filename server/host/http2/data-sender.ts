@@ -3,6 +3,7 @@
  * reads them.
  */
 
+import { countBytes } from '../../../client/wire/encoded-message.js'
 import { type FrameWriter, MESSAGE_PREFIX_BYTES } from './frame-writer.js'
 import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, FrameType, StreamError } from './frames.js'
 
@@ -71,10 +72,7 @@ export abstract class DataSender<Stream extends OutgoingStream> {
       return
     }
     const prefix = Buffer.alloc(MESSAGE_PREFIX_BYTES)
-    prefix.writeUInt32BE(
-      pieces.reduce((sum, piece) => sum + piece.length, 0),
-      1,
-    )
+    prefix.writeUInt32BE(countBytes(pieces), 1)
     this.sendBytes(stream, [prefix, ...pieces], onWritten)
   }
 
