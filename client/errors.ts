@@ -9,6 +9,7 @@ import {
   TRANSIENT,
 } from './error-codes.js'
 import { toJsonObject } from './kv/json-form.js'
+import { messageOf, readProperty } from './thrown-value.js'
 import { type EtcdErrorName, findEtcdErrorName, resolveStatus } from './wire/etcd-errors.js'
 import { answerTooLarge } from './wire/pipeline-errors.js'
 import { RpcError, Status } from './wire/status.js'
@@ -83,7 +84,7 @@ export class ConclaveError extends Error {
   /** Returns all fields, the message, and the cause's message, for `JSON.stringify`. */
   toJSON(): Record<string, unknown> {
     const { name, message, transient, cause } = this
-    const reason = cause === undefined ? undefined : String(Object(cause).message ?? cause)
+    const reason = cause === undefined ? undefined : messageOf(cause)
     return { ...toJsonObject(this), name, message, transient, cause: reason }
   }
 
@@ -95,7 +96,7 @@ export class ConclaveError extends Error {
   static override [Symbol.hasInstance](value: unknown): boolean {
     // biome-ignore lint/complexity/noThisInStatic: `this` is the class to the right of instanceof
     if (this !== ConclaveError) return super[Symbol.hasInstance](value)
-    return typeof value === 'object' && value !== null && BRAND in value
+    return readProperty(value, BRAND) === true
   }
 
   /**
@@ -108,10 +109,11 @@ export class ConclaveError extends Error {
     if (error instanceof ConclaveError) return error
     if (error instanceof RpcError) return fromRpcError(error, intent)
     // Checked by name: an error from another realm is not an instance of this Error.
-    const { name, message } = Object(error) as { name?: unknown; message?: unknown }
+    const name = readProperty(error, 'name')
     if (name === 'AbortError' || name === 'TimeoutError') return createAbortError(error)
-    const text = typeof message === 'string' ? message : String(error)
-    return new ConclaveError('internal', `${ADVICE.internal} (${text})`, { cause: error })
+    return new ConclaveError('internal', `${ADVICE.internal} (${messageOf(error)})`, {
+      cause: error,
+    })
   }
 }
 
@@ -132,7 +134,7 @@ export function createError(code: AdvisedCode, options?: ConclaveErrorOptions): 
  * @param reason the signal's `reason`.
  */
 export function createAbortError(reason: unknown, outcomeUnknown = false): ConclaveError {
-  const isLate = (Object(reason) as { name?: unknown }).name === 'TimeoutError'
+  const isLate = readProperty(reason, 'name') === 'TimeoutError'
   return createError(isLate ? 'deadline-exceeded' : 'cancelled', { cause: reason, outcomeUnknown })
 }
 

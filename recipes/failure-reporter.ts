@@ -6,6 +6,7 @@
  */
 
 import { ConclaveError, type Keyspace, type Timer } from '../client/index.js'
+import { messageOf, readProperty, toError } from '../client/internal.js'
 import { isTransient } from './errors.js'
 
 /**
@@ -129,7 +130,7 @@ export class FailureReporter {
    */
   #log(error: Error): boolean {
     if (this.#client.closed) return false
-    const { code = error.name } = error as { code?: string }
+    const code = messageOf(readProperty(error, 'code') ?? readProperty(error, 'name'))
     // One outage causes errors with several codes.
     const problem = isTransient(error) ? 'outage' : code
     const nowMs = this.#client.clock.now()
@@ -172,10 +173,5 @@ export function getConnectionReporter(client: Keyspace): FailureReporter {
  */
 function describeReason(error: Error): string {
   const isUnknown = error instanceof ConclaveError && error.code === 'outcome-unknown'
-  return isUnknown && error.cause ? ConclaveError.from(error.cause).message : error.message
-}
-
-/** Converts a thrown value to an error. */
-export function toError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown))
+  return isUnknown && error.cause ? ConclaveError.from(error.cause).message : messageOf(error)
 }

@@ -43,6 +43,7 @@ export {
   TakenError,
   UpgradeError,
 } from './errors.js'
+export type { Failure, FailureCause } from './failure-record.js'
 export type { Recovered } from './failure-reporter.js'
 export { type HttpCheckOptions, httpCheck, tcpCheck } from './host/probes.js'
 export { Election, type ElectionValue, Leadership } from './leadership/election.js'

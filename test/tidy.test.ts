@@ -54,6 +54,7 @@ const SHARED_BY_ALL = [
   'client/describe-value.ts',
   'client/errors.ts',
   'client/options/known-names.ts',
+  'client/thrown-value.ts',
 ]
 
 /** System APIs that only `*\/host/` may use: time, randomness, disk, network, the process. */

@@ -2,6 +2,7 @@
 
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
+import { messageOf } from '../thrown-value.js'
 import { type Bytes, describeKey } from './bytes.js'
 
 /**
@@ -125,7 +126,7 @@ export function decodeValue<T>(
     return codec.decode(value)
   } catch (cause) {
     if (needsNoWrapping(cause)) throw cause
-    const reason = cause instanceof Error ? cause.message : String(cause)
+    const reason = messageOf(cause)
     const { message } = createError('invalid-value')
     throw new ConclaveError('invalid-value', `${message} (key ${describeKey(key)}: ${reason})`, {
       cause,
@@ -145,7 +146,7 @@ export function encodeValue<T>(codec: Pick<ValueCodec<unknown, T>, 'encode'>, va
     return codec.encode(value)
   } catch (cause) {
     if (needsNoWrapping(cause)) throw cause
-    const reason = cause instanceof Error ? cause.message : String(cause)
+    const reason = messageOf(cause)
     throw new ConclaveError('invalid-argument', `Could not encode the value: ${reason}`, { cause })
   }
 }

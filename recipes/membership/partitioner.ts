@@ -8,9 +8,10 @@ import {
   type Known,
   type Listener,
   TypedEvents,
+  toError,
 } from '../../client/internal.js'
 import { checkFunction, checkInternalCall } from '../checks/values.js'
-import { createFailureReporter, type FailureReporter, toError } from '../failure-reporter.js'
+import { createFailureReporter, type FailureReporter } from '../failure-reporter.js'
 import type { GroupMember } from './group-member.js'
 import type { GroupMembership } from './group-membership.js'
 import { RendezvousOrder } from './rendezvous-order.js'

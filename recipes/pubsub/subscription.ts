@@ -10,9 +10,10 @@
  */
 
 import { KeyValue, op, type ValueCodec } from '../../client/index.js'
+import { toError } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import { hasCode, isTransient } from '../errors.js'
-import { FailureReporter, toError } from '../failure-reporter.js'
+import { FailureReporter } from '../failure-reporter.js'
 import { BackOff } from '../retry/back-off.js'
 import { parsePublishedMs, type TopicStore } from './topic-store.js'
 

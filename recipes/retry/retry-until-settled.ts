@@ -1,8 +1,9 @@
 /** Retries idempotent requests while the cluster is unavailable. */
 
 import type { Keyspace } from '../../client/index.js'
+import { toError } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
-import { getConnectionReporter, toError } from '../failure-reporter.js'
+import { getConnectionReporter } from '../failure-reporter.js'
 import { applyJitter, pause } from './pause.js'
 import { trackRequest } from './unanswered-requests.js'
 

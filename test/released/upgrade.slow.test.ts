@@ -1,9 +1,8 @@
 /** The rolling upgrade from the released version and the way back, as docs/upgrade.md has them. */
 
-import { mkdtemp, rename, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals'
+import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { CheckedLoad } from '../process/checked-load.js'
 import {
@@ -13,33 +12,30 @@ import {
   type ServerProgram,
   waitFor,
 } from '../process/process-cluster.js'
-import { buildReleasedServer, hasReleasedCommit } from './released-build.js'
+import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
 
 jest.setTimeout(240_000)
 
 /** A member that misses 20 writes needs a snapshot. */
 const FLAGS = ['--snapshot-count=10', '--snapshot-catchup-entries=5', '--log-level=info']
 
-const describeReleased =
-  hasReleasedCommit() || process.env['CI'] === 'true' ? describe : describe.skip
-
 describeReleased('the released version and this one', () => {
-  let directory: string
+  let build: ReleasedBuild
   let released: ServerProgram
   let cluster: ProcessCluster
   let client: Client
   let load: CheckedLoad | undefined
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'conclave-released-'))
-    released = await buildReleasedServer(directory)
+    build = await buildRelease(RELEASES.format1)
+    released = build.server
   })
   afterEach(async () => {
     client?.close()
     await load?.close()
     await cluster?.stop()
   })
-  afterAll(() => rm(directory, { recursive: true, force: true }))
+  afterAll(() => build?.remove())
 
   async function start(size: number, server: ServerProgram, flags: string[] = []): Promise<void> {
     cluster = await ProcessCluster.start(size, { server, flags })
