@@ -12,8 +12,14 @@ export { Sequence, type SequenceOptions } from './counters/sequence.js'
 export { type WorkerIdHolder, type WorkerIdOptions, WorkerIds } from './counters/worker-id.js'
 export { WorkerId } from './counters/worker-id-handle.js'
 export { Cron, type CronOptions, type StopOptions } from './cron/cron.js'
-export type { CronEvents, StartedRun } from './cron/events.js'
 export { GoJob, type GoJobTask, newGoJob } from './cron/gojob.js'
+export { RunCoordinator, type RunCoordinatorOptions } from './cron/run-coordinator.js'
+export {
+  type DstRule,
+  parseSchedule,
+  type Schedule,
+  type ScheduleOptions,
+} from './cron/schedule/schedule.js'
 export type {
   CatchUp,
   CronJob,
@@ -22,19 +28,19 @@ export type {
   NodeTags,
   OverlapPolicy,
   RetryPolicy,
-} from './cron/job.js'
-export type { JobInfo, RunningRun } from './cron/job-store.js'
-export type { TriggerOptions } from './cron/manual.js'
-export type { PauseOptions } from './cron/pauses.js'
-export type { LaneState, PauseRecord, RunCause, RunOutcome, RunRecord } from './cron/records.js'
-export type { JobHandler, RunContext } from './cron/run-context.js'
-export { RunCoordinator, type RunCoordinatorOptions } from './cron/run-coordinator.js'
-export {
-  type DstRule,
-  parseSchedule,
-  type Schedule,
-  type ScheduleOptions,
-} from './cron/schedule.js'
+} from './cron/store/job.js'
+export type { JobInfo, RunningRun } from './cron/store/job-store.js'
+export type { TriggerOptions } from './cron/store/manual.js'
+export type { PauseOptions } from './cron/store/pauses.js'
+export type {
+  LaneState,
+  PauseRecord,
+  RunCause,
+  RunOutcome,
+  RunRecord,
+} from './cron/store/records.js'
+export type { CronEvents, StartedRun } from './cron/worker/events.js'
+export type { JobHandler, RunContext } from './cron/worker/run-context.js'
 export {
   LimitError,
   type LossReason,

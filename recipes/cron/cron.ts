@@ -26,25 +26,25 @@ import {
   generateOwner,
   REQUEST_NAMES,
 } from '../session/options.js'
-import { checkJobName, checkTags } from './check-job.js'
-import { CronReporter } from './cron-reporter.js'
-import type { CronEvents } from './events.js'
-import { readHistory } from './history.js'
-import type { CronJob, NodeTags } from './job.js'
-import { type JobInfo, JobStore } from './job-store.js'
-import { CronKeys } from './keys.js'
-import { backfillRuns, type TriggerOptions, triggerRun } from './manual.js'
+import { checkJobName, checkTags } from './store/check-job.js'
+import { readHistory } from './store/history.js'
+import type { CronJob, NodeTags } from './store/job.js'
+import { type JobInfo, JobStore } from './store/job-store.js'
+import { CronKeys } from './store/keys.js'
+import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js'
 import {
   CRON_NAMES,
   HISTORY_NAMES,
   PAUSE_NAMES,
   STOP_NAMES,
   TRIGGER_NAMES,
-} from './option-names.js'
-import { checkNoteIsNotJobName, type PauseOptions, writePause } from './pauses.js'
-import type { RunRecord } from './records.js'
-import type { JobHandler } from './run-context.js'
-import { Worker } from './worker.js'
+} from './store/option-names.js'
+import { checkNoteIsNotJobName, type PauseOptions, writePause } from './store/pauses.js'
+import type { RunRecord } from './store/records.js'
+import { CronReporter } from './worker/cron-reporter.js'
+import type { CronEvents } from './worker/events.js'
+import type { JobHandler } from './worker/run-context.js'
+import { Worker } from './worker/worker.js'
 
 /** Options for a {@link Cron}. */
 export interface CronOptions {

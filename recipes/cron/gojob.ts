@@ -10,10 +10,10 @@ import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import { checkFunction, checkString } from '../checks/values.js'
-import { checkJobName } from './check-job.js'
 import { Cron, type CronOptions } from './cron.js'
-import type { RunContext } from './run-context.js'
-import { parseSchedule } from './schedule.js'
+import { parseSchedule } from './schedule/schedule.js'
+import { checkJobName } from './store/check-job.js'
+import type { RunContext } from './worker/run-context.js'
 
 /** A job, with the interface that gojob defines. */
 export interface GoJobTask {

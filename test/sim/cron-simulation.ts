@@ -1,6 +1,6 @@
 /** Fixture for cron tests: cron nodes on a simulated cluster, and a record of all handler calls. */
 
-import type { CronEvents } from '../../recipes/cron/events.js'
+import type { CronEvents } from '../../recipes/cron/worker/events.js'
 import { Cron, type CronJob, type CronOptions, type RunContext } from '../../recipes/index.js'
 import { RecipeSimulation, type Worker } from './recipe-simulation.js'
 

@@ -1,0 +1,195 @@
+/**
+ * Parses schedules and computes their instants.
+ *
+ * The result depends only on the text, the options and the time zone rules. Instants are
+ * milliseconds since 1970-01-01T00:00Z, in the years 1970 to 2199. See
+ * docs/recipes/cron-expressions.md.
+ */
+
+import {
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../../client/internal.js'
+import { checkNotEmpty } from '../../checks/names.js'
+import { checkInteger } from '../../checks/numbers.js'
+import { DAY_SECONDS, daysFromCivil, YEAR_MAX } from './civil-time.js'
+import { CronSchedule, type DstRule } from './cron-schedule.js'
+import { NEVER, type Occurrences, parseAt, parseEvery } from './every.js'
+import { parseExpression } from './expression.js'
+import { getTimeZone } from './time-zone.js'
+
+export type { DstRule } from './cron-schedule.js'
+
+/** Options for {@link parseSchedule}. */
+export interface ScheduleOptions {
+  /** IANA time zone in which the fields apply. Default: `UTC`, whatever the process uses. */
+  readonly timeZone?: string
+  /**
+   * What happens to fixed times of day when the clocks change. Default: `debian`.
+   *
+   * - `debian`: skipped times run right after the change; repeated times run once.
+   * - `skip`: skipped times do not run; repeated times run once.
+   * - `twice`: skipped times do not run; repeated times run twice.
+   */
+  readonly dst?: DstRule
+  /**
+   * Name from which the value of `H` is derived, such as the job's name. Required if the expression
+   * contains `H`. Must not be empty.
+   */
+  readonly name?: string
+  /**
+   * Whether a day must match one of the two day fields or both, if both are restricted (neither
+   * begins with `*` or `?`). Default: `or`, as in cron.
+   */
+  readonly dayMatch?: 'or' | 'and'
+}
+
+const OPTION_NAMES: Known<keyof ScheduleOptions> = {
+  timeZone: true,
+  dst: true,
+  name: true,
+  dayMatch: true,
+}
+
+/** The instants of a schedule, in milliseconds since 1970-01-01T00:00Z. */
+export interface Schedule {
+  /** The expression with single spaces. */
+  readonly text: string
+  /** Returns the first instant after `afterMs`; undefined if there is none up to 2199. */
+  next(afterMs: number): number | undefined
+  /** Returns the last instant before `beforeMs`; undefined if there is none since 1970. */
+  previous(beforeMs: number): number | undefined
+  /** Whether the schedule has an instant at exactly this millisecond. */
+  matches(atMs: number): boolean
+  /** Returns up to `count` of the next instants; `count` is at most 10,000. */
+  upcoming(afterMs: number, count: number): number[]
+}
+
+const TEXT_LENGTH_MAX = 1_000
+const COUNT_MAX = 10_000
+const TIME_MS_MAX = daysFromCivil(YEAR_MAX + 1, 1, 1) * DAY_SECONDS * 1_000 - 1
+
+const NICKNAMES: Readonly<Record<string, string>> = {
+  '@yearly': '0 0 1 1 *',
+  '@annually': '0 0 1 1 *',
+  '@monthly': '0 0 1 * *',
+  '@weekly': '0 0 * * 0',
+  '@daily': '0 0 * * *',
+  '@midnight': '0 0 * * *',
+  '@hourly': '0 * * * *',
+  '@minutely': '* * * * *',
+}
+const NICKNAMES_ALLOWED = [...Object.keys(NICKNAMES), '@every', '@at', '@manually', '@never']
+
+/**
+ * Parses a schedule: five, six or seven fields, or a nickname such as `@daily`.
+ *
+ * @throws {ConclaveError} `invalid-argument`: a field is invalid, or no day ever matches. The
+ *   message names the field, the column and the accepted syntax.
+ * @example
+ * const schedule = parseSchedule('30 2 * * mon-fri', { timeZone: 'Europe/Berlin' })
+ * const nextAtMs = schedule.next(client.clock.wall())
+ */
+export function parseSchedule(text: string, options: ScheduleOptions = {}): Schedule {
+  checkOptions(options)
+  if (typeof text !== 'string' || text.trim() === '')
+    throw invalidArgument(
+      `The schedule must have five fields or be a nickname such as @daily, not ${describeValue(text)}.`,
+    )
+  if (text.length > TEXT_LENGTH_MAX)
+    throw invalidArgument(
+      `The schedule must have at most ${TEXT_LENGTH_MAX} characters, not ${text.length}.`,
+    )
+  const plain = text.trim().replace(/\s+/g, ' ')
+  return new ParsedSchedule(
+    plain,
+    plain.startsWith('@') ? parseNickname(plain, options) : parseFields(plain, options),
+  )
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+function checkOptions(options: ScheduleOptions): void {
+  checkOptionNames(options, OPTION_NAMES)
+  const { dst = 'debian', dayMatch = 'or', name } = options
+  if (!['debian', 'skip', 'twice'].includes(dst))
+    throw invalidArgument(`dst must be 'debian', 'skip' or 'twice', not ${describeValue(dst)}.`)
+  if (!['or', 'and'].includes(dayMatch))
+    throw invalidArgument(`dayMatch must be 'or' or 'and', not ${describeValue(dayMatch)}.`)
+  if (name !== undefined) checkNotEmpty(name, 'name')
+}
+
+function parseNickname(text: string, options: ScheduleOptions): Occurrences {
+  const [nickname, ...rest] = text.split(' ')
+  const known = nickname!.toLowerCase()
+  const argument = rest.join(' ')
+  if (known === '@every') return parseEvery(argument)
+  if (known === '@at') return parseAt(argument)
+  if (rest.length > 0)
+    throw invalidArgument(`${nickname} takes no argument, but is followed by '${argument}'.`)
+  if (known === '@manually' || known === '@never') return NEVER
+  const expression = NICKNAMES[known]
+  if (expression !== undefined) return parseFields(expression, options)
+  throw invalidArgument(`${nickname} is not a schedule. Allowed: ${NICKNAMES_ALLOWED.join(', ')}.`)
+}
+
+function parseFields(text: string, options: ScheduleOptions): Occurrences {
+  const { timeZone = 'UTC', dst = 'debian', name, dayMatch = 'or' } = options
+  const expression = parseExpression(text, { name, dayMatch })
+  const cron = new CronSchedule(expression, getTimeZone(timeZone), dst)
+  return {
+    next: (afterMs) => toMs(cron.atOrAfter(Math.floor(afterMs / 1_000) + 1)),
+    previous: (beforeMs) => toMs(cron.atOrBefore(Math.ceil(beforeMs / 1_000) - 1)),
+  }
+}
+
+function toMs(seconds: number | undefined): number | undefined {
+  return seconds === undefined ? undefined : seconds * 1_000
+}
+
+/** Limits occurrences to the supported years. */
+class ParsedSchedule implements Schedule {
+  readonly text: string
+  readonly #occurrences: Occurrences
+
+  constructor(text: string, times: Occurrences) {
+    this.text = text
+    this.#occurrences = times
+  }
+
+  next(afterMs: number): number | undefined {
+    checkTime(afterMs)
+    if (afterMs >= TIME_MS_MAX) return undefined
+    const found = this.#occurrences.next(Math.max(afterMs, -1))
+    return found !== undefined && found <= TIME_MS_MAX ? found : undefined
+  }
+
+  previous(beforeMs: number): number | undefined {
+    checkTime(beforeMs)
+    if (beforeMs <= 0) return undefined
+    const found = this.#occurrences.previous(Math.min(beforeMs, TIME_MS_MAX + 1))
+    return found !== undefined && found >= 0 ? found : undefined
+  }
+
+  matches(atMs: number): boolean {
+    checkTime(atMs)
+    return this.next(atMs - 1) === atMs
+  }
+
+  upcoming(afterMs: number, count: number): number[] {
+    checkInteger(count, 'count', 0, COUNT_MAX)
+    const found: number[] = []
+    for (let at = this.next(afterMs); at !== undefined && found.length < count; at = this.next(at))
+      found.push(at)
+    return found
+  }
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+function checkTime(ms: number): void {
+  if (!Number.isFinite(ms))
+    throw invalidArgument(
+      `The time must be milliseconds since 1970-01-01T00:00Z, not ${describeValue(ms)}.`,
+    )
+}

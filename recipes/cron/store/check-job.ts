@@ -1,0 +1,176 @@
+/** Checks jobs before they are stored. */
+
+import {
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../../client/internal.js'
+import { checkSegment } from '../../checks/names.js'
+import { checkInteger } from '../../checks/numbers.js'
+import { checkBoolean, checkJson, checkObject, checkString } from '../../checks/values.js'
+import type { CronJob, JobAfter, JobRecord, NodeTags, OverlapPolicy, RetryPolicy } from './job.js'
+import { createTicks } from './ticks.js'
+
+/**
+ * Includes the fields that `Cron.jobs` adds, so that a job from its result can be passed to `put`.
+ */
+const JOB_NAMES: Known<keyof (CronJob & JobRecord)> = {
+  name: true,
+  schedule: true,
+  timeZone: true,
+  dst: true,
+  runAtMs: true,
+  runInMs: true,
+  after: true,
+  handler: true,
+  data: true,
+  nodes: true,
+  tags: true,
+  overlap: true,
+  catchUp: true,
+  graceMs: true,
+  windowMs: true,
+  catchUpMax: true,
+  recover: true,
+  retry: true,
+  timeoutMs: true,
+  jitterMs: true,
+  startMs: true,
+  endMs: true,
+  runsMax: true,
+  pauseOnFailure: true,
+  historyMax: true,
+  historyAgeMs: true,
+  sinceMs: true,
+  times: true,
+}
+
+const RETRY_NAMES: Known<keyof RetryPolicy> = {
+  attemptsMax: true,
+  backoffMinMs: true,
+  backoffMaxMs: true,
+  attempts: true,
+  minMs: true,
+  maxMs: true,
+}
+
+const AFTER_NAMES: Known<keyof JobAfter> = { job: true, on: true }
+
+const NODES_MAX = 1_000
+const ATTEMPTS_MAX = 1_000
+const CATCH_UP_MAX = 1_000
+
+const OVERLAP_POLICIES: Readonly<Record<OverlapPolicy, true>> = {
+  skip: true,
+  bufferOne: true,
+  bufferAll: true,
+  cancelOther: true,
+  terminateOther: true,
+  allow: true,
+}
+
+/** Checks all fields of a job. @throws {ConclaveError} `invalid-argument`. */
+export function checkJob(job: CronJob): void {
+  checkObject(job, 'job', "{ name: 'invoices', schedule: '0 6 * * *' }")
+  checkOptionNames(job, JOB_NAMES)
+  checkParts(job)
+  checkJobName(job.name, 'name')
+  if (job.handler !== undefined) checkSegment(job.handler, 'handler')
+  const times = [job.schedule, job.runAtMs, job.runInMs].filter((time) => time !== undefined)
+  if (times.length > 1)
+    throw invalidArgument(
+      `The job '${job.name}' must have at most one of schedule, runAtMs and runInMs.`,
+    )
+  checkNumbers(job)
+  checkOverlap(job.overlap)
+  checkOneOf(job.catchUp, ['skip', 'one', 'all'], 'catchUp')
+  checkOneOf(job.recover, ['markLost', 'rerun'], 'recover')
+  if (job.nodes !== 'all') checkOptionalWhole(job.nodes, 'nodes', 1, NODES_MAX)
+  checkAfter(job)
+  // Throws if the expression or the time zone is invalid.
+  createTicks({ ...job, sinceMs: 0 })
+}
+
+function checkParts({ retry, after, tags, data, pauseOnFailure, timeZone, dst }: CronJob): void {
+  if (timeZone !== undefined) checkString(timeZone, 'timeZone')
+  checkOneOf(dst, ['debian', 'skip', 'twice'], 'dst')
+  if (retry !== undefined) {
+    checkObject(retry, 'retry', '{ attemptsMax: 3 }')
+    checkOptionNames(retry, RETRY_NAMES)
+  }
+  if (after !== undefined) {
+    checkObject(after, 'after', "{ job: 'import' }")
+    checkOptionNames(after, AFTER_NAMES)
+  }
+  if (tags !== undefined) checkTags(tags)
+  if (data !== undefined) checkJson(data, 'data')
+  if (pauseOnFailure !== undefined) checkBoolean(pauseOnFailure, 'pauseOnFailure')
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkOverlap(overlap: OverlapPolicy | undefined): void {
+  if (overlap === undefined || Object.hasOwn(OVERLAP_POLICIES, overlap)) return
+  throw invalidArgument(
+    `overlap must be one of ${Object.keys(OVERLAP_POLICIES).join(', ')}, not ${describeValue(overlap)}.`,
+  )
+}
+
+/** @throws {ConclaveError} `invalid-argument`: not a valid job name. */
+export function checkJobName(name: string, label = 'name'): void {
+  checkSegment(name, label)
+  if (name.includes('@')) throw invalidArgument(`${label} must not contain '@': '${name}'.`)
+}
+
+/** @throws {ConclaveError} `invalid-argument`: not an object of strings. */
+export function checkTags(tags: NodeTags): void {
+  checkObject(tags, 'tags', "{ zone: 'a' }")
+  for (const [name, value] of Object.entries(tags)) checkString(value, `tags.${name}`)
+}
+
+function checkNumbers(job: CronJob): void {
+  const { retry, startMs, endMs } = job
+  checkOptionalWhole(job.runAtMs, 'runAtMs', 0)
+  checkOptionalWhole(job.runInMs, 'runInMs', 0)
+  checkOptionalWhole(job.graceMs, 'graceMs', 0)
+  checkOptionalWhole(job.windowMs, 'windowMs', 1)
+  checkOptionalWhole(job.catchUpMax, 'catchUpMax', 1, CATCH_UP_MAX)
+  checkOptionalWhole(job.timeoutMs, 'timeoutMs', 1)
+  checkOptionalWhole(job.jitterMs, 'jitterMs', 0)
+  checkOptionalWhole(startMs, 'startMs', 0)
+  checkOptionalWhole(endMs, 'endMs', 0)
+  if (startMs !== undefined && endMs !== undefined && endMs <= startMs)
+    throw invalidArgument(`endMs must be later than startMs: ${endMs} is not after ${startMs}.`)
+  checkOptionalWhole(job.runsMax, 'runsMax', 1)
+  checkOptionalWhole(job.historyMax, 'historyMax', 0)
+  checkOptionalWhole(job.historyAgeMs, 'historyAgeMs', 0)
+  if (retry === undefined) return
+  for (const name of ['attemptsMax', 'attempts'] as const)
+    checkOptionalWhole(retry[name], `retry.${name}`, 1, ATTEMPTS_MAX)
+  for (const name of ['backoffMinMs', 'backoffMaxMs', 'minMs', 'maxMs'] as const)
+    checkOptionalWhole(retry[name], `retry.${name}`, 0)
+}
+
+function checkAfter({ name, after }: CronJob): void {
+  if (after === undefined) return
+  checkJobName(after.job, 'after.job')
+  checkOneOf(after.on, ['success', 'failure', 'end'], 'after.on')
+  if (after.job === name)
+    throw invalidArgument(`after.job must be another job, not '${name}' itself.`)
+}
+
+function checkOneOf(value: string | undefined, allowed: readonly string[], label: string): void {
+  if (value !== undefined && !allowed.includes(value))
+    throw invalidArgument(
+      `${label} must be one of ${allowed.join(', ')}, not ${describeValue(value)}.`,
+    )
+}
+
+function checkOptionalWhole(
+  value: number | undefined,
+  label: string,
+  min: number,
+  max?: number,
+): void {
+  if (value !== undefined) checkInteger(value, label, min, max)
+}

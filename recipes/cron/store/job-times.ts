@@ -1,0 +1,124 @@
+/**
+ * Determines the time from which a job's ticks are due.
+ *
+ * A job has one lane, or several if each tick runs on several nodes. The counter of a lane contains
+ * the last handled tick, but not the schedule to which that tick belonged. Each job therefore
+ * stores the revision of the put that set its current schedule. A counter with an older revision
+ * belongs to an earlier schedule.
+ */
+
+import type { LaneView } from '../worker/step.js'
+import type { CronJob, JobRecord } from './job.js'
+import type { StoredRecord } from './stored-record.js'
+import { createTicks } from './ticks.js'
+
+/**
+ * If the last handled tick is later than the schedule change by more than this many milliseconds,
+ * the clock of the node that handled it must have been wrong.
+ */
+const COUNTER_AHEAD_MS_MAX = 60_000
+
+/** Returns the time at which a job that runs only once is due, or undefined for other jobs. */
+export function computeRunAtMs(
+  job: CronJob,
+  wallMs: number,
+  before?: JobRecord,
+): number | undefined {
+  const { runAtMs, runInMs } = job
+  if (runInMs === undefined) return runAtMs
+  // Records written by the first release do not show whether `runInMs` was used.
+  const isDelay = before?.times === undefined || before.times.isDelay === true
+  return (isDelay ? before?.runAtMs : undefined) ?? wallMs + runInMs
+}
+
+/**
+ * Whether a job has the same due ticks before and after a put. A change to its bounds matters only
+ * if it affects ticks between the last schedule change and now.
+ */
+export function hasSameDueTicks(
+  before: JobRecord,
+  next: Omit<JobRecord, 'sinceMs'>,
+  wallMs: number,
+): boolean {
+  if (
+    serializeSchedule(before) !== serializeSchedule(next) ||
+    serializeLanes(before) !== serializeLanes(next)
+  )
+    return false
+  // The single tick of a job with `runAtMs` stays due until it has run, regardless of the bounds.
+  if (next.runAtMs !== undefined) return true
+  const { sinceMs } = before
+  const isSamePast =
+    serializePastTicks(before, sinceMs, wallMs) ===
+    serializePastTicks({ ...next, sinceMs }, sinceMs, wallMs)
+  return isSamePast && before.runsMax === next.runsMax
+}
+
+/**
+ * Returns the time up to which ticks have been handled, ignoring pauses, in milliseconds since
+ * 1970.
+ */
+export function computeCountedUpToMs({
+  job,
+  state,
+  floorMs,
+}: Pick<LaneView, 'job' | 'state' | 'floorMs'>): number {
+  if (state === undefined) return floorMs
+  const { sinceMs, runAtMs } = job.value
+  const { lastMs } = state.value
+  if (!isOlderThanSchedule(state, job)) return Math.max(lastMs, sinceMs)
+  if (runAtMs !== undefined) return sinceMs
+  // A tick that is part of both schedules must not run twice if clocks differ slightly.
+  return lastMs > sinceMs + COUNTER_AHEAD_MS_MAX ? sinceMs : Math.max(lastMs, sinceMs)
+}
+
+/**
+ * Returns the time up to which no tick runs, because earlier ticks have been handled or were due
+ * during a pause.
+ */
+export function computeDueAfterMs(view: LaneView): number {
+  const countedMs = computeCountedUpToMs(view)
+  const resumedMs = Math.max(...view.pauses.map((pause) => pause?.value.atMs ?? 0))
+  const { runAtMs, times } = view.job.value
+  // A job that was put after the last pause or resume is due even if its `runAtMs` is earlier.
+  const isPutLater = runAtMs !== undefined && times !== undefined && times.atMs >= resumedMs
+  return isPutLater ? countedMs : Math.max(countedMs, resumedMs)
+}
+
+function isOlderThanSchedule(
+  { modRevision }: StoredRecord<unknown>,
+  job: StoredRecord<JobRecord>,
+): boolean {
+  const { times } = job.value
+  if (times === undefined) return false
+  // If the stored revision is higher than that of the record itself, the record was copied from
+  // another cluster.
+  const { revision = job.modRevision } = times
+  return revision <= job.modRevision && modRevision < revision
+}
+
+/** Returns the fields that determine a job's ticks as text, for comparison. */
+function serializeSchedule({
+  schedule,
+  timeZone = 'UTC',
+  dst = 'debian',
+  runAtMs,
+}: CronJob): string {
+  return JSON.stringify([schedule, schedule && timeZone, schedule && dst, runAtMs])
+}
+
+/**
+ * Returns the fields that determine a job's lanes as text, for comparison. If they change, new
+ * lanes may be created, which have no counter and no due ticks.
+ */
+function serializeLanes({ nodes = 1, tags = {}, handler, name }: CronJob): string {
+  if (nodes !== 'all') return String(nodes)
+  return JSON.stringify([Object.entries(tags).sort(), handler ?? name])
+}
+
+/** Returns the first and the last tick between two times as text, for comparison. */
+function serializePastTicks(job: JobRecord, afterMs: number, toMs: number): string {
+  const ticks = createTicks(job)
+  const [first, last] = [ticks.next(afterMs), ticks.previous(toMs + 1)]
+  return first !== undefined && first <= toMs ? `${first} ${last}` : 'none'
+}

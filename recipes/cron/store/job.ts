@@ -1,0 +1,189 @@
+/** Jobs as programs define them and as they are stored. */
+
+import { json } from '../../../client/index.js'
+import type { DstRule } from '../schedule/schedule.js'
+
+/** Properties of a node, such as `{ role: 'web', zone: 'a' }`. */
+export type NodeTags = Readonly<Record<string, string>>
+
+/**
+ * What happens to a run that is due while an earlier run of the job is active.
+ *
+ * - `skip`: it does not run.
+ * - `bufferOne`: it runs after the active one; at most one run waits.
+ * - `bufferAll`: it runs after the active one; at most 100 runs wait.
+ * - `cancelOther`: the active run's signal aborts, and the due run starts when the active one has
+ *   ended.
+ * - `terminateOther`: the active run loses its claim, and the due run starts at once.
+ * - `allow`: both run; at most 100 runs are active.
+ */
+export type OverlapPolicy =
+  | 'skip'
+  | 'bufferOne'
+  | 'bufferAll'
+  | 'cancelOther'
+  | 'terminateOther'
+  | 'allow'
+
+/**
+ * What happens to ticks that no node ran in time.
+ *
+ * - `skip`: the latest tick runs if it is at most `graceMs` late, not counting jitter.
+ * - `one`: the latest tick runs if it is at most `windowMs` late.
+ * - `all`: the ticks that are at most `windowMs` late run, one at a time, oldest first. If there
+ *   are more than `catchUpMax`, only the latest ones run.
+ */
+export type CatchUp = 'skip' | 'one' | 'all'
+
+/** How a failed run is retried. */
+export interface RetryPolicy {
+  /** Maximum number of attempts per run, from 1 to 1000. Default: no limit. */
+  readonly attemptsMax?: number
+  /**
+   * Delay before the second attempt, in milliseconds. It doubles with each attempt. Default: 1000.
+   */
+  readonly backoffMinMs?: number
+  /** Longest delay, in milliseconds. Default: 60,000. */
+  readonly backoffMaxMs?: number
+  /** @deprecated Use `attemptsMax`. */
+  readonly attempts?: number
+  /** @deprecated Use `backoffMinMs`. */
+  readonly minMs?: number
+  /** @deprecated Use `backoffMaxMs`. */
+  readonly maxMs?: number
+}
+
+/** Makes a job run each time another job has finished. */
+export interface JobAfter {
+  readonly job: string
+  /**
+   * Outcome of the other job after which this one runs. `failure` stands for any outcome except
+   * `success`; `end` stands for any outcome. Default: `success`.
+   */
+  readonly on?: 'success' | 'failure' | 'end'
+}
+
+/**
+ * A job. It runs at the ticks of its `schedule`, once at `runAtMs`, after another job, or when
+ * triggered.
+ */
+export interface CronJob {
+  /** Must not contain `/` or `@`. */
+  readonly name: string
+  /** Cron expression; see `parseSchedule`. */
+  readonly schedule?: string
+  /** IANA time zone of the schedule. Default: UTC. */
+  readonly timeZone?: string
+  /** What happens to fixed times of day when the clocks change. Default: `debian`. */
+  readonly dst?: DstRule
+  /** When to run once, in milliseconds since 1970. */
+  readonly runAtMs?: number
+  /**
+   * Delay from the first put to the single run, in milliseconds. Later puts do not change the time,
+   * even after the run. To set a new time, remove the job first.
+   */
+  readonly runInMs?: number
+  readonly after?: JobAfter
+  /** Name of the handler. Default: the job's name. */
+  readonly handler?: string
+  /** Passed to the handler. Must be representable in JSON. */
+  readonly data?: unknown
+  /**
+   * Number of nodes on which each tick runs, or `all` for every node that can run the job. Default:
+   * 1.
+   */
+  readonly nodes?: number | 'all'
+  /** Tags that a node must have to run the job. */
+  readonly tags?: NodeTags
+  /** What happens to a run that is due while an earlier one is active. Default: `skip`. */
+  readonly overlap?: OverlapPolicy
+  /**
+   * What happens to ticks that no node ran in time. Default: `skip`; a job with `runAtMs` or
+   * `runInMs` runs however late it is.
+   */
+  readonly catchUp?: CatchUp
+  /** How late a tick may run with `catchUp: 'skip'`, in milliseconds. Default: 60,000. */
+  readonly graceMs?: number
+  /** How late a tick may run with `catchUp: 'one'` or `'all'`, in milliseconds. Default: a day. */
+  readonly windowMs?: number
+  /** Maximum number of missed ticks that run with `catchUp: 'all'`. Default: 100. */
+  readonly catchUpMax?: number
+  /**
+   * What happens to a run whose node is lost. `markLost` records it as lost, so a tick runs at most
+   * once; `rerun` starts it again, so a tick runs at least once. Default: `markLost`.
+   */
+  readonly recover?: 'markLost' | 'rerun'
+  /** How to retry a failed run. Default: no retries. */
+  readonly retry?: RetryPolicy
+  /** Time limit for a run, in milliseconds. After that, its signal aborts. Default: none. */
+  readonly timeoutMs?: number
+  /**
+   * Delays each tick by up to this many milliseconds, but not beyond the next tick. The delay of a
+   * tick is the same on every node. Default: 0.
+   */
+  readonly jitterMs?: number
+  /** No ticks before this time, in milliseconds since 1970. */
+  readonly startMs?: number
+  /** No ticks at or after this time, in milliseconds since 1970. */
+  readonly endMs?: number
+  /** Maximum number of ticks over the job's lifetime. Default: no limit. */
+  readonly runsMax?: number
+  /** Whether to pause the job after a failed run. Default: false. */
+  readonly pauseOnFailure?: boolean
+  /** Number of runs kept in the history. 0 keeps none. Default: 100. */
+  readonly historyMax?: number
+  /** How long runs are kept in the history, in milliseconds. Default: 7 days. */
+  readonly historyAgeMs?: number
+}
+
+/**
+ * The call to `put` that set a job's current schedule. The first release neither writes nor reads
+ * this field.
+ */
+export interface ScheduleChange {
+  /** Wall clock of the client that called `put`, in milliseconds since 1970. */
+  readonly atMs: number
+  /**
+   * Revision of the record that the call wrote. Absent in that record itself, which could not
+   * contain its own revision.
+   */
+  readonly revision?: number
+  /** Whether the job was put with `runInMs`, which later puts do not change. */
+  readonly isDelay?: true
+}
+
+/** A job as stored. */
+export interface JobRecord extends Omit<CronJob, 'runInMs'> {
+  /** When the job was first put or its schedule last changed. Only later ticks are due. */
+  readonly sinceMs: number
+  /**
+   * The call to `put` that set the current schedule. Absent in records that the first release
+   * wrote.
+   */
+  readonly times?: ScheduleChange
+}
+
+export const jobCodec = json<JobRecord>()
+
+const DAY_MS = 86_400_000
+
+export const DEFAULTS = {
+  nodes: 1,
+  overlap: 'skip',
+  catchUp: 'skip',
+  graceMs: 60_000,
+  windowMs: DAY_MS,
+  catchUpMax: 100,
+  recover: 'markLost',
+  jitterMs: 0,
+  historyMax: 100,
+  historyAgeMs: 7 * DAY_MS,
+} as const satisfies Partial<CronJob>
+
+const RETRY_MIN_MS = 1_000
+const RETRY_MAX_MS = 60_000
+/** Returns the delay before an attempt, without jitter, in milliseconds. */
+export function backOffMs({ minMs, maxMs }: RetryPolicy, attempt: number): number {
+  const doubled = (minMs ?? RETRY_MIN_MS) * 2 ** Math.min(attempt - 2, 30)
+  return Math.min(doubled, maxMs ?? RETRY_MAX_MS)
+}

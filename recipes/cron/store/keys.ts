@@ -1,0 +1,135 @@
+/**
+ * Keys of a group, under `<prefix>/<group>/`:
+ *
+ * | key | value | deleted |
+ * | --- | --- | --- |
+ * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
+ * | `jobs/<job>` | the job | by `remove` |
+ * | `members/<node>` | a running node | with its lease |
+ * | `open/<lane>/<run>` | a waiting or active run | when the run ends |
+ * | `paused/<job>`, `paused/@group` | whether it is paused, and why | by `remove` |
+ * | `runs/<lane>/<run>` | marker of an active run | when the run ends, or with its node's lease |
+ * | `states/<lane>` | the counter: the last handled tick | by `remove` |
+ *
+ * A job has one lane, or several if each tick runs on several nodes. Each lane has its own counter.
+ * In a key, `<lane>` is the job's name, followed by `@` and the lane's name if there are several
+ * lanes. The name of a run is its scheduled time in 15 digits, followed by a suffix if it was not
+ * started by the schedule.
+ *
+ * The history sorts before all other keys, so a single range contains everything that nodes watch.
+ */
+
+import type { Range } from '../../../client/index.js'
+import { checkName, checkSegment } from '../../checks/names.js'
+
+/** Kinds of keys that nodes watch: all except the history. */
+export type LiveKind = 'jobs' | 'members' | 'open' | 'paused' | 'runs' | 'states'
+
+/** A parsed key. */
+export interface KeyParts {
+  readonly kind: LiveKind
+  /** Job, node or lane. */
+  readonly name: string
+  /** Name of the run, for `open` and `runs`. */
+  readonly run: string
+}
+
+/** A lane of a job. */
+export interface LaneId {
+  readonly job: string
+  /** Empty if the job has only one lane. */
+  readonly lane: string
+}
+
+/** Stands for the whole group in pause keys. No job can have this name. */
+export const WHOLE_GROUP = '@group'
+
+const TIME_DIGITS = 15
+
+/** Names and parses the keys of one group. */
+export class CronKeys {
+  /** All keys except for the history. */
+  readonly live: Range
+  readonly #root: string
+
+  /**
+   * @throws {ConclaveError} `invalid-argument`: the prefix or the group is empty, or the group
+   *   contains `/`.
+   */
+  constructor(prefix: string, group: string) {
+    checkName(prefix, 'prefix')
+    checkSegment(group, 'group')
+    this.#root = `${prefix}/${group}/`
+    this.live = { from: `${this.#root}history0`, to: `${prefix}/${group}0` }
+  }
+
+  member(node: string): string {
+    return `${this.#root}members/${node}`
+  }
+
+  job(name: string): string {
+    return `${this.#root}jobs/${name}`
+  }
+
+  /** @param name a job, or {@link WHOLE_GROUP}. */
+  pause(name: string): string {
+    return `${this.#root}paused/${name}`
+  }
+
+  state(lane: LaneId): string {
+    return `${this.#root}states/${laneName(lane)}`
+  }
+
+  openRun(lane: LaneId, run: string): string {
+    return `${this.#root}open/${laneName(lane)}/${run}`
+  }
+
+  /** Key of an active run's marker, which has the lease of the node that executes the run. */
+  marker(lane: LaneId, run: string): string {
+    return `${this.#root}runs/${laneName(lane)}/${run}`
+  }
+
+  /** Prefix of a job's history. The keys are in the order of the runs, oldest first. */
+  historyPrefix(job: string): string {
+    return `${this.#root}history/${job}/`
+  }
+
+  history({ job, lane }: LaneId, run: string): string {
+    return `${this.historyPrefix(job)}${run}${lane === '' ? '' : `@${lane}`}`
+  }
+
+  /** Parses a key in the range {@link live}. Returns undefined if it has any other format. */
+  parse(key: string): KeyParts | undefined {
+    const [kind = '', name = '', run = ''] = key.slice(this.#root.length).split('/')
+    return isLiveKind(kind) && name !== '' ? { kind, name, run } : undefined
+  }
+}
+
+/** Returns the name of a lane as it appears in keys. */
+export function laneName({ job, lane }: LaneId): string {
+  return lane === '' ? job : `${job}@${lane}`
+}
+
+/** Parses a result of {@link laneName}. */
+export function parseLaneName(name: string): LaneId {
+  const at = name.indexOf('@')
+  return at < 0 ? { job: name, lane: '' } : { job: name.slice(0, at), lane: name.slice(at + 1) }
+}
+
+/** Creates the name of a run from its scheduled time, in milliseconds since 1970. */
+export function runName(scheduledMs: number): string {
+  return String(Math.trunc(scheduledMs)).padStart(TIME_DIGITS, '0')
+}
+
+const LIVE_KINDS: Readonly<Record<LiveKind, true>> = {
+  jobs: true,
+  members: true,
+  open: true,
+  paused: true,
+  runs: true,
+  states: true,
+}
+
+function isLiveKind(kind: string): kind is LiveKind {
+  return Object.hasOwn(LIVE_KINDS, kind)
+}

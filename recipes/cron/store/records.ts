@@ -1,0 +1,133 @@
+/** Records that are stored for a group, as JSON. Times are milliseconds since 1970. */
+
+import { json } from '../../../client/index.js'
+import type { NodeTags, OverlapPolicy } from './job.js'
+import type { LaneId } from './keys.js'
+
+/** A reading of a node's wall clock, stored in the node's record. */
+export interface ClockReading {
+  /** In milliseconds since 1970. */
+  readonly atMs: number
+  /** Latest store revision that the node had seen before the reading. */
+  readonly seen: number
+  /** Whether the node requests readings from others. */
+  readonly asks?: true
+}
+
+/** A running node. */
+export interface MemberRecord {
+  readonly node: string
+  readonly tags: NodeTags
+  /** Names of its handlers, sorted. */
+  readonly handlers: readonly string[]
+  /** When it joined. */
+  readonly sinceMs: number
+  /** Its wall clock at the time of writing. The first release does not write it. */
+  readonly clock?: ClockReading
+}
+
+/** Counter of a lane. A job has one lane, or several if each tick runs on several nodes. */
+export interface LaneState {
+  /** Latest tick that was claimed, skipped or missed. Earlier ticks do not run. */
+  readonly lastMs: number
+  /** Number of ticks that have run or were buffered. */
+  readonly ticks: number
+  /** Number of ticks skipped because a run was active. */
+  readonly skipped: number
+  /** Number of ticks that no node ran in time; at most 1000 are counted at once. */
+  readonly missed: number
+  /** Nonce of the last writer, which identifies its write if the response was lost. */
+  readonly by: string
+}
+
+/** Why a run exists. */
+export type RunCause = 'tick' | 'trigger' | 'backfill' | 'chain'
+
+/** A waiting or active run. */
+export interface OpenRunRecord extends LaneId {
+  readonly run: string
+  readonly scheduledMs: number
+  readonly cause: RunCause
+  readonly overlap: OverlapPolicy
+  readonly phase: 'waiting' | 'running'
+  /** Earliest start. */
+  readonly dueMs: number
+  /** Number of the attempt, from 1; for a waiting run, that of the next attempt. */
+  readonly attempt: number
+  /** Number of attempts whose node was lost. */
+  readonly losses: number
+  /** Passed to the handler instead of the job's data. */
+  readonly data?: unknown
+  /** Node that runs it. */
+  readonly node?: string
+  readonly startedMs?: number
+  /** Error of the previous attempt. */
+  readonly error?: string
+}
+
+/** Marker of an active run. */
+export interface MarkerRecord {
+  readonly node: string
+  readonly startedMs: number
+  /**
+   * Nonce of the transaction that created the marker, which identifies it if the response was lost.
+   */
+  readonly by: string
+  /** Last value that the handler passed to `progress`. */
+  readonly progress?: unknown
+}
+
+/** Whether a job or the whole group is paused, and why. */
+export interface PauseRecord {
+  readonly paused: boolean
+  readonly note: string
+  /** Who paused or resumed it. */
+  readonly by: string
+  /** When it was paused or resumed. Earlier ticks do not run after a resume. */
+  readonly atMs: number
+}
+
+/**
+ * How a run ended.
+ *
+ * - `success`, `failure`: the handler returned, or threw in the last attempt.
+ * - `timeout`: the run exceeded `timeoutMs`.
+ * - `cancelled`: a later run replaced it, and it ended after its signal aborted.
+ * - `terminated`: a later run replaced it immediately.
+ * - `aborted`: its node was stopped, and the run ended after its signal aborted.
+ * - `lost`: its node lost its lease. How far the run got is unknown.
+ */
+export type RunOutcome =
+  | 'success'
+  | 'failure'
+  | 'timeout'
+  | 'cancelled'
+  | 'terminated'
+  | 'aborted'
+  | 'lost'
+
+/** A finished run. */
+export interface RunRecord extends LaneId {
+  readonly run: string
+  readonly scheduledMs: number
+  readonly startedMs: number
+  readonly endedMs: number
+  readonly node: string
+  readonly cause: RunCause
+  readonly attempt: number
+  /** Fencing token of the last attempt. */
+  readonly fencingToken: number
+  readonly outcome: RunOutcome
+  /** What the handler threw, if the run did not succeed. */
+  readonly error?: string
+  /** The first and the last 4096 characters that the handler logged. */
+  readonly log?: string
+  readonly progress?: unknown
+}
+
+export const memberCodec = json<MemberRecord>()
+export const stateCodec = json<LaneState>()
+export const openRunCodec = json<OpenRunRecord>()
+export const markerCodec = json<MarkerRecord>()
+export const pauseCodec = json<PauseRecord>()
+export const runCodec = json<RunRecord>()

@@ -1,0 +1,166 @@
+/**
+ * Commits a step, such as the start of a run, as one transaction. A step belongs to a lane: a job
+ * has one lane, or several if each tick runs on several nodes.
+ *
+ * Each lane has a counter, which records its last handled tick. Every step changes the counter,
+ * provided that it has not changed since the node read it to decide on the step. If several nodes
+ * decide on a step based on the same counter, only one of them succeeds. The transaction also
+ * requires that the job and its pauses are unchanged. If the step starts a run, the transaction
+ * creates the run's marker, a key with the node's lease. The revision of the transaction is the
+ * marker's create revision and the run's fencing token. Since only steps create markers, an
+ * unchanged counter also proves that no other run has started in the lane.
+ *
+ * If the response is lost, the transaction is retried. If the first attempt was applied, the
+ * conditions of the second one fail, and the marker or counter that it reads contains this step's
+ * nonce.
+ */
+
+import { type Compare, compare, type Op, op } from '../../../client/index.js'
+import { randomId } from '../../../client/internal.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../../errors.js'
+import { pause } from '../../retry/pause.js'
+import type { Session } from '../../session/session.js'
+import { createChainedRunOps } from '../store/chain.js'
+import { WHOLE_GROUP } from '../store/keys.js'
+import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
+import type { StoredRecord } from '../store/stored-record.js'
+import type { ClaimContext } from './claim-context.js'
+import type { EndedRun, LaneView, Step } from './step.js'
+
+/** Result of a step. */
+export interface StepResult {
+  readonly isCommitted: boolean
+  /** Revision of the transaction, or of the store if the step was rejected. */
+  readonly revision: number
+}
+
+/** Delay before a step is retried, in milliseconds. */
+const RETRY_MS = 100
+
+/**
+ * Commits a step, retrying until the cluster responds.
+ *
+ * @returns undefined if the session is lost first.
+ * @throws {ConclaveError} for failures that are not transient, such as `permission-denied`.
+ */
+export async function commitStep(
+  context: ClaimContext,
+  session: Session,
+  view: LaneView,
+  step: Step,
+): Promise<StepResult | undefined> {
+  const { keys } = context
+  const { client } = session
+  const by = randomId(client.random).toString(16)
+  const stateKey = keys.state(view.id)
+  const reads = [op.get(stateKey)]
+  if (step.kind === 'start') reads.push(op.get(keys.marker(view.id, step.open!.run)))
+  while (session.alive) {
+    try {
+      const result = await client
+        .txn()
+        .if(...createGuards(context, view, step))
+        .then(...createStepOps(context, session, view, step, by))
+        .else(...reads)
+        .commit()
+      if (result.succeeded) return { isCommitted: true, revision: result.revision }
+      for (const response of result.responses) {
+        const kv = response.type === 'get' ? response.kvs[0] : undefined
+        if (kv?.json<{ by?: string }>().by === by)
+          return {
+            isCommitted: true,
+            revision: kv.keyString === stateKey ? kv.modRevision : kv.createRevision,
+          }
+      }
+      return { isCommitted: false, revision: result.revision }
+    } catch (error) {
+      if (hasCode(error, 'lease-not-found')) session.lose('expired', error)
+      else if (!isTransient(error) && !isOutcomeUnknown(error)) throw error
+    }
+    await pause(client, RETRY_MS, session.signal)
+  }
+  return undefined
+}
+
+function createGuards({ keys }: ClaimContext, view: LaneView, step: Step): Compare[] {
+  const { job, id, state, pauses } = view
+  const isUnchanged = (key: string, one: StoredRecord<unknown> | undefined) =>
+    compare(key).modRevision('=', one?.modRevision ?? 0)
+  const stored = step.ends.map(({ open }) => open)
+  if (step.replaces !== undefined) stored.push(step.replaces)
+  return [
+    isUnchanged(keys.state(id), state),
+    isUnchanged(job.key, job),
+    isUnchanged(keys.pause(id.job), pauses[0]),
+    isUnchanged(keys.pause(WHOLE_GROUP), pauses[1]),
+    ...stored.map((open) => isUnchanged(open.key, open)),
+  ]
+}
+
+function createStepOps(
+  context: ClaimContext,
+  session: Session,
+  view: LaneView,
+  step: Step,
+  by: string,
+): Op[] {
+  const { keys, node } = context
+  const { id } = view
+  if (step.kind === 'forget') return [op.delete(keys.state(id))]
+  const ops: Op[] = [op.put(keys.state(id), JSON.stringify({ ...step.state, by }))]
+  for (const ending of step.ends) ops.push(...createEndedRunOps(context, view, ending))
+  const { open } = step
+  if (open === undefined) return ops
+  const key = keys.openRun(id, open.run)
+  if (step.kind !== 'start') return [...ops, op.put(key, JSON.stringify(open))]
+  const startedMs = session.client.clock.wall()
+  const marker: MarkerRecord = { node, startedMs, by }
+  const running: OpenRunRecord = { ...open, node, startedMs }
+  return [
+    ...ops,
+    op.put(key, JSON.stringify(running)),
+    op.put(keys.marker(id, open.run), JSON.stringify(marker), { lease: session.id }),
+  ]
+}
+
+/** Returns the operations that end a run whose node was lost, or a run that never started. */
+function createEndedRunOps(
+  context: ClaimContext,
+  view: LaneView,
+  { open, outcome }: EndedRun,
+): Op[] {
+  const { run } = open.value
+  const ops: Op[] = [op.delete(open.key)]
+  if (outcome === undefined) return ops
+  const marker = view.markers.get(run)
+  if (marker !== undefined) ops.push(op.delete(marker.key))
+  const record = createOrphanRunRecord(open.value, outcome, marker)
+  return [...ops, ...createHistoryOps(context, view.job.value.historyMax, record)]
+}
+
+/**
+ * Returns the operations that add a run to the history and create the runs that are chained to it.
+ */
+export function createHistoryOps(
+  context: ClaimContext,
+  historyMax: number | undefined,
+  record: RunRecord,
+): Op[] {
+  const ops = createChainedRunOps(context, record)
+  if (historyMax === 0) return ops
+  return [op.put(context.keys.history(record, record.run), JSON.stringify(record)), ...ops]
+}
+
+function createOrphanRunRecord(
+  open: OpenRunRecord,
+  outcome: RunRecord['outcome'],
+  marker: StoredRecord<MarkerRecord> | undefined,
+): RunRecord {
+  const { job, lane, run, scheduledMs, cause, attempt, startedMs = open.dueMs } = open
+  return {
+    ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
+    endedMs: startedMs,
+    node: open.node ?? '',
+    fencingToken: marker?.createRevision ?? 0,
+  }
+}

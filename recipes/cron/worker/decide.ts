@@ -1,0 +1,190 @@
+/**
+ * Decides what happens next in a lane, from its records and the time, without side effects. A job
+ * has one lane, or several if each tick runs on several nodes.
+ *
+ * 1. An active run has a marker, a key with the lease of its node. If the marker is gone, the node
+ *    was lost, and the run is recorded as lost or started again.
+ * 2. Waiting runs that are due start, oldest first: buffered ticks, retries, triggers and chained
+ *    runs. Their overlap policy applies.
+ * 3. Due ticks (catch-up.ts) run, wait or are skipped (overlap.ts).
+ *
+ * The result is a step, which is committed as one transaction. The next decision is based on the
+ * records that this transaction wrote.
+ */
+
+import { DEFAULTS } from '../store/job.js'
+import { computeCountedUpToMs, computeDueAfterMs } from '../store/job-times.js'
+import { runName } from '../store/keys.js'
+import type { LaneState, OpenRunRecord } from '../store/records.js'
+import type { StoredRecord } from '../store/stored-record.js'
+import { checkMissedTicks } from './catch-up.js'
+import { chooseOverlapAction } from './overlap.js'
+import type { Decision, EndedRun, LaneView, Step } from './step.js'
+
+/** How often a run may lose its node before the run is recorded as lost. */
+const LOSSES_MAX = 10
+
+const FOREVER = Number.POSITIVE_INFINITY
+
+/** Returns the next step, or when to decide again if nothing changes. */
+export function decide(view: LaneView, wallMs: number): Decision {
+  const orphan = findOrphanStep(view, wallMs)
+  if (orphan !== undefined) return orphan
+  if (view.isAbandoned) return findAbandonedLaneStep(view, wallMs)
+  const waiting = findWaitingStep(view, wallMs)
+  if (typeof waiting !== 'number') return waiting
+  const tick = findTickStep(view, wallMs)
+  return typeof tick === 'number' ? Math.min(waiting, tick) : tick
+}
+
+function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
+  const { recover = DEFAULTS.recover, windowMs = DEFAULTS.windowMs } = view.job.value
+  for (const open of view.openRuns) {
+    const { phase, run, attempt, losses, scheduledMs, node: _node, ...rest } = open.value
+    if (phase !== 'running' || view.markers.has(run)) continue
+    if (recover === 'markLost' || losses >= LOSSES_MAX) return createEndStep(view, open, 'lost')
+    if (!view.isAbandoned) {
+      const retryFields = { attempt: attempt + 1, losses: losses + 1, dueMs: wallMs } as const
+      const next = { ...rest, run, scheduledMs, phase: 'waiting', ...retryFields } as const
+      return { ...createNoopStep(view), kind: 'requeue', open: next, replaces: open }
+    }
+    // A node that can run the job may come back within `windowMs`.
+    if (wallMs - scheduledMs > windowMs) return createEndStep(view, open, 'lost')
+  }
+  return undefined
+}
+
+function createEndStep(
+  view: LaneView,
+  open: StoredRecord<OpenRunRecord>,
+  outcome?: EndedRun['outcome'],
+): Step {
+  const ending = outcome === undefined ? { open } : { open, outcome }
+  return { ...createNoopStep(view), kind: 'end', ends: [ending] }
+}
+
+/** Cleans up a lane without nodes, such as that of a removed node. */
+function findAbandonedLaneStep(view: LaneView, wallMs: number): Decision {
+  const { windowMs = DEFAULTS.windowMs } = view.job.value
+  const old = view.openRuns.find(({ value }) => wallMs - value.dueMs > windowMs)
+  if (old?.value.phase === 'waiting') return createEndStep(view, old)
+  const isOld = view.state !== undefined && view.state.value.lastMs < wallMs - windowMs
+  const isEmpty = view.openRuns.length + view.markers.size === 0
+  return isOld && isEmpty ? { ...createNoopStep(view), kind: 'forget' } : FOREVER
+}
+
+function findWaitingStep(view: LaneView, wallMs: number): Decision {
+  const isFree = view.markers.size === 0
+  const paused = isPaused(view)
+  const waiting = view.openRuns
+    .filter(({ value }) => value.phase === 'waiting' && (!paused || isManual(value)))
+    .sort((a, b) => a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run))
+  for (const open of waiting) {
+    const { dueMs, overlap, attempt, cause } = open.value
+    // First attempts are due at once, regardless of the clock of the client that requested them.
+    if (attempt > 1 && dueMs > wallMs) return dueMs
+    if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
+    if (overlap === 'terminateOther')
+      return createStartStep(view, open.value, { replaces: open, ends: toTerminatedRuns(view) })
+    const isRequired = attempt > 1 || cause === 'backfill'
+    if (overlap === 'skip' && !isRequired) return createEndStep(view, open)
+  }
+  return FOREVER
+}
+
+function findTickStep(view: LaneView, wallMs: number): Decision {
+  const { runsMax = FOREVER } = view.job.value
+  const before = createCounter(view)
+  if (isPaused(view) || before.ticks >= runsMax) return FOREVER
+  const due = checkMissedTicks(view.job, computeDueAfterMs(view), wallMs)
+  if (typeof due === 'number') return due
+  const state = { ...before, lastMs: due.upToMs, missed: before.missed + due.missed }
+  const { tickMs, missed } = due
+  if (tickMs === undefined) return { ...createNoopStep(view), kind: 'miss', state, missed }
+  const change = { state: { ...state, ticks: state.ticks + 1 }, missed }
+  const open = createTickRun(view, tickMs, wallMs)
+  switch (view.markers.size === 0 ? 'start' : chooseOverlapAction(view, tickMs)) {
+    case 'start':
+      return createStartStep(view, open, change)
+    case 'terminate':
+      return createStartStep(view, open, { ...change, ends: toTerminatedRuns(view) })
+    case 'buffer':
+      return { ...createNoopStep(view), ...change, kind: 'buffer', open }
+    case 'replace': {
+      const isWaiting = ({ value }: StoredRecord<OpenRunRecord>) => value.phase === 'waiting'
+      const ends = view.openRuns.filter((one) => isWaiting(one) && one.value.cause === 'tick')
+      return {
+        ...createNoopStep(view),
+        ...change,
+        kind: 'buffer',
+        open,
+        ends: ends.map(toEndedRun),
+      }
+    }
+    case 'skip': {
+      const skipped = { ...state, skipped: state.skipped + 1 }
+      return { ...createNoopStep(view), kind: 'skip', state: skipped, missed, skippedMs: tickMs }
+    }
+    case 'later':
+      return FOREVER
+  }
+}
+
+function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunRecord {
+  const { id, job, state, markers, openRuns } = view
+  const name = runName(tickMs)
+  // After a schedule change, a time that has already been handled can become a tick again. Its run
+  // needs another name.
+  const isAgain = state !== undefined && state.value.lastMs >= tickMs
+  const isTaken = isAgain || markers.has(name) || openRuns.some(({ value }) => value.run === name)
+  return {
+    ...id,
+    run: isTaken ? `${name}-${job.modRevision.toString(16)}` : name,
+    scheduledMs: tickMs,
+    cause: 'tick',
+    overlap: job.value.overlap ?? DEFAULTS.overlap,
+    phase: 'waiting',
+    dueMs: wallMs,
+    attempt: 1,
+    losses: 0,
+  }
+}
+
+function createStartStep(view: LaneView, open: OpenRunRecord, change: Partial<Step>): Step {
+  return { ...createNoopStep(view), ...change, kind: 'start', open: { ...open, phase: 'running' } }
+}
+
+function toTerminatedRuns(view: LaneView): EndedRun[] {
+  return view.openRuns
+    .filter(({ value }) => value.phase === 'running')
+    .map((open) => ({ open, outcome: 'terminated' }))
+}
+
+function toEndedRun(open: StoredRecord<OpenRunRecord>): EndedRun {
+  return { open }
+}
+
+function createNoopStep(view: LaneView): Pick<Step, 'state' | 'ends' | 'missed'> {
+  return { state: createCounter(view), ends: [], missed: 0 }
+}
+
+function createCounter(view: LaneView): Omit<LaneState, 'by'> {
+  const lastMs = computeCountedUpToMs(view)
+  if (view.state === undefined) return { lastMs, ticks: 0, skipped: 0, missed: 0 }
+  const { by: _by, ...counter } = view.state.value
+  // If the schedule has changed, `lastMs` may differ from the stored value.
+  return { ...counter, lastMs }
+}
+
+function isPaused({ pauses }: LaneView): boolean {
+  return pauses.some((pause) => pause?.value.paused === true)
+}
+
+/** Whether a user requested the run. Such runs ignore pauses. */
+function isManual({ cause }: OpenRunRecord): boolean {
+  return cause === 'trigger' || cause === 'backfill'
+}
+
+function compareText(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
+}

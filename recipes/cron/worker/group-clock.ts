@@ -1,0 +1,219 @@
+/**
+ * Compares the wall clocks of a group's nodes, so that a node whose clock is ahead does not start
+ * jobs too early.
+ *
+ * Each node stores a record with the time of its wall clock and the latest store revision that it
+ * had seen. If that revision is not older than a write by this node, the other node read its clock
+ * after this node sent the write, and before the record arrived here. As in NTP, these two local
+ * times bound the difference between the clocks. Slow networks and paused processes only widen the
+ * bounds.
+ *
+ * A node requests readings when it joins, after its clock has stepped, when another clock appears
+ * to be behind, and once an hour. Up to {@link RESPONDERS_MAX} nodes respond by rewriting their
+ * records.
+ */
+
+import type { Clock } from '../../../client/index.js'
+import { rendezvous } from '../../membership/rendezvous-order.js'
+import type { ClockReading, MemberRecord } from '../store/records.js'
+import type { StoredRecord } from '../store/stored-record.js'
+
+/** Bounds of the offset of another wall clock from the local monotonic clock, in milliseconds. */
+interface OffsetBounds {
+  readonly lowMs: number
+  /** `Infinity` until the other node has seen a record from this one. */
+  readonly highMs: number
+}
+
+/** Smallest difference that is not ignored, in milliseconds. */
+export const SKEW_MS_MIN = 1_000
+
+/** Upper bound on the nodes that respond to a request. */
+const RESPONDERS_MAX = 4
+/** Time to wait for responses after joining, in milliseconds. */
+const RESPONSE_TIMEOUT_MS = 1_000
+const REQUEST_INTERVAL_MS = 3_600_000
+/** Delay between requests caused by a clock that appears to be behind, in milliseconds. */
+const RECHECK_INTERVAL_MS = 10_000
+/**
+ * In a group of two nodes, a clock that is ahead by more than this is not corrected, because either
+ * clock may be wrong. In milliseconds.
+ */
+const PAIR_SKEW_MS_MAX = 600_000
+/** Number of this node's writes whose times are kept. */
+const WRITES_MAX = 8
+
+/** Compares one node's clock with those of the other nodes. */
+export class GroupClock {
+  readonly #node: string
+  readonly #clock: Clock
+  /** Rewrites this node's record. */
+  readonly #putRecord: () => void
+  readonly #bounds = new Map<string, OffsetBounds>()
+  /** Last record of each node, and its arrival time. */
+  readonly #readings = new Map<string, { readonly reading: ClockReading; readonly atMs: number }>()
+  /** Revisions of this node's records, and when they were sent, newest first. */
+  readonly #writes: { readonly revision: number; readonly sentMs: number }[] = []
+  #sentMs = 0
+  #seenRevision = 0
+  #isRequestDue = true
+  /** When the last request was sent, and its revision once known. */
+  #requestedMs = Number.NEGATIVE_INFINITY
+  #requestRevision = 0
+  /** When a clock that appeared to be behind last caused a request. */
+  #recheckedMs = Number.NEGATIVE_INFINITY
+
+  constructor(node: string, clock: Clock, put: () => void) {
+    this.#node = node
+    this.#clock = clock
+    this.#putRecord = put
+  }
+
+  /**
+   * Returns the time of the wall clock or, if this clock is ahead, the time that most nodes have
+   * reached.
+   */
+  wall(): number {
+    const aheadMs = this.skewMs()
+    return this.#clock.wall() - (aheadMs > 0 && !this.#isPairTooFar(aheadMs) ? aheadMs : 0)
+  }
+
+  /**
+   * Returns the minimum time by which this clock is ahead of most nodes (positive) or behind them
+   * (negative), or 0 if it is below {@link SKEW_MS_MIN}. With two nodes, the clock that is ahead is
+   * assumed to be wrong, because a late start does less harm than an early one.
+   */
+  skewMs(): number {
+    const ownMs = this.#clock.wall() - this.#clock.now()
+    const all = [...this.#bounds.values()]
+    const aheadMs =
+      ownMs -
+      findMajorityOffsetMs(
+        all.map(({ highMs }) => highMs),
+        ownMs,
+      )
+    if (aheadMs > SKEW_MS_MIN) return aheadMs
+    const behindMs =
+      findMajorityOffsetMs(
+        all.map(({ lowMs }) => lowMs),
+        ownMs,
+      ) - ownMs
+    return behindMs > SKEW_MS_MIN ? -behindMs : 0
+  }
+
+  /** Whether all nodes have responded to the last request, or its timeout has passed. */
+  get isCompared(): boolean {
+    if (this.#clock.now() >= this.#requestedMs + RESPONSE_TIMEOUT_MS) return true
+    if (this.#requestRevision === 0) return false
+    return this.#respondersFor(this.#node).every(
+      (name) => this.#readings.get(name)!.reading.seen >= this.#requestRevision,
+    )
+  }
+
+  /** Creates the reading for the next record of this node. */
+  createReading(): ClockReading {
+    this.#sentMs = this.#clock.now()
+    if (this.#isRequestDue) {
+      this.#requestedMs = this.#sentMs
+      this.#requestRevision = 0
+    }
+    const reading = { atMs: this.#clock.wall(), seen: this.#seenRevision }
+    return this.#isRequestDue ? { ...reading, asks: true } : reading
+  }
+
+  /** Call this when the node's record has been written. */
+  recordWrite(revision: number): void {
+    this.#writes.unshift({ revision, sentMs: this.#sentMs })
+    this.#writes.length = Math.min(this.#writes.length, WRITES_MAX)
+    if (this.#isRequestDue) this.#requestRevision = revision
+    this.#isRequestDue = false
+    for (const name of this.#readings.keys()) this.#updateBounds(name)
+  }
+
+  /** Requests readings from other nodes. */
+  requestReadings(): void {
+    this.#isRequestDue = true
+    this.#putRecord()
+  }
+
+  /** Discards all readings, because revisions start over when the store is replaced. */
+  reset(): void {
+    this.#readings.clear()
+    this.#bounds.clear()
+    this.#writes.length = 0
+    this.#seenRevision = 0
+    this.#isRequestDue = true
+  }
+
+  /** Requests readings once an hour. Call it regularly. */
+  requestReadingsIfDue(): void {
+    if (!this.#isRequestDue && this.#clock.now() >= this.#requestedMs + REQUEST_INTERVAL_MS)
+      this.requestReadings()
+  }
+
+  /** Applies the records of all nodes; unchanged ones are ignored. */
+  updateMembers(members: ReadonlyMap<string, StoredRecord<MemberRecord>>): void {
+    for (const name of this.#readings.keys())
+      if (members.get(name)?.value.clock === undefined) {
+        this.#readings.delete(name)
+        this.#bounds.delete(name)
+      }
+    const asking: string[] = []
+    for (const [name, { value, modRevision }] of members) {
+      const { clock: reading } = value
+      if (reading === undefined || name === this.#node) continue
+      const before = this.#readings.get(name)?.reading
+      if (before?.atMs === reading.atMs && before.seen === reading.seen) continue
+      this.#seenRevision = Math.max(this.#seenRevision, modRevision)
+      this.#readings.set(name, { reading, atMs: this.#clock.now() })
+      this.#updateBounds(name)
+      if (reading.asks === true) asking.push(name)
+    }
+    if (asking.some((name) => this.#respondersFor(name).includes(this.#node))) this.#putRecord()
+    if (this.#clock.now() < this.#recheckedMs + RECHECK_INTERVAL_MS || !this.#needsRecheck()) return
+    this.#recheckedMs = this.#clock.now()
+    this.requestReadings()
+  }
+
+  /**
+   * Returns the nodes that respond to a request from the named node: all others, or a few of them
+   * in a large group. Every node computes the same selection.
+   */
+  #respondersFor(name: string): string[] {
+    const others = [...this.#readings.keys(), this.#node].filter((one) => one !== name)
+    return others.length <= RESPONDERS_MAX
+      ? others
+      : rendezvous(others.sort(), name, RESPONDERS_MAX)
+  }
+
+  #updateBounds(name: string): void {
+    const { reading, atMs: arrivedMs } = this.#readings.get(name)!
+    const write = this.#writes.find(({ revision }) => revision <= reading.seen)
+    const lowMs = reading.atMs - arrivedMs
+    const highMs = write === undefined ? Number.POSITIVE_INFINITY : reading.atMs - write.sentMs
+    const before = this.#bounds.get(name)
+    // If the other clock was set forward, its earlier bounds no longer apply.
+    const isStepped = before !== undefined && lowMs > before.highMs
+    const isTighter = before !== undefined && !isStepped && before.highMs < highMs
+    this.#bounds.set(name, { lowMs, highMs: isTighter ? before.highMs : highMs })
+  }
+
+  /** Whether another clock appears to be behind, which may only mean that its reading is old. */
+  #needsRecheck(): boolean {
+    if (this.skewMs() > 0) return false
+    const ownMs = this.#clock.wall() - this.#clock.now()
+    return [...this.#bounds.values()].some(
+      ({ lowMs, highMs }) => lowMs < ownMs - SKEW_MS_MIN && highMs > lowMs + SKEW_MS_MIN,
+    )
+  }
+
+  #isPairTooFar(aheadMs: number): boolean {
+    return this.#bounds.size === 1 && aheadMs > PAIR_SKEW_MS_MAX
+  }
+}
+
+/** Returns the highest offset that more than half of the clocks have reached. */
+function findMajorityOffsetMs(others: readonly number[], ownMs: number): number {
+  const all = [...others.filter((ms) => ms !== Number.POSITIVE_INFINITY), ownMs]
+  return all.sort((a, b) => b - a)[Math.floor(all.length / 2)]!
+}

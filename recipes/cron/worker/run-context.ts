@@ -1,0 +1,42 @@
+/** The object that a job handler receives. */
+
+import type { Compare } from '../../../client/index.js'
+
+/** An active run, as its handler sees it. */
+export interface RunContext {
+  readonly job: string
+  /** Name of the run's lane if each tick runs on several nodes; otherwise empty. */
+  readonly lane: string
+  /** The node that runs the handler. */
+  readonly node: string
+  /** Scheduled time of the tick, in milliseconds since 1970. */
+  readonly scheduledMs: number
+  /** Number of this attempt, from 1. Includes attempts whose node was lost. */
+  readonly attempt: number
+  /**
+   * Increases with every run in this lane. Send it with requests to other systems, so that they can
+   * reject requests from an older run.
+   */
+  readonly fencingToken: number
+  /** Data passed to `trigger` or, if there is none, the job's data. */
+  readonly data: unknown
+  /**
+   * Aborts when the run must end: because it is lost, exceeds its time limit or is replaced, or
+   * because its node is stopped.
+   */
+  readonly signal: AbortSignal
+  /** Whether this node holds the run. Also checks the lease deadline. */
+  readonly held: boolean
+  /** Returns transaction conditions that hold only while this node holds the run. */
+  guard(): Compare[]
+  /**
+   * Publishes the progress of the run. The value must have at most 4096 characters as JSON, and is
+   * written at most once a second.
+   */
+  progress(value: unknown): void
+  /** Adds a line to the run's log. The first and the last 4096 characters are kept. */
+  log(line: string): void
+}
+
+/** Runs a job. If it throws, the run has failed. */
+export type JobHandler = (context: RunContext) => unknown

@@ -1,0 +1,64 @@
+/**
+ * The steps that a node can take in a lane, each in one transaction. A job has one lane, or several
+ * if each tick runs on several nodes.
+ */
+
+import type { LaneId } from '../store/keys.js'
+import type { IndexedJob } from '../store/live-index.js'
+import type {
+  LaneState,
+  MarkerRecord,
+  OpenRunRecord,
+  PauseRecord,
+  RunOutcome,
+} from '../store/records.js'
+import type { StoredRecord } from '../store/stored-record.js'
+
+/** Records of a lane at one revision. */
+export interface LaneView {
+  readonly id: LaneId
+  readonly job: IndexedJob
+  readonly state: StoredRecord<LaneState> | undefined
+  readonly openRuns: readonly StoredRecord<OpenRunRecord>[]
+  /** Keyed by the run's name. */
+  readonly markers: ReadonlyMap<string, StoredRecord<MarkerRecord>>
+  readonly pauses: readonly (StoredRecord<PauseRecord> | undefined)[]
+  /** Ticks up to this time are not due while the lane has no counter. */
+  readonly floorMs: number
+  /** Whether no node can start runs in the lane. */
+  readonly isAbandoned: boolean
+}
+
+/** A run that a step ends. */
+export interface EndedRun {
+  readonly open: StoredRecord<OpenRunRecord>
+  /** Undefined if the run never started. Such a run leaves no history. */
+  readonly outcome?: RunOutcome
+}
+
+/**
+ * A step in a lane.
+ *
+ * - `start`: starts the run `open`.
+ * - `buffer`: stores the tick `open` as a waiting run, because another run is active.
+ * - `requeue`: stores the run `open` as a waiting run again, because its node was lost.
+ * - `skip`, `miss`: marks ticks as handled without running them.
+ * - `end`: ends runs that no node can continue.
+ * - `forget`: deletes the counter of a lane that is no longer used.
+ */
+export interface Step {
+  readonly kind: 'start' | 'buffer' | 'requeue' | 'skip' | 'miss' | 'end' | 'forget'
+  /** Counter after the step, without the nonce. */
+  readonly state: Omit<LaneState, 'by'>
+  readonly open?: OpenRunRecord
+  /** The record that `open` replaces. */
+  readonly replaces?: StoredRecord<OpenRunRecord>
+  readonly ends: readonly EndedRun[]
+  /** Number of ticks that the step records as missed. */
+  readonly missed: number
+  /** The tick that is skipped. */
+  readonly skippedMs?: number
+}
+
+/** A step, or when to decide again if nothing changes: milliseconds since 1970, or `Infinity`. */
+export type Decision = Step | number

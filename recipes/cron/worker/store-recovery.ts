@@ -1,0 +1,147 @@
+/**
+ * Restores a group after the store has come back empty or from an older backup.
+ *
+ * - Jobs that this node had put are put back if they are missing or outdated.
+ * - The last handled tick of each job is restored, so that no tick runs twice.
+ */
+
+import { compare, type Keyspace, op } from '../../../client/index.js'
+import type { JobRecord } from '../store/job.js'
+import type { CronKeys, LaneId } from '../store/keys.js'
+import { laneName } from '../store/keys.js'
+import type { IndexedJob, LiveIndex } from '../store/live-index.js'
+import type { LaneState } from '../store/records.js'
+
+interface LaneCounter {
+  readonly id: LaneId
+  readonly state: LaneState
+}
+
+/** The jobs of the group before the store was replaced. */
+export interface GroupSnapshot {
+  readonly jobs: readonly {
+    readonly record: JobRecord
+    readonly counters: readonly LaneCounter[]
+  }[]
+  /** Revision of the new store when the client noticed the replacement. Later changes are kept. */
+  readonly revision: number
+}
+
+/** Upper bound on counters per transaction. */
+const COUNTERS_MAX = 50
+
+/** Copies the jobs and counters of an index. */
+export function createGroupSnapshot({ jobs, lanes }: LiveIndex): Pick<GroupSnapshot, 'jobs'> {
+  const counters = new Map<string, LaneCounter[]>()
+  for (const { id, state } of lanes.values()) {
+    if (state === undefined) continue
+    const ofJob = counters.get(id.job) ?? []
+    ofJob.push({ id, state: state.value })
+    counters.set(id.job, ofJob)
+  }
+  return {
+    jobs: [...jobs].map(([name, { value }]) => ({
+      record: value,
+      counters: counters.get(name) ?? [],
+    })),
+  }
+}
+
+/**
+ * Restores whatever is missing or outdated in the new store. Can safely be called again, and on
+ * several nodes at once.
+ *
+ * @param index index of the new store.
+ * @param ownJobs names of the jobs that this node has put.
+ * @returns false if another client has changed a job in the meantime; call it again once the index
+ *   is up to date.
+ * @throws {ConclaveError} `unavailable`, ….
+ */
+export async function restoreGroup(
+  client: Keyspace,
+  keys: CronKeys,
+  index: LiveIndex,
+  { jobs, revision }: GroupSnapshot,
+  ownJobs: ReadonlySet<string>,
+): Promise<boolean> {
+  let isDone = true
+  for (const { record, counters } of jobs) {
+    const stored = index.jobs.get(record.name)
+    if (ownJobs.has(record.name) && isOlderVersion(stored, record, revision)) {
+      if (!(await restoreJob(client, keys, index, record, counters))) isDone = false
+      continue
+    }
+    // If `runAtMs` differs, the job has been put with another time. It must run then, so its
+    // counter is not restored.
+    if (stored === undefined || stored.value.runAtMs !== record.runAtMs) continue
+    for (const { id, state } of counters) await restoreCounter(client, keys, id, state)
+  }
+  return isDone
+}
+
+/** Whether the stored job is missing, or comes from a backup that is older than the snapshot. */
+function isOlderVersion(
+  stored: IndexedJob | undefined,
+  record: JobRecord,
+  revision: number,
+): boolean {
+  if (stored === undefined) return true
+  const isFromBackup =
+    stored.modRevision <= revision && timesSetMs(stored.value) <= timesSetMs(record)
+  return isFromBackup && serializeDefinition(stored.value) !== serializeDefinition(record)
+}
+
+/**
+ * Returns the time at which a job's schedule was set, on the wall clock of the client that set it.
+ */
+function timesSetMs({ times, sinceMs }: JobRecord): number {
+  return times?.atMs ?? sinceMs
+}
+
+/** Serializes a job as the user put it, without the derived fields. */
+function serializeDefinition({ times: _times, sinceMs: _sinceMs, ...definition }: JobRecord) {
+  return JSON.stringify(Object.entries(definition).sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+/** Puts a job and its counters in one transaction. Returns false if one of them has changed. */
+async function restoreJob(
+  client: Keyspace,
+  keys: CronKeys,
+  index: LiveIndex,
+  { times, ...record }: JobRecord,
+  counters: readonly LaneCounter[],
+): Promise<boolean> {
+  const key = keys.job(record.name)
+  // The stored revision belongs to the old store. Without it, the revision of this put applies.
+  const { revision: _revision, ...newTimes } = times ?? { atMs: record.sinceMs }
+  const job = times === undefined ? record : { ...record, times: newTimes }
+  const restored = counters.slice(0, COUNTERS_MAX).map(({ id, state }) => {
+    const stored = index.lanes.get(laneName(id))?.state
+    const isAhead = stored !== undefined && stored.value.lastMs > state.lastMs
+    return { key: keys.state(id), stored, state: isAhead ? stored.value : state }
+  })
+  const { succeeded } = await client
+    .txn()
+    .if(
+      compare(key).modRevision('=', index.jobs.get(record.name)?.modRevision ?? 0),
+      ...restored.map((one) => compare(one.key).modRevision('=', one.stored?.modRevision ?? 0)),
+    )
+    .then(
+      op.put(key, JSON.stringify(job)),
+      ...restored.map((one) => op.put(one.key, JSON.stringify(one.state))),
+    )
+    .commit()
+  return succeeded
+}
+
+/** Restores the last handled tick of a lane, unless the store already contains a later one. */
+async function restoreCounter(client: Keyspace, keys: CronKeys, id: LaneId, state: LaneState) {
+  const key = keys.state(id)
+  const kv = await client.kv.get(key)
+  if (kv !== null && kv.json<LaneState>().lastMs >= state.lastMs) return
+  await client
+    .txn()
+    .if(compare(key).modRevision('=', kv?.modRevision ?? 0))
+    .then(op.put(key, JSON.stringify(state)))
+    .commit()
+}
