@@ -60,7 +60,7 @@ export function createCheckedUnaryRoute<Request, Response>(
 }
 
 /**
- * Creates a route for a streaming method. The stream ends when the member stops.
+ * Creates a route for a streaming method. The stream ends when the member stops or is removed.
  *
  * @throws {Error} if the method has no access rule.
  */
@@ -86,7 +86,15 @@ export function createCheckedStreamRoute<Request, Response>(
       return
     }
     const fail = (error: RpcError) => stream.fail(error)
-    const releases = [member.onStop(() => fail(etcdErrors.stopped.error()))]
+    let isStopped = false
+    const stop = () => {
+      isStopped = true
+      fail(etcdErrors.stopped.error())
+    }
+    // An operator can still save a snapshot of a removed member.
+    const releases = access === 'by message' ? [member.onOutOfService(stop)] : []
+    if (isStopped) return
+    releases.push(member.onStop(stop))
     if (needsLeader) releases.push(monitorLeader(member, clock, fail))
     const release = () => {
       for (const each of releases) each()

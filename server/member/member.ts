@@ -254,6 +254,14 @@ export class Member {
     return this.#lifecycle.onStop(run)
   }
 
+  /**
+   * Calls `run` once this member has been removed and runs only for its vote, or at once if it does.
+   * Returns a function that removes the callback.
+   */
+  onOutOfService(run: () => void): () => void {
+    return this.#components.reconfiguration.removals.onOutOfService(run)
+  }
+
   /** Handlers for requests from other members. */
   get peerTarget(): PeerTarget {
     return createPeerTarget(this.#components, () => this.assertReadable())

@@ -5,7 +5,7 @@
  * or need to learn from it that the removal is committed. A member therefore reports a removal only
  * once it is durable, and a removed member keeps running until a majority of the others has
  * reported it. Some of the others may have stopped for good, so after ten election timeouts one
- * report is enough.
+ * report is enough. Meanwhile it gets no new entries, so it ends its clients' streams.
  */
 
 import { ConclaveError } from '../../client/errors.js'
@@ -61,6 +61,9 @@ export class Removals {
   readonly #waiters = new Map<() => void, bigint>()
   /** When this member applied its own removal, in monotonic milliseconds. */
   #ownRemovalAppliedMs: number | undefined
+  readonly #outOfServiceListeners = new Set<() => void>()
+  #isOutOfService = false
+  #outOfServiceTimer: Timer | undefined
   #shutdownTimer: Timer | undefined
   #isStopped = false
 
@@ -85,6 +88,16 @@ export class Removals {
       const timer = this.#options.clock.after(maxMs, wake)
       this.#waiters.set(wake, id)
     })
+  }
+
+  /**
+   * Calls `listener` a second after this member has learned of its own removal, or at once if that
+   * time has passed. Returns a function that removes the listener.
+   */
+  onOutOfService(listener: () => void): () => void {
+    if (this.#isOutOfService) listener()
+    else this.#outOfServiceListeners.add(listener)
+    return () => this.#outOfServiceListeners.delete(listener)
   }
 
   /** Reads the removals from a newly opened state. */
@@ -116,6 +129,7 @@ export class Removals {
     const { log, electionTimeoutMs } = this.#options
     if (this.#reportedBy.size === 1) {
       log.warn('this member has been removed from the cluster', { reportedBy: peer.toString(16) })
+      this.#leaveServiceSoon()
       this.#shutDownAfter(FIRST_REPORT_DELAY_ELECTIONS * electionTimeoutMs)
     }
     if (this.#isReportedByMajority()) this.#shutDownAfter(this.#remainingDelayMs())
@@ -123,6 +137,7 @@ export class Removals {
 
   stop(): void {
     this.#isStopped = true
+    this.#outOfServiceTimer?.cancel()
     this.#shutdownTimer?.cancel()
     this.#wakeWaiters()
   }
@@ -162,7 +177,15 @@ export class Removals {
     if (this.#ownRemovalAppliedMs !== undefined || !members().isRemoved(selfId)) return
     this.#ownRemovalAppliedMs = clock.now()
     log.warn('this member has been removed from the cluster and stops once the others confirm this')
+    this.#leaveServiceSoon()
     announceToPeers()
+  }
+
+  #leaveServiceSoon(): void {
+    this.#outOfServiceTimer ??= this.#options.clock.after(REMOVED_STOP_DELAY_MS, () => {
+      this.#isOutOfService = true
+      for (const listener of [...this.#outOfServiceListeners]) listener()
+    })
   }
 
   #recordDurableRemovals(ids: readonly bigint[]): void {
