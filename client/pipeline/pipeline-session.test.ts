@@ -163,21 +163,20 @@ describe('a lost session', () => {
     expect(cluster.leases.size).toBe(1)
   })
 
-  test('that may still exist is revoked, so that its writes are not applied later', async () => {
+  test('without unanswered writes delays no call, even if it could not be revoked', async () => {
     const { client, clock, cluster, first } = createFakePipeline()
     await client.kv.put('a', '1')
     const [id] = cluster.leases.keys()
     first.keepAliveTtl = () => undefined
+    cluster.revoke = () => {
+      throw etcdErrors.noLeader.error()
+    }
     await clock.run(TTL_MS + 1)
     // The endpoint that did not renew the session is blocked for its back-off.
-    const put = client.kv.put('b', '2')
-    await clock.run(3_000)
-    await put
-    expect(first.unaryCalls.slice(-2).map((call) => call.split(' ')[0])).toEqual([
-      'revoke',
-      'grant',
-    ])
-    expect([...cluster.leases.keys()]).toEqual([first.stream.session])
+    const calls = Promise.all([client.kv.get('a'), client.kv.put('b', '2')])
+    await clock.run(30_000)
+    await calls
+    expect(cluster.applied).toEqual(['put a=1', 'put b=2'])
     expect(first.stream.session).not.toBe(id)
   })
 

@@ -130,14 +130,15 @@ export class PipelineSessionManager {
   /**
    * Discards a session.
    *
-   * @param isGone whether a member has confirmed that its lease no longer exists.
+   * @param isSettled whether none of its writes can still be applied. If one can, the session is
+   *   revoked before anything else is sent.
    */
-  discard(session: PipelineSession, isGone: boolean): void {
+  discard(session: PipelineSession, isSettled: boolean): void {
     if (session !== this.#current) return
     this.#current = undefined
     this.#keepAlive?.close()
     this.#keepAlive = undefined
-    if (!isGone) this.#sessionToRevoke = session.id
+    if (!isSettled) this.#sessionToRevoke = session.id
     this.#options.listener.onSessionLost(session)
   }
 
@@ -245,9 +246,10 @@ export class PipelineSessionManager {
     this.#current = session
     this.#keepAlive = this.#options.keepAlive(lease, {
       // The lease may still exist, since servers remove an expired lease only once its revocation
-      // has been replicated. So it must be revoked.
+      // has been replicated. That matters only if a write is still without a response.
       onLost: () => {
-        if (!this.#isClosed) this.discard(session, false)
+        if (!this.#isClosed)
+          this.discard(session, session.answeredSequence === session.lastSequence)
       },
     })
     this.#options.listener.onSessionGranted()
