@@ -119,6 +119,11 @@ export class Client implements Keyspace, AsyncDisposable {
     return this.#connection.closed
   }
 
+  /** Time limit of calls that set none, in milliseconds. */
+  get timeoutMs(): number {
+    return this.#connection.timeoutMs
+  }
+
   /** @internal Why no endpoint responds; see `Keyspace.connectionError`. */
   get connectionError(): ConclaveError | undefined {
     return this.#connection.error

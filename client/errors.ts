@@ -19,6 +19,23 @@ export type { ErrorCode } from './error-codes.js'
 /** Whether a call reads or writes. A failed read can be retried; a write might be applied twice. */
 export type Intent = 'read' | 'write'
 
+/**
+ * Why a recipe's wait timed out.
+ *
+ * - `busy`: the cluster responded, but others held the lock, the queue was empty, and so on.
+ * - `unavailable`: the cluster did not respond in time.
+ */
+export type TimeoutReason = 'busy' | 'unavailable'
+
+/** The client that holds a lock, a permit or a leadership. */
+export interface Holder {
+  /** Its `owner`, or the value that a leader has published. Empty for etcd's own clients. */
+  readonly owner: string
+  readonly fencingToken: number
+  readonly leaseId: bigint
+  readonly key: string
+}
+
 /** Optional fields of a {@link ConclaveError}. */
 export interface ConclaveErrorOptions {
   readonly cause?: unknown
@@ -28,6 +45,8 @@ export interface ConclaveErrorOptions {
   readonly outcomeUnknown?: boolean
   /** With code `compacted`: the oldest revision that can be read. */
   readonly compactRevision?: number
+  readonly timeoutReason?: TimeoutReason
+  readonly heldBy?: Holder | undefined
 }
 
 /**
@@ -64,6 +83,13 @@ export class ConclaveError extends Error {
   readonly outcomeUnknown: boolean
   /** With code `compacted`: the oldest revision that can be read; 0 if unknown. */
   readonly compactRevision: number
+  /** With code `deadline-exceeded` from a recipe: whether it was busy, or the cluster was down. */
+  declare readonly timeoutReason?: TimeoutReason
+  /**
+   * With the `timeoutReason` `busy`, from a lock, semaphore or election: the oldest holder. Absent
+   * if it has released meanwhile.
+   */
+  declare readonly heldBy?: Holder
 
   constructor(code: ErrorCode, message: string, options: ConclaveErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
@@ -71,6 +97,8 @@ export class ConclaveError extends Error {
     this.etcd = options.etcd
     this.outcomeUnknown = options.outcomeUnknown ?? false
     this.compactRevision = options.compactRevision ?? 0
+    const { timeoutReason, heldBy } = options
+    if (timeoutReason !== undefined) Object.assign(this, { timeoutReason }, heldBy && { heldBy })
   }
 
   /**

@@ -33,7 +33,14 @@ export type { DiscoveryOptions } from './connection/discovery.js'
 export type { TokenCredentials } from './connection/fixed-token.js'
 export type { TlsSettings } from './connection/tls-settings.js'
 export type { Credentials } from './connection/tokens.js'
-export { ConclaveError, type ConclaveErrorOptions, type ErrorCode, type Intent } from './errors.js'
+export {
+  ConclaveError,
+  type ConclaveErrorOptions,
+  type ErrorCode,
+  type Holder,
+  type Intent,
+  type TimeoutReason,
+} from './errors.js'
 export type { Clock, Timer } from './host/clock.js'
 export { type ServiceRecord, type ServiceRecords, ServiceRecordsError } from './host/dns.js'
 export type { Environment } from './host/environment-node.js'

@@ -27,12 +27,7 @@ export async function runOperation<T>(
   run: (waiting: WaitContext) => Promise<T>,
 ): Promise<T> {
   const waiting = new WaitContext(client, options, label)
-  waiting.setObstacle(() => {
-    const { connectionError } = client
-    if (connectionError !== undefined)
-      return `the cluster did not respond (${connectionError.etcd?.text})`
-    return getObstacle?.() ?? 'the cluster did not respond'
-  })
+  waiting.setObstacle(getObstacle)
   try {
     return await run(waiting)
   } catch (error) {

@@ -32,6 +32,11 @@ export interface Keyspace {
   readonly log?: Log
   /** Whether the client is closed. */
   readonly closed: boolean
+  /**
+   * Time limit of calls that set none, in milliseconds. Other implementations of this interface may
+   * omit it.
+   */
+  readonly timeoutMs?: number
   /** @internal Why no endpoint responds; undefined if one does, or none has been tried. */
   readonly connectionError?: ConclaveError | undefined
   /**

@@ -87,6 +87,11 @@ export class Namespace implements Keyspace {
     return this.#deps.connection.closed
   }
 
+  /** Time limit of calls that set none, in milliseconds. */
+  get timeoutMs(): number {
+    return this.#deps.connection.timeoutMs
+  }
+
   /** @internal Why no endpoint responds; see `Keyspace.connectionError`. */
   get connectionError(): ConclaveError | undefined {
     return this.#deps.connection.error

@@ -132,6 +132,7 @@ export class DoubleBarrier {
     if (entered === undefined) throw new NotHeldError(this.#label)
     const waiting = new WaitContext(entered.session, options, this.#label)
     this.#entered = undefined
+    waiting.setObstacle('other participants have not left')
     try {
       await waiting.race(this.#leave(entered, waiting), WITHDRAW_TIMEOUT_MS)
     } finally {

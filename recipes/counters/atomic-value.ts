@@ -5,6 +5,7 @@ import {
   compare,
   type Keyspace,
   type KeyValue,
+  type Op,
   type OpResult,
   op,
   type RequestOptions,
@@ -40,6 +41,9 @@ export interface AtomicValueChange {
   readonly before: AtomicValueState
   readonly after: AtomicValueState
 }
+
+/** A new value. As a string, it has no lease. */
+export type NextValue = string | { readonly text: string; readonly lease: bigint }
 
 const ATTEMPTS_MAX = 100
 const BACK_OFF_MS_MIN = 2
@@ -88,7 +92,7 @@ export class AtomicValue {
    * @throws {ConclaveError} with `outcomeUnknown`, `unavailable`, ….
    */
   async update(
-    next: (state: AtomicValueState) => string | undefined,
+    next: (state: AtomicValueState) => NextValue | undefined,
     waiting: WaitContext,
   ): Promise<AtomicValueChange> {
     const read = () => this.read({ signal: waiting.signal })
@@ -96,13 +100,14 @@ export class AtomicValue {
     let before = this.#lastState ?? (await read())
     for (let attempt = 1; ; ) {
       waiting.throwIfEnded()
-      const text = this.#computeNext(next, before, isFresh)
-      if (text === undefined) {
+      const value = this.#computeNext(next, before, isFresh)
+      if (value === undefined) {
         if (isFresh) return { before, after: before }
         before = await read()
       } else {
         const previousState = this.#lastState
-        const result = await this.#commit(before, text, waiting)
+        const { text, lease } = typeof value === 'string' ? { text: value, lease: 0n } : value
+        const result = await this.#commit(before, op.put(this.key, text, { lease }), waiting)
         if (result.succeeded) return { before, after: this.#recordWrite(text, result.revision) }
         if (attempt >= ATTEMPTS_MAX) throw new ConflictError(this.#label, attempt)
         before = this.#recordResponse(result.responses, previousState)
@@ -121,10 +126,10 @@ export class AtomicValue {
    * again.
    */
   #computeNext(
-    next: (state: AtomicValueState) => string | undefined,
+    next: (state: AtomicValueState) => NextValue | undefined,
     before: AtomicValueState,
     isFresh: boolean,
-  ): string | undefined {
+  ): NextValue | undefined {
     try {
       return next(before)
     } catch (error) {
@@ -134,14 +139,10 @@ export class AtomicValue {
     }
   }
 
-  async #commit(
-    before: AtomicValueState,
-    text: string,
-    waiting: WaitContext,
-  ): Promise<CommitResult> {
+  async #commit(before: AtomicValueState, put: Op, waiting: WaitContext): Promise<CommitResult> {
     const transaction: TransactionSpec = {
       conditions: [compare(this.key).modRevision('=', before.modRevision)],
-      writes: [op.put(this.key, text)],
+      writes: [put],
       reads: [op.get(this.key)],
     }
     try {

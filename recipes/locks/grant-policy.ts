@@ -1,6 +1,14 @@
 /** The rule that decides when a queued key gets the lock. Each kind of lock has its own rule. */
 
-import type { Compare, Op, OpResult, Range, WatchEvent } from '../../client/index.js'
+import type {
+  Compare,
+  Holder,
+  Op,
+  OpResult,
+  Range,
+  RequestOptions,
+  WatchEvent,
+} from '../../client/index.js'
 
 /** A key or range that may unblock a waiting key when it changes. */
 export interface WatchTarget {
@@ -36,4 +44,6 @@ export interface GrantPolicy {
   createReadOps(token: number | undefined): readonly Op[]
   /** Returns what blocks the key with the create revision `token`. Undefined if it is granted. */
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined
+  /** Reads the oldest holder, for a timeout error. Undefined if there is none. */
+  readHolder(options: RequestOptions): Promise<Holder | undefined>
 }

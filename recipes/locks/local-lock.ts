@@ -104,7 +104,6 @@ export class LocalLock {
       }
       const grant = (ownership: KeyOwnership | undefined) => {
         waiting?.signal.removeEventListener('abort', onAbort)
-        waiting?.setObstacle(undefined)
         resolve(ownership)
       }
       const caller: QueuedCaller = { shareAs, resolve: grant }

@@ -8,7 +8,7 @@ import { KeyOwnership } from './key-ownership.js'
 import type { LocalLock } from './local-lock.js'
 import { type AcquireRequest, LockAttempt } from './lock-attempt.js'
 import type { LockQueue } from './lock-queue.js'
-import type { WaitContext, WaitOptions } from './wait-context.js'
+import { type WaitContext, type WaitOptions, withClientTimeout } from './wait-context.js'
 
 /** Runs the steps of an acquisition: get a session, get the local lock, queue on the server. */
 export class LockAcquirer {
@@ -37,6 +37,7 @@ export class LockAcquirer {
     options: WaitOptions,
   ): Promise<KeyOwnership> {
     return this.#runWithLocalLock(options, async (localLock, waiting) => {
+      waiting.setHolderReader((read) => policy.readHolder(read))
       const shared = await localLock.acquire(waiting, request.shareAs)
       if (shared !== undefined) return shared
       const held = await new LockAttempt(policy, localLock, waiting, this.#label, request).run()
@@ -54,7 +55,7 @@ export class LockAcquirer {
     request: AcquireRequest,
     options: WaitOptions,
   ): Promise<KeyOwnership | undefined> {
-    return this.#runWithLocalLock(options, async (localLock, waiting) => {
+    return this.#runWithLocalLock(this.#withClientTimeout(options), async (localLock, waiting) => {
       const shared = localLock.acquireShared(request.shareAs)
       if (shared !== undefined || localLock.isInUse) return shared
       await localLock.acquire(waiting)
@@ -67,7 +68,7 @@ export class LockAcquirer {
    * in the queue.
    */
   resume(queue: LockQueue, options: WaitOptions): Promise<KeyOwnership | undefined> {
-    return this.#runWithLocalLock(options, async (localLock, waiting) => {
+    return this.#runWithLocalLock(this.#withClientTimeout(options), async (localLock, waiting) => {
       await localLock.acquire(waiting)
       let held: KeyOwnership | undefined
       try {
@@ -80,6 +81,10 @@ export class LockAcquirer {
         if (held === undefined) localLock.release()
       }
     })
+  }
+
+  #withClientTimeout(options: WaitOptions): WaitOptions {
+    return withClientTimeout(this.#sessionRunner.client, options)
   }
 
   #runWithLocalLock<T>(

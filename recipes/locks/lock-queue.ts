@@ -4,6 +4,7 @@ import {
   type Compare,
   ConclaveError,
   compare,
+  type Holder,
   type Keyspace,
   type KeyValue,
   type Op,
@@ -12,7 +13,7 @@ import {
   type Range,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkOptionNames } from '../../client/internal.js'
+import { checkOptionNames, stringifiable } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { REQUEST_NAMES } from '../session/options.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
@@ -46,6 +47,11 @@ export class LockQueue implements GrantPolicy {
     const oldest = { sort: 'createRevision', order: 'ascending', limit: 1 } as const
     const { kvs, revision } = await this.client.kv.getAll(this.range, { ...options, ...oldest })
     return { kv: kvs[0], revision }
+  }
+
+  async readHolder(options: RequestOptions): Promise<Holder | undefined> {
+    const { kv } = await this.readFirst(options)
+    return kv && stringifiable(toHolder(kv))
   }
 
   /** Reads all keys, oldest first. */
@@ -82,6 +88,11 @@ export class LockQueue implements GrantPolicy {
       reason: describeKeyInFront(before),
     }
   }
+}
+
+/** Describes the client that a key in a queue belongs to. */
+export function toHolder(kv: KeyValue, owner = kv.text()): Holder {
+  return { owner, fencingToken: kv.createRevision, leaseId: kv.lease, key: kv.keyString }
 }
 
 /** Returns a clause that names a blocking key, with a warning if that key never expires. */

@@ -3,6 +3,7 @@
 import { ConclaveError, op } from '../../client/index.js'
 import { isTransient } from '../errors.js'
 import { pause } from '../retry/pause.js'
+import { trackRequest } from '../retry/unanswered-requests.js'
 import { deleteLeftoverKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
 import { KeyOwnership } from './key-ownership.js'
@@ -75,6 +76,7 @@ export class MultiLockAttempt {
     const keys = this.#mutexes.map(({ localLock }) => localLock.key)
     for (;;) {
       this.#waiting.throwIfEnded()
+      const settle = trackRequest(client)
       try {
         const { succeeded, responses, revision } = await client
           .txn()
@@ -97,6 +99,8 @@ export class MultiLockAttempt {
         for (const { keyString } of own) await deleteLeftoverKey(this.#session, keyString)
       } catch (error) {
         await this.#afterFailure(error)
+      } finally {
+        settle()
       }
     }
   }

@@ -130,7 +130,7 @@ export class MultiLock {
    * {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<MultiLockHeld | undefined> {
-    return this.#sessionRunner.run(options, this.#label, (session, waiting) =>
+    return this.#sessionRunner.runWithClientTimeout(options, this.#label, (session, waiting) =>
       this.#tryLockAll(session, waiting),
     )
   }

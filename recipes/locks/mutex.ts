@@ -8,7 +8,7 @@ import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle, useHandle } from './lock-handle.js'
-import { LockQueue } from './lock-queue.js'
+import { LockQueue, toHolder } from './lock-queue.js'
 import type { WaitOptions } from './wait-context.js'
 
 /** Options for a {@link Mutex}. */
@@ -153,13 +153,7 @@ export class Mutex {
   async participants(options: RequestOptions = {}): Promise<Participant[]> {
     const keys = await this.#queue.readAll(options)
     return keys.map((kv, i) =>
-      stringifiable({
-        state: i === 0 ? 'holding' : 'waiting',
-        owner: kv.text(),
-        fencingToken: kv.createRevision,
-        leaseId: kv.lease,
-        key: kv.keyString,
-      }),
+      stringifiable({ state: i === 0 ? 'holding' : 'waiting', ...toHolder(kv) }),
     )
   }
 

@@ -3,6 +3,7 @@
 import {
   type Compare,
   compare,
+  type Holder,
   type Keyspace,
   type KeyValue,
   type Op,
@@ -60,6 +61,10 @@ export class RWLockKeys implements GrantPolicy {
       watched: [{ keyOrRange: writer.key, filters: [] }],
       reason: describeKeyInFront(writer),
     }
+  }
+
+  readHolder(options: RequestOptions): Promise<Holder | undefined> {
+    return this.queue.readHolder(options)
   }
 
   /**

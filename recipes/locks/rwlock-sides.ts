@@ -77,10 +77,14 @@ abstract class RWLockSide {
       const isOurs = names.some((prefix) => kv.keyString.startsWith(prefix))
       return isOurs && this.keys.kindOf(kv) === this.#kind ? this.#policy : undefined
     }
-    return this.sessionRunner.run(options, this.label, async (session, waiting) => {
-      const slots = this.#slots(session)
-      return (await slots.resume(this.label, read, policyOf, waiting))?.held
-    })
+    return this.sessionRunner.runWithClientTimeout(
+      options,
+      this.label,
+      async (session, waiting) => {
+        const slots = this.#slots(session)
+        return (await slots.resume(this.label, read, policyOf, waiting))?.held
+      },
+    )
   }
 
   #slots(session: Session): Slots {

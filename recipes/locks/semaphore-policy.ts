@@ -3,15 +3,18 @@
 import {
   type Compare,
   compare,
+  type Holder,
   type KeyValue,
   type Op,
   type OpResult,
   op,
+  type RequestOptions,
   type WatchEvent,
 } from '../../client/index.js'
+import { stringifiable } from '../../client/internal.js'
 import { LimitError } from '../errors.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
-import { createNewestKeysOp, describeKeyInFront } from './lock-queue.js'
+import { createNewestKeysOp, describeKeyInFront, LockQueue, toHolder } from './lock-queue.js'
 import type { SemaphoreKeys } from './semaphore-keys.js'
 import { decodeClaim, decodeLimit, sumPermits } from './semaphore-value.js'
 
@@ -114,6 +117,11 @@ export class SemaphorePolicy implements GrantPolicy {
         reason: describeKeyInFront(before),
       }
     return this.#findBlockersAtFront(isComplete ? older : undefined)
+  }
+
+  async readHolder(options: RequestOptions): Promise<Holder | undefined> {
+    const { kv } = await new LockQueue(this.#keys.client, this.#keys.claimsName).readFirst(options)
+    return kv && stringifiable(toHolder(kv, decodeClaim(kv).owner))
   }
 
   /**

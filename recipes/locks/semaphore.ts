@@ -144,7 +144,7 @@ export class Semaphore {
    */
   async tryAcquire(options: PermitOptions = {}): Promise<Permit | undefined> {
     const claim = this.#claim(options)
-    return this.#sessionRunner.run(
+    return this.#sessionRunner.runWithClientTimeout(
       pickWaitOptions(options),
       this.#label,
       async (_session, { signal }) => {
@@ -189,8 +189,10 @@ export class Semaphore {
     const readClaims = async (signal: AbortSignal) => (await this.#keys.read({ signal })).claims
     const policyOf = (kv: KeyValue) =>
       new SemaphorePolicy(this.#keys, decodeClaim(kv).permits, undefined)
-    const resumed = await this.#sessionRunner.run(options, this.#label, (session, waiting) =>
-      this.#slots(session).resume(this.#label, readClaims, policyOf, waiting),
+    const resumed = await this.#sessionRunner.runWithClientTimeout(
+      options,
+      this.#label,
+      (session, waiting) => this.#slots(session).resume(this.#label, readClaims, policyOf, waiting),
     )
     if (resumed === undefined) return undefined
     return this.#createPermit(resumed.held, resumed.policy, decodeClaim(resumed.kv).owner)

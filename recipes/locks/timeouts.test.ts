@@ -56,6 +56,8 @@ describe('if the cluster does not respond, the message and the cause say so', ()
       code: expect.stringMatching(/deadline-exceeded|outcome-unknown/),
       cause: { code: expect.stringMatching(/unavailable|deadline-exceeded/) },
     })
+    const timeout = error.code === 'outcome-unknown' ? error.cause : error
+    expect(timeout).toMatchObject({ timeoutReason: 'unavailable' })
   })
 
   test('even on a session that is still alive', async () => {
@@ -88,7 +90,8 @@ describe('behind another contender', () => {
     const { client: other } = sim.worker('b')
     const error = await sim.failure(new Mutex(other, 'a').acquire({ timeoutMs: 3_000 }))
     expect(error.message).toBe(
-      `Timed out after 3000 ms waiting for the lock 'a': the key '${held.key}' is in front.`,
+      `Timed out after 3000 ms waiting for the lock 'a': the key '${held.key}' is in front. ` +
+        `The holder is "${held.owner}".`,
     )
   })
 
@@ -127,4 +130,94 @@ describe('behind another contender', () => {
     const error = await sim.failure(semaphore.acquire({ permits: 2, timeoutMs: 3_000 }))
     expect(error.message).toContain('not enough permits are free (limit 2)')
   })
+})
+
+type Contend = (client: Client, options: WaitOptions) => Promise<unknown>
+
+const CONTENDERS: Readonly<Record<string, Contend>> = {
+  Election: (client, options) => new Election(client, 'a').campaign('first', options),
+  MultiLock: (client, options) =>
+    new MultiLock(client, ['a', 'b'], { owner: 'first' }).acquire(options),
+  Mutex: (client, options) => new Mutex(client, 'a', { owner: 'first' }).acquire(options),
+  RWLock: (client, options) => new RWLock(client, 'a', { owner: 'first' }).write.acquire(options),
+  Semaphore: (client, options) =>
+    new Semaphore(client, 'a', { limit: 1, owner: 'first' }).acquire(options),
+}
+
+describe.each(Object.entries(CONTENDERS))('%s', (_name, contend) => {
+  test.each(['another client', 'the same client'])(
+    'is busy and names a holder on %s',
+    async (who) => {
+      const holder = sim.worker('holder')
+      await sim.settle(contend(holder.client, {}))
+      const [key] = (await sim.keys()).filter((one) => !one.endsWith('/limit'))
+      const { client } = who === 'the same client' ? holder : sim.worker('waiter')
+      // The key directly in front is then not the holder's.
+      contend(sim.worker('between').client, {}).catch(() => {})
+      await sim.run(500)
+      const error = await sim.failure(contend(client, { timeoutMs: 200 }))
+      expect(error).toMatchObject({
+        code: 'deadline-exceeded',
+        timeoutReason: 'busy',
+        heldBy: { owner: 'first', key },
+      })
+      expect(JSON.parse(JSON.stringify(error)).heldBy.key).toBe(key)
+    },
+  )
+
+  test('is unavailable for all callers if the cluster goes down while they wait', async () => {
+    await sim.settle(contend(sim.worker('holder').client, {}))
+    const waiter = sim.worker('waiter')
+    const errors = [1, 2, 3].map(() => contend(waiter.client, { timeoutMs: 600 }).catch((e) => e))
+    await sim.run(500)
+    sim.cut(waiter)
+    for (const error of await sim.settle(Promise.all(errors)))
+      expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'unavailable' })
+  })
+})
+
+test.each<[string, Contend]>([
+  ['DoubleBarrier.enter', (client, options) => new DoubleBarrier(client, 'a', 2).enter(options)],
+  [
+    'DoubleBarrier.leave',
+    async (client, options) => {
+      const barriers = [client, sim.worker('b').client].map((one) => new DoubleBarrier(one, 'a', 2))
+      await Promise.all(barriers.map((barrier) => barrier.enter()))
+      await barriers[0]!.leave(options)
+    },
+  ],
+  ['Latch.wait', (client, options) => new Latch(client, 'a', 1).wait(options)],
+  [
+    'Barrier.wait',
+    async (client, options) => {
+      await new Barrier(client, 'a').hold()
+      await new Barrier(client, 'a').wait(options)
+    },
+  ],
+  [
+    'PersistentNode.start',
+    async (client, options) => {
+      await new PersistentNode(sim.worker('b').client, 'a', 1).start()
+      await new PersistentNode(client, 'a', 1).start(options)
+    },
+  ],
+])('%s is busy while it waits for others', async (_name, wait) => {
+  const error = await sim.failure(wait(sim.worker('a').client, { timeoutMs: 3_000 }))
+  expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'busy' })
+})
+
+test.each<[string, (client: Client) => Promise<unknown>]>([
+  ['Election.resume', (client) => new Election(client, 'a').resume()],
+  ['MultiLock.tryAcquire', (client) => new MultiLock(client, ['a', 'b']).tryAcquire()],
+  ['Mutex.tryAcquire', (client) => new Mutex(client, 'a').tryAcquire()],
+  ['RWLock.read.tryAcquire', (client) => new RWLock(client, 'a').read.tryAcquire()],
+  ['RWLock.write.resume', (client) => new RWLock(client, 'a').write.resume()],
+  ['Semaphore.resume', (client) => new Semaphore(client, 'a', { limit: 1 }).resume()],
+  ['Semaphore.tryAcquire', (client) => new Semaphore(client, 'a', { limit: 1 }).tryAcquire()],
+])("%s gives up after the client's timeoutMs", async (_name, call) => {
+  const worker = sim.worker('a')
+  sim.cut(worker)
+  const error = await sim.failure(call(worker.client))
+  expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'unavailable' })
+  expect(error.message).toContain(`after ${worker.client.timeoutMs} ms`)
 })

@@ -1,10 +1,15 @@
 /** Ends a wait when it is aborted or times out, its session is lost, or its client is closed. */
 
 import { ConclaveError, type Keyspace, type Timer } from '../../client/index.js'
-import { checkOptionNames, checkSignal, type Known } from '../../client/internal.js'
+import { checkOptionNames, checkSignal, type Known, readProperty } from '../../client/internal.js'
 import { checkPositive } from '../checks/numbers.js'
-import { findOutage } from '../retry/unanswered-requests.js'
 import type { Session } from '../session/session.js'
+import {
+  confirmBusy,
+  createTimeoutError,
+  type HolderReader,
+  type Obstacle,
+} from './wait-timeout.js'
 
 /** Options for calls that wait. */
 export interface WaitOptions {
@@ -14,8 +19,9 @@ export interface WaitOptions {
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * Maximum time to wait, in milliseconds. Fails with `deadline-exceeded`. Default: wait until the
-   * session is lost or the client is closed.
+   * Maximum time to wait, in milliseconds. Fails with `deadline-exceeded`, whose `timeoutReason` is
+   * `busy` or `unavailable`. Default: no limit for calls that wait for others, such as `acquire`;
+   * the client's `timeoutMs` for calls that do not, such as `tryAcquire`.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -23,11 +29,14 @@ export interface WaitOptions {
 /** Names of the {@link WaitOptions}. */
 export const WAIT_NAMES: Known<keyof WaitOptions> = { signal: true, timeoutMs: true }
 
-/** What blocks a wait: an error, or a clause such as "the key a/b is in front". */
-export type Obstacle = Error | string
+export type { Obstacle }
 
-/** How long a request must have had no response to explain a timeout, in milliseconds. */
-const OUTAGE_MS = 1_000
+/** Applies the client's time limit to a call that waits only for the cluster, unless it has one. */
+export function withClientTimeout<T extends WaitOptions>(client: Keyspace, options: T): T {
+  // Invalid options are passed on, so that the check of the caller names them.
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) return options
+  return options.timeoutMs === undefined ? { ...options, timeoutMs: client.timeoutMs } : options
+}
 
 /** Contexts by their signal, to find the wait that a nested wait is part of. */
 const contexts = new WeakMap<AbortSignal, WaitContext>()
@@ -54,6 +63,8 @@ export class WaitContext {
   readonly #startedAtMs: number
   readonly #outer: WaitContext | undefined
   #getObstacle: () => Obstacle | undefined = () => undefined
+  #readHolder: HolderReader | undefined
+  #confirmedError: Promise<Error> | undefined
   #isClosed = false
 
   /**
@@ -132,6 +143,20 @@ export class WaitContext {
     this.#outer?.setObstacle(obstacle)
   }
 
+  /** Sets how a timeout finds the holder, for this wait and for the outer wait. */
+  setHolderReader(read: HolderReader): void {
+    this.#readHolder = read
+    this.#outer?.setHolderReader(read)
+  }
+
+  /**
+   * Returns the error to throw after a failure: the one that ended the wait if it has ended, with
+   * the holder if that is a timeout. Takes at most 1 s from the end of the wait.
+   */
+  async explain(error: unknown): Promise<unknown> {
+    return (await this.#confirmedError) ?? this.#endError ?? error
+  }
+
   /** Throws if the wait has ended, the session is lost or the client is closed. */
   throwIfEnded(): void {
     if (this.#endError !== undefined) throw this.#endError
@@ -203,28 +228,27 @@ export class WaitContext {
   }
 
   #createAbortError(reason: unknown): ConclaveError {
-    if ((Object(reason) as { name?: unknown }).name === 'TimeoutError')
+    if (readProperty(reason, 'name') === 'TimeoutError')
       return this.#createTimeoutError('Timed out', reason)
     return new ConclaveError('cancelled', `The wait for ${this.#description} was aborted.`, {
       cause: reason,
     })
   }
 
-  /**
-   * Creates the timeout error, which names the obstacle or says that the cluster did not respond.
-   */
   #createTimeoutError(text: string, reason?: unknown): ConclaveError {
-    const { client } = this
-    const elapsedMs = client.clock.now() - this.#startedAtMs
-    const obstacle = this.#getObstacle()
-    const outage = findOutage(client, Math.min(OUTAGE_MS, elapsedMs / 2))
-    const message = `${text} waiting for ${this.#description}`
-    const options = { cause: obstacle instanceof Error ? obstacle : (outage ?? reason) }
-    if (obstacle === undefined && outage === undefined)
-      return new ConclaveError('deadline-exceeded', `${message}.`, options)
-    const detail =
-      obstacle instanceof Error ? obstacle.message : `${obstacle ?? 'the cluster did not respond'}.`
-    return new ConclaveError('deadline-exceeded', `${message}: ${detail}`, options)
+    const wait = {
+      message: `${text} waiting for ${this.#description}`,
+      elapsedMs: this.client.clock.now() - this.#startedAtMs,
+      obstacle: this.#getObstacle(),
+      abortReason: reason,
+    }
+    const error = createTimeoutError(this.client, wait)
+    const read = this.#readHolder
+    if (read !== undefined && error.timeoutReason === 'busy' && !this.hasEnded)
+      this.#confirmedError = confirmBusy(this.client, wait, () =>
+        read({ timeoutMs: WITHDRAW_TIMEOUT_MS }),
+      )
+    return error
   }
 }
 
@@ -252,7 +276,7 @@ export async function runWithWaitContext<T>(
   try {
     return await waiting.race(run(waiting), WITHDRAW_TIMEOUT_MS)
   } catch (error) {
-    throw waiting.endError ?? error
+    throw await waiting.explain(error)
   } finally {
     waiting.close()
   }

@@ -22,10 +22,8 @@ export function trackRequest(client: Keyspace): () => void {
 export function findOutage(client: Keyspace, minMs: number): Error | undefined {
   if (client.connectionError !== undefined) return client.connectionError
   const latestMs = client.clock.now() - minMs
-  const isUnanswered = [...(startTimes.get(client) ?? [])].some(
-    ({ startedAtMs }) => startedAtMs <= latestMs,
-  )
-  if (!isUnanswered) return undefined
+  const [oldest] = startTimes.get(client) ?? []
+  if (oldest === undefined || oldest.startedAtMs > latestMs) return undefined
   return new ConclaveError(
     'unavailable',
     'No member of the cluster responded. Check the endpoints and the health of the cluster.',

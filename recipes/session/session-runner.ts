@@ -3,7 +3,12 @@
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { describeValue, invalidArgument } from '../../client/internal.js'
 import { LostError } from '../errors.js'
-import { runWithWaitContext, WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import {
+  runWithWaitContext,
+  WaitContext,
+  type WaitOptions,
+  withClientTimeout,
+} from '../locks/wait-context.js'
 import type { Session } from './session.js'
 import { SessionSource } from './source.js'
 
@@ -95,9 +100,20 @@ export class SessionRunner {
           if (!(error instanceof LostError) || session.alive || this.client.closed) throw error
         }
       }
+    } catch (error) {
+      throw await waiting.explain(error)
     } finally {
       waiting.close()
     }
+  }
+
+  /** Like {@link run}, for a call that waits only for the cluster: the client's time limit applies. */
+  runWithClientTimeout<T>(
+    options: WaitOptions,
+    label: string,
+    run: (session: Session, waiting: WaitContext) => Promise<T>,
+  ): Promise<T> {
+    return this.run(withClientTimeout(this.client, options), label, run)
   }
 
   /** Returns a live session. @throws the reason why the wait ended. */
