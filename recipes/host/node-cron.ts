@@ -15,12 +15,14 @@ import {
   type TaskFn,
   type TaskOptions,
 } from 'node-cron'
-import type { Keyspace } from '../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
   checkOptionNames,
   describeValue,
   invalidArgument,
   type Known,
+  messageOf,
+  readProperty,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import { checkClient, checkObject } from '../checks/values.js'
@@ -28,6 +30,9 @@ import { RunCoordinator, type RunCoordinatorOptions } from '../cron/run-coordina
 import { loadProgramCopies } from './program-copies.js'
 
 type NodeCronModule = Pick<NodeCron, 'setRunCoordinator'>
+
+/** The oldest version of node-cron that has run coordinators. */
+const OLDEST_VERSION = '4.4.1'
 
 /** Options for {@link distribute}. */
 export interface DistributeOptions extends RunCoordinatorOptions {
@@ -68,7 +73,8 @@ const TASK_NAMES: Known<keyof TaskOptions> = {
  * before scheduling the tasks.
  *
  * @returns the coordinator.
- * @throws {ConclaveError} `invalid-argument`.
+ * @throws {ConclaveError} `invalid-argument`; `failed-precondition`: the program's node-cron is
+ *   older than 4.4.1, and would run the tasks in every process.
  * @example
  * import cron from 'node-cron'
  *
@@ -78,15 +84,25 @@ const TASK_NAMES: Known<keyof TaskOptions> = {
 export function distribute(client: Keyspace, options: DistributeOptions = {}): RunCoordinator {
   checkObject(options, 'options', '{ timeoutMs: 1000 }')
   const { nodeCron, ...coordinatorOptions } = options
-  if (nodeCron !== undefined && typeof nodeCron?.setRunCoordinator !== 'function')
+  const isModule = ['schedule', 'setRunCoordinator'].some((name) => hasFunction(nodeCron, name))
+  if (nodeCron !== undefined && !isModule)
     throw invalidArgument(`nodeCron must be the module node-cron, not ${describeValue(nodeCron)}.`)
   const coordinator = new RunCoordinator(client, coordinatorOptions)
   const copies =
     nodeCron === undefined
       ? [{ setRunCoordinator }, ...loadProgramCopies<NodeCronModule>('node-cron')]
       : [nodeCron]
-  for (const copy of copies) copy.setRunCoordinator?.(coordinator)
+  if (!copies.every((copy) => hasFunction(copy, 'setRunCoordinator')))
+    throw new ConclaveError(
+      'failed-precondition',
+      `Could not distribute the tasks: the program's node-cron has no run coordinator, so every process would run them. Install node-cron ${OLDEST_VERSION} or newer. If the program has several copies, pass the one that it uses as the option nodeCron.`,
+    )
+  for (const copy of copies) copy.setRunCoordinator(coordinator)
   return coordinator
+}
+
+function hasFunction(module: unknown, name: string): boolean {
+  return typeof readProperty(module, name) === 'function'
 }
 
 /** One coordinator per client, so that tasks share its leases. */
@@ -122,7 +138,7 @@ export function scheduleOn(
   try {
     return scheduleTask(expression, work, { ...options, distributed: true, runCoordinator })
   } catch (error) {
-    const { message } = error as Error
+    const message = messageOf(error)
     throw invalidArgument(`node-cron rejects the task '${options.name}': ${message}`, error)
   }
 }
