@@ -1,6 +1,7 @@
 /** A stream that carries the client's auth token. */
 
 import type { MessageStream, Receiver } from '../host/stream.js'
+import { messageOf } from '../thrown-value.js'
 import type { Init } from '../wire/codec.js'
 import { RpcError, Status } from '../wire/status.js'
 import { isTokenRefusal, type Token, type Tokens } from './tokens.js'
@@ -150,6 +151,6 @@ export class AuthorizedStream<In, Out> implements MessageStream<In, Init<Out>> {
 
 function asRpcError(error: unknown): RpcError {
   if (error instanceof RpcError) return error
-  const text = error instanceof Error ? error.message : String(error)
+  const text = messageOf(error)
   return new RpcError(Status.CANCELLED, text, true, { cause: error })
 }

@@ -1,5 +1,6 @@
 /** Client side of unary calls and streams on a grpc-js channel. */
 
+import { messageOf } from '../thrown-value.js'
 import './bundled-require.js'
 
 import {
@@ -316,7 +317,7 @@ function createConnectTimeoutError(target: string, timeoutMs: number): RpcError 
 }
 
 function createDecodeError(error: unknown): RpcError {
-  const reason = error instanceof Error ? error.message : String(error)
+  const reason = messageOf(error)
   return new RpcError(Status.INTERNAL, `could not decode the response: ${reason}`)
 }
 

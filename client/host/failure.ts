@@ -1,5 +1,6 @@
 /** Creates the errors for failed calls, which are the same for all transports. */
 
+import { messageOf } from '../thrown-value.js'
 import { RpcError, Status } from '../wire/status.js'
 
 /**
@@ -8,7 +9,7 @@ import { RpcError, Status } from '../wire/status.js'
  */
 export function toRpcError(error: unknown): RpcError {
   if (error instanceof RpcError) return error
-  const text = error instanceof Error ? error.message : String(error)
+  const text = messageOf(error)
   return new RpcError(Status.UNKNOWN, text, false, { cause: error })
 }
 

@@ -36,6 +36,17 @@ test('a pino logger receives the message and the fields', async () => {
   expect(lines.at(-1)).toMatchObject({ msg: 'late', part: 'cron', ms: 5, level: 40 })
 })
 
+test('a logger that throws does not change the error of a call', async () => {
+  const fail = () => {
+    throw new Error('the log file is closed')
+  }
+  const log = { debug: fail, info: fail, warn: fail, error: fail }
+  const retry = { attemptsMax: 2 }
+  const client = connect({ endpoints: '127.0.0.1:1', retry, pipeline: 'off', env: {}, log })
+  expect(await expectFailure(client.kv.get('a'))).toMatchObject({ code: 'unavailable' })
+  client.close()
+})
+
 test('a console receives the fields after the message', async () => {
   const lines: unknown[][] = []
   const write = (...line: unknown[]) => void lines.push(line)

@@ -22,6 +22,26 @@ export function toLog(logger: Logger): Log {
   return 'child' in logger && typeof logger.child === 'function' ? logger : plainLog(logger, {})
 }
 
+/** Drops a line that the logger cannot write: most lines come from code that handles a failure. */
+export function guardLog(log: Log): Log {
+  const write =
+    (level: Exclude<keyof Log, 'child'>) =>
+    (...line: [message: string, fields?: LogFields]) => {
+      try {
+        Promise.resolve(log[level](...line)).catch(() => {})
+      } catch {
+        // There is no other place to report this to.
+      }
+    }
+  return {
+    debug: write('debug'),
+    info: write('info'),
+    warn: write('warn'),
+    error: write('error'),
+    child: (fields) => guardLog(log.child(fields)),
+  }
+}
+
 /** Logger that takes the fields before the message, as pino does. */
 interface PinoLogger {
   debug(fields: LogFields, message: string): void

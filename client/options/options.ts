@@ -21,7 +21,7 @@ import { ClientClock } from '../host/clock-node.js'
 import type { ServiceRecords } from '../host/dns.js'
 import { NodeServiceRecords } from '../host/dns-node.js'
 import { type Environment, processEnvironment } from '../host/environment-node.js'
-import { type Logger, toLog } from '../host/log.js'
+import { guardLog, type Logger, toLog } from '../host/log.js'
 import { warningLog } from '../host/log-node.js'
 import type { Random } from '../host/random.js'
 import { nodeRandom } from '../host/random-node.js'
@@ -204,7 +204,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     },
     clock: options.clock ?? new ClientClock(),
     random: options.random ?? nodeRandom,
-    log: options.log === undefined ? warningLog : toLog(options.log),
+    log: options.log === undefined ? warningLog : guardLog(toLog(options.log)),
     timeoutMs: checkTimeoutMs(
       options.timeoutMs ?? settings.readDurationMs('COMMAND_TIMEOUT') ?? TIMEOUT_MS,
       'timeoutMs',
