@@ -9,6 +9,7 @@ import type {
   RequestOptions,
   WatchEvent,
 } from '../../client/index.js'
+import type { WaitContext } from './wait-context.js'
 
 /** A key or range that may unblock a waiting key when it changes. */
 export interface WatchTarget {
@@ -31,12 +32,11 @@ export interface GrantPolicy {
   /** Conditions for creating the key, in addition to the condition that it does not exist yet. */
   joinConditions?(): readonly Compare[]
   /**
-   * Called if one of the {@link joinConditions} did not hold. Returns whether to try to create the
-   * key again. Default: false.
+   * Called if one of the {@link joinConditions} did not hold, before the next try.
    *
    * @throws an error that `acquire` passes on to its caller.
    */
-  handleRefusedJoin?(signal: AbortSignal): Promise<boolean>
+  handleRefusedJoin?(waiting: WaitContext): Promise<void>
   /**
    * Returns the read operations whose results {@link findBlockers} needs. `token` is the create
    * revision of the key, or undefined if the same transaction creates the key.

@@ -132,7 +132,7 @@ export class LocalLock {
    * without acquiring it.
    */
   discardIfUnused(): void {
-    if (!this.#isLocked && !this.#isWatchingForStrayKey) this.#onUnused()
+    if (!this.#isLocked && !this.#isWatchingForStrayKey && !this.#isSweeping) this.#onUnused()
   }
 
   /** Passes the lock to the next caller. */
@@ -142,7 +142,7 @@ export class LocalLock {
     if (next !== undefined) next.resolve(undefined)
     else {
       this.#isLocked = false
-      if (!this.#isWatchingForStrayKey && !this.#isSweeping) this.#onUnused()
+      this.discardIfUnused()
     }
   }
 

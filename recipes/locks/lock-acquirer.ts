@@ -46,8 +46,7 @@ export class LockAcquirer {
   }
 
   /**
-   * Acquires the key if all `freeConditions` hold, which means that nothing blocks it. Returns
-   * undefined otherwise.
+   * Acquires the key if all `freeConditions` hold and nothing blocks it. Returns undefined otherwise.
    */
   tryAcquire(
     policy: GrantPolicy,

@@ -64,13 +64,13 @@ export class LockAttempt {
   readonly #label: string
   readonly #request: AcquireRequest
   /** Conditions for creating the key, if the caller does not want to wait. */
-  readonly #freeConditions: readonly Compare[]
+  readonly #freeConditions: readonly Compare[] | undefined
   /** Create revision of the key, once it is known to exist. */
   #token: number | undefined
 
   /**
-   * @param freeConditions conditions that hold only if nothing blocks the key. Without them, the
-   *   attempt waits.
+   * @param freeConditions conditions for creating the key. With a list, even an empty one, the
+   *   attempt gives up if the key is blocked. Without, it waits.
    */
   constructor(
     policy: GrantPolicy,
@@ -78,7 +78,7 @@ export class LockAttempt {
     waiting: WaitContext,
     label: string,
     request: AcquireRequest,
-    freeConditions: readonly Compare[] = [],
+    freeConditions?: readonly Compare[],
   ) {
     this.#policy = policy
     this.#session = localLock.session
@@ -89,12 +89,13 @@ export class LockAttempt {
     this.#freeConditions = freeConditions
   }
 
-  /** Returns undefined if the key was not created because a condition did not hold. */
+  /** Returns undefined if the key is blocked and the caller does not want to wait. */
   async run(): Promise<KeyOwnership | undefined> {
     let held: KeyOwnership | undefined
     try {
       let position = await this.#join()
       while (position?.blockers !== undefined) {
+        if (this.#freeConditions && position.blockers.watched.length > 0) return undefined
         await this.#waitForBlockers(position.blockers, position.revision)
         position = await this.#decide()
       }
@@ -151,7 +152,11 @@ export class LockAttempt {
       try {
         result = await session.client
           .txn()
-          .if(compare(key).missing(), ...this.#freeConditions, ...(policy.joinConditions?.() ?? []))
+          .if(
+            compare(key).missing(),
+            ...(this.#freeConditions ?? []),
+            ...(policy.joinConditions?.() ?? []),
+          )
           .then(
             op.put(key, this.#request.value, { lease: session.id }),
             ...policy.createReadOps(undefined),
@@ -169,8 +174,9 @@ export class LockAttempt {
       const own = result.responses[0]
       const kv = own?.type === 'get' ? own.kvs[0] : undefined
       if (kv === undefined) {
-        if (await policy.handleRefusedJoin?.(this.#waiting.signal)) continue
-        return undefined
+        if (policy.handleRefusedJoin === undefined) return undefined
+        await policy.handleRefusedJoin(this.#waiting)
+        continue
       }
       if (mayExist && !session.isResumed) {
         this.#token = kv.createRevision

@@ -1,8 +1,6 @@
 /** The keys of a semaphore. */
 
 import {
-  type Compare,
-  compare,
   type GetOpResult,
   type Keyspace,
   type KeyValue,
@@ -12,8 +10,11 @@ import {
 } from '../../client/index.js'
 import { checkName } from '../checks/names.js'
 import { LimitError } from '../errors.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { SharedBatches } from '../shared-batches.js'
+import { SemaphoreLimit } from './semaphore-limit.js'
 import { decodeLimit, LIMIT_MAX, sumPermits } from './semaphore-value.js'
+import type { WaitContext } from './wait-context.js'
+import { retryWhileWaiting } from './wait-for-change.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */
 const CLAIMS_MAX = LIMIT_MAX + 1
@@ -23,20 +24,16 @@ export interface SemaphoreState {
   /** All claims, oldest first. */
   readonly claims: KeyValue[]
   readonly limit: number | undefined
-  /** Mod revision of the limit; 0 if none is stored. */
-  readonly limitRevision: number
-  readonly revision: number
 }
 
 /**
- * Reads and writes the limit `<name>/limit` and the claims `<name>/permits/…`. A claim is the key
+ * Reads the limit `<name>/limit` and the claims `<name>/permits/…`. A claim is the key
  * of a client that holds permits or waits for them.
  */
 export class SemaphoreKeys {
   readonly client: Keyspace
   readonly name: string
-  /** Key of the limit, in decimal digits. */
-  readonly limitKey: string
+  readonly limit: SemaphoreLimit
   /** Prefix of the claims, without the trailing `/`. */
   readonly claimsName: string
   readonly range: { readonly prefix: string }
@@ -46,7 +43,7 @@ export class SemaphoreKeys {
     checkName(name)
     this.client = client
     this.name = name
-    this.limitKey = `${name}/limit`
+    this.limit = new SemaphoreLimit(client, name)
     this.claimsName = `${name}/permits`
     this.range = { prefix: `${this.claimsName}/` }
   }
@@ -66,71 +63,53 @@ export class SemaphoreKeys {
 
   /** Reads the limit and all claims. 1 round trip. */
   async read(options: RequestOptions): Promise<SemaphoreState> {
-    const { responses, revision } = await this.client
+    const { responses } = await this.client
       .txn()
-      .then(op.get(this.limitKey), this.createOldestClaimsOp(CLAIMS_MAX))
+      .then(op.get(this.limit.key), this.createOldestClaimsOp(CLAIMS_MAX))
       .commit(options)
     const [limits, claims] = responses
-    const kv = limits?.kvs[0]
-    const limitRevision = kv?.modRevision ?? 0
-    return { claims: claims?.kvs ?? [], limit: decodeLimit(kv), limitRevision, revision }
+    return { claims: claims?.kvs ?? [], limit: decodeLimit(limits?.kvs[0]) }
   }
 
   /**
-   * Returns conditions that hold only while the permits are free. Undefined if too few are free.
+   * Whether the permits are free. Concurrent callers on one client share one read, and those that
+   * come first use up the free permits.
    *
    * @param expected the expected limit, which is stored if the semaphore has none.
    * @throws {LimitError} if a different limit is stored, or the limit is less than `permits`.
    */
-  async getRoomConditions(
+  async hasRoom(
     permits: number,
     expected: number | undefined,
-    signal: AbortSignal,
-  ): Promise<Compare[] | undefined> {
-    let state = await this.#readState(signal)
-    if (state?.limit === undefined && expected !== undefined) {
-      await this.storeLimit(expected, signal)
-      state = await this.#readState(signal)
+    waiting: WaitContext,
+  ): Promise<boolean> {
+    const caller = { keys: this, permits }
+    const read = () =>
+      retryWhileWaiting(waiting, () =>
+        waiting.race(roomReads.add(this.client, this.name, caller), 0),
+      )
+    let room = await read()
+    if (room.limit === undefined && expected !== undefined) {
+      await this.limit.store(expected, waiting)
+      room = await read()
     }
-    if (state === undefined) return undefined
-    const { claims, limit, limitRevision, revision } = state
+    const { limit, admitted } = room
     if (limit !== (expected ?? limit)) throw new LimitError(this.name, { limit: expected! }, limit)
     if (limit === undefined || permits > limit) throw new LimitError(this.name, { permits }, limit)
-    if (sumPermits(claims) + permits > limit) return undefined
-    // These conditions fail if a claim was put or the limit was changed after the read. A release
-    // only frees more permits, so it does not matter.
-    return [
-      compare(this.range).modRevision('<', revision + 1),
-      compare(this.limitKey).modRevision('=', limitRevision),
-    ]
-  }
-
-  /** Reads the semaphore with retries. Returns undefined if the signal aborts. */
-  #readState(signal: AbortSignal): Promise<SemaphoreState | undefined> {
-    return retryUntilSettled(
-      this.client,
-      () => signal.aborted,
-      () => this.read({ signal }),
-      signal,
-    )
-  }
-
-  /**
-   * Stores the limit if there is none. Idempotent.
-   *
-   * @throws {LimitError} if a different limit is stored.
-   */
-  async storeLimit(limit: number, signal: AbortSignal): Promise<void> {
-    const store = () =>
-      this.client
-        .txn()
-        .if(compare(this.limitKey).missing())
-        .then(op.put(this.limitKey, String(limit)))
-        .else(op.get(this.limitKey))
-        .commit({ signal })
-    const outcome = await retryUntilSettled(this.client, () => signal.aborted, store, signal)
-    if (outcome === undefined || outcome.succeeded) return
-    const stored = decodeLimit(outcome.responses[0].kvs[0])
-    if (stored !== limit) throw new LimitError(this.name, { limit }, stored)
+    return admitted.has(caller)
   }
 }
+
+const roomReads = new SharedBatches(
+  async (callers: readonly { readonly keys: SemaphoreKeys; readonly permits: number }[]) => {
+    const { claims, limit } = await callers[0]!.keys.read({})
+    let free = (limit ?? 0) - sumPermits(claims)
+    const admitted = new Set<object>()
+    for (const caller of callers) {
+      if (caller.permits > free) continue
+      free -= caller.permits
+      admitted.add(caller)
+    }
+    return { limit, admitted }
+  },
+)

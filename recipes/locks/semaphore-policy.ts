@@ -17,6 +17,7 @@ import type { Blockers, GrantPolicy } from './grant-policy.js'
 import { createNewestKeysOp, describeKeyInFront, LockQueue, toHolder } from './lock-queue.js'
 import type { SemaphoreKeys } from './semaphore-keys.js'
 import { decodeClaim, decodeLimit, sumPermits } from './semaphore-value.js'
+import type { WaitContext } from './wait-context.js'
 
 /** Number of claims to read while the limit is unknown. */
 const ASSUMED_LIMIT = 100
@@ -49,21 +50,15 @@ export class SemaphorePolicy implements GrantPolicy {
   readonly permits: number
   /** Required limit. Undefined if any limit is accepted. */
   readonly #expected: number | undefined
-  readonly #isSingleJoin: boolean
   /** Last known limit. */
   #limit: number
   #hasFollower = false
 
-  /**
-   * @param once whether to give up, instead of trying again, if a condition for creating the claim
-   *   does not hold.
-   */
-  constructor(keys: SemaphoreKeys, permits: number, expected: number | undefined, once = false) {
+  constructor(keys: SemaphoreKeys, permits: number, expected: number | undefined) {
     this.#keys = keys
     this.permits = permits
     this.#expected = expected
     this.#limit = expected ?? ASSUMED_LIMIT
-    this.#isSingleJoin = once
   }
 
   /** Whether another claim was behind this one when it was granted. */
@@ -73,13 +68,12 @@ export class SemaphorePolicy implements GrantPolicy {
 
   joinConditions(): Compare[] {
     if (this.#expected === undefined) return []
-    return [compare(this.#keys.limitKey).value('=', String(this.#expected))]
+    return [compare(this.#keys.limit.key).value('=', String(this.#expected))]
   }
 
   /** Stores the limit if there is none. @throws {LimitError} if a different limit is stored. */
-  async handleRefusedJoin(signal: AbortSignal): Promise<boolean> {
-    await this.#keys.storeLimit(this.#expected!, signal)
-    return !this.#isSingleJoin
+  async handleRefusedJoin(waiting: WaitContext): Promise<void> {
+    await this.#keys.limit.store(this.#expected!, waiting)
   }
 
   createReadOps(token: number | undefined): Op[] {
@@ -87,7 +81,7 @@ export class SemaphorePolicy implements GrantPolicy {
     const count = this.#limit + 2
     const own = token === undefined ? 2 : 1
     return [
-      op.get(this.#keys.limitKey),
+      op.get(this.#keys.limit.key),
       this.#keys.createOldestClaimsOp(count, token),
       createNewestKeysOp(this.#keys.range, own, token, false),
     ]
@@ -96,9 +90,11 @@ export class SemaphorePolicy implements GrantPolicy {
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined {
     const [limits, oldest, last] = results.map((result) => (result.type === 'get' ? result : null))
     const limitKv = limits?.kvs[0]
-    const limit = decodeLimit(limitKv)
+    // The limit can expire during a long wait.
+    const limit = decodeLimit(limitKv) ?? this.#expected
     if (limit === undefined || this.permits > limit)
       throw new LimitError(this.#keys.name, { permits: this.permits }, limit)
+    if (limitKv !== undefined) this.#keys.limit.keep(limitKv, this.#expected !== undefined)
     const isComplete = oldest!.kvs.length < this.#limit + 2
     const needsMore = !isComplete && limit > this.#limit
     this.#limit = limit
@@ -111,7 +107,7 @@ export class SemaphorePolicy implements GrantPolicy {
     }
     const before = last!.kvs.find(({ createRevision }) => createRevision < token)!
     const isGranted = taken <= limit || decodeClaim(before).granted === true
-    if (!isGranted && before.createRevision > limitKv!.modRevision)
+    if (!isGranted && before.createRevision > (limitKv?.modRevision ?? Number.POSITIVE_INFINITY))
       return {
         watched: [{ keyOrRange: before.key, filters: [] }],
         reason: describeKeyInFront(before),
@@ -135,7 +131,7 @@ export class SemaphorePolicy implements GrantPolicy {
     return {
       watched: [
         { keyOrRange: this.#keys.range, filters: ['noPut'], matters },
-        { keyOrRange: this.#keys.limitKey, filters: [] },
+        { keyOrRange: this.#keys.limit.key, filters: [] },
       ],
       reason: `not enough permits are free (limit ${this.#limit})`,
     }

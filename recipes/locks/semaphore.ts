@@ -33,7 +33,7 @@ import type { WaitOptions } from './wait-context.js'
 export interface SemaphoreOptions {
   /**
    * Total number of permits, from 1 to 10,000. The first client stores it; all others must pass the
-   * same number. Default: the stored limit.
+   * same number. It expires after an hour without use. Default: the stored limit, which then stays.
    */
   readonly limit?: number
   /** Name of the holder, shown to other contenders. Default: the session's owner. */
@@ -68,7 +68,7 @@ export interface PermitParticipant extends Participant {
  * | `acquire`, enough permits are free | 1 |
  * | `acquire`, otherwise | 1, then a watch and 1 more; another per release that frees too few |
  * | `acquire`, first use of a limit | 2 more |
- * | `tryAcquire` | 2; 1 if not enough permits are free |
+ * | `tryAcquire` | 2; 1 if not enough permits are free. Concurrent calls share the first |
  * | `release`, `setLimit`, `limit` | 1 |
  *
  * @example
@@ -144,22 +144,18 @@ export class Semaphore {
    */
   async tryAcquire(options: PermitOptions = {}): Promise<Permit | undefined> {
     const claim = this.#claim(options)
+    const wait = pickWaitOptions(options)
     return this.#sessionRunner.runWithClientTimeout(
-      pickWaitOptions(options),
+      wait,
       this.#label,
-      async (_session, { signal }) => {
-        for (;;) {
-          const freeConditions = await this.#keys.getRoomConditions(
-            claim.permits,
-            this.#expected,
-            signal,
-          )
-          if (freeConditions === undefined) return undefined
-          const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#expected, true)
-          const request = { value: encodeClaim(claim) }
-          const held = await this.#acquirer.tryAcquire(policy, freeConditions, request, { signal })
-          if (held !== undefined) return this.#createPermit(held, policy, claim.owner)
-        }
+      async (_session, waiting) => {
+        if (!(await this.#keys.hasRoom(claim.permits, this.#expected, waiting))) return undefined
+        // If another client was quicker, the claim is deleted again.
+        const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#expected)
+        const request = { value: encodeClaim(claim) }
+        const rest = { signal: waiting.signal, timeoutMs: Number.POSITIVE_INFINITY }
+        const held = await this.#acquirer.tryAcquire(policy, [], request, rest)
+        return held && this.#createPermit(held, policy, claim.owner)
       },
     )
   }
@@ -188,7 +184,7 @@ export class Semaphore {
   async resume(options: WaitOptions = {}): Promise<Permit | undefined> {
     const readClaims = async (signal: AbortSignal) => (await this.#keys.read({ signal })).claims
     const policyOf = (kv: KeyValue) =>
-      new SemaphorePolicy(this.#keys, decodeClaim(kv).permits, undefined)
+      new SemaphorePolicy(this.#keys, decodeClaim(kv).permits, this.#expected)
     const resumed = await this.#sessionRunner.runWithClientTimeout(
       options,
       this.#label,
@@ -203,7 +199,7 @@ export class Semaphore {
    * may be listed as waiting.
    */
   async participants(options: RequestOptions = {}): Promise<PermitParticipant[]> {
-    const { claims, limit = 0 } = await this.#keys.read(options)
+    const { claims, limit = this.#expected ?? 0 } = await this.#keys.read(options)
     let sum = 0
     return claims.map((kv) => {
       const { owner, permits, granted } = decodeClaim(kv)
@@ -222,12 +218,12 @@ export class Semaphore {
   /** Returns the stored limit. Undefined if there is none. */
   async limit(options: RequestOptions = {}): Promise<number | undefined> {
     return decodeLimit(
-      (await this.#sessionRunner.client.kv.get(this.#keys.limitKey, options)) ?? undefined,
+      (await this.#sessionRunner.client.kv.get(this.#keys.limit.key, options)) ?? undefined,
     )
   }
 
   /**
-   * Changes the limit for all clients.
+   * Changes the limit for all clients. It then stays until its key is deleted.
    *
    * A higher limit grants waiting requests at once. A lower one revokes nothing, but blocks new
    * grants until enough permits are released. Requests for more permits than the new limit fail.
@@ -237,7 +233,7 @@ export class Semaphore {
    */
   async setLimit(limit: number, options: RequestOptions = {}): Promise<void> {
     checkPermits(limit, 'limit')
-    await this.#sessionRunner.client.kv.put(this.#keys.limitKey, String(limit), options)
+    await this.#sessionRunner.client.kv.put(this.#keys.limit.key, String(limit), options)
     if (this.#expected !== undefined) this.#expected = limit
   }
 

@@ -21,8 +21,8 @@ export interface ResumedOwnership<L extends GrantPolicy> {
 /**
  * Finds keys for the handles of a session: `<name>/<lease id>`, `<name>/<lease id>-1`, and so on.
  *
- * Each handle has its own place in the queue on the server. The lowest free number is reused, so
- * that its local lock can delete the key if a request that got no response creates it late.
+ * Each handle has its own place in the queue on the server. Low numbers are reused, so
+ * that their local lock can delete the key if a request that got no response creates it late.
  */
 export class Slots {
   readonly #session: Session
@@ -34,15 +34,22 @@ export class Slots {
   }
 
   /**
-   * Returns the first free local lock. Acquire it before the next `await`.
+   * Returns a free local lock. Acquire it before the next `await`.
    *
    * @throws {ConclaveError} `too-many-requests`.
    */
   findFree(): LocalLock {
-    for (let n = 0; n < SLOTS_MAX; n++) {
-      const localLock = this.#session.getLocalLock(n === 0 ? this.#first : `${this.#first}-${n}`)
-      if (!localLock.isLocked) return localLock
+    // Bisects between a slot in use and a free one, so that a burst of callers takes linear time.
+    let [used, free] = [-1, 0]
+    while (free < SLOTS_MAX && this.#isUsed(free)) [used, free] = [free, 2 * free + 1]
+    free = Math.min(free, SLOTS_MAX)
+    while (free - used > 1) {
+      const middle = (used + free) >> 1
+      if (this.#isUsed(middle)) used = middle
+      else free = middle
     }
+    if (free === SLOTS_MAX) for (free = 0; free < SLOTS_MAX && this.#isUsed(free); ) free++
+    if (free < SLOTS_MAX) return this.#getLocalLock(free)
     const text = `More than ${SLOTS_MAX} callers on one session hold or wait for the key ${this.#first}.`
     throw new ConclaveError('too-many-requests', text)
   }
@@ -73,5 +80,15 @@ export class Slots {
       if (held !== undefined) return { held, policy, kv }
     }
     return undefined
+  }
+
+  #getLocalLock(slot: number): LocalLock {
+    return this.#session.getLocalLock(slot === 0 ? this.#first : `${this.#first}-${slot}`)
+  }
+
+  #isUsed(slot: number): boolean {
+    const localLock = this.#getLocalLock(slot)
+    localLock.discardIfUnused()
+    return localLock.isLocked
   }
 }

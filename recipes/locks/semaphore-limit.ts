@@ -1,0 +1,99 @@
+/**
+ * Writes the key `<name>/limit` of a semaphore.
+ *
+ * A limit from the constructor's option expires when the semaphore has been idle for about an hour:
+ * the next caller stores it again. It stays for good once `setLimit()` has changed it, or a client
+ * without the option has relied on it.
+ */
+
+import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
+import { hasCode, LimitError } from '../errors.js'
+import { ExpiringLeases } from '../session/expiring-leases.js'
+import { SharedBatches } from '../shared-batches.js'
+import { decodeLimit } from './semaphore-value.js'
+import type { WaitContext } from './wait-context.js'
+import { retryWhileWaiting } from './wait-for-change.js'
+
+/** How long a limit stays after it was written, in milliseconds. */
+const KEEP_MS = 3_600_000
+/** How long after a client has first seen a lease it moves limits to a new one, in milliseconds. */
+const REFRESH_AFTER_MS = 600_000
+/** Upper bound on the leases whose age a client remembers. */
+const SEEN_LEASES_MAX = 1_000
+
+/** When each client first saw a limit on a lease, on its monotonic clock. */
+const seenLeases = new WeakMap<Keyspace, Map<bigint, number>>()
+/** Concurrent callers share the first one's write. */
+const writes = new SharedBatches(([write]: readonly (() => Promise<number | undefined>)[]) =>
+  write!(),
+)
+
+/** The stored limit of one semaphore. */
+export class SemaphoreLimit {
+  /** Its value is in decimal digits. */
+  readonly key: string
+  readonly #client: Keyspace
+  readonly #name: string
+
+  constructor(client: Keyspace, name: string) {
+    this.key = `${name}/limit`
+    this.#client = client
+    this.#name = name
+  }
+
+  /**
+   * Stores the limit if there is none. Idempotent.
+   *
+   * @throws {LimitError} if a different limit is stored.
+   */
+  async store(limit: number, waiting: WaitContext): Promise<void> {
+    const create = () => this.#put(0, limit, true)
+    const stored = await retryWhileWaiting(waiting, () =>
+      waiting.race(writes.add(this.#client, `store ${this.key}`, create), 0),
+    )
+    if (stored !== limit) throw new LimitError(this.#name, { limit }, stored)
+  }
+
+  /**
+   * Keeps a limit that a caller has just used from expiring, in the background.
+   *
+   * @param canStore whether the caller has the option, and could store the limit again.
+   */
+  keep(kv: KeyValue, canStore: boolean): void {
+    if (kv.lease === 0n || (canStore && this.#ageMs(kv.lease) < REFRESH_AFTER_MS)) return
+    const refresh = () => this.#put(kv.modRevision, decodeLimit(kv)!, canStore)
+    // The user may lack the permission. The next caller tries again.
+    writes.add(this.#client, `keep ${this.key}`, refresh).catch(() => {})
+  }
+
+  /** Puts the limit if the key has this mod revision. Returns the limit that is stored then. */
+  async #put(modRevision: number, limit: number, expires: boolean): Promise<number | undefined> {
+    const leases = ExpiringLeases.forClient(this.#client)
+    for (let isRetry = false; ; isRetry = true) {
+      const lease = expires ? await leases.get(this.key, KEEP_MS) : 0n
+      try {
+        const outcome = await this.#client
+          .txn()
+          .if(compare(this.key).modRevision('=', modRevision))
+          .then(op.put(this.key, String(limit), { lease }))
+          .else(op.get(this.key))
+          .commit()
+        return outcome.succeeded ? limit : decodeLimit(outcome.responses[0].kvs[0])
+      } catch (error) {
+        if (isRetry || !hasCode(error, 'lease-not-found')) throw error
+        leases.reset()
+      }
+    }
+  }
+
+  #ageMs(lease: bigint): number {
+    const nowMs = this.#client.clock.now()
+    const seen = seenLeases.get(this.#client) ?? new Map<bigint, number>()
+    seenLeases.set(this.#client, seen)
+    if (!seen.has(lease)) {
+      if (seen.size >= SEEN_LEASES_MAX) seen.clear()
+      seen.set(lease, nowMs)
+    }
+    return nowMs - seen.get(lease)!
+  }
+}
