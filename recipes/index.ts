@@ -115,10 +115,12 @@ export {
 } from './queue/queue.js'
 export { QueueFullError } from './queue/queue-full.js'
 export type { RetryOptions as QueueRetryOptions } from './queue/retry-rule.js'
+export type { RateLimit } from './rate-limiter/rate.js'
 export {
   type AcquireOptions,
   RateLimiter,
   type RateLimiterOptions,
+  type RateLimitResult,
 } from './rate-limiter/rate-limiter.js'
 export { type BalancerOptions, Picked, type PickOptions } from './registry/balancer.js'
 export type { EjectionOptions } from './registry/ejection.js'

@@ -156,6 +156,8 @@ function callsOn(
     RateLimiter: (o) => new recipes.RateLimiter(client, 'l', o),
     'RateLimiter.acquire': (o) => limiter.acquire(o),
     'RateLimiter.tryAcquire': (o) => limiter.tryAcquire(o),
+    'RateLimiter.take': (o) => limiter.take(o),
+    'RateLimiter.setLimit': (o) => limiter.setLimit({ limit: 1, intervalMs: 1 }, o),
     'RateLimiter.available': (o) => limiter.available(o),
     'RateLimiter.reset': (o) => limiter.reset(o),
     checkAll: (o) => recipes.checkAll(service, async () => {}, o),

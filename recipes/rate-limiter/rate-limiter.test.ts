@@ -126,14 +126,127 @@ describe('a rate limiter', () => {
     expect(await countGranted(blocks, 30)).toBe(10)
   })
 
-  test('can be reset, and then be used with a different limit', async () => {
+  test('is full again after a reset', async () => {
     await countGranted(limiter, 10)
-    const other = new RateLimiter(worker.client, 'r', { limit: 5, intervalMs: 1_000 })
-    const mismatch = await sim.failure(other.tryAcquire())
-    expect(mismatch).toMatchObject({ code: 'failed-precondition' })
-    expect(mismatch.message).toMatch(/limit 10/)
     await sim.settle(limiter.reset())
-    expect(await countGranted(other, 10)).toBe(5)
+    expect(await countGranted(limiter, 15)).toBe(10)
+  })
+
+  test('says how many permits are left, and when a refused call will succeed', async () => {
+    expect(await sim.settle(limiter.take({ permits: 8 }))).toEqual({
+      granted: true,
+      remaining: 2,
+      retryAfterMs: 0,
+    })
+    const { granted, remaining, retryAfterMs } = await sim.settle(limiter.take({ permits: 7 }))
+    expect([granted, remaining]).toEqual([false, 2])
+    await sim.run(retryAfterMs - 100)
+    expect(await sim.settle(limiter.tryAcquire({ permits: 7 }))).toBe(false)
+    await sim.run(100)
+    expect(await sim.settle(limiter.tryAcquire({ permits: 7 }))).toBe(true)
+  })
+
+  test('does not refuse a call because another one is waiting for the cluster', async () => {
+    const results = await sim.settle(Promise.all([limiter.acquire(), limiter.tryAcquire()]))
+    expect(results[1]).toBe(true)
+  })
+})
+
+describe('a burst of calls in one process', () => {
+  const hourly = { limit: 1_500, intervalMs: 3_600_000_000 }
+
+  test.each([
+    ['one object', 1, 1],
+    ['an object for each call', 2_000, 1],
+    ['one object with blocks', 1, 100],
+  ])('on %s gets exactly the permits in a few requests', async (_name, objects, blockSize) => {
+    const limiters = Array.from(
+      { length: objects },
+      () => new RateLimiter(worker.client, 'burst', { ...hourly, blockSize }),
+    )
+    const calls = Array.from({ length: 2_000 }, (_, i) => limiters[i % objects]!.tryAcquire())
+    const results = await sim.settle(Promise.all(calls))
+    expect(results.lastIndexOf(true)).toBe(1_499)
+    expect(results.indexOf(false)).toBe(1_500)
+    expect(txns()).toBeLessThanOrEqual(6)
+  })
+
+  test('takes no permit for a call that has been aborted', async () => {
+    const controller = new AbortController()
+    const aborted = limiter.tryAcquire({ permits: 10, signal: controller.signal })
+    controller.abort()
+    expect(await sim.failure(aborted)).toMatchObject({ code: 'cancelled' })
+    expect(await countGranted(limiter, 15)).toBe(10)
+  })
+})
+
+describe('the key of a bucket', () => {
+  test.each([200, 5_000, 70_000])(
+    'stays for the %d ms in which it refills, and then expires',
+    async (intervalMs) => {
+      const visit = (name: string) =>
+        new RateLimiter(worker.client, name, { limit: 1, intervalMs }).tryAcquire()
+      await sim.settle(visit('early'))
+      // The latest moment at which a key can still get the first key's lease.
+      await sim.run(Math.max(3_900, intervalMs / 2.2))
+      await sim.settle(visit('late'))
+      await sim.run(intervalMs)
+      expect(await sim.keys()).toContain('late/bucket')
+      await sim.run(Math.max(12_000, 1.5 * intervalMs))
+      expect(await sim.keys()).toEqual([])
+    },
+  )
+
+  test('shares its lease with those of other names', async () => {
+    const visits = Array.from({ length: 1_500 }, (_, i) =>
+      new RateLimiter(worker.client, `visitors/${i}`, PER_SECOND).tryAcquire(),
+    )
+    expect(await sim.settle(Promise.all(visits))).not.toContain(false)
+    expect(worker.calls.get('LeaseGrant')).toBe(2)
+  })
+
+  test('gets a new lease if an operator has revoked the old one', async () => {
+    await countGranted(limiter, 1)
+    const { lease } = (await sim.settle(worker.client.kv.get('r/bucket')))!
+    await sim.settle(worker.client.lease.revoke(lease))
+    expect(await countGranted(limiter, 1)).toBe(1)
+  })
+})
+
+describe('a change of the rate', () => {
+  test('in a deployment fails neither version, and grants no more than the higher rate', async () => {
+    const next = new RateLimiter(sim.worker('b').client, 'r', { limit: 20, intervalMs: 1_000 })
+    expect([await countGranted(limiter, 5), await countGranted(next, 10)]).toEqual([5, 5])
+    const both = await sim.settle(Promise.all([limiter, next].map((one) => acquireFor(one, 5_000))))
+    expect(both[0]! + both[1]!).toBeLessThanOrEqual(101)
+    expect(await sim.settle(acquireFor(next, 5_000))).toBeGreaterThan(95)
+  })
+
+  test('by setLimit applies to all processes, outlasts idle times, and ends with reset', async () => {
+    const other = new RateLimiter(sim.worker('b').client, 'r', PER_SECOND)
+    await countGranted(other, 1)
+    await sim.settle(limiter.setLimit({ limit: 3, intervalMs: 60_000 }))
+    expect(await countGranted(other, 10)).toBe(3)
+    expect(other.limit).toBe(3)
+    await sim.run(300_000)
+    expect(await countGranted(other, 10)).toBe(3)
+    await sim.settle(limiter.reset())
+    expect(await countGranted(other, 15)).toBe(10)
+  })
+
+  test('by setLimit reaches a call that is waiting', async () => {
+    const slow = new RateLimiter(sim.worker('b').client, 'r', { limit: 1, intervalMs: 3_600_000 })
+    await countGranted(slow, 1)
+    const waiting = slow.acquire({ timeoutMs: 3_000 })
+    await sim.settle(slow.setLimit(PER_SECOND))
+    await expect(sim.settle(waiting)).resolves.toBeUndefined()
+  })
+
+  test('to a burst below the permits of a call rejects that call', async () => {
+    await sim.settle(
+      new RateLimiter(worker.client, 'r', PER_SECOND).setLimit({ limit: 2, intervalMs: 1_000 }),
+    )
+    expect((await sim.failure(limiter.take({ permits: 5 }))).code).toBe('invalid-argument')
   })
 })
 
@@ -221,6 +334,19 @@ describe('invalid arguments and failures', () => {
     const next = small.acquire({ signal: controller.signal })
     controller.abort('enough')
     expect(await sim.failure(next)).toMatchObject({ code: 'cancelled', cause: 'enough' })
+  })
+
+  test('a timeout tells used-up permits from a cluster that is down', async () => {
+    const slow = new RateLimiter(worker.client, 's', { limit: 1, intervalMs: 3_600_000 })
+    await countGranted(slow, 1)
+    expect(await sim.failure(slow.acquire({ timeoutMs: 500 }))).toMatchObject({
+      timeoutReason: 'busy',
+    })
+    sim.cut(worker)
+    expect(await sim.failure(slow.acquire({ timeoutMs: 3_000 }))).toMatchObject({
+      timeoutReason: 'unavailable',
+    })
+    expect(await sim.failure(slow.tryAcquire())).toMatchObject({ transient: true })
   })
 
   test('the limit can be less than one', async () => {

@@ -1,44 +1,23 @@
-/**
- * Distributed rate limiter: one token bucket that all processes share.
- *
- * The key `<name>/bucket` holds the number of tokens left and the time at which they were counted.
- * A client adds the tokens that have accrued since, takes what it needs, and writes the rest back
- * if the key is unchanged. One such update serves all waiting calls on a {@link RateLimiter}
- * object, in order. If the response to an update is lost, the tokens that it may have taken are not
- * granted to anyone, so a lost response never causes extra permits.
- */
+/** Distributed rate limiter: one token bucket that all processes share. */
 
-import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
-import {
-  checkOptionNames,
-  describeValue,
-  invalidArgument,
-  type Known,
-} from '../../client/internal.js'
+import type { Keyspace, RequestOptions } from '../../client/index.js'
+import { checkOptionNames, type Known } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient, checkObject } from '../checks/values.js'
-import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
-import { WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { type WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { runOperation } from '../operation.js'
 import { pause } from '../retry/pause.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { msPerToken, type RateLimit, resolveRate } from './rate.js'
 import { RequestQueue } from './request-queue.js'
+import { type Demand, TokenBucket } from './token-bucket.js'
 
 /**
- * Options for a {@link RateLimiter}. All processes that use the same name must agree on `limit`,
- * `intervalMs` and `burst`.
+ * Options for a {@link RateLimiter}. If processes use the same name with different rates, as during
+ * a deployment, each applies its own rate to the shared bucket.
  */
-export interface RateLimiterOptions {
-  /** Number of permits granted per `intervalMs`. A positive number. */
-  readonly limit: number
-  /** Time in which `limit` permits are granted, in milliseconds. A positive number. */
-  readonly intervalMs: number
-  /**
-   * Capacity of the bucket: the number of permits that can be granted at once after an idle period.
-   * At least 1. Default: `limit`, or 1 if `limit` is less.
-   */
-  readonly burst?: number
+export interface RateLimiterOptions extends RateLimit {
   /**
    * Number of tokens to take from the bucket at a time. Later calls use the tokens that are left
    * over, without a request to the cluster. From 1 to `burst`. Default: 1.
@@ -48,11 +27,10 @@ export interface RateLimiterOptions {
   readonly waitersMax?: number
 }
 
-/** Names of the {@link RateLimiterOptions}. */
+/** Names of the {@link RateLimit}, and of the {@link RateLimiterOptions}. */
+const RATE_NAMES: Known<keyof RateLimit> = { limit: true, intervalMs: true, burst: true }
 const OPTION_NAMES: Known<keyof RateLimiterOptions> = {
-  limit: true,
-  intervalMs: true,
-  burst: true,
+  ...RATE_NAMES,
   blockSize: true,
   waitersMax: true,
 }
@@ -66,14 +44,16 @@ export interface AcquireOptions extends WaitOptions {
 /** Names of the {@link AcquireOptions}. */
 const ACQUIRE_NAMES: Known<keyof AcquireOptions> = { permits: true, signal: true, timeoutMs: true }
 
-/** Value of the key, as JSON. */
-interface Bucket {
-  readonly tokens: number
-  /** Time when `tokens` was computed, in milliseconds since 1970. Invariant: never decreases. */
-  readonly atMs: number
-  readonly limit: number
-  readonly intervalMs: number
-  readonly burst: number
+/** The answer of {@link RateLimiter.take}. */
+export interface RateLimitResult {
+  readonly granted: boolean
+  /** Number of permits that were left afterwards. */
+  readonly remaining: number
+  /**
+   * Time until the permits have accrued, unless others take them first, in whole milliseconds. 0 if
+   * they were granted.
+   */
+  readonly retryAfterMs: number
 }
 
 const WAITERS_MAX = 10_000
@@ -87,7 +67,7 @@ const POLL_INTERVAL_MS_MAX = 1_000
  * In any period, all processes together are granted at most `burst` permits plus `limit` per
  * `intervalMs`. A process whose wall clock is `j` ms ahead adds `j * limit / intervalMs` permits
  * once, but at most `burst`. Each process may add up to `blockSize - 1` permits. There is no
- * `close()`, since the object holds no resources.
+ * `close()`, since the object holds no resources, and the key of an idle bucket expires.
  *
  * @example
  * const mails = new RateLimiter(client, 'mails', { limit: 100, intervalMs: 60_000 })
@@ -96,19 +76,20 @@ const POLL_INTERVAL_MS_MAX = 1_000
 export class RateLimiter {
   readonly client: Keyspace
   readonly name: string
-  readonly limit: number
-  readonly intervalMs: number
-  readonly burst: number
   readonly #label: string
-  readonly #bucket: AtomicValue
+  readonly #bucket: TokenBucket
   readonly #blockSize: number
   readonly #requests: RequestQueue<number, void>
   /** Tokens that were taken from the bucket but not granted yet. Invariant: not negative. */
   #spareTokens = 0
+  /** Tokens that the bucket had left after this object's last request. */
+  #bucketTokens = 0
+  /** Settles when the block that a `take` call has asked for has arrived. */
+  #pendingBlock: Promise<unknown> | undefined
   /** Time when tokens were last taken or granted, on the monotonic clock. */
   #usedAtMs = Number.NEGATIVE_INFINITY
   #isServing = false
-  /** Whether the bucket had too few tokens when it was last read. */
+  /** Whether the bucket had too few tokens for the waiting calls when it was last read. */
   #isExhausted = false
 
   /**
@@ -120,26 +101,35 @@ export class RateLimiter {
     checkName(name)
     checkObject(options, 'options', '{ limit: 100, intervalMs: 60_000 }')
     checkOptionNames(options, OPTION_NAMES)
-    const { limit, intervalMs, waitersMax = WAITERS_MAX } = options
-    checkRate(limit, 'limit')
-    checkRate(intervalMs, 'intervalMs')
-    const { burst = Math.max(1, Math.floor(limit)), blockSize = 1 } = options
-    checkInteger(burst, 'burst', 1)
-    checkInteger(blockSize, 'blockSize', 1, burst)
+    const rate = resolveRate(options)
+    const { blockSize = 1, waitersMax = WAITERS_MAX } = options
+    checkInteger(blockSize, 'blockSize', 1, rate.burst)
     checkInteger(waitersMax, 'waitersMax', 1)
     this.client = client
     this.name = name
-    this.limit = limit
-    this.intervalMs = intervalMs
-    this.burst = burst
     this.#label = `The rate limiter '${name}'`
-    this.#bucket = new AtomicValue(client, `${name}/bucket`, this.#label)
+    this.#bucket = new TokenBucket(client, `${name}/bucket`, this.#label, rate)
     this.#blockSize = blockSize
     this.#requests = new RequestQueue(client, this.#label, {
       sizeMax: waitersMax,
-      label: `a permit from the rate limiter '${name}'`,
+      label: this.#permitLabel,
       getObstacle: () => (this.#isExhausted ? 'its permits are used up' : undefined),
     })
+  }
+
+  /** The option, or the value from {@link setLimit} once this object has seen it. */
+  get limit(): number {
+    return this.#bucket.rate.limit
+  }
+
+  /** The option, or the value from {@link setLimit} once this object has seen it. */
+  get intervalMs(): number {
+    return this.#bucket.rate.intervalMs
+  }
+
+  /** The option, or the value from {@link setLimit} once this object has seen it. */
+  get burst(): number {
+    return this.#bucket.rate.burst
   }
 
   /**
@@ -147,13 +137,10 @@ export class RateLimiter {
    * does not respond.
    *
    * @throws {ConclaveError} `too-many-requests`: `waitersMax` calls are waiting;
-   *   `failed-precondition`: another process uses this name with different options; `cancelled`,
-   *   `deadline-exceeded`, ….
+   *   `invalid-argument`: more permits than `burst`; `cancelled`, `deadline-exceeded`, ….
    */
   async acquire(options: AcquireOptions = {}): Promise<void> {
-    checkOptionNames(options, ACQUIRE_NAMES)
-    const { permits = 1, ...wait } = options
-    checkInteger(permits, 'permits', 1, this.burst)
+    const { permits, wait } = this.#readOptions(options)
     const granted = this.#requests.enqueue(permits, wait)
     if (!this.#isServing) void this.#serve()
     return granted
@@ -161,44 +148,114 @@ export class RateLimiter {
 
   /**
    * Acquires permits if they are available now. Returns false if they are not, or if an `acquire`
-   * call on this object is waiting.
-   *
-   * @throws {ConclaveError} same as {@link acquire}; `outcome-unknown`: tokens may be lost.
+   * call on this object is waiting for them to accrue. Throws the same errors as {@link take}.
    */
   async tryAcquire(options: AcquireOptions = {}): Promise<boolean> {
-    checkOptionNames(options, ACQUIRE_NAMES)
-    const { permits = 1, ...wait } = options
-    checkInteger(permits, 'permits', 1, this.burst)
-    if (this.#requests.size > 0) return false
-    this.#dropStaleTokens()
-    const info = { label: `a permit from the rate limiter '${this.name}'` }
-    return runOperation(this.client, info, wait, async (waiting) => {
-      waiting.throwIfEnded()
-      if (this.#spareTokens < permits)
-        await this.#takeTokens(permits, Math.max(permits, this.#blockSize), waiting)
-      if (this.#spareTokens < permits) return false
-      this.#spend(permits)
-      return true
-    })
+    return (await this.take(options)).granted
+  }
+
+  /**
+   * Like {@link tryAcquire}, but also says how many permits are left and when to try again.
+   *
+   * @throws {ConclaveError} `outcome-unknown`: tokens may be lost; `invalid-argument`: more permits
+   *   than `burst`; `cancelled`, `deadline-exceeded`, `unavailable`, ….
+   */
+  async take(options: AcquireOptions = {}): Promise<RateLimitResult> {
+    const { permits, wait } = this.#readOptions(options)
+    const info = { label: this.#permitLabel }
+    return runOperation(this.client, info, withClientTimeout(this.client, wait), (waiting) =>
+      waiting.race(this.#take(permits, waiting), 0),
+    )
   }
 
   /** Returns the number of permits in the bucket, rounded down. */
   async available(options: RequestOptions = {}): Promise<number> {
-    return Math.floor(this.#refillBucket(await this.#bucket.read(options)).tokens)
+    return Math.floor(await this.#bucket.count(options))
   }
 
-  /** Deletes the bucket. The next call creates a full one, and may use other options. */
+  /**
+   * Changes the rate for all processes, whatever their options, until {@link reset}. Permits that
+   * have been used stay used.
+   *
+   * @throws {ConclaveError} `invalid-argument`, `outcome-unknown`, `deadline-exceeded`, ….
+   */
+  async setLimit(rate: RateLimit, options: WaitOptions = {}): Promise<void> {
+    checkObject(rate, 'rate', '{ limit: 100, intervalMs: 60_000 }')
+    checkOptionNames(rate, RATE_NAMES)
+    const override = resolveRate(rate)
+    const info = { label: this.#label }
+    await runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
+      this.#bucket.setOverride(override, waiting),
+    )
+  }
+
+  /** Deletes the bucket and the rate from {@link setLimit}. The next call finds a full bucket. */
   async reset(options: RequestOptions = {}): Promise<void> {
-    await this.client.kv.delete(this.#bucket.key, options)
+    await this.#bucket.reset(options)
+  }
+
+  get #permitLabel(): string {
+    return `a permit from the rate limiter '${this.name}'`
+  }
+
+  #readOptions(options: AcquireOptions): { permits: number; wait: WaitOptions } {
+    checkOptionNames(options, ACQUIRE_NAMES)
+    const { permits = 1, ...wait } = options
+    checkInteger(permits, 'permits', 1, this.burst)
+    return { permits, wait }
+  }
+
+  async #take(permits: number, waiting: WaitContext): Promise<RateLimitResult> {
+    waiting.throwIfEnded()
+    if (this.#isExhausted && this.#requests.size > 0)
+      return this.#createRefusal(this.#requests.size + permits)
+    this.#dropStaleTokens()
+    // Concurrent calls that each took a block would empty the bucket.
+    const mayTakeBlock = this.#pendingBlock === undefined
+    if (!mayTakeBlock && this.#spareTokens < permits) await this.#pendingBlock
+    waiting.throwIfEnded()
+    if (this.#spareTokens >= permits) this.#spend(permits)
+    else if (!(await this.#takeMissing(permits, mayTakeBlock, waiting))) {
+      waiting.throwIfEnded()
+      // The bucket may have shown a lower burst.
+      checkInteger(permits, 'permits', 1, this.burst)
+      return this.#createRefusal(permits)
+    }
+    return { granted: true, remaining: Math.floor(this.#knownTokens), retryAfterMs: 0 }
+  }
+
+  /** Spends the spare tokens and takes the rest from the bucket. Returns whether it had enough. */
+  #takeMissing(permits: number, mayTakeBlock: boolean, waiting: WaitContext): Promise<boolean> {
+    const reserved = this.#spareTokens
+    this.#spareTokens = 0
+    const min = permits - reserved
+    const max = mayTakeBlock ? Math.max(min, this.#blockSize) : min
+    const taking = this.#takeTokens({ min, max, isAbandoned: () => waiting.hasEnded }).then(
+      (taken) => {
+        this.#spareTokens += taken === 0 ? reserved : taken - min
+        return taken > 0
+      },
+    )
+    if (max > min) {
+      const clear = () => {
+        this.#pendingBlock = undefined
+      }
+      this.#pendingBlock = taking.then(clear, clear)
+    }
+    return taking
+  }
+
+  #createRefusal(permits: number): RateLimitResult {
+    const retryAfterMs = Math.max(1, Math.ceil(this.#computeWaitMs(permits)))
+    return { granted: false, remaining: Math.floor(this.#knownTokens), retryAfterMs }
   }
 
   async #serve(): Promise<void> {
     this.#isServing = true
     this.#dropStaleTokens()
-    const waiting = new WaitContext(this.client, {}, this.#label)
     try {
       for (let next = this.#requests.first; next !== undefined; next = this.#requests.first) {
-        if (this.#spareTokens < next.request) await this.#waitForTokens(next.request, waiting)
+        if (this.#spareTokens < next.request) await this.#waitForTokens(next.request)
         else {
           this.#spend(next.request)
           next.grant()
@@ -207,85 +264,43 @@ export class RateLimiter {
     } catch (error) {
       this.#requests.rejectAll(error)
     } finally {
-      waiting.close()
       this.#isServing = false
+      this.#isExhausted = false
     }
   }
 
   /** Takes the tokens that waiting calls need. Pauses if there are too few for the first call. */
-  async #waitForTokens(firstPermits: number, waiting: WaitContext): Promise<void> {
-    const shouldStop = () => this.#requests.size === 0
-    const waitMs = await retryUntilSettled(this.client, shouldStop, () => {
+  async #waitForTokens(firstPermits: number): Promise<void> {
+    const isAbandoned = () => this.#requests.size === 0
+    const taken = await retryUntilSettled(this.client, isAbandoned, () => {
       const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
-      const needed = Math.min(this.burst, Math.max(requested, this.#blockSize)) - this.#spareTokens
-      return this.#takeTokens(1, Math.max(needed, firstPermits - this.#spareTokens), waiting)
+      const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize))
+      const max = Math.max(wanted, firstPermits) - this.#spareTokens
+      return this.#takeTokens({ min: 1, max: Math.max(1, max), isAbandoned })
     })
-    this.#isExhausted = waitMs !== undefined && this.#spareTokens < firstPermits
-    if (waitMs === undefined || !this.#isExhausted) return
-    const jitter = 1 + this.client.random.next() / 10
-    const missing = firstPermits - this.#spareTokens - 1
-    const pollMs = (waitMs + missing * this.#msPerToken) * jitter
+    if (taken === undefined) return
+    this.#spareTokens += taken
+    this.#isExhausted = this.#spareTokens < firstPermits
+    if (!this.#isExhausted || isAbandoned()) return
+    const pollMs = this.#computeWaitMs(firstPermits) * (1 + this.client.random.next() / 10)
     await pause(this.client, Math.min(POLL_INTERVAL_MS_MAX, Math.max(POLL_INTERVAL_MS_MIN, pollMs)))
   }
 
-  /**
-   * Takes from `min` to `max` tokens out of the bucket, or none if it has fewer than `min`.
-   *
-   * @returns milliseconds until the next token accrues.
-   */
-  async #takeTokens(min: number, max: number, waiting: WaitContext): Promise<number> {
-    let taken = 0
-    let left = 0
-    await this.#bucket.update((state) => {
-      const bucket = this.#refillBucket(state)
-      taken = Math.min(Math.floor(bucket.tokens), max)
-      left = bucket.tokens - taken
-      if (taken >= min) return JSON.stringify({ ...bucket, tokens: left })
-      taken = 0
-      return undefined
-    }, waiting)
-    this.#spareTokens += taken
+  /** Returns how many tokens it has taken from the bucket. */
+  async #takeTokens(demand: Demand): Promise<number> {
+    const { taken, left } = await this.#bucket.take(demand)
+    this.#bucketTokens = left
     if (taken > 0) this.#usedAtMs = this.client.clock.now()
-    return (1 - (left % 1)) * this.#msPerToken
+    return taken
   }
 
-  /**
-   * Adds the tokens that have accrued since the bucket was written.
-   *
-   * The elapsed time is the greater of two measurements: by the wall clock since `atMs`, and by the
-   * monotonic clock since this client first saw this state, which never exceeds the true time. A
-   * wall clock that is behind therefore does not stop the refill. One that is ahead refills early
-   * only once, because `atMs` never decreases.
-   */
-  #refillBucket(state: AtomicValueState): Bucket {
-    const { limit, intervalMs, burst } = this
-    const { clock } = this.client
-    const wallMs = clock.wall()
-    if (state.text === undefined) return { tokens: burst, atMs: wallMs, limit, intervalMs, burst }
-    const bucket = this.#parseBucket(state.text)
-    const elapsedMs = Math.max(0, wallMs - bucket.atMs, clock.now() - state.receivedAtMs)
-    const tokens = Math.min(burst, bucket.tokens + elapsedMs / this.#msPerToken)
-    return { ...bucket, tokens, atMs: bucket.atMs + elapsedMs }
+  get #knownTokens(): number {
+    return this.#spareTokens + this.#bucketTokens
   }
 
-  #parseBucket(text: string): Bucket {
-    const bucket = parseBucket(text)
-    if (bucket === undefined)
-      throw new ConclaveError(
-        'invalid-value',
-        `${this.#label} cannot read its key '${this.#bucket.key}': the value is not a token bucket. Delete the key, or choose another name.`,
-      )
-    const { limit, intervalMs, burst } = bucket
-    if (limit === this.limit && intervalMs === this.intervalMs && burst === this.burst)
-      return bucket
-    throw new ConclaveError(
-      'failed-precondition',
-      `${this.#label} exists with limit ${limit}, intervalMs ${intervalMs} and burst ${burst}. Use the same options, or call reset().`,
-    )
-  }
-
-  get #msPerToken(): number {
-    return this.intervalMs / this.limit
+  /** Returns the time until this many permits have accrued, in milliseconds. */
+  #computeWaitMs(permits: number): number {
+    return (permits - this.#knownTokens) * msPerToken(this.#bucket.rate)
   }
 
   #spend(permits: number): void {
@@ -300,21 +315,4 @@ export class RateLimiter {
   #dropStaleTokens(): void {
     if (this.client.clock.now() - this.#usedAtMs > this.intervalMs) this.#spareTokens = 0
   }
-}
-
-function parseBucket(text: string): Bucket | undefined {
-  try {
-    const bucket = JSON.parse(text) as Bucket
-    const numbers = [bucket.tokens, bucket.atMs, bucket.limit, bucket.intervalMs, bucket.burst]
-    return numbers.every(Number.isFinite) && bucket.tokens >= 0 ? bucket : undefined
-  } catch {
-    return undefined
-  }
-}
-
-function checkRate(value: number, name: string): void {
-  if (!(Number.isFinite(value) && value > 0))
-    throw invalidArgument(
-      `${name} must be a finite number greater than 0, not ${describeValue(value)}.`,
-    )
 }

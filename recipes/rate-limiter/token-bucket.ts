@@ -1,0 +1,183 @@
+/**
+ * The key `<name>/bucket`, which holds the number of tokens left and the time of that count.
+ *
+ * A client adds the tokens that have accrued since, takes what it needs, and writes the rest back
+ * if the key is unchanged. One such update serves all concurrent calls on one client. A full bucket
+ * equals a missing one, so the key expires once the bucket must have refilled.
+ */
+
+import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
+import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
+import { hasCode } from '../errors.js'
+import { WaitContext } from '../locks/wait-context.js'
+import { ExpiringLeases } from '../session/expiring-leases.js'
+import { SharedBatches } from '../shared-batches.js'
+import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
+
+/** A request for tokens. */
+export interface Demand {
+  /** It takes no tokens if fewer than this are left. */
+  readonly min: number
+  /** It takes this many if they are left. */
+  readonly max: number
+  /** Whether the caller has stopped waiting. It then takes no tokens. */
+  isAbandoned(): boolean
+}
+
+/** The answer to a {@link Demand}. */
+export interface Supply {
+  readonly taken: number
+  /** Tokens left after this demand and the earlier ones, including a fraction. */
+  readonly left: number
+}
+
+interface Request {
+  readonly bucket: TokenBucket
+  readonly demand: Demand
+}
+
+/**
+ * Minimum life of a bucket that was created with another rate, in milliseconds. The processes of
+ * the other version must not find it re-created with this one's rate during a deployment.
+ */
+const OTHER_RATE_KEEP_MS = 3_600_000
+/** Upper bound on leases that the server may report missing during one update. */
+const LOST_LEASES_MAX = 3
+
+/** Reads and changes the bucket of one rate limiter. */
+export class TokenBucket {
+  static readonly #batches = new SharedBatches((requests: readonly Request[]) =>
+    requests[0]!.bucket.#serve(requests),
+  )
+  /** The rate in effect when the bucket was last read. */
+  rate: Rate
+  readonly #client: Keyspace
+  readonly #label: string
+  readonly #ownRate: Rate
+  readonly #value: AtomicValue
+
+  /** @param label subject of error messages, such as "The rate limiter 'a'". */
+  constructor(client: Keyspace, key: string, label: string, rate: Rate) {
+    this.rate = rate
+    this.#client = client
+    this.#label = label
+    this.#ownRate = rate
+    this.#value = new AtomicValue(client, key, label)
+  }
+
+  /** Returns the number of tokens, including a fraction. */
+  async count(options: RequestOptions): Promise<number> {
+    return this.#refill(await this.#value.read(options)).tokens
+  }
+
+  /** Deletes the key. */
+  async reset(options: RequestOptions): Promise<void> {
+    await this.#client.kv.delete(this.#value.key, options)
+    this.rate = this.#ownRate
+  }
+
+  /** Stores a rate for all processes. The key then does not expire. */
+  async setOverride(override: Rate, waiting: WaitContext): Promise<void> {
+    await this.#value.update((state) => {
+      const bucket = this.#refill(state)
+      // An idle bucket is full at any rate.
+      const isFull = bucket.tokens === this.rate.burst
+      const tokens = isFull ? override.burst : Math.min(bucket.tokens, override.burst)
+      return JSON.stringify({ ...bucket, tokens, override })
+    }, waiting)
+    this.rate = override
+  }
+
+  /**
+   * Takes tokens. If the response to the update is lost, this fails, and the tokens that it may
+   * have taken are granted to no caller.
+   */
+  async take(demand: Demand): Promise<Supply> {
+    const { limit, intervalMs, burst } = this.#ownRate
+    const batchKey = `${limit} ${intervalMs} ${burst} ${this.#value.key}`
+    const request = { bucket: this, demand }
+    return (await TokenBucket.#batches.add(this.#client, batchKey, request)).get(request)!
+  }
+
+  async #serve(requests: readonly Request[]): Promise<Map<Request, Supply>> {
+    const supplies = new Map<Request, Supply>()
+    await this.#update((tokens) => {
+      let left = tokens
+      for (const request of requests) {
+        const { min, max, isAbandoned } = request.demand
+        const taken = left < min || isAbandoned() ? 0 : Math.min(Math.floor(left), max)
+        left -= taken
+        supplies.set(request, { taken, left })
+        request.bucket.rate = this.rate
+      }
+      return left
+    })
+    return supplies
+  }
+
+  /** @param spend returns the tokens that are left. May be called several times. */
+  async #update(spend: (tokens: number) => number): Promise<void> {
+    const { key } = this.#value
+    const leases = ExpiringLeases.forClient(this.#client)
+    const waiting = new WaitContext(this.#client, {}, this.#label)
+    for (let lostLeases = 0; ; ) {
+      let missingLeaseMs: number | undefined
+      try {
+        await this.#value.update((state) => {
+          const bucket = this.#refill(state)
+          const tokens = spend(bucket.tokens)
+          missingLeaseMs = undefined
+          if (tokens === bucket.tokens) return undefined
+          const keepMs = this.#computeKeepMs(bucket)
+          const lease = leases.find(key, keepMs)
+          if (lease !== undefined) return { text: JSON.stringify({ ...bucket, tokens }), lease }
+          missingLeaseMs = keepMs
+          return undefined
+        }, waiting)
+        if (missingLeaseMs === undefined) return
+        await leases.get(key, missingLeaseMs)
+      } catch (error) {
+        if (!hasCode(error, 'lease-not-found') || ++lostLeases > LOST_LEASES_MAX) throw error
+        leases.reset()
+      }
+    }
+  }
+
+  /** Returns how long the key must stay after a write, in milliseconds. */
+  #computeKeepMs(bucket: Bucket): number {
+    if (bucket.override !== undefined) return Number.POSITIVE_INFINITY
+    const own = this.#ownRate
+    const refillMs = Math.max(...[own, bucket].map((rate) => rate.burst * msPerToken(rate)))
+    const isSame =
+      own.limit === bucket.limit &&
+      own.intervalMs === bucket.intervalMs &&
+      own.burst === bucket.burst
+    return isSame ? refillMs : Math.max(refillMs, OTHER_RATE_KEEP_MS)
+  }
+
+  /**
+   * Adds the tokens that have accrued since the bucket was written.
+   *
+   * The elapsed time is the greater of two measurements: by the wall clock since `atMs`, and by the
+   * monotonic clock since this client first saw this state, which never exceeds the true time. A
+   * wall clock that is behind therefore does not stop the refill. One that is ahead refills early
+   * only once, because `atMs` never decreases.
+   */
+  #refill({ text, receivedAtMs }: AtomicValueState): Bucket {
+    const { clock } = this.#client
+    const wallMs = clock.wall()
+    const own = this.#ownRate
+    const bucket: Bucket | undefined =
+      text === undefined ? { tokens: own.burst, atMs: wallMs, ...own } : parseBucket(text)
+    if (bucket === undefined)
+      throw new ConclaveError(
+        'invalid-value',
+        `${this.#label} cannot read its key '${this.#value.key}': the value is not a token bucket. Delete the key, or choose another name.`,
+      )
+    this.rate = bucket.override ?? own
+    if (text === undefined) return bucket
+    const elapsedMs = Math.max(0, wallMs - bucket.atMs, clock.now() - receivedAtMs)
+    const tokens = Math.min(this.rate.burst, bucket.tokens + elapsedMs / msPerToken(this.rate))
+    return { ...bucket, tokens, atMs: bucket.atMs + elapsedMs }
+  }
+}
