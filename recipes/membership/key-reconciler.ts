@@ -148,12 +148,11 @@ export class KeyReconciler {
    *   session source or the client is closed; or another error if the deletion fails.
    */
   async run(): Promise<void> {
-    const onReset = () => this.#resetKeyState()
-    this.#client.on?.('store-reset', onReset)
+    const removeResetListener = onStoreReset(this.#client, () => this.#resetKeyState())
     try {
       await this.#run()
     } finally {
-      this.#client.off?.('store-reset', onReset)
+      removeResetListener()
       this.#allowRevocation()
     }
   }
@@ -388,6 +387,30 @@ export class KeyReconciler {
       })
     this.#resolveWake = undefined
     this.#isWoken = false
+  }
+}
+
+/** The listeners for `store-reset` on a client, and the one listener that calls them. */
+const resetListeners = new WeakMap<Keyspace, { all: Set<() => void>; notify: () => void }>()
+
+/**
+ * Adds a listener for `store-reset`, and returns a function that removes it. All keys share one
+ * listener on the client, because removing one there takes time in proportion to their number.
+ */
+function onStoreReset(client: Keyspace, listener: () => void): () => void {
+  if (!resetListeners.has(client)) {
+    const all = new Set<() => void>()
+    const notify = () => {
+      for (const one of [...all]) one()
+    }
+    resetListeners.set(client, { all, notify })
+  }
+  const { all, notify } = resetListeners.get(client)!
+  if (all.size === 0) client.on?.('store-reset', notify)
+  all.add(listener)
+  return () => {
+    all.delete(listener)
+    if (all.size === 0) client.off?.('store-reset', notify)
   }
 }
 
