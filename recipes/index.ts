@@ -122,7 +122,7 @@ export {
   type RateLimiterOptions,
   type RateLimitResult,
 } from './rate-limiter/rate-limiter.js'
-export { type BalancerOptions, Picked, type PickOptions } from './registry/balancer.js'
+export type { BalancerOptions, PickOptions } from './registry/balancer.js'
 export type { EjectionOptions } from './registry/ejection.js'
 export {
   type Check,
@@ -138,10 +138,12 @@ export type {
   InstanceStatus,
   NewInstance,
 } from './registry/instance.js'
+export { Picked } from './registry/picked.js'
 export type { PickPolicy } from './registry/policies.js'
 export { type DrainOptions, Registration } from './registry/registration.js'
 export { Registry, type RegistryOptions } from './registry/registry.js'
-export { Service, type ServiceEvents, type ServiceOptions } from './registry/service.js'
+export { Service } from './registry/service.js'
+export type { ServiceEvents, ServiceOptions } from './registry/service-options.js'
 export type { SessionOptions } from './session/options.js'
 export { Session } from './session/session.js'
 export type { SessionBase } from './session/session-runner.js'

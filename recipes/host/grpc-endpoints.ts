@@ -1,60 +1,58 @@
 /**
- * Converts instances to a list of endpoints for grpc-js that reflects their weights.
+ * Converts instances to a list of endpoints, for channels that choose their own load-balancing
+ * policy, such as `outlier_detection` or `pick_first`.
  *
  * The `round_robin` policy of grpc-js ignores weights, but an endpoint that is listed several times
  * gets that many calls per cycle, all over one connection. The list is therefore one cycle of a
- * smooth weighted round-robin:
+ * weighted round-robin, in which every instance appears at least once:
  *
  *     a: 3, b: 1   ->   a a b a
- *
- * Weights are scaled down to keep the list short. Every instance is listed at least once.
  */
 
 import type { Instance } from '../registry/instance.js'
-import { pickNextWeighted, type Weighted } from '../registry/pick-next-weighted.js'
 
-/** An endpoint as grpc-js defines it. */
-export interface GrpcEndpoint {
-  readonly addresses: { readonly host: string; readonly port: number }[]
+interface GrpcAddress {
+  readonly host: string
+  readonly port: number
 }
 
-/** Upper bound on how often the list contains one instance. */
-const REPEATS_MAX = 10
-/** Upper bound on the length of the list, unless there are more instances. */
-const ENTRIES_MAX = 256
+/** An endpoint. grpc-js 1.9 expects an address, and later versions a list of addresses. */
+export interface GrpcEndpoint extends GrpcAddress {
+  readonly addresses: readonly GrpcAddress[]
+}
 
-/** Creates the list of endpoints for these instances. */
-export function createEndpoints(instances: readonly Instance[]): GrpcEndpoint[] {
-  const shares = computeShares(instances.map(({ weight }) => weight || 1))
-  const groups = new Map<number, EqualShares>()
-  for (const [i, { address, port }] of instances.entries()) {
-    const group = groups.get(shares[i]!) ?? { weight: 0, credit: 0, endpoints: [], next: 0 }
-    group.weight += shares[i]!
-    group.endpoints.push({ addresses: [{ host: address, port }] })
-    groups.set(shares[i]!, group)
-  }
-  const groupList = [...groups.values()]
-  const total = shares.reduce((sum, share) => sum + share, 0)
-  return Array.from({ length: total }, () => {
-    const group = pickNextWeighted(groupList)
-    return group.endpoints[group.next++ % group.endpoints.length]!
+/** Upper bound on the repeated entries in the list. */
+const REPEATS_MAX = 1_000
+/** How much the share of an instance may differ from its weight, relative to the weight. */
+const SHARE_ERROR_MAX = 0.02
+
+/**
+ * Creates the list of endpoints for these instances.
+ *
+ * @param start where in the cycle the list starts, from 0 to 1.
+ */
+export function createEndpoints(instances: readonly Instance[], start: number): GrpcEndpoint[] {
+  const counts = countEntries(instances.map(({ weight }) => weight || 1))
+  const entries = instances.flatMap(({ address: host, port }, i) => {
+    const endpoint: GrpcEndpoint = { host, port, addresses: [{ host, port }] }
+    const count = counts[i]!
+    return Array.from({ length: count }, (_, turn) => ({ endpoint, at: (turn + 0.5) / count }))
   })
+  const cycle = entries.sort((a, b) => a.at - b.at).map(({ endpoint }) => endpoint)
+  const first = Math.floor(start * cycle.length)
+  return [...cycle.slice(first), ...cycle.slice(0, first)]
 }
 
-/** Instances that get the same number of list entries. They take turns. */
-interface EqualShares extends Weighted {
-  weight: number
-  readonly endpoints: GrpcEndpoint[]
-  next: number
-}
-
-/** Converts weights to numbers of list entries in about the same proportion. */
-function computeShares(weights: readonly number[]): number[] {
-  const largest = Math.max(...weights)
-  const room = Math.max(1, Math.min(REPEATS_MAX, Math.floor(ENTRIES_MAX / weights.length)))
-  const smallest = Math.min(...weights)
-  // If all weights are multiples of the smallest one, the quotients are the shares.
-  const isMultiple = weights.every((weight) => Number.isInteger(weight / smallest))
-  const unit = isMultiple && largest / smallest <= room ? smallest : largest / room
+/** Converts weights to the lowest numbers of entries that are in about the same proportion. */
+function countEntries(weights: readonly number[]): number[] {
+  const smallest = weights.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+  const finestUnit = weights.reduce((a, b) => a + b, 0) / (REPEATS_MAX + weights.length)
+  const fits = (unit: number) =>
+    weights.every(
+      (weight) => Math.abs((Math.round(weight / unit) * unit) / weight - 1) <= SHARE_ERROR_MAX,
+    )
+  let parts = 1
+  while (smallest / parts > finestUnit && !fits(smallest / parts)) parts++
+  const unit = Math.max(smallest / parts, finestUnit)
   return weights.map((weight) => Math.max(1, Math.round(weight / unit)))
 }

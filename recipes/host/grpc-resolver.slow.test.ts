@@ -1,8 +1,10 @@
-/** The resolver for grpc-js with real channels, both listener interfaces, and weights. */
+/** The resolver with real channels of several versions of grpc-js. */
 
+import { createRequire } from 'node:module'
+import { setImmediate } from 'node:timers/promises'
+import type * as Grpc from '@grpc/grpc-js'
 import {
-  Client,
-  credentials,
+  type Client,
   Server,
   ServerCredentials,
   type ServiceDefinition,
@@ -15,23 +17,21 @@ import { type NewInstance, Registry } from '../index.js'
 import { createInstance } from '../registry/instance.js'
 import { createEndpoints } from './grpc-endpoints.js'
 import { type ConclaveResolver, grpcCheck, registerConclaveResolver } from './grpc-resolver.js'
-import { RegistryResolver, type ResolverListener } from './registry-resolver.js'
 
 let cluster: Cluster
 let store: StoreClient
 let registry: Registry
 let resolver: ConclaveResolver
+let grpc: typeof Grpc
 const closers: (() => unknown)[] = []
 
 beforeEach(async () => {
   cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
   store = connect({ endpoints: cluster.endpoints, transport: cluster.transport! })
   registry = new Registry(store, 'services', { ttlSeconds: 2 })
-  resolver = registerConclaveResolver(registry)
 })
 afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close()
-  resolver.close()
   await registry.close()
   store.close()
   await cluster.stop()
@@ -50,11 +50,11 @@ const SERVICE: ServiceDefinition = {
 }
 
 /** Starts a server on the loopback interface that returns its id, and registers it. */
-async function serve(id: string, more: Partial<NewInstance> = {}) {
+async function serve(id: string, more: Partial<NewInstance> = {}, onCall?: () => void) {
   const server = new Server()
   server.addService(SERVICE, {
     ask: (_: unknown, answer: (error: null, value: Buffer) => void) =>
-      answer(null, Buffer.from(id)),
+      onCall === undefined ? answer(null, Buffer.from(id)) : onCall(),
   })
   const port = await new Promise<number>((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
@@ -81,7 +81,7 @@ function ask(client: Client, waitMs = 5_000): Promise<string> {
 }
 
 function channel(target = resolver.target('echo'), options = {}) {
-  const client = new Client(target, credentials.createInsecure(), options)
+  const client = new grpc.Client(target, grpc.credentials.createInsecure(), options)
   closers.push(() => client.close())
   return client
 }
@@ -96,7 +96,27 @@ async function untilServedBy(client: Client, ids: string): Promise<void> {
   throw new Error(`the last responses came from ${last}`)
 }
 
-describe('a channel to conclave:///service', () => {
+async function countAnswers(client: Client, calls: number): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {}
+  for (const id of await Promise.all(Array.from({ length: calls }, () => ask(client))))
+    counts[id] = (counts[id] ?? 0) + 1
+  return counts
+}
+
+const withConfig = (config: object) => ({ 'grpc.service_config': JSON.stringify(config) })
+const PICK_FIRST = withConfig({ loadBalancingConfig: [{ pick_first: {} }] })
+const OUTLIER_DETECTION = withConfig({
+  loadBalancingConfig: [{ outlier_detection: { child_policy: [{ round_robin: {} }] } }],
+})
+
+// The interface for resolvers changed in 1.10 and in 1.14.
+describe.each(['grpc-js-oldest', 'grpc-js-1.10', '@grpc/grpc-js'])('a channel of %s', (name) => {
+  beforeEach(() => {
+    grpc = createRequire(import.meta.url)(name)
+    resolver = registerConclaveResolver(registry, { grpc })
+    closers.push(resolver.close)
+  })
+
   test('distributes calls among the current instances', async () => {
     const a = await serve('a')
     await serve('b')
@@ -119,7 +139,76 @@ describe('a channel to conclave:///service', () => {
     const { registration } = await serve('a')
     for (;;) if ((await ask(client).catch(() => '')) === 'a') break
     await registration.close()
-    for (let i = 0; i < 20; i++) expect(await ask(client)).toBe('a')
+  })
+
+  test.each([
+    ['the default policy', {}],
+    ['pick_first', PICK_FIRST],
+    ['outlier_detection', OUTLIER_DETECTION],
+  ])('with %s stops calling a last instance that pauses', async (_, options) => {
+    const { registration } = await serve('a')
+    const client = channel(undefined, options)
+    const untilAnswer = async (expected: RegExp) => {
+      while (!expected.test(await ask(client).catch(String))) await setImmediate()
+    }
+    await untilAnswer(/^a$/)
+    await registration.pause()
+    await untilAnswer(/has no instance/)
+    await registration.resume()
+    await untilAnswer(/^a$/)
+  })
+
+  test('fails calls while no instance accepts connections', async () => {
+    const { server } = await serve('a')
+    const client = channel()
+    expect(await ask(client)).toBe('a')
+    server.forceShutdown()
+    while (!/Could not connect to any/.test(await ask(client).catch(String))) await setImmediate()
+  })
+
+  test('ejects an instance whose calls time out, but not one whose calls are cancelled', async () => {
+    let cancel: (() => void) | undefined
+    let hung = 0
+    await serve('a')
+    await serve('b', {}, () => {
+      hung++
+      cancel?.()
+    })
+    const client = channel()
+    const askAndCancel = () =>
+      new Promise((resolve) => {
+        const call = client.makeUnaryRequest(METHOD.path, bytes, bytes, Buffer.alloc(0), resolve)
+        cancel = () => call.cancel()
+      })
+    while (hung < 10) await askAndCancel()
+    cancel = undefined
+    for (let i = 0; i < 20; i++) await ask(client, 150).catch(() => {})
+    expect(hung).toBeLessThanOrEqual(15)
+  })
+
+  test.each(['userService', 'a_b.c', 'my service', 'bücher', 'orders:v1', 'a%b', 'a?b#c@d'])(
+    "finds the service '%s'",
+    async (name) => {
+      await serve('a', { name })
+      expect(await ask(channel(resolver.target(name)))).toBe('a')
+    },
+  )
+
+  test('starts at another instance than other channels', async () => {
+    for (const id of ['a', 'b', 'c']) await serve(id)
+    const first = channel()
+    await untilServedBy(first, 'abc')
+    const answers = await Promise.all(Array.from({ length: 40 }, () => ask(channel())))
+    expect(new Set(answers).size).toBe(3)
+  })
+
+  test('keeps the timeouts of its own service config', async () => {
+    await serve('a', {}, () => {})
+    const client = channel(
+      undefined,
+      withConfig({ methodConfig: [{ name: [{ service: 'test.Echo' }], timeout: '0.05s' }] }),
+    )
+    await expect(ask(client, 1e9)).rejects.toMatchObject({ code: 4 })
   })
 
   test('keeps using the last known instances while the store is unreachable', async () => {
@@ -127,17 +216,23 @@ describe('a channel to conclave:///service', () => {
     const client = channel()
     await untilServedBy(client, 'a')
     await cluster.stop()
+    // Otherwise the registry would wait for the store when it closes.
+    closers.push(() => store.close())
     for (let i = 0; i < 20; i++) expect(await ask(client)).toBe('a')
   })
 
-  test('distributes calls according to the weights', async () => {
-    await serve('a', { weight: 3 })
+  test.each([
+    [3, 'the default policy', {}],
+    [999, 'the default policy', {}],
+    [99, 'round_robin', withConfig({ loadBalancingConfig: [{ round_robin: {} }] })],
+    [99, 'a config without a policy', withConfig({ methodConfig: [] })],
+    [99, 'outlier_detection', OUTLIER_DETECTION],
+  ])('follows the weights %d and 1 with %s', async (weight, _, options) => {
+    await serve('a', { weight })
     await serve('b', { weight: 1 })
-    const client = channel()
-    await untilServedBy(client, 'ab')
-    const met = { a: 0, b: 0 }
-    for (let i = 0; i < 80; i++) met[(await ask(client)) as 'a']++
-    expect(met).toEqual({ a: 60, b: 20 })
+    const client = channel(undefined, options)
+    while (Object.keys(await countAnswers(client, weight + 1)).length < 2);
+    expect(await countAnswers(client, weight + 1)).toEqual({ a: weight, b: 1 })
   })
 
   test('ignores instances that do not speak gRPC', async () => {
@@ -150,8 +245,7 @@ describe('a channel to conclave:///service', () => {
   test('can have its own service config', async () => {
     await serve('a')
     await serve('b')
-    const config = { loadBalancingConfig: [{ pick_first: {} }], methodConfig: [] }
-    const client = channel(undefined, { 'grpc.service_config': JSON.stringify(config) })
+    const client = channel(undefined, PICK_FIRST)
     const answers = new Set<string>()
     for (let i = 0; i < 20; i++) answers.add(await ask(client))
     expect(answers.size).toBe(1)
@@ -159,7 +253,7 @@ describe('a channel to conclave:///service', () => {
 
   test('uses the registry that is registered for its authority', async () => {
     const other = new Registry(store, 'other')
-    const eu = registerConclaveResolver(other, { authority: 'eu' })
+    const eu = registerConclaveResolver(other, { authority: 'eu', grpc })
     closers.push(() => other.close(), eu.close)
     expect(eu.target('echo')).toBe('conclave://eu/echo')
     const { port } = await serve('a')
@@ -183,94 +277,39 @@ describe('a channel to conclave:///service', () => {
   })
 })
 
-describe('the listener', () => {
-  /** Creates a resolver, records what it reports, and returns after `count` reports. */
-  async function recordReports(
-    count: number,
-    listen: (report: (what: unknown) => void) => ResolverListener,
-  ) {
-    const reports: unknown[] = []
-    let wake = () => {}
-    const listener = listen((what) => {
-      reports.push(what)
-      wake()
-    })
-    const made = new RegistryResolver({ authority: '', path: 'echo' }, listener, {})
-    closers.push(() => made.destroy())
-    made.updateResolution()
-    made.updateResolution()
-    const until = async (length: number) => {
-      while (reports.length < length)
-        await new Promise<void>((resolve) => {
-          wake = resolve
-        })
-    }
-    await until(count)
-    return { reports, until, made }
-  }
-  const at = (port: number) => [{ addresses: [{ host: 'h', port }] }]
-  const ROUND_ROBIN = { loadBalancingConfig: [{ round_robin: {} }], methodConfig: [] }
-
-  test('can be an object, as in grpc-js up to 1.13', async () => {
-    const { reports, until, made } = await recordReports(1, (report) => ({
-      onSuccessfulResolution: (...all) => report(all),
-      onError: ({ code, details }) => report([code, details]),
-    }))
-    expect(reports).toEqual([[14, "The registry has no instance of the service 'echo'."]])
-    const registration = await registry.register({ name: 'echo', address: 'h', port: 7 })
-    await until(2)
-    expect(reports[1]).toEqual([at(7), ROUND_ROBIN, null, null, {}])
-    made.destroy()
-    await registration.close()
-    made.updateResolution()
-    await until(3)
-    expect(reports[2]).toEqual([14, "The registry has no instance of the service 'echo'."])
-  })
-
-  test('can be a function, as in grpc-js since 1.14', async () => {
-    const { reports, until } = await recordReports(1, (report) => (...all) => {
-      report(all)
-      return true
-    })
-    const config = { ok: true, value: ROUND_ROBIN }
-    expect(reports).toMatchObject([[{ ok: false, error: { code: 14 } }, {}, config, '']])
-    await registry.register({ name: 'echo', address: 'h', port: 7 })
-    await until(2)
-    expect(reports[1]).toEqual([{ ok: true, value: at(7) }, {}, config, ''])
-  })
+test('a grpc-js that is too old is refused, with the remedy', () => {
+  const old = { experimental: { registerResolver() {} } } as never
+  expect(() => registerConclaveResolver(registry, { grpc: old })).toThrow(/Install version 1.9/)
 })
 
 describe('endpoints', () => {
-  const list = (weights: readonly number[]) =>
+  const list = (weights: readonly number[], start = 0) =>
     createEndpoints(
       weights.map((weight, i) =>
         createInstance({ name: 's', id: `${i}`, address: 'h', port: i + 1, weight }, () => 'x'),
       ),
-    )
-      .map(({ addresses }) => addresses[0]!.port)
-      .join('')
+      start,
+    ).map(({ port }) => port)
 
   test.each([
     [[1, 1, 1], '123'],
-    [[5, 5], '12'],
     [[3, 1], '1121'],
+    [[3, 2], '12121'],
     [[0, 0], '12'],
-    [[100, 99], '12121212121212121212'],
-    [[1_000_000, 1], '11111211111'],
+    [[100, 99], '12'],
     [[], ''],
   ])('with the weights %j are in the order %s', (weights, order) => {
-    expect(list(weights)).toBe(order)
+    expect(list(weights).join('')).toBe(order)
   })
 
-  test('are listed only once each if there are many', () => {
-    const weights = Array.from({ length: 400 }, (_, i) => i + 1)
-    expect(
-      createEndpoints(
-        weights.map((weight) =>
-          createInstance({ name: 's', address: 'h', port: 1, weight }, () => 'x'),
-        ),
-      ),
-    ).toHaveLength(400)
+  test('start anywhere in the cycle', () => {
+    expect(list([1, 1, 1, 1], 0.5)).toEqual([3, 4, 1, 2])
+  })
+
+  test('give a canary 0.1 %, and repeat a bounded number of entries', () => {
+    expect(list([999, 1])).toHaveLength(1_000)
+    expect(list([1_000_000, 1]).length).toBeLessThan(1_010)
+    expect(list(Array.from({ length: 4_000 }, (_, i) => i + 1)).length).toBeLessThan(6_000)
   })
 })
 

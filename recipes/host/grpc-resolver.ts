@@ -8,8 +8,7 @@
  *     conclave://eu/orders    the registry registered as `eu`
  *
  * All channels to a service share one view of its instances. A channel keeps its last list of
- * instances while the store is unreachable, when no instance is left, and after the registry is
- * closed.
+ * instances while the store is unreachable, and after the registry is closed.
  */
 
 import '../../client/host/bundled-require.js'
@@ -23,8 +22,10 @@ import {
   type Known,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
+import { Balancer } from '../registry/balancer.js'
 import type { Registry } from '../registry/registry.js'
-import type { ServiceOptions } from '../registry/service.js'
+import type { ServiceOptions } from '../registry/service-options.js'
+import { POLICY_NAME, RegistryLoadBalancer, RegistryPolicyConfig } from './grpc-load-balancer.js'
 import { loadProgramCopies } from './program-copies.js'
 import { RegistryResolver, SCHEME, ServicePool, servicePools } from './registry-resolver.js'
 
@@ -34,7 +35,7 @@ export { type GrpcCheckOptions, grpcCheck } from './grpc-health.js'
 export type GrpcModule = Pick<typeof ownGrpc, 'experimental'>
 
 /** Options for {@link registerConclaveResolver}. */
-export interface ConclaveResolverOptions extends Omit<ServiceOptions, 'policy' | 'ejection'> {
+export interface ConclaveResolverOptions extends Omit<ServiceOptions, 'policy'> {
   /** Authority of the targets that use this registry. Default: empty. */
   readonly authority?: string
   /**
@@ -51,6 +52,8 @@ const OPTION_NAMES: Known<keyof ConclaveResolverOptions> = {
   protectThreshold: true,
   protectMs: true,
   instancesMax: true,
+  ejection: true,
+  pickDraining: true,
 }
 
 /** A registered resolver. */
@@ -60,6 +63,8 @@ export interface ConclaveResolver extends Disposable {
   /** Unregisters the registry. Existing channels keep their last list of instances. Idempotent. */
   close(): void
 }
+
+const OUTDATED_MESSAGE = `The program's @grpc/grpc-js is too old to resolve ${SCHEME}:/// targets. Install version 1.9 or later.`
 
 const registeredCopies = new WeakSet<object>()
 
@@ -86,15 +91,19 @@ export function registerConclaveResolver(
     throw invalidArgument(
       `authority must be a string without '/', not ${describeValue(authority)}.`,
     )
+  // A channel cannot report invalid options, so a balancer checks them here.
+  new Balancer(registry.client, '', viewOptions)
   if (servicePools.has(authority))
     throw new ConclaveError(
       'already-exists',
       `Another registry is registered for '${SCHEME}://${authority}/'. Close its resolver, or choose another authority.`,
     )
-  if (grpc === undefined)
+  if (grpc !== undefined) registerScheme(grpc)
+  // The program may not use this copy: another package can have installed it.
+  else
     for (const copy of [ownGrpc, ...loadProgramCopies<GrpcModule>('@grpc/grpc-js')])
-      registerScheme(copy)
-  else registerScheme(grpc)
+      if (isSupported(copy)) registerScheme(copy)
+      else registry.client.log?.warn(OUTDATED_MESSAGE)
   const servicePool = new ServicePool(registry, viewOptions)
   servicePools.set(authority, servicePool)
   const close = () => {
@@ -111,6 +120,11 @@ export function registerConclaveResolver(
   }
 }
 
+/** Whether grpc-js is recent enough. It does not export its version; this export came with 1.9. */
+function isSupported({ experimental }: GrpcModule): boolean {
+  return experimental?.createResolver !== undefined
+}
+
 /**
  * Registers the scheme with one copy of grpc-js, if that has not been done yet.
  *
@@ -120,9 +134,14 @@ function registerScheme(grpc: GrpcModule): void {
   const { experimental } = grpc ?? {}
   if (typeof experimental?.registerResolver !== 'function')
     throw invalidArgument(`grpc must be the module @grpc/grpc-js, not ${describeValue(grpc)}.`)
+  if (!isSupported(grpc)) throw invalidArgument(OUTDATED_MESSAGE)
   if (registeredCopies.has(experimental)) return
-  // The declared type describes the resolvers of one grpc-js version; RegistryResolver supports
-  // several versions.
+  // The declared types describe one version of grpc-js; these classes support several.
   experimental.registerResolver(SCHEME, RegistryResolver as never)
+  experimental.registerLoadBalancerType(
+    POLICY_NAME,
+    RegistryLoadBalancer as never,
+    RegistryPolicyConfig,
+  )
   registeredCopies.add(experimental)
 }

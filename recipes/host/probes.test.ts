@@ -42,6 +42,15 @@ test('httpCheck() succeeds if the status is healthy', async () => {
   await expect(httpCheck()(at(closedPort), signal)).rejects.toMatchObject({ code: 'ECONNREFUSED' })
 })
 
+test('httpCheck() fails if isHealthy throws or resolves with false', async () => {
+  const isHealthy = () => {
+    throw new Error('mistake')
+  }
+  await expect(httpCheck({ isHealthy })(at(port), signal)).rejects.toThrow('mistake')
+  const check = httpCheck({ isHealthy: (async () => false) as never })
+  await expect(check(at(port), signal)).rejects.toThrow(/200/)
+})
+
 test('a check fails when its signal aborts', async () => {
   const abort = new AbortController()
   const hanging = httpCheck({ path: '/hangs' })(at(port), abort.signal)

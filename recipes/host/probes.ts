@@ -57,20 +57,20 @@ export function httpCheck(options: HttpCheckOptions = {}): Check {
   if (typeof path !== 'string' || !path.startsWith('/'))
     throw invalidArgument(`path must be a string that starts with '/', not ${describeValue(path)}.`)
   checkFunction(isHealthy, 'isHealthy')
-  return (instance, signal) =>
-    new Promise<void>((resolve, reject) => {
-      const isSecure = instance.protocol === 'https'
-      const url = `${isSecure ? 'https' : 'http'}://${hostPort(instance)}${path}`
+  return async (instance, signal) => {
+    const isSecure = instance.protocol.toLowerCase() === 'https'
+    const url = `${isSecure ? 'https' : 'http'}://${hostPort(instance)}${path}`
+    const status = await new Promise<number>((resolve, reject) => {
       const send = isSecure ? requestHttps : requestHttp
       // An existing connection from the pool would not show whether the instance accepts new
       // connections.
       const request = send(url, { signal, agent: false }, (response) => {
-        const { statusCode = 0 } = response
         response.destroy()
-        if (isHealthy(statusCode)) resolve()
-        else reject(new Error(`${url} returned status ${statusCode}`))
+        resolve(response.statusCode ?? 0)
       })
-      request.once('error', reject)
+      request.on('error', reject)
       request.end()
     })
+    if (!(await isHealthy(status))) throw new Error(`${url} returned status ${status}`)
+  }
 }

@@ -7,10 +7,21 @@
 
 import '../../client/host/bundled-require.js'
 
+import { domainToASCII } from 'node:url'
 import { type ChannelOptions, Metadata, status } from '@grpc/grpc-js'
+import type { Timer } from '../../client/index.js'
+import { messageOf } from '../../client/internal.js'
 import type { Registry } from '../registry/registry.js'
-import type { Service, ServiceOptions } from '../registry/service.js'
+import type { Service } from '../registry/service.js'
+import { type ServiceOptions, withProtocols } from '../registry/service-options.js'
 import { createEndpoints, type GrpcEndpoint } from './grpc-endpoints.js'
+import { RegistryPolicyConfig } from './grpc-load-balancer.js'
+import {
+  hasOwnPolicy,
+  readServiceConfig,
+  replacePolicy,
+  type ServiceConfig,
+} from './grpc-service-config.js'
 
 /** Target of a channel, as grpc-js passes it. */
 interface GrpcTarget {
@@ -38,10 +49,8 @@ type FunctionListener = (
   note: string,
 ) => boolean
 
-/**
- * Listener that receives the endpoints, in the form that the installed version of grpc-js uses.
- */
-export type ResolverListener = FunctionListener | ObjectListener
+/** Listener that receives the endpoints, in the form that the version of grpc-js uses. */
+type ResolverListener = FunctionListener | ObjectListener
 
 interface GrpcStatus {
   readonly code: number
@@ -51,29 +60,33 @@ interface GrpcStatus {
 
 /** Scheme of the targets. */
 export const SCHEME = 'conclave'
-/** Instances with any other protocol are ignored. */
-const PROTOCOLS: readonly string[] = ['', 'grpc', 'grpcs']
-const SERVICE_CONFIG = { loadBalancingConfig: [{ round_robin: {} }], methodConfig: [] }
+/** Events of a view after which the endpoints may differ. */
+const EVENTS = ['up', 'change', 'down', 'resumed'] as const
+/** How long calls wait for the view to load before they fail, in milliseconds. */
+const READY_TIMEOUT_MS = 10_000
+/**
+ * Delay of a new list of endpoints for each of its entries, in milliseconds. grpc-js processes the
+ * whole list each time, so a long one is sent less often.
+ */
+const DELAY_PER_ENDPOINT_MS = 1
+/** Upper bound on that delay, in milliseconds. Below the time for which an instance drains. */
+const DELAY_MS_MAX = 1_000
 
 /** Views of the services in one registry, shared by all channels. */
 export class ServicePool {
   readonly registry: Registry
-  readonly #options: ServiceOptions
+  readonly options: ServiceOptions
   readonly #views = new Map<string, { readonly service: Service; users: number }>()
 
   constructor(registry: Registry, options: ServiceOptions) {
     this.registry = registry
-    const { accepts = () => true } = options
-    this.#options = {
-      ...options,
-      accepts: (instance) => PROTOCOLS.includes(instance.protocol) && accepts(instance),
-    }
+    this.options = withProtocols(options, ['grpc', 'grpcs'])
   }
 
   acquire(name: string): Service {
     let entry = this.#views.get(name)
     if (entry === undefined) {
-      entry = { service: this.registry.service(name, this.#options), users: 0 }
+      entry = { service: this.registry.service(name, this.options), users: 0 }
       this.#views.set(name, entry)
     }
     entry.users++
@@ -103,17 +116,21 @@ export const servicePools = new Map<string, ServicePool>()
 export class RegistryResolver {
   readonly #target: GrpcTarget
   readonly #listener: ResolverListener
-  /** Whether the channel has its own service config, which determines the load balancing. */
-  readonly #hasOwnConfig: boolean
+  readonly #config: ServiceConfig
+  readonly #hasOwnPolicy: boolean
   #servicePool: ServicePool | undefined
   #service: Service | undefined
+  /** Where this channel's list of endpoints starts, so that channels start at different ones. */
+  #start = 0
+  /** The last list of endpoints as JSON. An empty one stands for the registry's policy. */
   #reportedEndpoints: string | undefined
-  #isReportScheduled = false
+  #reportTimer: Timer | undefined
 
   constructor(target: GrpcTarget, listener: ResolverListener, channelOptions: ChannelOptions) {
     this.#target = target
     this.#listener = listener
-    this.#hasOwnConfig = channelOptions['grpc.service_config'] !== undefined
+    this.#config = readServiceConfig(channelOptions)
+    this.#hasOwnPolicy = hasOwnPolicy(this.#config)
   }
 
   /** Returns the name that TLS certificates must match, unless the channel sets another. */
@@ -122,7 +139,9 @@ export class RegistryResolver {
       throw new Error(
         `The target must have the form ${SCHEME}://<authority>/<service>, and '${path}' is not a service.`,
       )
-    return path
+    if (/^[\w.~-]+(:\d+)?$/.test(path)) return path
+    // Other characters are not valid in HTTP/2's `:authority`.
+    return domainToASCII(path).replace(/[^\w.~-]/g, '-') || path.replace(/[^\w.~-]/g, '-')
   }
 
   /** Starts the resolution. Later changes are reported without another call. */
@@ -138,73 +157,65 @@ export class RegistryResolver {
     try {
       this.#service = servicePool.acquire(this.#target.path)
     } catch (error) {
-      queueMicrotask(() => this.#reportError(String(error)))
+      queueMicrotask(() => this.#reportError(messageOf(error)))
       return
     }
     this.#servicePool = servicePool
     const service = this.#service
-    service
-      .on('up', this.#scheduleReport)
-      .on('change', this.#scheduleReport)
-      .on('down', this.#scheduleReport)
-    service.on('resumed', this.#scheduleReport)
-    service.ready().then(this.#scheduleReport, (error) => {
-      if (this.#service === service) this.#reportError(String(error))
-    })
+    this.#start = service.client.random.next()
+    for (const event of EVENTS) service.on(event, this.#scheduleReport)
+    service.ready({ timeoutMs: READY_TIMEOUT_MS }).then(
+      () => {
+        if (this.#service === service) this.#report(service)
+      },
+      (error) => {
+        if (this.#service === service && !service.isReady) this.#reportError(messageOf(error))
+      },
+    )
   }
 
   /** Stops the resolution until the next {@link updateResolution}. */
   destroy(): void {
     const service = this.#service
     if (service === undefined) return
-    service
-      .off('up', this.#scheduleReport)
-      .off('change', this.#scheduleReport)
-      .off('down', this.#scheduleReport)
-    service.off('resumed', this.#scheduleReport)
+    for (const event of EVENTS) service.off(event, this.#scheduleReport)
+    this.#reportTimer?.cancel()
+    this.#reportTimer = undefined
     this.#service = undefined
     this.#reportedEndpoints = undefined
     this.#servicePool?.release(this.#target.path)
   }
 
-  /** Reports all changes from the same turn of the event loop together. */
+  /** Reports a change later. The registry's policy needs no report: it follows the view. */
   readonly #scheduleReport = (): void => {
-    if (this.#isReportScheduled) return
-    this.#isReportScheduled = true
-    queueMicrotask(() => {
-      this.#isReportScheduled = false
-      if (this.#service?.isReady) this.#reportEndpoints(createEndpoints(this.#service.pickable()))
+    const service = this.#service!
+    const isFinal = this.#reportedEndpoints !== undefined && !this.#hasOwnPolicy
+    if (isFinal || this.#reportTimer !== undefined) return
+    const delayMs = Math.min(service.size * DELAY_PER_ENDPOINT_MS, DELAY_MS_MAX)
+    this.#reportTimer = service.client.clock.after(delayMs, () => {
+      this.#reportTimer = undefined
+      if (service.isReady) this.#report(service)
     })
   }
 
-  #reportEndpoints(endpoints: GrpcEndpoint[]): void {
+  #report(service: Service): void {
+    const instances = this.#hasOwnPolicy ? service.pickable() : []
+    const endpoints = createEndpoints(instances, this.#start)
     const text = JSON.stringify(endpoints)
     if (text === this.#reportedEndpoints) return
     this.#reportedEndpoints = text
-    // With an empty list, calls would wait forever; after an error, the channel keeps its previous
-    // list.
-    if (endpoints.length === 0)
-      this.#reportError(`The registry has no instance of the service '${this.#target.path}'.`)
-    else if (typeof this.#listener === 'function')
-      this.#listener({ ok: true, value: endpoints }, {}, this.#config(), '')
-    else
-      this.#listener.onSuccessfulResolution(
-        endpoints,
-        this.#config()?.value ?? null,
-        null,
-        null,
-        {},
-      )
+    // Given an empty list, the policies of grpc-js make calls wait forever. The registry's policy
+    // fails them.
+    const policy = new RegistryPolicyConfig(service, this.#servicePool!.options)
+    const config = endpoints.length === 0 ? replacePolicy(this.#config, policy) : null
+    if (typeof this.#listener === 'function')
+      this.#listener({ ok: true, value: endpoints }, {}, config && { ok: true, value: config }, '')
+    else this.#listener.onSuccessfulResolution(endpoints, config, null, null, {})
   }
 
   #reportError(details: string): void {
     const error = { code: status.UNAVAILABLE, details, metadata: new Metadata() }
-    if (typeof this.#listener === 'function')
-      this.#listener({ ok: false, error }, {}, this.#config(), '')
+    if (typeof this.#listener === 'function') this.#listener({ ok: false, error }, {}, null, '')
     else this.#listener.onError(error)
-  }
-
-  #config(): { ok: true; value: object } | null {
-    return this.#hasOwnConfig ? null : { ok: true, value: SERVICE_CONFIG }
   }
 }

@@ -1,25 +1,35 @@
-/** HTTP requests through a registry, with real servers, refused connections and retries. */
+/**
+ * HTTP requests through a registry, with real servers, refused connections and retries.
+ * `peer-versions.slow.test.ts` runs this file with other versions of undici and Node.
+ */
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { Agent, type Dispatcher, fetch, request } from 'undici'
+import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
 import { findFreePorts } from '../../server/host/free-port.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { type NewInstance, Registry } from '../index.js'
+import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 import { type RegistryDispatcherOptions, registryDispatcher } from './undici-dispatcher.js'
 
 let cluster: Cluster
 let store: Client
 let registry: Registry
 let closedPort: number
+let warnings: string[]
 const closers: (() => unknown)[] = []
 
 beforeEach(async () => {
   cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
-  store = connect({ endpoints: cluster.endpoints, transport: cluster.transport! })
+  warnings = []
+  const log = { ...silentLog, warn: (line: string) => warnings.push(line) }
+  store = connect({ endpoints: cluster.endpoints, transport: cluster.transport!, log })
   registry = new Registry(store, 'services', { ttlSeconds: 2 })
   ;[closedPort] = (await findFreePorts(1)) as [number]
 })
@@ -34,14 +44,15 @@ const register = (id: string, port: number, more: Partial<NewInstance> = {}) =>
   registry.register({ name: 'echo', id, address: '127.0.0.1', port, ...more })
 
 /** Starts a server that returns its id. */
-async function serve(id: string, listener?: RequestListener) {
+async function serve(id: string, listener?: RequestListener, more: Partial<NewInstance> = {}) {
   const server = createServer(listener ?? ((_, response) => response.end(id)))
+  server.keepAliveTimeout = 0
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   closers.push(() => {
     server.closeAllConnections()
     server.close()
   })
-  return register(id, (server.address() as AddressInfo).port)
+  return register(id, (server.address() as AddressInfo).port, more)
 }
 
 function dispatcherFor(options: RegistryDispatcherOptions = {}): Dispatcher {
@@ -84,9 +95,8 @@ describe('a request to a service', () => {
     const dispatcher = dispatcherFor()
     expect(await countResponses(dispatcher, 4)).toEqual({ a: 2, b: 2 })
     const fetched = await fetch(`${ECHO_URL}some/path?x=1`, { dispatcher })
-    expect(await fetched.text()).toBe('a')
     const { body } = await dispatcher.request({ origin: 'svc://echo', path: '/', method: 'GET' })
-    expect(await body.text()).toBe('b')
+    expect([await fetched.text(), await body.text()].sort()).toEqual(['a', 'b'])
   })
 
   test('does not affect requests to other hosts', async () => {
@@ -131,8 +141,8 @@ describe('a request to a service', () => {
       const body = Readable.from(['x', 'y'])
       expect(await ask(dispatcher, { method: 'POST', body })).toBe('xy')
     }
-    const once = dispatcherFor({ ejection: false, retries: 0 })
-    expect(await countResponses(once, 4, post)).toEqual({ x: 2, ECONNREFUSED: 2 })
+    const single = dispatcherFor({ ejection: false, retries: 0 })
+    expect(await countResponses(single, 4, post)).toEqual({ x: 2, ECONNREFUSED: 2 })
   })
 
   test('is retried at most `retries` times', async () => {
@@ -238,4 +248,175 @@ describe('a request to a service', () => {
     await dispatcher.close()
     expect(agent.closed).toBe(true)
   })
+})
+
+type Get = (url: string, dispatcher: Dispatcher, signal?: AbortSignal) => Promise<string>
+
+const CALLERS: [string, Get][] = [
+  [
+    'request()',
+    async (url, dispatcher, signal) => (await request(url, { dispatcher, signal })).body.text(),
+  ],
+  [
+    "undici's fetch()",
+    async (url, dispatcher, signal = undefined) =>
+      (await fetch(url, { dispatcher, signal: signal ?? null })).text(),
+  ],
+  [
+    "Node's fetch()",
+    async (url, dispatcher, signal) =>
+      (await globalThis.fetch(url, { dispatcher, signal } as never)).text(),
+  ],
+]
+
+describe.each(CALLERS)('%s', (_, get) => {
+  const createTimeout = () =>
+    new DOMException('The operation was aborted due to timeout', 'TimeoutError')
+
+  /** Sends 20 requests, and aborts those that reach a hung instance. Returns their number. */
+  async function countHung(createReason: () => unknown, sendsHeaders = false): Promise<number> {
+    let controller = new AbortController()
+    let hung = 0
+    const abort = () => controller.abort(createReason())
+    await serve('a')
+    await serve('b', (_, response) => {
+      hung++
+      if (sendsHeaders) response.writeHead(201).flushHeaders()
+      else abort()
+    })
+    const onHeaders = (message: unknown) => {
+      if ((message as { response: { statusCode: number } }).response.statusCode === 201)
+        setImmediate(abort)
+    }
+    subscribe('undici:request:headers', onHeaders)
+    closers.push(() => unsubscribe('undici:request:headers', onHeaders))
+    const dispatcher = dispatcherFor()
+    for (let i = 0; i < 20; i++) {
+      controller = new AbortController()
+      await get(ECHO_URL, dispatcher, controller.signal).catch(() => {})
+    }
+    return hung
+  }
+
+  test('ejects an instance that hangs before its response', async () => {
+    expect(await countHung(createTimeout)).toBe(5)
+  })
+
+  test('ejects an instance that hangs in its response', async () => {
+    expect(await countHung(createTimeout, true)).toBe(5)
+  })
+
+  test.each([undefined, 'the visitor left', new Error('shutting down')])(
+    'ejects no instance if the caller cancels with %p',
+    async (reason) => {
+      expect(await countHung(() => reason)).toBe(10)
+    },
+  )
+
+  test('ejects no instance if the time was up before the request', async () => {
+    await serve('a')
+    await serve('b')
+    const dispatcher = dispatcherFor({ ejection: { failures: 1 } })
+    await get(ECHO_URL, dispatcher, AbortSignal.abort(createTimeout())).catch(() => {})
+    expect(await countResponses(dispatcher, 4)).toEqual({ a: 2, b: 2 })
+  })
+
+  test('finds names that a URL changes', async () => {
+    const names = ['userService', 'PAYMENT-API', 'a_b', 'Orders.V2', 'bücher', 'ÄRZTE', '注文', '7']
+    for (const name of names)
+      await serve(name.replace(/\W/g, ''), (_, response) => response.end(name), { name, id: 'i' })
+    const dispatcher = dispatcherFor()
+    for (const name of names) expect(await get(`http://${name}.conclave/`, dispatcher)).toBe(name)
+    expect(await get('http://userService.CONCLAVE.:80/', dispatcher)).toBe('userService')
+  })
+
+  test('reads a large response, reaches other hosts, and reports a missing service', async () => {
+    const large = 'x'.repeat(3_000_000)
+    const { instance } = await serve('a', (_, response) => response.end(large))
+    const dispatcher = dispatcherFor()
+    expect((await get(ECHO_URL, dispatcher)).length).toBe(large.length)
+    expect((await get(`http://127.0.0.1:${instance.port}/`, dispatcher)).length).toBe(large.length)
+    const error = await get('http://typo.conclave/', dispatcher).catch((failed) => failed)
+    expect((error.cause ?? error).message).toMatch(/No instance of the service 'typo'/)
+  })
+})
+
+test("Node's fetch() sends a body and receives repeated headers", async () => {
+  await serve('a', (incoming, response) => {
+    incoming.pipe(response.setHeader('set-cookie', ['a=1', 'b=2']))
+  })
+  const init = { dispatcher: dispatcherFor(), method: 'POST', body: 'hello' }
+  const response = await globalThis.fetch(ECHO_URL, init as never)
+  expect([await response.text(), ...response.headers.getSetCookie()]).toEqual([
+    'hello',
+    'a=1',
+    'b=2',
+  ])
+})
+
+test('a canary gets its share of the requests', async () => {
+  await serve('stable', undefined, { weight: 999 })
+  await serve('canary', undefined, { weight: 1 })
+  expect(await countResponses(dispatcherFor(), 1_000)).toEqual({ stable: 999, canary: 1 })
+})
+
+test('names that differ only in case need an exact name', async () => {
+  for (const name of ['Echo', 'ECHO', 'my echo']) await serve(name, undefined, { name })
+  const dispatcher = dispatcherFor()
+  const get = async (origin: string) =>
+    (await dispatcher.request({ origin, path: '/', method: 'GET' })).body.text()
+  await expect(get('http://echo.conclave')).rejects.toThrow(/both services 'ECHO' and 'Echo'.*svc:/)
+  expect(await get('svc://Echo')).toBe('Echo')
+  expect([await get('svc://my echo'), await get('svc://my%20echo')]).toEqual(['my echo', 'my echo'])
+  await expect(get('svc://eCHO')).rejects.toMatchObject({ code: 'unavailable' })
+})
+
+test('a request avoids an instance whose address is not valid in a URL', async () => {
+  await register('a', 80, { address: 'not:valid' })
+  await serve('b')
+  expect(await countResponses(dispatcherFor(), 4, { method: 'POST' })).toEqual({ b: 4 })
+})
+
+test.each(['pause', 'drain', 'close'] as const)(
+  'after %s(), an instance loses its connection and gets no requests',
+  async (leave) => {
+    let closed: Promise<unknown> | undefined
+    const registration = await serve('a', ({ socket }, response) => {
+      closed = once(socket, 'close')
+      response.setHeader('keep-alive', 'timeout=600').end('a')
+    })
+    const dispatcher = dispatcherFor()
+    expect(await ask(dispatcher)).toBe('a')
+    await (leave === 'drain' ? registration.drain({ waitMs: 0 }) : registration[leave]())
+    await closed
+    expect(await ask(dispatcher)).toBe('unavailable')
+  },
+)
+
+test('close() lets a request finish, and rejects later ones', async () => {
+  let closing: Promise<void> | undefined
+  await serve('a', (_, response) => {
+    closing = dispatcher.close()
+    response.end('a')
+  })
+  const dispatcher = registryDispatcher(registry)
+  expect(await ask(dispatcher)).toBe('a')
+  await closing
+  expect(await ask(dispatcher)).toMatch(/UND_ERR_(CLOSED|DESTROYED)/)
+})
+
+test.each(ODD_THROWN_VALUES)('callbacks that throw %s are reported', async (_, create) => {
+  const fail = () => {
+    throw create()
+  }
+  await serve('a')
+  expect(await ask(dispatcherFor({ isFailure: fail }))).toBe('a')
+  expect(warnings).toEqual([expect.stringContaining('isFailure() failed')])
+  const keyed = request(ECHO_URL, { dispatcher: dispatcherFor({ key: fail }) })
+  expect(
+    await keyed.then(
+      () => 'sent',
+      () => 'failed',
+    ),
+  ).toBe('failed')
 })

@@ -16,14 +16,22 @@ import {
   type Known,
 } from '../../client/internal.js'
 import { checkInteger, checkPositive } from '../checks/numbers.js'
+import { checkSynchronous } from '../checks/promises.js'
 import { checkOptionalFunction } from '../checks/values.js'
+import { FailureReporter } from '../failure-reporter.js'
 import type { Registry } from '../registry/registry.js'
-import type { Service, ServiceOptions } from '../registry/service.js'
+import { SERVICE_NAMES, type ServiceOptions, withProtocols } from '../registry/service-options.js'
+import { HttpServices, type RequestedName } from './http-services.js'
+import { InstanceAgents } from './undici-agents.js'
+import { LegacyHandlerAdapter } from './undici-legacy-handler.js'
 import { RegistryRequest, type RequestRules } from './undici-request.js'
 
 /** Options for {@link registryDispatcher}. */
 export interface RegistryDispatcherOptions extends ServiceOptions {
-  /** Dispatcher that sends the requests. It is closed with this one. Default: a new `Agent`. */
+  /**
+   * Dispatcher that sends the requests. It is closed with this one. Default: an `Agent` for each
+   * instance, which is closed when the instance leaves.
+   */
   readonly agent?: Dispatcher
   /** Suffix of host names that stand for services. Default: `.conclave`. */
   readonly suffix?: string
@@ -44,19 +52,10 @@ const OPTION_NAMES: Known<keyof RegistryDispatcherOptions> = {
   key: true,
   isFailure: true,
   readyTimeoutMs: true,
-  accepts: true,
-  protectThreshold: true,
-  protectMs: true,
-  instancesMax: true,
-  policy: true,
-  ejection: true,
+  ...SERVICE_NAMES,
 }
 
-/** Instances with any other protocol are ignored. */
-const PROTOCOLS: readonly string[] = ['', 'http', 'https']
 const SCHEME = 'svc://'
-/** Maximum number of services that one dispatcher can use. */
-const SERVICES_MAX = 256
 
 /**
  * Creates a dispatcher for `fetch`, `request` and other undici functions. Close it before the
@@ -76,23 +75,37 @@ export function registryDispatcher(
 }
 
 class RegistryDispatcher extends Dispatcher {
+  /** Sends the requests to other hosts, and all requests if the caller passed it. */
   readonly #agent: Dispatcher
-  readonly #registry: Registry
-  readonly #options: RegistryDispatcherOptions
-  readonly #services = new Map<string, Service>()
-  readonly #composed: Dispatcher
+  readonly #instanceAgents = new InstanceAgents((origin) => this.emit('drain', origin))
+  readonly #suffix: string
+  readonly #rules: RequestRules
+  #isClosed = false
 
   constructor(registry: Registry, options: RegistryDispatcherOptions) {
     super()
     if (typeof registry?.service !== 'function')
       throw invalidArgument(`registry must be a Registry, not ${describeValue(registry)}.`)
     checkDispatcherOptions(options)
-    this.#registry = registry
-    this.#options = options
-    this.#agent = options.agent ?? new Agent()
-    // undici has two interfaces for handlers. `compose` converts handlers with the older one, so
-    // that `#route` receives only the current kind.
-    this.#composed = this.#agent.compose((dispatch) => this.#route(dispatch))
+    const {
+      agent,
+      suffix = '.conclave',
+      retries = 2,
+      key = () => undefined,
+      isFailure = isGatewayFailure,
+      readyTimeoutMs = 10_000,
+      ...viewOptions
+    } = options
+    this.#agent = agent ?? new Agent()
+    this.#suffix = suffix.toLowerCase()
+    const httpOptions = withProtocols(viewOptions, ['http', 'https'])
+    this.#rules = {
+      services: new HttpServices(registry, httpOptions, readyTimeoutMs),
+      getAgent: (service, instance) => agent ?? this.#instanceAgents.get(service, instance),
+      retries,
+      key: (request) => checkSynchronous(key(request), 'key'),
+      isFailure: guardIsFailure(registry, isFailure),
+    }
     this.#agent.on('drain', (origin: URL) => this.emit('drain', origin))
     // `compose` calls these methods on a proxy, which cannot access private fields.
     this.dispatch = this.dispatch.bind(this)
@@ -104,60 +117,63 @@ class RegistryDispatcher extends Dispatcher {
     options: Dispatcher.DispatchOptions,
     handler: Dispatcher.DispatchHandler,
   ): boolean {
-    return this.#composed.dispatch(options, handler)
+    if (handler.onRequestStart === undefined) {
+      // undici 8 would use HTTP/2, which callers with the older interface do not support.
+      const http1 = { ...options, allowH2: false }
+      return this.dispatch(http1, new LegacyHandlerAdapter(handler))
+    }
+    const name = this.#isClosed ? undefined : this.#parseServiceName(options.origin)
+    if (name === undefined) return this.#agent.dispatch(options, handler)
+    return new RegistryRequest(this.#rules, options, handler).start(name)
   }
 
   override close(...args: unknown[]): Promise<void> {
-    this.#closeServices()
-    return this.#agent.close(...(args as []))
+    return this.#end(args, (agent) => agent.close())
   }
 
   override destroy(...args: unknown[]): Promise<void> {
-    this.#closeServices()
-    return this.#agent.destroy(...(args as []))
+    const error = typeof args[0] === 'function' ? null : ((args[0] as Error | undefined) ?? null)
+    return this.#end(args, (agent) => agent.destroy(error))
   }
 
-  #route(dispatch: Dispatcher.Dispatch): Dispatcher.Dispatch {
-    const { retries = 2, isFailure = isGatewayFailure, readyTimeoutMs = 10_000 } = this.#options
-    const { key = () => undefined } = this.#options
-    const rules: RequestRules = { dispatch, retries, key, isFailure, readyTimeoutMs }
-    return (options, handler) => {
-      const name = this.#parseServiceName(options.origin)
-      if (name === undefined) return dispatch(options, handler)
-      return new RegistryRequest(rules, this.#getService(name), options, handler).start()
-    }
+  /** Ends all agents. Like undici, it calls the last argument instead if that is a function. */
+  #end(args: readonly unknown[], end: (agent: Dispatcher) => Promise<void>): Promise<void> {
+    this.#isClosed = true
+    this.#rules.services.close()
+    // An instance's agent may have finished closing already.
+    const others = Promise.allSettled(this.#instanceAgents.all.map(end))
+    const ended = Promise.all([end(this.#agent), others]).then(() => {})
+    const callback = args.at(-1)
+    if (typeof callback !== 'function') return ended
+    return ended.then(
+      () => void callback(null, null),
+      (error) => void callback(error, null),
+    )
   }
 
-  #parseServiceName(origin: string | URL | undefined): string | undefined {
+  #parseServiceName(origin: string | URL | undefined): RequestedName | undefined {
     const text = String(origin ?? '')
-    if (text.startsWith(SCHEME)) return text.slice(SCHEME.length).replace(/\/$/, '')
-    const { suffix = '.conclave' } = this.#options
-    const host = /^https?:\/\/([^/:]+)(:\d+)?\/?$/.exec(text)?.[1]
-    return host?.endsWith(suffix) ? host.slice(0, -suffix.length) : undefined
+    if (text.startsWith(SCHEME))
+      return { name: text.slice(SCHEME.length).replace(/\/$/, ''), isHost: false }
+    const host = /^https?:\/\/([^/:]+?)\.?(:\d+)?\/?$/.exec(text)?.[1]
+    if (!host?.toLowerCase().endsWith(this.#suffix)) return undefined
+    return { name: host.slice(0, host.length - this.#suffix.length), isHost: true }
   }
+}
 
-  #getService(name: string): Service {
-    let service = this.#services.get(name)
-    if (service === undefined) {
-      if (this.#services.size >= SERVICES_MAX)
-        throw new Error(
-          `A dispatcher supports at most ${SERVICES_MAX} services. Create another one.`,
-        )
-      const { agent, suffix, retries, key, isFailure, readyTimeoutMs, ...viewOptions } =
-        this.#options
-      const { accepts = () => true } = viewOptions
-      service = this.#registry.service(name, {
-        ...viewOptions,
-        accepts: (instance) => PROTOCOLS.includes(instance.protocol) && accepts(instance),
-      })
-      this.#services.set(name, service)
+/** Wraps `isFailure`, so that its own failure is logged and does not fail the request. */
+function guardIsFailure(
+  { client }: Registry,
+  isFailure: (status: number) => boolean,
+): (status: number) => boolean {
+  const reporter = new FailureReporter(client, "The dispatcher's isFailure()")
+  return (status) => {
+    try {
+      return checkSynchronous(isFailure(status), 'isFailure')
+    } catch (error) {
+      reporter.reportSingleFailure(error)
+      return isGatewayFailure(status)
     }
-    return service
-  }
-
-  #closeServices(): void {
-    for (const service of this.#services.values()) service.close()
-    this.#services.clear()
   }
 }
 

@@ -10,8 +10,11 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { ConclaveError } from '../../client/index.js'
-import type { Picked } from '../registry/balancer.js'
+import { readProperty, toError } from '../../client/internal.js'
+import type { Instance } from '../registry/instance.js'
+import { isTimeout, type Picked } from '../registry/picked.js'
 import type { Service } from '../registry/service.js'
+import type { HttpServices, RequestedName } from './http-services.js'
 
 type Controller = Dispatcher.DispatchController
 type Handler = Dispatcher.DispatchHandler
@@ -19,13 +22,14 @@ type Options = Dispatcher.DispatchOptions
 
 /** Settings that all requests of a dispatcher share. */
 export interface RequestRules {
-  /** Sends a request to an instance. */
-  readonly dispatch: Dispatcher.Dispatch
+  readonly services: HttpServices
+  /** Returns the dispatcher that sends requests to an instance. */
+  readonly getAgent: (service: Service, instance: Instance) => Dispatcher
   /** How many other instances to try after a failure. */
   readonly retries: number
   readonly key: (options: Options) => string | undefined
+  /** Must not throw. */
   readonly isFailure: (status: number) => boolean
-  readonly readyTimeoutMs: number
 }
 
 const IDEMPOTENT_METHODS: readonly string[] = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']
@@ -37,7 +41,9 @@ const CONNECT_ERROR_CODES: readonly unknown[] = [
   'EAI_AGAIN',
   'EHOSTUNREACH',
   'ENETUNREACH',
+  'EADDRNOTAVAIL',
   'UND_ERR_CONNECT_TIMEOUT',
+  'ERR_INVALID_URL',
 ]
 
 /** Passed with errors that occur before undici provides a controller. */
@@ -53,19 +59,22 @@ const NOOP_CONTROLLER: Controller = {
 /** Handler of one request. */
 export class RegistryRequest implements Handler {
   readonly #rules: RequestRules
-  readonly #service: Service
   readonly #options: Options
   readonly #handler: Handler
   readonly #triedIds: string[] = []
   readonly #isIdempotent: boolean
   #retriesLeft: number
+  #service: Service | undefined
   #picked: Picked | undefined
+  #controller: Controller | undefined
   #isStarted = false
+  /** Whether the request was written, and not aborted as soon as it had a connection. */
+  #isSent = false
+  /** Status of the response; 0 until it arrives. */
   #status = 0
 
-  constructor(rules: RequestRules, service: Service, options: Options, handler: Handler) {
+  constructor(rules: RequestRules, options: Options, handler: Handler) {
     this.#rules = rules
-    this.#service = service
     this.#options = options
     this.#handler = handler
     const { idempotent = IDEMPOTENT_METHODS.includes(options.method) } = options
@@ -74,18 +83,27 @@ export class RegistryRequest implements Handler {
   }
 
   /** Sends the request once the instances are loaded. @returns same as `Dispatcher.dispatch`. */
-  start(): boolean {
-    if (this.#service.isReady) return this.#send()
-    this.#service.ready({ timeoutMs: this.#rules.readyTimeoutMs }).then(
-      () => this.#send(),
-      (error) => this.#fail(error),
-    )
+  start(name: RequestedName): boolean {
+    const { services } = this.#rules
+    const send = (service: Service): boolean => {
+      this.#service = service
+      return this.#send()
+    }
+    const service = services.find(name)
+    if (service !== undefined) return send(service)
+    services.load(name, send).catch((error) => this.#fail(error))
     return true
   }
 
   onRequestStart(controller: Controller, context: unknown): void {
+    this.#controller = controller
     this.#isStarted = true
     this.#handler.onRequestStart?.(controller, context)
+    this.#isSent = true
+  }
+
+  onResponseStarted(): void {
+    this.#handler.onResponseStarted?.()
   }
 
   onRequestUpgrade(
@@ -104,7 +122,7 @@ export class RegistryRequest implements Handler {
     headers: IncomingHttpHeaders,
     statusMessage?: string,
   ): void {
-    this.#status = statusCode
+    if (statusCode >= 200) this.#status = statusCode
     this.#handler.onResponseStart?.(controller, statusCode, headers, statusMessage)
   }
 
@@ -113,23 +131,38 @@ export class RegistryRequest implements Handler {
   }
 
   onResponseEnd(controller: Controller, trailers: IncomingHttpHeaders): void {
-    const failed = this.#rules.isFailure(this.#status)
-    this.#picked?.done(failed ? new Error(`it responded with status ${this.#status}`) : undefined)
+    this.#reportStatus()
     this.#handler.onResponseEnd?.(controller, trailers)
   }
 
   onResponseError(controller: Controller, error: Error): void {
-    if (controller?.aborted || isCallerError(error)) this.#picked?.[Symbol.dispose]()
-    else this.#picked?.done(error)
+    this.#reportError(error)
     if (this.#retriesLeft > 0 && this.#canRetry(error)) {
       this.#retriesLeft--
       this.#send(error)
     } else this.#handler.onResponseError?.(controller ?? NOOP_CONTROLLER, error)
   }
 
-  #canRetry(error: Error & { code?: unknown }): boolean {
+  #reportStatus(): void {
+    const isFailure = this.#rules.isFailure(this.#status)
+    this.#picked?.done(isFailure ? `status ${this.#status}` : undefined)
+  }
+
+  /** Reports the error as a failure of the instance, unless the caller is responsible for it. */
+  #reportError(error: unknown): void {
+    const controller = this.#controller
+    // undici's request() hides the reason of its signal once the response has started.
+    const reason = readProperty(readProperty(this.#options, 'signal'), 'reason') ?? error
+    const isWaiting = this.#isSent && !controller?.paused
+    if (!controller?.aborted && !isCallerError(error)) this.#picked?.done(toError(error))
+    else if (isWaiting && isTimeout(reason)) this.#picked?.done('timeout')
+    else if (this.#status > 0) this.#reportStatus()
+    else this.#picked?.[Symbol.dispose]()
+  }
+
+  #canRetry(error: unknown): boolean {
     if (this.#isStarted || isCallerError(error)) return false
-    return this.#isIdempotent || CONNECT_ERROR_CODES.includes(error.code)
+    return this.#isIdempotent || CONNECT_ERROR_CODES.includes(readProperty(error, 'code'))
   }
 
   /**
@@ -137,22 +170,26 @@ export class RegistryRequest implements Handler {
    *   left.
    */
   #send(previousError?: Error): boolean {
-    const { dispatch, key } = this.#rules
+    const { getAgent, key } = this.#rules
+    const service = this.#service!
     try {
       const options = { key: key(this.#options), exclude: this.#triedIds }
-      const picked = this.#service.pick(options)
+      const picked = service.pick(options)
       this.#picked = picked
       this.#triedIds.push(picked.instance.id)
-      return dispatch({ ...this.#options, origin: this.#createOrigin(picked) }, this)
+      const agent = getAgent(service, picked.instance)
+      return agent.dispatch({ ...this.#options, origin: this.#createOrigin(picked) }, this)
     } catch (error) {
-      this.#fail(previousError ?? (error as Error))
+      this.#picked?.[Symbol.dispose]()
+      this.#fail(previousError ?? toError(error))
       return true
     }
   }
 
   #createOrigin({ instance, hostPort }: Picked): string {
     const isSecure =
-      instance.protocol === 'https' || String(this.#options.origin).startsWith('https:')
+      instance.protocol.toLowerCase() === 'https' ||
+      String(this.#options.origin).startsWith('https:')
     return `${isSecure ? 'https' : 'http'}://${hostPort}`
   }
 
@@ -162,7 +199,8 @@ export class RegistryRequest implements Handler {
 }
 
 /** Whether the caller caused the error, rather than the instance. */
-function isCallerError(error: Error & { code?: unknown }): boolean {
-  if (error.name === 'AbortError' || error instanceof ConclaveError) return true
-  return error.code === 'UND_ERR_INVALID_ARG' || error.code === 'UND_ERR_ABORTED'
+function isCallerError(error: unknown): boolean {
+  const [name, code] = [readProperty(error, 'name'), readProperty(error, 'code')]
+  if (name === 'AbortError' || error instanceof ConclaveError) return true
+  return code === 'UND_ERR_INVALID_ARG' || code === 'UND_ERR_ABORTED'
 }

@@ -4,6 +4,7 @@ import { type Hash64, xxh64 } from '../membership/xxh64.js'
 import type { Ejection } from './ejection.js'
 import type { Instance } from './instance.js'
 import { Latency } from './latency.js'
+import type { Pool } from './pool.js'
 
 /** An instance as the balancer sees it. */
 export class BalancerTarget {
@@ -16,6 +17,10 @@ export class BalancerTarget {
   pendingRequests = 0
   /** Result of the health checks. */
   isHealthy = true
+  /** The pool of available targets that contains this one; undefined if it is not available. */
+  pool: Pool | undefined
+  /** When the target becomes available after an ejection; undefined if it is not waiting. */
+  returnsAtMs: number | undefined
 
   constructor(instance: Instance, ejection: Ejection) {
     this.instance = instance
@@ -36,10 +41,5 @@ export class BalancerTarget {
   /** Whether the instance is ejected, unhealthy, or on trial after an ejection. */
   get isAvoided(): boolean {
     return this.ejection.isEjected || !this.isHealthy
-  }
-
-  /** Whether a request may be sent to the instance, judging by failures and health checks. */
-  isAvailable(nowMs: number): boolean {
-    return this.isHealthy && this.ejection.isAvailable(nowMs)
   }
 }

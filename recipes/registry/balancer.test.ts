@@ -23,7 +23,7 @@ function balancer(instances: Iterable<Instance>, options: BalancerOptions = {}, 
     "the service 's'",
     options,
   )
-  created.update(instances)
+  for (const one of instances) created.put(one)
   return created
 }
 
@@ -61,14 +61,16 @@ describe('policies', () => {
 
   test('weighted-round-robin avoids picking the same instance repeatedly', () => {
     const from = balancer([instance('a', { weight: 5 }), instance('b'), instance('c')])
-    expect(sequence(from, 14)).toBe('abaaacaabaaaca')
+    expect(sequence(from, 70)).not.toMatch(/aaaa|[bc]{2}/)
   })
 
   test('round-robin keeps its order when instances change', () => {
     const all = ['a', 'b', 'c', 'd'].map((id) => instance(id, { weight: 3 }))
     const from = balancer(all, { policy: 'round-robin' })
+    while (sequence(from, 1) !== 'd');
     expect(sequence(from, 5)).toBe('abcda')
-    from.update(all.slice(2))
+    from.remove('a')
+    from.remove('b')
     expect(sequence(from, 3)).toBe('cdc')
   })
 
@@ -132,26 +134,45 @@ describe('policies', () => {
     const from = balancer(all, { policy: 'consistent-hash' })
     const of = (i: number) => from.pick({ key: `k${i}` }).instance.id
     const before = Array.from({ length: 1_000 }, (_, i) => of(i))
-    from.update(all.slice(1))
+    from.remove('a')
     for (const [i, id] of before.entries()) if (id !== 'a') expect(of(i)).toBe(id)
     for (const id of ['a', 'b', 'c', 'd', 'e'])
       expect(Math.abs(before.filter((one) => one === id).length - 200)).toBeLessThan(60)
     expect(() => from.pick()).toThrow(expect.objectContaining({ code: 'invalid-argument' }))
   })
 
-  test('several updates are applied at once, at the next pick', () => {
-    let reads = 0
-    const all = {
-      *[Symbol.iterator]() {
-        reads++
-        yield* [instance('a'), instance('b')]
-      },
+  test.each<PickPolicy>([
+    'weighted-round-robin',
+    'round-robin',
+    'random',
+    'least-pending',
+    'consistent-hash',
+  ])('%s spreads the first picks of many clients', (policy) => {
+    const firstPicks = Array.from({ length: 400 }, (_, seed) => {
+      const from = balancer(ofWeights([1, 1, 1, 1]), { policy }, seed)
+      return from.pick({ key: `client ${seed}` }).instance.id
+    })
+    for (const id of ['i0', 'i1', 'i2', 'i3'])
+      expect(Math.abs(firstPicks.filter((one) => one === id).length - 100)).toBeLessThan(35)
+  })
+
+  test.each([1, 10, 70])('a canary gets its share from clients that pick %d times', (picks) => {
+    const clients = Math.round(20_000 / picks)
+    let canaryPicks = 0
+    for (let seed = 0; seed < clients; seed++)
+      canaryPicks += counts(balancer(ofWeights([99, 1]), {}, seed), picks)['i1'] ?? 0
+    expect(Math.abs(canaryPicks - 200)).toBeLessThan(45)
+  })
+
+  test('a canary keeps its share while other instances come and go', () => {
+    const from = balancer([instance('canary', { weight: 0.1 })])
+    let canaryPicks = 0
+    for (let i = 0; i < 10_000; i++) {
+      from.put(instance(`i${i}`, { weight: 99.9 }))
+      from.remove(`i${i - 1}`)
+      canaryPicks += counts(from, 1)['canary'] ?? 0
     }
-    const from = balancer(all)
-    for (let i = 0; i < 100; i++) from.update(all)
-    expect(reads).toBe(0)
-    expect(sequence(from, 4)).toBe('abab')
-    expect(reads).toBe(1)
+    expect(canaryPicks).toBe(10)
   })
 
   test('an unknown policy is rejected', () => {
@@ -163,13 +184,15 @@ describe('policies', () => {
 
 describe('a pick', () => {
   test('prefers instances that accept requests', () => {
-    const from = balancer([
+    const all = [
       instance('a', { status: 'draining' }),
       instance('b', { weight: 0 }),
       instance('c', { status: 'starting' }),
       instance('d', { status: 'down' }),
       instance('e'),
-    ])
+    ]
+    expect(counts(balancer(all), 10, () => ({ exclude: ['e'] }))).toEqual({ b: 10 })
+    const from = balancer(all, { pickDraining: true })
     expect(counts(from, 10)).toEqual({ e: 10 })
     const tried = { exclude: ['e'] }
     expect(counts(from, 10, () => tried)).toEqual({ a: 5, b: 5 })
@@ -234,7 +257,7 @@ describe('ejection', () => {
     fail(from, 'a', 3)
     await clock.advance(1_101)
     from.pick({ exclude: ['b'] })[Symbol.dispose]()
-    expect(sequence(from, 4)).toBe('babb')
+    expect([...sequence(from, 4)].sort().join('')).toBe('abbb')
     await clock.advance(1_101)
     expect(counts(from, 2)['a']).toBeGreaterThan(0)
   })
@@ -266,10 +289,23 @@ describe('ejection', () => {
   test('ends when an instance moves to another address', () => {
     const from = two()
     fail(from, 'a', 3)
-    from.update([instance('a', { weight: 2 }), instance('b')])
+    from.put(instance('a', { weight: 2 }))
     expect(from.ejected).toEqual(['a'])
-    from.update([instance('a', { port: 2 }), instance('b')])
+    from.put(instance('a', { port: 2 }))
     expect(from.ejected).toEqual([])
+  })
+
+  const named = (name: string, cause?: unknown) => Object.assign(new Error('', { cause }), { name })
+  test.each([
+    ['a timeout', named('TimeoutError'), ['a']],
+    ["Node's abort error for a timeout", named('AbortError', named('TimeoutError')), ['a']],
+    ['a gRPC deadline', { code: 4, details: 'Deadline exceeded' }, ['a']],
+    ['an abort', named('AbortError'), []],
+    ['a cancelled gRPC call', { code: 1, details: 'Cancelled on client' }, []],
+  ])('after %s', (_, error, ejected) => {
+    const from = two()
+    for (let i = 0; i < 3; i++) from.pick({ exclude: ['b'] }).done(error)
+    expect(from.ejected).toEqual(ejected)
   })
 
   test('can be disabled', () => {
@@ -294,7 +330,7 @@ describe('ejection', () => {
         const from = new Balancer({ clock: own, random: new SeededRandom(1) }, 's', {
           ejection: rules,
         })
-        from.update(['a', 'b', 'c', 'd'].map((id) => instance(id)))
+        for (const id of ['a', 'b', 'c', 'd']) from.put(instance(id))
         for (const [, fails, waitMs] of calls) {
           void own.advance(waitMs)
           from.pick().done(fails ? new Error('no') : undefined)
@@ -303,4 +339,40 @@ describe('ejection', () => {
       }),
     )
   })
+})
+
+test('picks come from the best group, whatever the order of changes', () => {
+  const id = fc.constantFrom('a', 'b', 'c', 'd')
+  const step = fc.oneof(
+    fc.record({ put: id, weight: fc.nat(2), status: fc.constantFrom('up', 'up', 'draining') }),
+    fc.record({ remove: id }),
+    fc.record({ report: id, healthy: fc.boolean() }),
+  )
+  fc.assert(
+    fc.property(
+      fc.array(fc.tuple(step, fc.array(id, { maxLength: 2 })), { size: 'medium' }),
+      (steps) => {
+        const from = balancer([])
+        const model = new Map<string, { weight: number; healthy: boolean }>()
+        for (const [one, exclude] of steps) {
+          if ('put' in one) {
+            from.put(instance(one.put, { weight: one.weight, status: one.status }))
+            model.set(one.put, { healthy: true, ...model.get(one.put), weight: one.weight })
+            if (one.status !== 'up') model.delete(one.put)
+          } else if ('remove' in one) expect(from.remove(one.remove)).toBe(model.delete(one.remove))
+          else {
+            from.report(one.report, one.healthy)
+            Object.assign(model.get(one.report) ?? {}, { healthy: one.healthy })
+          }
+          const all = [...model].filter(([id]) => !exclude.includes(id as 'a'))
+          const healthy = all.filter(([, { healthy }]) => healthy)
+          const groups = [healthy.filter(([, { weight }]) => weight > 0), healthy, all]
+          const best = groups.find((group) => group.length > 0)
+          if (best === undefined) expect(() => from.pick({ exclude })).toThrow(/No instance/)
+          else expect(best.map(([id]) => id)).toContain(from.pick({ exclude }).instance.id)
+        }
+      },
+    ),
+    { seed: 1 },
+  )
 })

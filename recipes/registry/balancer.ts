@@ -4,11 +4,11 @@
  * It picks from the first of these groups that has an instance that is not excluded:
  *
  * 1. `up` with a weight above 0, neither ejected nor unhealthy;
- * 2. `draining`, or `up` with weight 0, neither ejected nor unhealthy;
+ * 2. `up` with weight 0, neither ejected nor unhealthy;
  * 3. all of these, including ejected and unhealthy ones.
  *
- * Instances that are `starting` or `down` are never picked. The groups are computed at the first
- * pick after a change, so the cost of a pick does not depend on the number of instances.
+ * A change moves one instance between the groups, so neither a change nor a pick examines all
+ * instances.
  */
 
 import { type Clock, ConclaveError, type Random } from '../../client/index.js'
@@ -18,7 +18,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
+import { checkBoolean } from '../checks/values.js'
 import { BalancerTarget } from './balancer-target.js'
 import {
   Ejection,
@@ -26,9 +26,11 @@ import {
   type EjectionRules,
   resolveEjectionRules,
 } from './ejection.js'
-import { hostPort, type Instance } from './instance.js'
+import { hasSameAddress, type Instance } from './instance.js'
+import { Picked, type PickListener } from './picked.js'
 import { createPolicy, type PickPolicy, type Policy } from './policies.js'
 import { Pool } from './pool.js'
+import { SortedList } from './sorted-list.js'
 
 /** How instances are picked. */
 export interface BalancerOptions {
@@ -36,6 +38,8 @@ export interface BalancerOptions {
   readonly policy?: PickPolicy
   /** When instances are ejected after failures. False disables ejection. */
   readonly ejection?: EjectionOptions | false
+  /** Whether `draining` instances are picked if no other one is available. Default: false. */
+  readonly pickDraining?: boolean
 }
 
 /** Options for picking an instance. */
@@ -60,21 +64,17 @@ export class Balancer {
   readonly #description: string
   readonly #policy: Policy
   readonly #rules: EjectionRules
-  /** Instances of the last update, until the next pick applies them. */
-  #pendingInstances: Iterable<Instance> | undefined
+  readonly #pickDraining: boolean
   /** Targets that may be picked, by id. */
-  #byId = new Map<string, BalancerTarget>()
-  /** All targets that may be picked, sorted by id. */
-  #all = new Pool([])
-  /** Targets that are `up` and have a weight above 0. */
-  #preferred = new Pool([])
-  /** Targets that are ejected, unhealthy, or on trial after an ejection. */
-  readonly #avoided = new Set<BalancerTarget>()
-  /**
-   * Targets to pick from while others are avoided, and the time when the next avoided target
-   * becomes available. Undefined if this must be computed again.
-   */
-  #availablePool: { readonly pool: Pool; readonly untilMs: number } | undefined
+  readonly #byId = new Map<string, BalancerTarget>()
+  /** Groups 1, 2 and 3. */
+  readonly #preferred = new Pool()
+  readonly #fallback = new Pool()
+  readonly #all = new Pool()
+  /** Targets that are ejected, or on trial after an ejection. */
+  readonly #ejected = new Set<BalancerTarget>()
+  /** Ejected targets that are not available yet. The first one to return is first. */
+  readonly #returning = new SortedList<BalancerTarget, number>(({ returnsAtMs }) => returnsAtMs!)
   readonly #pickListener: PickListener
 
   /**
@@ -82,26 +82,53 @@ export class Balancer {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(deps: BalancerDependencies, label: string, options: BalancerOptions = {}) {
-    const { policy = 'weighted-round-robin', ejection = {} } = options
+    const { policy = 'weighted-round-robin', ejection = {}, pickDraining = false } = options
+    checkBoolean(pickDraining, 'pickDraining')
     this.#deps = deps
     this.#description = label
     this.#policy = createPolicy(policy)
     this.#rules = resolveEjectionRules(ejection === false ? { shareMax: 0 } : ejection)
+    this.#pickDraining = pickDraining
     this.#pickListener = {
       clock: deps.clock,
-      onTargetChange: (target) => this.#updateAvoided(target),
-      canEject: () => this.#canEject(),
+      onTargetChange: (target) => {
+        if (target.ejection.isEjected || this.#ejected.has(target)) this.#regroup(target)
+      },
+      canEject: () => this.#ejected.size + 1 <= this.#all.size * this.#rules.shareMax,
     }
   }
 
-  /**
-   * Replaces the instances. The state of an instance is kept as long as its id and address stay the
-   * same.
-   *
-   * @param instances read once, at the next pick.
-   */
-  update(instances: Iterable<Instance>): void {
-    this.#pendingInstances = instances
+  /** Number of instances that may be picked. */
+  get size(): number {
+    return this.#byId.size
+  }
+
+  /** Whether the status of an instance allows it to be picked. */
+  mayPick({ status }: Instance): boolean {
+    return status === 'up' || (status === 'draining' && this.#pickDraining)
+  }
+
+  /** Adds or updates an instance. Its state is kept as long as its address stays the same. */
+  put(instance: Instance): void {
+    const known = this.#byId.get(instance.id)
+    this.remove(instance.id)
+    if (!this.mayPick(instance)) return
+    const target =
+      known !== undefined && hasSameAddress(known.instance, instance)
+        ? known
+        : new BalancerTarget(instance, new Ejection(this.#rules, this.#deps.random))
+    target.instance = instance
+    this.#add(target)
+  }
+
+  /** Removes an instance and its state. Returns whether the balancer had it. */
+  remove(id: string): boolean {
+    const target = this.#byId.get(id)
+    if (target === undefined) return false
+    this.#byId.delete(id)
+    this.#all.delete(target)
+    this.#leaveGroups(target)
+    return true
   }
 
   /**
@@ -114,18 +141,20 @@ export class Balancer {
     checkOptionNames(options, PICK_NAMES)
     const { key, exclude = NO_IDS } = options
     checkPickOptions(key, exclude)
-    this.#applyPendingInstances()
-    const { clock, random } = this.#deps
-    const nowMs = clock.now()
-    const pool = this.#choosePool(exclude, nowMs)
-    if (pool.size === 0) {
-      const why = this.#all.size === 0 ? 'none is registered' : 'all are excluded'
+    const excluded = this.#findTargets(exclude)
+    if (excluded.length === this.size) {
+      const why = this.size === 0 ? 'none is registered and up' : 'all are excluded'
       throw new ConclaveError(
         'unavailable',
         `No instance of ${this.#description} is available: ${why}.`,
       )
     }
-    return new Picked(this.#policy(pool, { random, nowMs, key }), this.#pickListener)
+    for (const { instance } of excluded) this.remove(instance.id)
+    try {
+      return new Picked(this.#chooseTarget(key), this.#pickListener)
+    } finally {
+      for (const target of excluded) this.#add(target)
+    }
   }
 
   /**
@@ -133,94 +162,65 @@ export class Balancer {
    * succeeds.
    */
   report(id: string, healthy: boolean): void {
-    this.#applyPendingInstances()
     const target = this.#byId.get(id)
-    if (target === undefined) return
+    if (target === undefined || target.isHealthy === healthy) return
     target.isHealthy = healthy
-    this.#updateAvoided(target)
+    this.#regroup(target)
   }
 
-  /** Instances that accept new requests; if there are none, those that are draining. */
+  /** Instances that are `up` with a weight above 0; if there are none, all that may be picked. */
   get pickable(): Instance[] {
-    this.#applyPendingInstances()
-    const { targets } = this.#preferred.size > 0 ? this.#preferred : this.#all
-    return targets.map(({ instance }) => instance)
+    const all = this.#all.targets.toArray()
+    const preferred = all.filter(({ isPreferred }) => isPreferred)
+    return (preferred.length > 0 ? preferred : all).map(({ instance }) => instance)
   }
 
   /** Ids of the instances that are ejected, unhealthy, or on trial after an ejection. */
   get ejected(): string[] {
-    this.#applyPendingInstances()
-    return Array.from(this.#avoided, ({ instance }) => instance.id).sort()
+    const avoided = this.#all.targets.toArray().filter(({ isAvoided }) => isAvoided)
+    return avoided.map(({ instance }) => instance.id)
   }
 
-  #choosePool(exclude: Iterable<string>, nowMs: number): Pool {
-    const excluded = exclude === NO_IDS ? undefined : new Set(exclude)
-    if (excluded !== undefined && excluded.size > 0)
-      return this.#findAvailablePool(nowMs, ({ instance }) => !excluded.has(instance.id))
-    if (this.#avoided.size === 0) return this.#preferred.size > 0 ? this.#preferred : this.#all
-    if (this.#availablePool === undefined || nowMs >= this.#availablePool.untilMs) {
-      const changes = Array.from(this.#avoided, ({ ejection }) => ejection.availableAtMs(nowMs))
-      this.#availablePool = {
-        pool: this.#findAvailablePool(nowMs, () => true),
-        untilMs: Math.min(...changes),
-      }
+  #findTargets(ids: Iterable<string>): BalancerTarget[] {
+    return ids === NO_IDS ? [] : [...new Set(ids)].flatMap((id) => this.#byId.get(id) ?? [])
+  }
+
+  #chooseTarget(key: string | undefined): BalancerTarget {
+    const { clock, random } = this.#deps
+    const nowMs = clock.now()
+    while (this.#returning.size > 0 && this.#returning.at(0)!.returnsAtMs! <= nowMs)
+      this.#regroup(this.#returning.at(0)!)
+    const available = this.#preferred.size > 0 ? this.#preferred : this.#fallback
+    return this.#policy(available.size > 0 ? available : this.#all, { random, nowMs, key })
+  }
+
+  #add(target: BalancerTarget): void {
+    this.#byId.set(target.instance.id, target)
+    this.#all.add(target)
+    this.#regroup(target)
+  }
+
+  /** Moves a target to the groups that match its state. */
+  #regroup(target: BalancerTarget): void {
+    // The instance may have been removed before a request to it finished.
+    if (this.#byId.get(target.instance.id) !== target) return
+    this.#leaveGroups(target)
+    const { ejection, isHealthy, isPreferred } = target
+    if (ejection.isEjected) this.#ejected.add(target)
+    target.returnsAtMs = ejection.availableAtMs(this.#deps.clock.now())
+    if (target.returnsAtMs !== undefined) this.#returning.add(target)
+    else if (isHealthy) {
+      target.pool = isPreferred ? this.#preferred : this.#fallback
+      target.pool.add(target)
     }
-    return this.#availablePool.pool
   }
 
-  /** Returns the preferred targets that are available, else all available ones, else all. */
-  #findAvailablePool(nowMs: number, isCandidate: (target: BalancerTarget) => boolean): Pool {
-    const isAvailable = (target: BalancerTarget) => target.isAvailable(nowMs) && isCandidate(target)
-    const preferred = this.#preferred.targets.filter(isAvailable)
-    if (preferred.length > 0) return new Pool(preferred)
-    const available = this.#all.targets.filter(isAvailable)
-    return new Pool(available.length > 0 ? available : this.#all.targets.filter(isCandidate))
-  }
-
-  #applyPendingInstances(): void {
-    if (this.#pendingInstances === undefined) return
-    const known = this.#byId
-    this.#byId = new Map()
-    const added: BalancerTarget[] = []
-    for (const instance of this.#pendingInstances) {
-      const { id, status } = instance
-      if (status !== 'up' && status !== 'draining') continue
-      const target = this.#targetFor(instance, known.get(id))
-      this.#byId.set(id, target)
-      if (target !== known.get(id)) added.push(target)
-    }
-    this.#pendingInstances = undefined
-    const isPresent = (target: BalancerTarget) => this.#byId.get(target.instance.id) === target
-    for (const target of this.#avoided) if (!isPresent(target)) this.#avoided.delete(target)
-    // Both parts are already sorted, so sorting them together is fast.
-    const targets = [...this.#all.targets.filter(isPresent), ...added.sort(byId)].sort(byId)
-    this.#all = new Pool(targets)
-    this.#preferred = new Pool(targets.filter(({ isPreferred }) => isPreferred))
-    this.#availablePool = undefined
-  }
-
-  #targetFor(instance: Instance, known: BalancerTarget | undefined): BalancerTarget {
-    const isSame =
-      known?.instance.address === instance.address && known.instance.port === instance.port
-    if (!isSame) return new BalancerTarget(instance, new Ejection(this.#rules, this.#deps.random))
-    known.instance = instance
-    return known
-  }
-
-  /** Updates whether a target is avoided, after a change of its state. */
-  #updateAvoided(target: BalancerTarget): void {
-    const { isAvoided } = target
-    if (!isAvoided && !this.#avoided.has(target)) return
-    // The instance was removed before this request finished.
-    if (isAvoided && this.#byId.get(target.instance.id) !== target) return
-    if (isAvoided) this.#avoided.add(target)
-    else this.#avoided.delete(target)
-    this.#availablePool = undefined
-  }
-
-  #canEject(): boolean {
-    const ejected = Array.from(this.#avoided).filter(({ ejection }) => ejection.isEjected).length
-    return ejected + 1 <= this.#all.size * this.#rules.shareMax
+  #leaveGroups(target: BalancerTarget): void {
+    target.pool?.delete(target)
+    target.pool = undefined
+    if (target.returnsAtMs !== undefined) this.#returning.delete(target)
+    target.returnsAtMs = undefined
+    this.#ejected.delete(target)
   }
 }
 
@@ -232,81 +232,4 @@ function checkPickOptions(key: unknown, exclude: unknown): void {
     throw invalidArgument(`key must be a string, not ${describeValue(key)}.`)
   if (typeof exclude !== 'object' || exclude === null || !(Symbol.iterator in exclude))
     throw invalidArgument(`exclude must be a list of ids, not ${describeValue(exclude)}.`)
-}
-
-function byId(a: BalancerTarget, b: BalancerTarget): number {
-  return a.instance.id < b.instance.id ? -1 : 1
-}
-
-/** Receives the results of requests to picked instances. */
-interface PickListener {
-  readonly clock: Clock
-  /** Called when the target may have been ejected or readmitted. */
-  onTargetChange(target: BalancerTarget): void
-  /** Whether another instance may be ejected, according to the option `shareMax`. */
-  canEject(): boolean
-}
-
-/**
- * An instance picked for one request. Call {@link done} when the request has finished. Until then,
- * the request counts as pending, unless this object is disposed.
- */
-export class Picked implements Disposable {
-  readonly instance: Instance
-  readonly #target: BalancerTarget
-  readonly #listener: PickListener
-  readonly #epoch: number
-  readonly #startedAtMs: number
-  #hasEnded = false
-
-  /** @internal */
-  constructor(target: BalancerTarget, listener: PickListener) {
-    checkInternalCall(target instanceof BalancerTarget, 'Picked', 'service.pick()')
-    this.instance = target.instance
-    this.#target = target
-    this.#listener = listener
-    this.#startedAtMs = listener.clock.now()
-    this.#epoch = target.ejection.recordStart(this.#startedAtMs)
-    target.pendingRequests++
-    listener.onTargetChange(target)
-  }
-
-  /** `host:port` of the instance, with brackets around an IPv6 address. */
-  get hostPort(): string {
-    return hostPort(this.instance)
-  }
-
-  /**
-   * Reports that the request has finished. Later calls have no effect.
-   *
-   * @param error the failure, if the instance caused it. A status such as 404 is not a failure.
-   */
-  done(error?: unknown): void {
-    if (!this.#end()) return
-    const { clock, canEject } = this.#listener
-    const nowMs = clock.now()
-    const { latency, ejection } = this.#target
-    const hasFailed = error !== undefined && error !== null
-    latency.record(nowMs - this.#startedAtMs, nowMs, hasFailed)
-    if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
-    else ejection.recordSuccess(this.#epoch, nowMs)
-    this.#listener.onTargetChange(this.#target)
-  }
-
-  /**
-   * Ends the request without a result, for example because the caller aborted it. Has no effect
-   * after {@link done}.
-   */
-  [Symbol.dispose](): void {
-    if (!this.#end()) return
-    this.#target.ejection.recordAbort(this.#epoch)
-    this.#listener.onTargetChange(this.#target)
-  }
-
-  #end(): boolean {
-    if (this.#hasEnded) return false
-    this.#hasEnded = true
-    this.#target.pendingRequests--
-    return true
-  }
 }

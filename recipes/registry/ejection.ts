@@ -94,19 +94,10 @@ export class Ejection {
     return this.#untilMs !== undefined
   }
 
-  /** Whether a request may be sent to the instance. */
-  isAvailable(nowMs: number): boolean {
-    if (this.#untilMs === undefined) return true
-    return nowMs >= this.#untilMs && nowMs >= this.#trialUntilMs
-  }
-
-  /**
-   * Returns the time at which {@link isAvailable} will become true; `Infinity` if it is already
-   * true.
-   */
-  availableAtMs(nowMs: number): number {
+  /** Returns when a request may be sent to the instance again; undefined if one may be sent now. */
+  availableAtMs(nowMs: number): number | undefined {
     const fromMs = Math.max(this.#untilMs ?? 0, this.#trialUntilMs)
-    return this.#untilMs === undefined || fromMs <= nowMs ? Number.POSITIVE_INFINITY : fromMs
+    return this.#untilMs === undefined || fromMs <= nowMs ? undefined : fromMs
   }
 
   /**

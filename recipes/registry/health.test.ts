@@ -1,15 +1,20 @@
 /** Active health checks. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
 import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
 import { type Check, checkAll, checkOwn, Registry } from '../index.js'
+import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
 let registry: Registry
+let warnings: string[]
 
 beforeEach(async () => {
   sim = await RecipeSimulation.start()
-  registry = new Registry(sim.worker('w').client, 'services')
+  warnings = []
+  const log = { ...silentLog, warn: (line: string) => warnings.push(line) }
+  registry = new Registry(sim.worker('w', log).client, 'services')
 })
 afterEach(() => sim.stop())
 
@@ -18,7 +23,58 @@ const register = (id: string) =>
 
 const RULES = { everyMs: 1_000, timeoutMs: 500, failures: 3, successes: 2 }
 
+describe('a check', () => {
+  const refused = Object.assign(new Error('connect failed'), { code: 'ECONNREFUSED' })
+
+  test.each<readonly [string, () => unknown, string]>([
+    ['returns false', () => false, 'returned false'],
+    ['resolves with false', async () => false, 'returned false'],
+    ['returns a failed Response', async () => new Response('', { status: 503 }), 'status 503'],
+    ['returns ok: false', () => ({ ok: false }), 'ok: false'],
+    ['hangs', () => new Promise(() => {}), 'within 500 ms'],
+    [
+      'rejects',
+      () => Promise.reject(new TypeError('fetch failed', { cause: refused })),
+      'ECONNREFUSED',
+    ],
+    ...ODD_THROWN_VALUES.map(
+      ([name, create]) => [`throws ${name}`, () => Promise.reject(create()), 'unhealthy'] as const,
+    ),
+  ])('fails if it %s, and the reason is logged', async (_, check, reason) => {
+    const registration = await register('a')
+    checkOwn(registration, check, RULES)
+    await sim.run(10_000)
+    expect(registration.instance.status).toBe('down')
+    expect(warnings).toEqual([expect.stringContaining(reason)])
+  })
+
+  test.each([[undefined], [null], [true], [0], [[]], [new Response('')]])(
+    'succeeds if it returns %p',
+    async (result) => {
+      const registration = await register('a')
+      checkOwn(registration, async () => result, RULES)
+      await sim.run(10_000)
+      expect([registration.instance.status, warnings]).toEqual(['up', []])
+    },
+  )
+})
+
 describe('checkOwn', () => {
+  test('keeps an unhealthy instance down, and never brings a draining one up', async () => {
+    const registration = await register('a')
+    let isHealthy = false
+    checkOwn(registration, () => isHealthy, RULES)
+    const statusAfter = async (status: 'up' | 'draining') => {
+      await sim.settle(registration.update({ status }))
+      await sim.run(5_000)
+      return registration.instance.status
+    }
+    await sim.run(5_000)
+    expect(await statusAfter('up')).toBe('down')
+    isHealthy = true
+    expect(await statusAfter('draining')).toBe('draining')
+  })
+
   test('sets the status to down after consecutive failures, and to up after successes', async () => {
     const registration = await register('a')
     const results = [false, false, true, false, false, false, true, true]
@@ -67,6 +123,30 @@ describe('checkOwn', () => {
 })
 
 describe('checkAll', () => {
+  test('still avoids an unhealthy instance after its status has changed', async () => {
+    const a = await register('a')
+    const service = registry.service('orders')
+    const checking = checkAll(service, () => false, RULES)
+    await sim.until('a is unhealthy', () => service.ejected.length === 1, 20_000)
+    await sim.settle(a.update({ status: 'starting' }))
+    await sim.settle(a.update({ status: 'up' }))
+    await sim.run(100)
+    expect(service.ejected).toEqual(['a'])
+    checking.close()
+    expect(service.ejected).toEqual([])
+  })
+
+  test('stops when the view closes', async () => {
+    await register('a')
+    const service = registry.service('orders')
+    let checks = 0
+    checkAll(service, () => checks++, RULES)
+    await sim.until('a check has run', () => checks === 1)
+    service.close()
+    await sim.run(5_000)
+    expect(checks).toBe(1)
+  })
+
   test('avoids unhealthy instances, and limits the number of concurrent checks', async () => {
     const a = await register('a')
     await register('b')

@@ -7,7 +7,7 @@
  *
  * `failures` consecutive failures make an instance unhealthy, and `successes` consecutive successes
  * make it healthy again. A check that takes longer than `timeoutMs` counts as failed, and its
- * signal is aborted.
+ * signal is aborted. The reason why an instance became unhealthy is logged.
  */
 
 import type { Keyspace, Timer } from '../../client/index.js'
@@ -16,16 +16,25 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  readProperty,
 } from '../../client/internal.js'
 import { checkPositive } from '../checks/numbers.js'
 import { checkFunction } from '../checks/values.js'
+import { formatFailure, recordFailure } from '../failure-record.js'
+import { FailureReporter } from '../failure-reporter.js'
 import { pause } from '../retry/pause.js'
-import type { Instance } from './instance.js'
+import { hasSameAddress, type Instance } from './instance.js'
 import type { Registration } from './registration.js'
 import type { Service } from './service.js'
 
-/** Checks an instance. Resolves if it serves requests, and rejects otherwise. */
+/**
+ * Checks an instance. The check fails if it throws, rejects, exceeds its time limit, or returns
+ * `false` or an object with `ok: false`, such as the `Response` of a failed request.
+ */
 export type Check = (instance: Instance, signal: AbortSignal) => Promise<unknown>
+
+/** A {@link Check}, or one that returns its result at once. */
+type AnyCheck = (instance: Instance, signal: AbortSignal) => unknown
 
 /** Options for health checks. */
 export interface CheckOptions {
@@ -69,7 +78,7 @@ export interface Checking extends Disposable {
  */
 export function checkOwn(
   registration: Registration,
-  check: Check,
+  check: AnyCheck,
   options: CheckOptions = {},
 ): Checking {
   if (typeof registration?.update !== 'function')
@@ -77,19 +86,22 @@ export function checkOwn(
       `registration must be what register() returns, not ${describeValue(registration)}.`,
     )
   checkFunction(check, 'check')
-  const checkUntilLeaving: Check = async (instance, signal) => {
-    if (registration.leaving) checker.close()
-    else await check(instance, signal)
-  }
+  const checkUntilLeaving: AnyCheck = (instance, signal) =>
+    registration.leaving ? checker.close() : check(instance, signal)
   const rules = resolveCheckRules(options)
   const checker = new HealthChecker(registration.client, checkUntilLeaving, rules)
+  let wasHealthy = true
   checker.add(
-    '',
     () => registration.instance,
     (healthy) => {
+      const { status } = registration.instance
+      const isRecovery = healthy && !wasHealthy && status === 'down'
+      const isFailure = !healthy && (status === 'up' || status === 'starting')
+      wasHealthy = healthy
       // Errors need no handling: a registration that is draining or closed rejects the update, and
       // in all other cases the update is retried in the background.
-      registration.update({ status: healthy ? 'up' : 'down' }).catch(() => {})
+      if (isRecovery || isFailure)
+        registration.update({ status: healthy ? 'up' : 'down' }).catch(() => {})
     },
   )
   return checker
@@ -97,11 +109,11 @@ export function checkOwn(
 
 /**
  * Checks all instances of a service. Unhealthy instances are not picked as long as others are
- * available.
+ * available. Stops when the view closes.
  *
  * @throws {ConclaveError} `invalid-argument`.
  */
-export function checkAll(service: Service, check: Check, options: CheckOptions = {}): Checking {
+export function checkAll(service: Service, check: AnyCheck, options: CheckOptions = {}): Checking {
   if (typeof service?.instances !== 'function')
     throw invalidArgument(
       `service must be what registry.service() returns, not ${describeValue(service)}.`,
@@ -111,9 +123,10 @@ export function checkAll(service: Service, check: Check, options: CheckOptions =
   const latest = new Map<string, Instance>()
   const addInstance = (instance: Instance): void => {
     const { id } = instance
+    const known = latest.get(id)
+    if (known !== undefined && !hasSameAddress(known, instance)) checker.remove(id)
     latest.set(id, instance)
     checker.add(
-      id,
       () => latest.get(id)!,
       (healthy) => service.report(id, healthy),
     )
@@ -124,14 +137,20 @@ export function checkAll(service: Service, check: Check, options: CheckOptions =
   }
   for (const instance of service.instances()) addInstance(instance)
   service.on('up', addInstance).on('change', addInstance).on('down', removeInstance)
-  checker.onClose = () =>
+  const removeCloseListener = service.onClose(() => checker.close())
+  checker.onClose = () => {
+    removeCloseListener()
     service.off('up', addInstance).off('change', addInstance).off('down', removeInstance)
+    // No later check could readmit an unhealthy instance.
+    for (const id of latest.keys()) service.report(id, true)
+  }
   return checker
 }
 
 /** Health state of one instance. */
 interface CheckedInstance {
   readonly instance: () => Instance
+  /** Called after each check, and when the instance is added again. */
   readonly report: (healthy: boolean) => void
   healthy: boolean
   /** Number of consecutive results that contradict `healthy`. */
@@ -143,22 +162,28 @@ interface CheckedInstance {
 class HealthChecker implements Checking {
   onClose: () => void = () => {}
   readonly #client: Keyspace
-  readonly #check: Check
+  readonly #check: AnyCheck
+  readonly #failureReporter: FailureReporter
   readonly #rules: CheckRules
   readonly #instances = new Map<string, CheckedInstance>()
-  readonly #stop = new AbortController()
   /** Ids of instances whose check is due. */
   readonly #due = new Set<string>()
-  #running = 0
+  /** Controllers of the checks that are running. */
+  readonly #running = new Set<AbortController>()
+  #isClosed = false
 
-  constructor(client: Keyspace, check: Check, rules: CheckRules) {
+  constructor(client: Keyspace, check: AnyCheck, rules: CheckRules) {
     this.#client = client
     this.#check = check
     this.#rules = rules
+    this.#failureReporter = new FailureReporter(client, 'A health check')
   }
 
-  add(id: string, instance: () => Instance, report: (healthy: boolean) => void): void {
-    if (this.#instances.has(id) || this.#stop.signal.aborted) return
+  add(instance: () => Instance, report: (healthy: boolean) => void): void {
+    const { id } = instance()
+    const known = this.#instances.get(id)
+    if (known !== undefined) report(known.healthy)
+    if (known !== undefined || this.#isClosed) return
     const checked = { instance, report, healthy: true, contradictions: 0, timer: undefined }
     this.#instances.set(id, checked)
     // The first check starts after a random delay, so that many instances are not checked at the
@@ -173,8 +198,9 @@ class HealthChecker implements Checking {
   }
 
   close(): void {
-    if (this.#stop.signal.aborted) return
-    this.#stop.abort()
+    if (this.#isClosed) return
+    this.#isClosed = true
+    for (const controller of this.#running) controller.abort()
     for (const id of [...this.#instances.keys()]) this.remove(id)
     this.onClose()
   }
@@ -185,14 +211,15 @@ class HealthChecker implements Checking {
 
   #scheduleCheck(id: string, checked: CheckedInstance, ms: number): void {
     checked.timer = this.#client.clock.after(ms, () => {
-      this.#due.add(id)
+      if (this.#client.closed) this.close()
+      else this.#due.add(id)
       this.#startDueChecks()
     })
   }
 
   #startDueChecks(): void {
     for (const id of this.#due) {
-      if (this.#running >= this.#rules.concurrency) return
+      if (this.#running.size >= this.#rules.concurrency) return
       this.#due.delete(id)
       const checked = this.#instances.get(id)
       if (checked !== undefined) void this.#checkInstance(id, checked)
@@ -200,40 +227,58 @@ class HealthChecker implements Checking {
   }
 
   async #checkInstance(id: string, checked: CheckedInstance): Promise<void> {
-    this.#running++
-    const isHealthy = await this.#runCheck(checked.instance())
-    this.#running--
+    const controller = new AbortController()
+    this.#running.add(controller)
+    const problem = await this.#runCheck(checked.instance(), controller)
+    this.#running.delete(controller)
     if (this.#instances.get(id) === checked) {
-      this.#recordResult(checked, isHealthy)
+      this.#recordResult(checked, problem)
       if (this.#instances.get(id) === checked) this.#scheduleCheck(id, checked, this.#rules.everyMs)
     }
     this.#startDueChecks()
   }
 
-  #recordResult(checked: CheckedInstance, isHealthy: boolean): void {
+  #recordResult(checked: CheckedInstance, problem: string | undefined): void {
+    const isHealthy = problem === undefined
     checked.contradictions = isHealthy === checked.healthy ? 0 : checked.contradictions + 1
     const { failures, successes } = this.#rules
-    if (checked.contradictions < (isHealthy ? successes : failures)) return
-    if (isHealthy === checked.healthy) return
-    checked.healthy = isHealthy
-    checked.contradictions = 0
-    checked.report(isHealthy)
+    if (checked.contradictions >= (isHealthy ? successes : failures)) {
+      checked.healthy = isHealthy
+      checked.contradictions = 0
+      const { name, id } = checked.instance()
+      if (!isHealthy)
+        this.#failureReporter.reportSingleFailure(
+          new Error(`the instance '${id}' of the service '${name}' is unhealthy: ${problem}`),
+        )
+    }
+    checked.report(checked.healthy)
   }
 
-  async #runCheck(instance: Instance): Promise<boolean> {
-    const done = new AbortController()
-    const signal = AbortSignal.any([done.signal, this.#stop.signal])
+  /** Returns why the check failed; undefined if it succeeded. */
+  async #runCheck(instance: Instance, controller: AbortController): Promise<string | undefined> {
+    const { signal } = controller
+    const { timeoutMs } = this.#rules
     const result = Promise.resolve()
       .then(() => this.#check(instance, signal))
-      .then(
-        () => true,
-        () => false,
-      )
-    const timeout = pause(this.#client, this.#rules.timeoutMs, signal).then(() => false)
-    const isHealthy = await Promise.race([result, timeout])
-    done.abort()
-    return isHealthy
+      .then(findProblem)
+      .catch((error) => formatFailure(recordFailure(error)))
+    const timeout = pause(this.#client, timeoutMs, signal).then(
+      () => `the check did not finish within ${timeoutMs} ms`,
+    )
+    const problem = await Promise.race([result, timeout])
+    controller.abort()
+    return problem
   }
+}
+
+/** Returns why the result of a check means that it failed; undefined if it does not. */
+function findProblem(result: unknown): string | undefined {
+  if (result === false) return 'the check returned false'
+  const [ok, status, body] = ['ok', 'status', 'body'].map((name) => readProperty(result, name))
+  // The unread body of a Response would keep its connection open.
+  if (body instanceof ReadableStream) body.cancel().catch(() => {})
+  if (ok !== false) return undefined
+  return `the check returned ${typeof status === 'number' ? `the status ${status}` : 'ok: false'}`
 }
 
 function resolveCheckRules(options: CheckOptions): CheckRules {

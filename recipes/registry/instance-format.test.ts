@@ -114,7 +114,7 @@ describe('an instance to register', () => {
     ['an empty id', { id: '' }],
     ['an id with two segments', { id: 'a/b' }],
     ['no address', { address: '' }],
-    ['an address with brackets', { address: '[::1]' }],
+    ['an address with brackets', { address: '[host]' }],
     ['a URL as the address', { address: 'http://a' }],
     ['port 0', { port: 0 }],
     ['a fractional port', { port: 80.5 }],

@@ -9,13 +9,14 @@ import {
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkObject } from '../checks/values.js'
+import { parseAddress } from './address.js'
 
 /**
  * Whether an instance accepts requests.
  *
  * - `up`: yes.
  * - `starting`: not yet.
- * - `draining`: only if no other instance is available.
+ * - `draining`: no longer; it finishes the requests that it has.
  * - `down`: no, for example after failed health checks.
  */
 export type InstanceStatus = 'up' | 'starting' | 'draining' | 'down'
@@ -58,7 +59,10 @@ export interface NewInstance {
   readonly name: string
   /** Default: random. If another process has registered the same id, this one replaces it. */
   readonly id?: string
-  /** Host name or IP address that clients connect to. */
+  /**
+   * Host name or IP address that clients connect to. Brackets around an IPv6 address are removed.
+   * An address that other machines cannot reach, such as `0.0.0.0`, is logged as a warning.
+   */
   readonly address: string
   readonly port: number
   readonly protocol?: string
@@ -101,7 +105,7 @@ export function createInstance(newInstance: NewInstance, id: () => string): Inst
   const instance: Instance = {
     name: newInstance.name,
     id: newInstance.id ?? id(),
-    address: newInstance.address,
+    address: parseAddress(newInstance.address),
     port: newInstance.port,
     protocol: newInstance.protocol ?? '',
     version: newInstance.version ?? '',
@@ -113,11 +117,7 @@ export function createInstance(newInstance: NewInstance, id: () => string): Inst
   }
   checkSegment(instance.name, 'name')
   checkSegment(instance.id, 'id')
-  const { address, port, protocol, version } = instance
-  if (typeof address !== 'string' || !/^[^\s/[\]]+$/.test(address))
-    throw invalidArgument(
-      `address must be a host name or an IP address, not ${describeValue(address)}.`,
-    )
+  const { port, protocol, version } = instance
   checkInteger(port, 'port', 1, PORT_MAX)
   if (typeof protocol !== 'string')
     throw invalidArgument(`protocol must be a string, not ${describeValue(protocol)}.`)
@@ -164,6 +164,10 @@ export function isMetadata(value: unknown): value is InstanceMetadata {
 
 export function isSameInstance(a: Instance, b: Instance): boolean {
   return JSON.stringify(toComparable(a)) === JSON.stringify(toComparable(b))
+}
+
+export function hasSameAddress(a: Instance, b: Instance): boolean {
+  return a.address === b.address && a.port === b.port
 }
 
 /** Formats `host:port`, with brackets around an IPv6 address. */

@@ -87,10 +87,17 @@ export class KnownInstances {
     const removed = this.#removeStored(id)
     if (removed === undefined) return
     const { threshold, doubtMs } = this.#protection
-    if (removed.status === 'up' && threshold !== undefined)
-      this.#vanished.set(id, { instance: removed, untilMs: nowMs + doubtMs })
-    this.#updateProtection()
+    const hasVanished = removed.status === 'up' && threshold !== undefined
+    if (hasVanished) this.#vanished.set(id, { instance: removed, untilMs: nowMs + doubtMs })
+    this.#updateProtection(hasVanished)
     if (!(this.#isProtecting && this.#vanished.has(id))) this.#hide(id)
+  }
+
+  /** Removes an instance that is still stored but no longer belongs to the view. */
+  withdraw(id: string): void {
+    if (this.#removeStored(id) === undefined && !this.#vanished.delete(id)) return
+    this.#hide(id)
+    this.#updateProtection()
   }
 
   /** Drops vanished instances that have expired. */
@@ -111,7 +118,12 @@ export class KnownInstances {
     return stored
   }
 
-  #updateProtection(): void {
+  /**
+   * @param mayStart whether an instance has just vanished. One that leaves properly shows that the
+   *   store works, so it does not bring back those that crashed earlier.
+   */
+  #updateProtection(mayStart = false): void {
+    if (!mayStart && !this.#isProtecting) return
     const inDoubt = this.#vanished.size
     const { threshold = 0 } = this.#protection
     const protecting = inDoubt > 0 && this.#upCount <= threshold * (this.#upCount + inDoubt)

@@ -9,8 +9,9 @@
  * | `least-pending` | of two random instances, the one with the lower product of pending requests and latency | yes |
  * | `consistent-hash` | by the key; when instances change, few keys move | yes |
  *
- * `consistent-hash` examines every instance; the cost of the others depends at most on the number
- * of different weights.
+ * The round-robin policies start at a random point of their cycle, so that clients spread their
+ * first requests. `consistent-hash` examines every instance; the cost of the others depends at
+ * most on the number of different weights.
  */
 
 import type { Random } from '../../client/index.js'
@@ -18,8 +19,7 @@ import { describeValue, invalidArgument } from '../../client/internal.js'
 import { rendezvousScore } from '../membership/rendezvous-order.js'
 import { xxh64 } from '../membership/xxh64.js'
 import type { BalancerTarget } from './balancer-target.js'
-import { pickNextWeighted, type Weighted } from './pick-next-weighted.js'
-import { findTargetAfter, type Pool } from './pool.js'
+import type { Pool, TargetList, WeightGroup } from './pool.js'
 
 /** Name of a policy. */
 export type PickPolicy =
@@ -61,65 +61,80 @@ export function createPolicy(name: PickPolicy): Policy {
 }
 
 function pickByWeight({ groups }: Pool, { random }: PickRequest): BalancerTarget {
-  const total = groups.reduce((sum, { weight, targets }) => sum + weight * targets.length, 0)
-  let left = random.next() * total
-  for (const { weight, targets } of groups) {
-    if (left < weight * targets.length) return targets[Math.floor(left / weight)]!
-    left -= weight * targets.length
+  let left = random.next() * sumWeights(groups)
+  for (const group of groups) {
+    if (left < weightOf(group)) return group.targets.at(Math.floor(left / group.weight))!
+    left -= weightOf(group)
   }
-  return groups.at(-1)!.targets.at(-1)!
+  return groups[0]!.targets.at(0)!
 }
 
-/** Picks the instance whose id follows the last picked one, even if that instance was removed. */
+function weightOf({ weight, targets }: WeightGroup): number {
+  return weight * targets.size
+}
+
+function sumWeights(groups: readonly WeightGroup[]): number {
+  return groups.reduce((sum, group) => sum + weightOf(group), 0)
+}
+
+/** Position in a list of targets that changes. */
+class Cursor {
+  #lastId: string | undefined
+
+  /** Returns the target whose id follows the last returned one, even if that one was removed. */
+  next(targets: TargetList, random: Random): BalancerTarget {
+    const target =
+      this.#lastId === undefined
+        ? targets.at(Math.floor(random.next() * targets.size))!
+        : (targets.after(this.#lastId) ?? targets.at(0)!)
+    this.#lastId = target.instance.id
+    return target
+  }
+}
+
 function createRoundRobin(): Policy {
-  let last = ''
-  return ({ targets }) => {
-    const next = findTargetAfter(targets, last)
-    last = next.instance.id
-    return next
-  }
-}
-
-/** Instances of equal weight share a turn and are picked in order of their ids. */
-interface WeightTurn extends Weighted {
-  weight: number
-  last: string
+  const cursor = new Cursor()
+  return ({ targets }, { random }) => cursor.next(targets, random)
 }
 
 /** Upper bound on the number of remembered weights that no instance has any more. */
 const WEIGHTS_KEPT = 100
 
-/** Picks a weight first, then the next instance with it. */
+/**
+ * Picks a weight first, then the next instance with it.
+ *
+ * Each group earns its share of the picks that the groups before it pass on, and takes a pick when
+ * it has earned a whole one. Credits start at random, so even the first pick follows the weights.
+ */
 function createWeightedRoundRobin(): Policy {
-  const turns = new Map<number, WeightTurn>()
-  const turnOf = (weight: number): WeightTurn => {
-    let turn = turns.get(weight)
-    if (turn === undefined) {
-      turn = { weight, credit: 0, last: '' }
-      turns.set(weight, turn)
-    }
-    return turn
-  }
-  return ({ groups }) => {
+  const turns = new Map<number, { credit: number; readonly cursor: Cursor }>()
+  return ({ groups }, { random }) => {
     if (turns.size > groups.length + WEIGHTS_KEPT) turns.clear()
-    const all = groups.map(({ weight, targets }) => {
-      const turn = turnOf(weight)
-      turn.weight = weight * targets.length
-      return turn
-    })
-    const turn = pickNextWeighted(all)
-    const next = findTargetAfter(groups[all.indexOf(turn)]!.targets, turn.last)
-    turn.last = next.instance.id
-    return next
+    let remainingWeight = sumWeights(groups)
+    for (let i = 0; ; i++) {
+      const group = groups[i]!
+      let turn = turns.get(group.weight)
+      if (turn === undefined) {
+        turn = { credit: random.next(), cursor: new Cursor() }
+        turns.set(group.weight, turn)
+      }
+      if (i === groups.length - 1) return turn.cursor.next(group.targets, random)
+      turn.credit += weightOf(group) / remainingWeight
+      if (turn.credit >= 1) {
+        turn.credit--
+        return turn.cursor.next(group.targets, random)
+      }
+      remainingWeight -= weightOf(group)
+    }
   }
 }
 
 function pickLeastPending({ targets }: Pool, { random, nowMs }: PickRequest): BalancerTarget {
-  if (targets.length === 1) return targets[0]!
-  const first = Math.floor(random.next() * targets.length)
-  const other = Math.floor(random.next() * (targets.length - 1))
-  const a = targets[first]!
-  const b = targets[other < first ? other : other + 1]!
+  if (targets.size === 1) return targets.at(0)!
+  const first = Math.floor(random.next() * targets.size)
+  const other = Math.floor(random.next() * (targets.size - 1))
+  const a = targets.at(first)!
+  const b = targets.at(other < first ? other : other + 1)!
   const [latencyA, latencyB] = [a.latency.meanMs(nowMs), b.latency.meanMs(nowMs)]
   // An instance without measurements is assumed to be as fast as the other candidate.
   const load = (target: BalancerTarget, ms = latencyA ?? latencyB ?? UNKNOWN_LATENCY_MS) =>
@@ -127,7 +142,8 @@ function pickLeastPending({ targets }: Pool, { random, nowMs }: PickRequest): Ba
   return load(b, latencyB ?? latencyA) < load(a, latencyA ?? latencyB) ? b : a
 }
 
-function pickByKey({ targets }: Pool, { key }: PickRequest): BalancerTarget {
+function pickByKey(pool: Pool, { key }: PickRequest): BalancerTarget {
+  const targets = pool.targets.toArray()
   if (key === undefined)
     throw invalidArgument("The policy 'consistent-hash' needs the option `key` in each pick().")
   const hash = xxh64(key)

@@ -1,56 +1,56 @@
-/**
- * The targets that a load-balancing policy picks from. They are grouped by weight once, for many
- * picks.
- */
+/** The targets that a load-balancing policy picks from, sorted by id and grouped by weight. */
 
 import type { BalancerTarget } from './balancer-target.js'
+import { findFirst, SortedList } from './sorted-list.js'
+
+/** Targets sorted by id. */
+export type TargetList = SortedList<BalancerTarget, string>
 
 /** Targets of equal weight. */
 export interface WeightGroup {
   /** Weight of each target. */
   readonly weight: number
-  /** Sorted by id. */
-  readonly targets: readonly BalancerTarget[]
+  readonly targets: TargetList
 }
 
-/** An immutable list of targets. */
+/** A set of targets. The weight of a target must not change while it is in a pool. */
 export class Pool {
-  /** Sorted by id. */
-  readonly targets: readonly BalancerTarget[]
-  #groups: readonly WeightGroup[] | undefined
-
-  constructor(targets: readonly BalancerTarget[]) {
-    this.targets = targets
-  }
+  readonly targets = createTargetList()
+  readonly #groups: WeightGroup[] = []
 
   get size(): number {
-    return this.targets.length
+    return this.targets.size
   }
 
-  /** Targets grouped by weight. The groups are ordered by the id of their first target. */
+  /** Targets grouped by weight, lowest weight first. No group is empty. */
   get groups(): readonly WeightGroup[] {
-    this.#groups ??= groupByWeight(this.targets)
     return this.#groups
   }
+
+  add(target: BalancerTarget): void {
+    const { weight } = target
+    const index = this.#findGroup(weight)
+    if (this.#groups[index]?.weight !== weight)
+      this.#groups.splice(index, 0, { weight, targets: createTargetList() })
+    this.#groups[index]!.targets.add(target)
+    this.targets.add(target)
+  }
+
+  /** Deletes a target, which must be in the pool. */
+  delete(target: BalancerTarget): void {
+    const index = this.#findGroup(target.weight)
+    const { targets } = this.#groups[index]!
+    targets.delete(target)
+    if (targets.size === 0) this.#groups.splice(index, 1)
+    this.targets.delete(target)
+  }
+
+  /** Returns the index at which the group with this weight is, or belongs. */
+  #findGroup(weight: number): number {
+    return findFirst(this.#groups, (group) => group.weight >= weight)
+  }
 }
 
-/** Returns the target with the next higher id, or the first. The list must not be empty. */
-export function findTargetAfter(targets: readonly BalancerTarget[], id: string): BalancerTarget {
-  let [from, to] = [0, targets.length]
-  while (from < to) {
-    const middle = (from + to) >> 1
-    if (targets[middle]!.instance.id > id) to = middle
-    else from = middle + 1
-  }
-  return targets[from] ?? targets[0]!
-}
-
-function groupByWeight(targets: readonly BalancerTarget[]): WeightGroup[] {
-  const byWeight = new Map<number, BalancerTarget[]>()
-  for (const target of targets) {
-    const group = byWeight.get(target.weight)
-    if (group === undefined) byWeight.set(target.weight, [target])
-    else group.push(target)
-  }
-  return Array.from(byWeight, ([weight, group]) => ({ weight, targets: group }))
+function createTargetList(): TargetList {
+  return new SortedList(({ instance }) => instance.id)
 }

@@ -8,14 +8,21 @@
  *
  * To drain, the registration writes `draining` with weight 0, and waits until clients have seen
  * this status and pending requests have completed. It then writes `down`, so that clients do not
- * mistake the removal for a failure, and deletes the key.
+ * mistake the removal for a failure, and deletes the key. `pause` and `close` write `down`, too.
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, type Known, type Listener, randomId } from '../../client/internal.js'
+import {
+  checkOptionNames,
+  checkSignal,
+  type Known,
+  type Listener,
+  randomId,
+} from '../../client/internal.js'
 import { checkNotNegative, checkPositive } from '../checks/numbers.js'
 import { checkInternalCall, checkOptionalFunction } from '../checks/values.js'
-import type { WaitOptions } from '../locks/wait-context.js'
+import { formatFailure, recordFailure } from '../failure-record.js'
+import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
 import { pause } from '../retry/pause.js'
@@ -42,11 +49,21 @@ export interface DrainOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export const DRAIN_NAMES: Known<keyof DrainOptions> = {
+const DRAIN_NAMES: Known<keyof DrainOptions> = {
   waitMs: true,
   idle: true,
   timeoutMs: true,
   signal: true,
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkDrainOptions(options: DrainOptions): void {
+  checkOptionNames(options, DRAIN_NAMES)
+  const { waitMs, timeoutMs, idle, signal } = options
+  if (waitMs !== undefined) checkNotNegative(waitMs, 'waitMs')
+  if (timeoutMs !== undefined) checkPositive(timeoutMs, 'timeoutMs')
+  checkOptionalFunction(idle, 'idle')
+  checkSignal(signal)
 }
 
 /** Time limit for writing the status `down` before the key is deleted, in milliseconds. */
@@ -57,6 +74,9 @@ export class Registration implements AsyncDisposable {
   readonly client: Keyspace
   readonly #node: PersistentNode<Instance>
   readonly #onClose: () => void
+  #instance: Instance
+  /** Set from `pause()` to `resume()`. The stored status is then `down`. */
+  #pausing: Promise<void> | undefined
   #leavingStatus: 'draining' | 'closed' | undefined
   #draining: Promise<void> | undefined
   #closing: Promise<void> | undefined
@@ -73,6 +93,7 @@ export class Registration implements AsyncDisposable {
     const instance = createInstance(newInstance, () => randomId(client.random).toString(16))
     this.client = client
     this.#onClose = onClose
+    this.#instance = instance
     this.#node = new PersistentNode(client, `${prefix}/${instance.name}/${instance.id}`, instance, {
       sessions,
       codec: { encode: writeInstance },
@@ -82,7 +103,7 @@ export class Registration implements AsyncDisposable {
 
   /** The instance as registered, or to be registered. */
   get instance(): Instance {
-    return this.#node.value
+    return this.#instance
   }
 
   /** Key of the instance in the store. */
@@ -128,16 +149,27 @@ export class Registration implements AsyncDisposable {
     await this.#change(change, options)
   }
 
-  /** Removes the instance from the store. Call {@link resume} to register it again. */
+  /**
+   * Removes the instance from the store, so that clients stop picking it. Call {@link resume} to
+   * register it again.
+   *
+   * @throws {ConclaveError} `unavailable`: the cluster did not respond. The key is deleted once it
+   *   does, or expires with its lease; `failed-precondition`: it is draining; `closed`.
+   */
   async pause(): Promise<void> {
     this.#checkNotLeaving()
-    await this.#node.pause()
+    this.#pausing ??= this.#writeDown()
+    const pausing = this.#pausing
+    await pausing
+    if (this.#pausing === pausing && this.#leavingStatus !== 'closed') await this.#node.pause()
   }
 
   /** Registers the instance again after {@link pause}. */
   async resume(options: WaitOptions = {}): Promise<void> {
+    checkOptionNames(options, WAIT_NAMES)
     this.#checkNotLeaving()
-    await this.#node.resume(options)
+    this.#pausing = undefined
+    await Promise.all([this.#node.update(this.#instance, options), this.#node.resume(options)])
   }
 
   /**
@@ -146,7 +178,8 @@ export class Registration implements AsyncDisposable {
    *
    * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link close}.
    */
-  drain(options: DrainOptions = {}): Promise<void> {
+  async drain(options: DrainOptions = {}): Promise<void> {
+    checkDrainOptions(options)
     this.#draining ??= this.#drain(options)
     return this.#draining
   }
@@ -185,11 +218,7 @@ export class Registration implements AsyncDisposable {
   }
 
   async #drain(options: DrainOptions): Promise<void> {
-    checkOptionNames(options, DRAIN_NAMES)
     const { waitMs = 2_000, idle, timeoutMs = 30_000, signal } = options
-    checkNotNegative(waitMs, 'waitMs')
-    checkPositive(timeoutMs, 'timeoutMs')
-    checkOptionalFunction(idle, 'idle')
     if (this.#leavingStatus === undefined) {
       this.#leavingStatus = 'draining'
       const draining: InstanceChange = { status: 'draining', weight: 0 }
@@ -214,28 +243,43 @@ export class Registration implements AsyncDisposable {
     const isOver = signal === undefined ? done.signal : AbortSignal.any([done.signal, signal])
     const requests = Promise.resolve()
       .then(idle)
-      .catch(() => {})
-    await Promise.race([requests, pause(this.client, timeoutMs, isOver)])
+      .then(
+        () => undefined,
+        (error) => `failed: ${formatFailure(recordFailure(error))}`,
+      )
+    const timeout = pause(this.client, timeoutMs, isOver).then(() =>
+      signal?.aborted ? undefined : `did not finish within ${timeoutMs} ms`,
+    )
+    const problem = await Promise.race([requests, timeout])
     done.abort()
+    if (problem !== undefined)
+      this.client.log?.warn(`While '${this.key}' was draining, idle() ${problem}.`)
   }
 
   async #close(): Promise<void> {
-    const wasRegistered = this.registered
     this.#leavingStatus = 'closed'
     try {
-      if (wasRegistered)
-        await this.#change({ status: 'down' }, { timeoutMs: FINAL_UPDATE_TIMEOUT_MS }).catch(
-          () => {},
-        )
+      if (this.registered) {
+        this.#instance = { ...this.#instance, status: 'down' }
+        await this.#writeDown()
+      }
       await this.#node.close()
     } finally {
       this.#onClose()
     }
   }
 
-  #change(change: InstanceChange, options: WaitOptions): Promise<void> {
-    const { status, weight, metadata, ...rest } = { ...this.instance, ...omitUndefined(change) }
-    return this.#node.update({ ...rest, status, weight, metadata: { ...metadata } }, options)
+  /** Tries to write the status `down`, which tells clients that the deletion is deliberate. */
+  #writeDown(): Promise<void> {
+    const down: Instance = { ...this.#instance, status: 'down' }
+    return this.#node.update(down, { timeoutMs: FINAL_UPDATE_TIMEOUT_MS }).catch(() => {})
+  }
+
+  async #change(change: InstanceChange, options: WaitOptions): Promise<void> {
+    checkOptionNames(options, WAIT_NAMES)
+    const changed = { ...this.#instance, ...omitUndefined(change) }
+    this.#instance = { ...changed, metadata: { ...changed.metadata } }
+    if (this.#pausing === undefined) await this.#node.update(this.#instance, options)
   }
 
   #checkNotLeaving(): void {

@@ -1,14 +1,17 @@
 /** Registration and discovery of instances. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
 import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
 import {
+  type Instance,
   type NewInstance,
   type Registration,
   Registry,
   type Service,
   type ServiceOptions,
 } from '../index.js'
+import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
 let watcher: Worker
@@ -266,6 +269,18 @@ describe('draining', () => {
     expect(await sim.keys()).toEqual([])
   })
 
+  test('calls `idle` once for a registry, and logs why it failed', async () => {
+    const warnings: string[] = []
+    const { client } = sim.worker('w', { ...silentLog, warn: (line) => warnings.push(line) })
+    const registry = new Registry(client, 'services')
+    for (const name of ['a', 'b'])
+      await sim.settle(registry.register({ name, address: 'h', port: 1 }))
+    let calls = 0
+    await sim.settle(registry.drain({ idle: () => Promise.reject(new Error(`call ${++calls}`)) }))
+    expect(calls).toBe(1)
+    expect(warnings[0]).toMatch(/idle\(\) failed: Error: call 1/)
+  })
+
   test('finishes immediately when it is aborted', async () => {
     const { registration } = await server('a')
     const beganAtMs = sim.now
@@ -295,7 +310,127 @@ describe('draining', () => {
   })
 })
 
+describe('the last instance', () => {
+  const isPicked = (service: Service) => service.pickable().length > 0
+
+  test.each<[string, (registration: Registration) => Promise<unknown>]>([
+    ['pause()', (one) => one.pause()],
+    ['close()', (one) => one.close()],
+    ['drain()', (one) => one.drain({ waitMs: 50_000 })],
+    ['the status draining', (one) => one.update({ status: 'draining' })],
+    ['a change that the view does not accept', (one) => one.update({ metadata: { off: '' } })],
+    ['pause() and an update', (one) => Promise.all([one.pause(), one.update({ status: 'up' })])],
+    [
+      'pause(), resume() and pause()',
+      (one) => Promise.allSettled([one.pause(), one.resume(), one.pause()]),
+    ],
+  ])('is not picked after %s, nor is one that crashed earlier', async (_, leave) => {
+    const [{ registration }, crashed] = [await server('a'), await server('b')]
+    const { service } = await view({ accepts: ({ metadata }) => !('off' in metadata) })
+    sim.kill(crashed.worker)
+    await sim.until('b is gone', () => ids(service).join() === 'a', 30_000)
+    const leaving = leave(registration)
+    await sim.run(1_000)
+    expect(() => service.pick()).toThrow(expect.objectContaining({ code: 'unavailable' }))
+    await sim.settle(leaving)
+    await sim.run(1_000)
+    expect(isPicked(service)).toBe(false)
+  })
+
+  test('is picked while it drains with pickDraining', async () => {
+    const { registration } = await server('a')
+    await sim.settle(registration.update({ status: 'draining' }))
+    expect(isPicked((await view({ pickDraining: true })).service)).toBe(true)
+  })
+
+  test.each([true, false])(
+    'is picked again after resume() (pause() awaited: %s)',
+    async (waits) => {
+      const { registration } = await server('a')
+      const { service } = await view()
+      const pausing = registration.pause()
+      if (waits) await sim.settle(pausing)
+      expect(registration.instance.status).toBe('up')
+      await sim.settle(Promise.all([pausing, registration.resume()]))
+      await sim.run(1_000)
+      expect(service.pick().instance).toEqual(registration.instance)
+    },
+  )
+})
+
+describe('an address', () => {
+  async function register(address: string) {
+    const warnings: string[] = []
+    const { client } = sim.worker('w', { ...silentLog, warn: (line) => warnings.push(line) })
+    const registry = new Registry(client, 'services')
+    const given = { name: 'orders', address, port: 80 }
+    const { instance } = await sim.settle(registry.register(given))
+    await sim.settle(registry.register(given))
+    return { address: instance.address, warnings }
+  }
+
+  test.each([
+    ...['0.0.0.0', '0', '::', '::0', '0:0:0:0:0:0:0:0', '[::]', '::ffff:0.0.0.0', '*'].map(
+      (address) => [address, 'all interfaces'],
+    ),
+    ['10.0.0.7:8080', 'contains a port'],
+    ['orders.internal:8080', 'contains a port'],
+    ['fe80::1%eth0', 'has a zone'],
+    ['fe80::1', 'link-local'],
+    ['10.0.0.256', 'not a host name'],
+    ['http:orders', 'not a host name'],
+    ['user@orders', 'not a host name'],
+    ['undefined', 'not a host name'],
+  ])('%s is registered with one warning', async (address, problem) => {
+    expect((await register(address!)).warnings).toEqual([expect.stringContaining(problem!)])
+  })
+
+  test.each(['10.0.0.7', 'localhost', 'Pod_7.internal.', '::1', '[2001:db8::1]'])(
+    '%s is registered without a warning',
+    async (address) => {
+      expect(await register(address)).toEqual({
+        address: address.replace(/[[\]]/g, ''),
+        warnings: [],
+      })
+    },
+  )
+
+  test.each(['', ' ', 'http://orders', '10.0.0.0/8', '[::1]:80'])("'%s' is refused", (address) =>
+    expect(register(address)).rejects.toThrow(/without a scheme, port or path/),
+  )
+})
+
 describe('a view', () => {
+  test.each(ODD_THROWN_VALUES)('reports %s thrown by accepts, and continues', async (_, create) => {
+    await server('a')
+    const accepts = ({ id }: Instance) => {
+      if (id === 'a') throw create()
+      return true
+    }
+    const { service, events } = await view({ accepts })
+    await server('b')
+    await sim.until('b is up', () => ids(service).join() === 'b')
+    expect(events).toEqual(['invalid services/orders/a', 'up b'])
+  })
+
+  test('reports an async accepts', async () => {
+    await server('a')
+    const { events } = await view({ accepts: (() => Promise.reject(new Error())) as never })
+    expect(events).toEqual(['invalid-argument', 'up a'])
+  })
+
+  test('does not count work that its caller cancelled as a failure', async () => {
+    await server('a')
+    await server('b')
+    const { service } = await view({ ejection: { failures: 1 } })
+    const fail = (signal: AbortSignal) =>
+      sim.failure(service.using(() => Promise.reject(undefined), { signal }))
+    await fail(AbortSignal.abort('the visitor left'))
+    expect(service.ejected).toEqual([])
+    await fail(AbortSignal.abort(new DOMException('', 'TimeoutError')))
+    expect(service.ejected).toHaveLength(1)
+  })
+
   test('takes one list request and one watch, and no request per pick', async () => {
     await server('a')
     const { service } = await view()
@@ -443,7 +578,6 @@ describe('a view', () => {
     await sim.settle(b.registration.update({ status: 'draining' }))
     await sim.until('the change is reported', () => events.length === 2)
     expect(events).toEqual(['up b', 'b is draining'])
-    expect(service.pickable().map(({ id }) => id)).toEqual(['b'])
   })
 
   test('runs work on an instance, and counts its failures', async () => {

@@ -17,9 +17,12 @@ import { runOperation } from '../operation.js'
 import { pause } from '../retry/pause.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { SessionSource } from '../session/source.js'
-import type { NewInstance } from './instance.js'
-import { DRAIN_NAMES, type DrainOptions, Registration } from './registration.js'
-import { Service, type ServiceOptions } from './service.js'
+import { findAddressProblem } from './address.js'
+import type { Instance, NewInstance } from './instance.js'
+import { checkDrainOptions, type DrainOptions, Registration } from './registration.js'
+import { Service } from './service.js'
+import type { ServiceOptions } from './service-options.js'
+import { ServiceView } from './service-view.js'
 
 /** Options for a {@link Registry}. */
 export interface RegistryOptions {
@@ -65,7 +68,9 @@ export class Registry implements AsyncDisposable {
   readonly prefix: string
   readonly #sessions: SessionSource
   readonly #registrations = new Map<string, Registration>()
-  readonly #services = new Set<Service>()
+  readonly #views = new Set<ServiceView>()
+  /** The address that was checked last. The instances of a process usually share one. */
+  #checkedAddress: string | undefined
   #closing: Promise<void> | undefined
 
   /**
@@ -100,6 +105,7 @@ export class Registry implements AsyncDisposable {
     if (this.#registrations.has(key))
       throw new ConclaveError('already-exists', `This registry has already registered '${key}'.`)
     this.#registrations.set(key, registration)
+    this.#warnIfUnreachable(registration.instance)
     try {
       const info = { label: `the registration of '${key}'` }
       await runOperation(this.client, info, options, ({ signal }) => registration.start({ signal }))
@@ -123,15 +129,10 @@ export class Registry implements AsyncDisposable {
   service(name: string, options: ServiceOptions = {}): Service {
     this.#checkOpen()
     checkSegment(name, 'name')
-    const service: Service = new Service(
-      this.client,
-      `${this.prefix}/${name}/`,
-      name,
-      options,
-      () => this.#services.delete(service),
-    )
-    this.#services.add(service)
-    return service
+    const view = new ServiceView(this.client, `${this.prefix}/${name}/`, name, options)
+    this.#views.add(view)
+    view.closeListeners.add(() => this.#views.delete(view))
+    return new Service(view)
   }
 
   /** Registrations that are not closed. */
@@ -139,10 +140,17 @@ export class Registry implements AsyncDisposable {
     return [...this.#registrations.values()]
   }
 
-  /** Drains all registrations at the same time, then closes the registry. */
+  /**
+   * Drains all registrations at the same time, then closes the registry. Calls `idle` once.
+   *
+   * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link close}.
+   */
   async drain(options: DrainOptions = {}): Promise<void> {
-    checkOptionNames(options, DRAIN_NAMES)
-    await Promise.allSettled(this.registrations.map((one) => one.drain(options)))
+    checkDrainOptions(options)
+    const { idle } = options
+    let idling: Promise<unknown> | undefined
+    const shared = { ...options, ...(idle && { idle: () => (idling ??= idle()) }) }
+    await Promise.allSettled(this.registrations.map((one) => one.drain(shared)))
     await this.close()
   }
 
@@ -163,10 +171,20 @@ export class Registry implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    for (const service of this.#services) service.close()
+    for (const view of this.#views) view.close()
     const closing = Promise.allSettled(this.registrations.map((one) => one.close()))
     await waitWithCloseTimeout(this.client, closing)
     await this.#sessions.close()
+  }
+
+  #warnIfUnreachable({ name, address }: Instance): void {
+    if (address === this.#checkedAddress) return
+    this.#checkedAddress = address
+    const problem = findAddressProblem(address)
+    if (problem === undefined) return
+    this.client.log?.warn(
+      `Clients may be unable to reach the service '${name}': its address '${address}' ${problem}`,
+    )
   }
 
   #forget(registration: Registration): void {

@@ -1,0 +1,105 @@
+/** An instance picked for one request, and what the result of the request says about it. */
+
+import type { Clock } from '../../client/index.js'
+import { messageOf, readProperty } from '../../client/internal.js'
+import { checkInternalCall } from '../checks/values.js'
+import { BalancerTarget } from './balancer-target.js'
+import { hostPort, type Instance } from './instance.js'
+
+/** Receives the results of requests to picked instances. */
+export interface PickListener {
+  readonly clock: Clock
+  /** Called when the target may have been ejected or readmitted. */
+  onTargetChange(target: BalancerTarget): void
+  /** Whether another instance may be ejected, according to the option `shareMax`. */
+  canEject(): boolean
+}
+
+/** gRPC's status `CANCELLED`. */
+const GRPC_CANCELLED = 1
+
+/**
+ * An instance picked for one request. Call {@link done} when the request has finished. Until then,
+ * the request counts as pending, unless this object is disposed.
+ */
+export class Picked implements Disposable {
+  readonly instance: Instance
+  readonly #target: BalancerTarget
+  readonly #listener: PickListener
+  readonly #epoch: number
+  readonly #startedAtMs: number
+  #hasEnded = false
+
+  /** @internal */
+  constructor(target: BalancerTarget, listener: PickListener) {
+    checkInternalCall(target instanceof BalancerTarget, 'Picked', 'service.pick()')
+    this.instance = target.instance
+    this.#target = target
+    this.#listener = listener
+    this.#startedAtMs = listener.clock.now()
+    this.#epoch = target.ejection.recordStart(this.#startedAtMs)
+    target.pendingRequests++
+    listener.onTargetChange(target)
+  }
+
+  /** `host:port` of the instance, with brackets around an IPv6 address. */
+  get hostPort(): string {
+    return hostPort(this.instance)
+  }
+
+  /**
+   * Reports that the request has finished. Later calls have no effect.
+   *
+   * @param error the failure, if the instance caused it. A status such as 404 is not a failure. An
+   *   error that says that the caller cancelled the request is ignored, but a timeout counts.
+   */
+  done(error?: unknown): void {
+    if (isCancellation(error)) this[Symbol.dispose]()
+    if (!this.#end()) return
+    const { clock, canEject } = this.#listener
+    const nowMs = clock.now()
+    const { latency, ejection } = this.#target
+    const hasFailed = error !== undefined && error !== null
+    latency.record(nowMs - this.#startedAtMs, nowMs, hasFailed)
+    if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
+    else ejection.recordSuccess(this.#epoch, nowMs)
+    this.#listener.onTargetChange(this.#target)
+  }
+
+  /**
+   * Ends the request without a result, for example because the caller aborted it. Has no effect
+   * after {@link done}.
+   */
+  [Symbol.dispose](): void {
+    if (!this.#end()) return
+    this.#target.ejection.recordAbort(this.#epoch)
+    this.#listener.onTargetChange(this.#target)
+  }
+
+  #end(): boolean {
+    if (this.#hasEnded) return false
+    this.#hasEnded = true
+    this.#target.pendingRequests--
+    return true
+  }
+}
+
+/** Whether an error, or the reason of an abort signal, says that a time limit was exceeded. */
+export function isTimeout(reason: unknown): boolean {
+  return [reason, readProperty(reason, 'cause')].some(
+    (one) =>
+      readProperty(one, 'name') === 'TimeoutError' ||
+      /timed? ?out|deadline/i.test(messageOf(one ?? '')),
+  )
+}
+
+/** Whether an error says that the caller cancelled a request, and not because of a time limit. */
+function isCancellation(error: unknown): boolean {
+  if (error === undefined) return false
+  const code = readProperty(error, 'code')
+  const isAbort =
+    readProperty(error, 'name') === 'AbortError' ||
+    code === 'cancelled' ||
+    (code === GRPC_CANCELLED && readProperty(error, 'details') !== undefined)
+  return isAbort && !isTimeout(error)
+}

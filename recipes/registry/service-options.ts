@@ -1,0 +1,79 @@
+/** Options and events of the view of a service. */
+
+import type { ConclaveError } from '../../client/index.js'
+import type { Known } from '../../client/internal.js'
+import type { BalancerOptions } from './balancer.js'
+import type { Instance } from './instance.js'
+
+/** Options for a `Service`. */
+export interface ServiceOptions extends BalancerOptions {
+  /**
+   * Whether an instance belongs to the view, for example to select a version. If it throws, the
+   * view ignores the instance and emits `invalid`. Default: all.
+   */
+  readonly accepts?: (instance: Instance) => boolean
+  /**
+   * Instances whose keys vanish while they are `up` continue to be shown as long as at most this
+   * share of the instances is left, from 0 to 1. Default: 0, which applies only if none is left.
+   * False disables this protection.
+   */
+  readonly protectThreshold?: number | false
+  /** How long vanished instances are shown, in milliseconds. Default: 60,000. */
+  readonly protectMs?: number
+  /** Upper bound on the service's keys; with more, the view emits `error`. Default: 100,000. */
+  readonly instancesMax?: number
+}
+
+/** Names of the {@link ServiceOptions}. */
+export const SERVICE_NAMES: Known<keyof ServiceOptions> = {
+  accepts: true,
+  protectThreshold: true,
+  protectMs: true,
+  instancesMax: true,
+  policy: true,
+  ejection: true,
+  pickDraining: true,
+}
+
+/** Events of a `Service`. They are emitted once the view includes the change. */
+export interface ServiceEvents {
+  /** An instance appeared. Emitted for each existing instance at the start. */
+  readonly up: Instance
+  /** A field of an instance changed. */
+  readonly change: Instance
+  /** An instance is no longer available; the event has its last state. */
+  readonly down: Instance
+  /** The value of a key is not an instance. The key is ignored. */
+  readonly invalid: { readonly key: string; readonly error: Error }
+  /** The store cannot be reached. The view keeps its instances. */
+  readonly disconnected: ConclaveError
+  /** The store can be reached again. */
+  readonly resumed: undefined
+  /**
+   * The store rejected a request to list or watch the instances. The view keeps the instances that
+   * it has, and retries.
+   */
+  readonly error: ConclaveError
+}
+
+/** Names of the {@link ServiceEvents}. */
+export const SERVICE_EVENTS: Known<keyof ServiceEvents> = {
+  up: true,
+  change: true,
+  down: true,
+  invalid: true,
+  disconnected: true,
+  resumed: true,
+  error: true,
+}
+
+/** Returns the options, limited to instances that have one of these protocols or none. */
+export function withProtocols(
+  options: ServiceOptions,
+  protocols: readonly string[],
+): ServiceOptions {
+  const { accepts = () => true } = options
+  const hasProtocol = ({ protocol }: Instance) =>
+    protocol === '' || protocols.includes(protocol.toLowerCase())
+  return { ...options, accepts: (instance) => hasProtocol(instance) && accepts(instance) }
+}

@@ -1,0 +1,267 @@
+/**
+ * Keeps the instances of a service, and their balancer, up to date.
+ *
+ * A client cache lists the keys of the service and watches them. If the cache fails, for example
+ * because permissions have changed, the view keeps its instances and opens a new cache after a
+ * growing delay.
+ */
+
+import {
+  type Cache,
+  type CacheChange,
+  ConclaveError,
+  type Keyspace,
+  type KeyValue,
+  type Timer,
+} from '../../client/index.js'
+import {
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  TypedEvents,
+  toError,
+} from '../../client/internal.js'
+import { checkInteger, checkNotNegative } from '../checks/numbers.js'
+import { createPromiseError, discardPromise } from '../checks/promises.js'
+import { checkOptionalFunction } from '../checks/values.js'
+import { createFailureReporter, type FailureReporter } from '../failure-reporter.js'
+import type { WaitOptions } from '../locks/wait-context.js'
+import { applyJitter } from '../retry/pause.js'
+import { Balancer } from './balancer.js'
+import type { Instance } from './instance.js'
+import { readInstance } from './instance-format.js'
+import { type InstanceEvent, KnownInstances } from './known-instances.js'
+import {
+  SERVICE_EVENTS,
+  SERVICE_NAMES,
+  type ServiceEvents,
+  type ServiceOptions,
+} from './service-options.js'
+
+const BACK_OFF_MS_MIN = 500
+const BACK_OFF_MS_MAX = 30_000
+
+/** Value of a key: an instance, why the value is invalid, or `rejected` by `accepts`. */
+type ServiceEntry = Instance | { readonly error: Error } | 'rejected'
+
+/** The state behind a `Service`. */
+export class ServiceView {
+  readonly client: Keyspace
+  readonly name: string
+  readonly knownInstances: KnownInstances
+  readonly balancer: Balancer
+  readonly events = new TypedEvents<ServiceEvents>(SERVICE_EVENTS)
+  /** Called when the view closes. */
+  readonly closeListeners = new Set<() => void>()
+  readonly #prefix: string
+  readonly #keysMax: number
+  readonly #accepts: (instance: Instance) => boolean
+  /** Events to emit when the view is up to date. */
+  readonly #pendingEvents: [InstanceEvent, Instance][] = []
+  readonly #failureReporter: FailureReporter
+  /** Reports keys whose value is not an instance. */
+  readonly #invalid: FailureReporter
+  #cache: Cache<ServiceEntry>
+  #backOffMs = BACK_OFF_MS_MIN
+  #isReady = false
+  #isConnected = true
+  #isClosed = false
+  #restartTimer: Timer | undefined
+  #expiryTimer: Timer | undefined
+
+  /** @throws {ConclaveError} `invalid-argument`. */
+  constructor(client: Keyspace, prefix: string, name: string, options: ServiceOptions) {
+    checkOptionNames(options, SERVICE_NAMES)
+    const { protectThreshold = 0, protectMs = 60_000, instancesMax = 100_000 } = options
+    if (protectThreshold !== false && !(protectThreshold >= 0 && protectThreshold <= 1))
+      throw invalidArgument(
+        `protectThreshold must be false or a number from 0 to 1, not ${describeValue(protectThreshold)}.`,
+      )
+    checkNotNegative(protectMs, 'protectMs')
+    checkOptionalFunction(options.accepts, 'accepts')
+    checkInteger(instancesMax, 'instancesMax', 1)
+    this.name = name
+    this.client = client
+    this.#prefix = prefix
+    this.#keysMax = instancesMax
+    this.#accepts = options.accepts ?? (() => true)
+    const threshold = protectThreshold === false ? undefined : protectThreshold
+    this.knownInstances = new KnownInstances({ threshold, doubtMs: protectMs }, (event, instance) =>
+      this.#pendingEvents.push([event, instance]),
+    )
+    const hasListener = () => this.events.has('disconnected') || this.events.has('error')
+    this.#failureReporter = createFailureReporter(
+      client,
+      `The view of the service '${name}'`,
+      hasListener,
+    )
+    const hasInvalidListener = () => this.events.has('invalid')
+    this.#invalid = createFailureReporter(client, `An instance of '${name}'`, hasInvalidListener)
+    this.balancer = new Balancer(client, `the service '${name}'`, options)
+    this.#cache = this.#openCache()
+  }
+
+  /** Whether the instances are loaded. Stays true while the store cannot be reached. */
+  get isReady(): boolean {
+    return this.#isReady
+  }
+
+  /** Whether the view is loaded and receives changes. */
+  get connected(): boolean {
+    return this.#isReady && this.#isConnected
+  }
+
+  /** Whether any event has a listener. */
+  get hasListeners(): boolean {
+    return Object.keys(SERVICE_EVENTS).some((name) => this.events.has(name as keyof ServiceEvents))
+  }
+
+  /** Resolves when the instances are loaded. */
+  async ready({ signal, timeoutMs }: WaitOptions): Promise<void> {
+    this.checkOpen()
+    if (this.#isReady) return
+    await this.#cache.ready({ ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) })
+  }
+
+  /** Closes the view. Idempotent. */
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#failureReporter.close()
+    this.#restartTimer?.cancel()
+    this.#expiryTimer?.cancel()
+    this.#cache.close()
+    for (const listener of this.closeListeners) listener()
+  }
+
+  /** @throws {ConclaveError} `closed`. */
+  checkOpen(): void {
+    if (this.#isClosed)
+      throw new ConclaveError(
+        'closed',
+        `The view of the service '${this.name}' is closed. Create a new one.`,
+      )
+  }
+
+  #openCache(): Cache<ServiceEntry> {
+    const decode = (kv: KeyValue): ServiceEntry => this.#decodeEntry(kv)
+    const cache = this.client.cache<ServiceEntry>(this.#prefix, { decode, keysMax: this.#keysMax })
+    return cache
+      .on('synced', () => this.#handleSync(cache))
+      .on('change', (change) => this.#handleChange(change))
+      .on('disconnected', (error) => this.#handleDisconnect(error))
+      .on('resumed', () => this.#handleReconnect())
+      .on('error', (error) => this.#handleError(error))
+  }
+
+  #decodeEntry(kv: KeyValue): ServiceEntry {
+    try {
+      const instance = readInstance(this.name, this.#parseId(kv.keyString), kv.text())
+      const isAccepted = this.#accepts(instance)
+      if (discardPromise(isAccepted)) this.#reportPromise()
+      return isAccepted ? instance : 'rejected'
+    } catch (error) {
+      return { error: toError(error) }
+    }
+  }
+
+  /** Reports an async `accepts`. A promise is truthy, so the view accepts every instance. */
+  #reportPromise(): void {
+    const error = createPromiseError('accepts')
+    this.#failureReporter.reportSingleFailure(error)
+    this.events.emit('error', error)
+  }
+
+  #parseId(key: string): string {
+    return key.slice(this.#prefix.length)
+  }
+
+  #handleSync(cache: Cache<ServiceEntry>): void {
+    this.#backOffMs = BACK_OFF_MS_MIN
+    this.#isReady = true
+    const removedIds = new Set(this.knownInstances.storedIds)
+    for (const [key, entry] of cache.entries()) {
+      removedIds.delete(this.#parseId(key))
+      this.#applyEntry(key, entry)
+    }
+    for (const id of removedIds) this.knownInstances.remove(id, this.client.clock.now())
+    this.#handleReconnect()
+    this.#emitPendingEvents()
+  }
+
+  #handleChange(change: CacheChange<ServiceEntry>): void {
+    this.#applyEntry(change.keyString, change.after)
+    this.#emitPendingEvents()
+  }
+
+  /** @param entry undefined if the key was deleted. */
+  #applyEntry(key: string, entry: ServiceEntry | undefined): void {
+    const id = this.#parseId(key)
+    if (entry === 'rejected') this.knownInstances.withdraw(id)
+    else if (entry !== undefined && !('error' in entry)) this.knownInstances.put(entry)
+    else {
+      if (entry !== undefined) this.#reportInvalid(key, entry.error)
+      this.knownInstances.remove(id, this.client.clock.now())
+    }
+  }
+
+  #reportInvalid(key: string, error: Error): void {
+    this.#invalid.reportSingleFailure(error)
+    this.events.emit('invalid', { key, error })
+  }
+
+  /** Updates the balancer, then emits the events. */
+  #emitPendingEvents(): void {
+    this.#scheduleExpiry()
+    const events = this.#pendingEvents.splice(0)
+    for (const [event, instance] of events)
+      if (event === 'down') this.balancer.remove(instance.id)
+      else this.balancer.put(instance)
+    for (const [event, instance] of events) this.events.emit(event, instance)
+  }
+
+  /** Schedules the next expiry, unless the store cannot be reached: instances are then kept. */
+  #scheduleExpiry(): void {
+    if (this.#expiryTimer !== undefined || !this.#isConnected || this.#isClosed) return
+    const { nextExpiryMs } = this.knownInstances
+    if (nextExpiryMs === undefined) return
+    const { clock } = this.client
+    this.#expiryTimer = clock.after(Math.max(0, nextExpiryMs - clock.now()), () => {
+      this.#expiryTimer = undefined
+      this.knownInstances.expire(clock.now())
+      this.#emitPendingEvents()
+    })
+  }
+
+  #handleDisconnect(error: ConclaveError): void {
+    if (!this.#isConnected) return
+    this.#isConnected = false
+    this.#expiryTimer?.cancel()
+    this.#expiryTimer = undefined
+    this.#failureReporter.reportDisconnect(error)
+    this.events.emit('disconnected', error)
+  }
+
+  #handleReconnect(): void {
+    if (this.#isConnected) return
+    this.#isConnected = true
+    this.#failureReporter.reportRecovery()
+    this.#scheduleExpiry()
+    this.events.emit('resumed', undefined)
+  }
+
+  #handleError(error: ConclaveError): void {
+    if (this.#isClosed) return
+    this.#failureReporter.reportFailure(error)
+    this.events.emit('error', error)
+    if (error.code === 'closed') return
+    this.#handleDisconnect(error)
+    const { clock } = this.client
+    const delayMs = applyJitter(this.client, this.#backOffMs)
+    this.#backOffMs = Math.min(2 * this.#backOffMs, BACK_OFF_MS_MAX)
+    this.#restartTimer = clock.after(delayMs, () => {
+      if (this.client.closed) this.close()
+      else this.#cache = this.#openCache()
+    })
+  }
+}
