@@ -21,11 +21,16 @@ export type Listener<T> = (event: T) => void
  */
 export class TypedEvents<Events extends object> {
   readonly #known: Known<keyof Events & string>
+  readonly #onError: ((error: unknown) => void) | undefined
   #emitter: EventEmitter | undefined
 
-  /** @param known the names of all events. */
-  constructor(known: Known<keyof Events & string>) {
+  /**
+   * @param known the names of all events.
+   * @param onError receives what listeners throw or reject with, which is then not rethrown.
+   */
+  constructor(known: Known<keyof Events & string>, onError?: (error: unknown) => void) {
     this.#known = known
+    this.#onError = onError
   }
 
   /**
@@ -55,9 +60,10 @@ export class TypedEvents<Events extends object> {
     if (this.#emitter === undefined) return
     for (const listener of this.#emitter.listeners(name)) {
       try {
-        ;(listener as Listener<Events[K]>)(event)
+        const result: unknown = (listener as Listener<Events[K]>)(event)
+        if (this.#onError && result) Promise.resolve(result).catch(this.#onError)
       } catch (error) {
-        throwLater(error)
+        ;(this.#onError ?? throwLater)(error)
       }
     }
   }
