@@ -103,17 +103,24 @@ export {
 export { type Missed, TopicMessage } from './pubsub/subscription.js'
 export { type ConsumeOptions, Consumer, type ConsumerEvents } from './queue/consumer.js'
 export { type DeadLetter, DeadLetters, type DeadListOptions } from './queue/dead-letters.js'
-export type { InflightItem, QueueParticipant, QueueReport, WaitingItem } from './queue/inspect.js'
+export { QueueFullError, UnrecoverableError } from './queue/errors.js'
+export type { Enqueued } from './queue/insert-op.js'
+export type {
+  InflightItem,
+  ItemReport,
+  QueueParticipant,
+  QueueReport,
+  WaitingItem,
+} from './queue/inspect.js'
 export { type ItemHandler, type NackOptions, QueueItem } from './queue/item.js'
 export type { ItemOptions } from './queue/new-item.js'
-export type { Enqueued } from './queue/producer.js'
 export {
   type ClaimOptions,
   type EnqueueOptions,
   Queue,
   type QueueOptions,
+  type ReplaceOptions,
 } from './queue/queue.js'
-export { QueueFullError } from './queue/queue-full.js'
 export type { RetryOptions as QueueRetryOptions } from './queue/retry-rule.js'
 export type { RateLimit } from './rate-limiter/rate.js'
 export {

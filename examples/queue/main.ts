@@ -79,7 +79,7 @@ await withCluster(async (endpoints) => {
       console.log(`Parcel ${value?.number} is dead after ${attempts} attempts: ${error}`)
     if (duplicates > 0 || dead.length !== 1 || dead[0]?.value?.number !== INVALID_PARCEL)
       process.exitCode = 1
-    for (const { id } of dead) await parcels.dead.purge(id)
+    await parcels.dead.purgeAll()
   } finally {
     await workers.stop()
     client.close()

@@ -38,9 +38,12 @@ const consumer = parcels.consume(async ({ value: parcel, attempt }, signal) => {
   await pause(isBlocked ? BLOCKED_MS : WEIGHING_MS, signal)
 })
 consumer.on('acked', ({ value: parcel, attempt }) => report({ status: 'acked', parcel, attempt }))
-consumer.on('failed', ({ item: { value: parcel, attempt }, dead }) =>
-  report({ status: dead ? 'dead' : 'failed', parcel, attempt }),
-)
+consumer.on('failed', ({ item: { value: parcel, attempt }, dead }) => {
+  if (!dead) report({ status: 'failed', parcel, attempt })
+})
+consumer.on('dead', ({ value: parcel, attempts }) => {
+  if (parcel !== undefined) report({ status: 'dead', parcel, attempt: attempts })
+})
 
 process.once('disconnect', async () => {
   await parcels.close({ drainMs: 0 })

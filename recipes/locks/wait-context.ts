@@ -104,9 +104,7 @@ export class WaitContext {
     if (this.#session !== undefined)
       this.#closers.push(this.#session.onLost((error) => this.#end(error)))
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return
-    const timer: Timer = this.client.clock.after(timeoutMs, () =>
-      this.#end(this.#createTimeoutError(`Timed out after ${timeoutMs} ms`)),
-    )
+    const timer: Timer = this.client.clock.after(timeoutMs, () => this.timeOut(timeoutMs))
     this.#closers.push(() => timer.cancel())
   }
 
@@ -155,6 +153,11 @@ export class WaitContext {
    */
   async explain(error: unknown): Promise<unknown> {
     return (await this.#confirmedError) ?? this.#endError ?? error
+  }
+
+  /** Ends the wait as if its time limit of `timeoutMs` milliseconds had been reached. */
+  timeOut(timeoutMs: number): void {
+    this.#end(this.#createTimeoutError(`Timed out after ${timeoutMs} ms`))
   }
 
   /** Throws if the wait has ended, the session is lost or the client is closed. */

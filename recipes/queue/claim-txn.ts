@@ -1,5 +1,5 @@
 /**
- * Claims several items in one transaction.
+ * Claims several items in one transaction, unless the queue is paused.
  *
  * The transaction contains a nested transaction for each item, so an item that cannot be claimed
  * does not affect the others. If the item is unchanged and unclaimed, the nested transaction puts a
@@ -19,9 +19,11 @@ import {
 import { isTransient } from '../errors.js'
 import { pause } from '../retry/pause.js'
 import type { Session } from '../session/session.js'
+import type { PlannedAttempt } from './attempts.js'
+import { limitToSession } from './item-claim.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
-import { encodeRecord, type ItemRecord, parseClaimRecord } from './records.js'
+import { encodeRecord, getFirstKeyValue, parseClaimRecord } from './records.js'
 
 const RETRY_MS = 50
 
@@ -34,58 +36,64 @@ export const CLAIMS_PER_TXN = 31
 /** An item to claim, as this process last saw it. */
 export interface ClaimCandidate {
   readonly entry: KnownItem
-  readonly record: ItemRecord
   readonly itemRevision: number
+  readonly attempt: PlannedAttempt
 }
 
 /** An item that the session has claimed. */
 export interface ClaimedItem {
-  readonly candidate: ClaimCandidate
   /** Create revision of the claim key: the fencing token. */
   readonly token: number
   /** The value; undefined if its key was deleted. */
   readonly kv: KeyValue | undefined
 }
 
+/** Response to a {@link ClaimTxn}. */
+export interface ClaimResult {
+  /** For each candidate; undefined if it has changed, or another session has claimed it. */
+  readonly items: readonly (ClaimedItem | undefined)[]
+  readonly isPaused: boolean
+  readonly revision: number
+}
+
 /** Claims several items in one transaction, with retries. */
 export class ClaimTxn {
+  /** Whether a request without a response may have claimed items. */
+  isInDoubt = false
   readonly #session: Session
   readonly #keys: QueueKeys
   readonly #candidates: readonly ClaimCandidate[]
   readonly #nonce: string
 
   /** @param candidates at most {@link CLAIMS_PER_TXN} items. */
-  constructor(session: Session, keys: QueueKeys, candidates: readonly ClaimCandidate[]) {
+  constructor(
+    session: Session,
+    keys: QueueKeys,
+    candidates: readonly ClaimCandidate[],
+    nonce: string,
+  ) {
     this.#session = session
     this.#keys = keys
     this.#candidates = candidates
-    this.#nonce = Buffer.from(session.client.random.bytes(8)).toString('hex')
+    this.#nonce = nonce
   }
 
   /**
    * Retries the transaction until the cluster responds.
    *
-   * @returns the claim of each item; undefined for an item that has changed or that another session
-   *   has claimed. Returns undefined instead of a list if the session was lost first.
+   * @returns undefined if the session was lost first.
    * @throws {ConclaveError} for failures that are not transient.
    */
-  async run(): Promise<(ClaimedItem | undefined)[] | undefined> {
+  async run(): Promise<ClaimResult | undefined> {
     const { client } = this.#session
-    for (let inDoubt = false; this.#session.alive; ) {
+    while (this.#session.alive) {
       try {
-        const ops = this.#candidates.map((candidate) => this.#createOp(candidate, inDoubt))
-        const { responses, revision } = await client
-          .txn()
-          .then(...ops)
-          .commit()
-        return this.#candidates.map((candidate, i) =>
-          this.#parseResult(candidate, responses[i], revision),
-        )
+        return await this.#commit()
       } catch (error) {
         if (!(error instanceof ConclaveError)) throw error
+        this.isInDoubt ||= error.outcomeUnknown
         if (error.code === 'lease-not-found') this.#session.lose('expired', error)
         else if (!isTransient(error)) throw error
-        inDoubt ||= error.outcomeUnknown
       }
       const pauseMs = RETRY_MS * (0.5 + client.random.next())
       await pause(client, pauseMs, this.#session.signal)
@@ -93,11 +101,23 @@ export class ClaimTxn {
     return undefined
   }
 
-  #createOp({ entry: { id }, record, itemRevision }: ClaimCandidate, inDoubt: boolean): Op {
+  async #commit(): Promise<ClaimResult> {
+    const candidates = this.#candidates
+    const doubted = this.isInDoubt ? candidates : []
+    const { succeeded, responses, revision } = await this.#session.client
+      .txn()
+      .if(compare(this.#keys.paused).missing())
+      .then(...candidates.map((candidate) => this.#createOp(candidate)))
+      .else(...doubted.map(({ entry }) => op.txn({ success: this.#createReads(entry.id) })))
+      .commit(limitToSession(this.#session))
+    this.isInDoubt = false
+    const items = candidates.map((_, i) => this.#parseResult(responses[i], revision))
+    return { items, isPaused: !succeeded, revision }
+  }
+
+  #createOp({ entry: { id }, attempt, itemRevision }: ClaimCandidate): Op {
     const { client, id: lease, owner } = this.#session
     const keys = this.#keys
-    const { delayMs: _delay, dueMs: _due, ...rest } = record
-    const attempt = encodeRecord({ ...rest, attempts: record.attempts + 1 })
     const claim = encodeRecord({ owner, sinceMs: client.clock.wall(), nonce: this.#nonce })
     return op.txn({
       compare: [
@@ -106,28 +126,24 @@ export class ClaimTxn {
       ],
       success: [
         op.put(keys.claim(id), claim, { lease }),
-        op.put(keys.item(id), attempt),
+        op.put(keys.item(id), encodeRecord(attempt.record)),
         op.get(keys.value(id)),
       ],
-      failure: inDoubt ? [op.get(keys.claim(id)), op.get(keys.value(id))] : [],
+      failure: this.isInDoubt ? this.#createReads(id) : [],
     })
   }
 
-  #parseResult(
-    candidate: ClaimCandidate,
-    result: OpResult | undefined,
-    revision: number,
-  ): ClaimedItem | undefined {
+  #createReads(id: string): Op[] {
+    return [op.get(this.#keys.claim(id)), op.get(this.#keys.value(id))]
+  }
+
+  #parseResult(result: OpResult | undefined, revision: number): ClaimedItem | undefined {
     if (result?.type !== 'txn') return undefined
-    const { succeeded, responses } = result
+    const { responses } = result
     const kv = getFirstKeyValue(responses.at(-1))
-    if (succeeded) return { candidate, token: revision, kv }
+    if (responses[0]?.type === 'put') return { token: revision, kv }
     const claim = getFirstKeyValue(responses[0])
     if (claim === undefined || parseClaimRecord(claim)?.nonce !== this.#nonce) return undefined
-    return { candidate, token: claim.createRevision, kv }
+    return { token: claim.createRevision, kv }
   }
-}
-
-function getFirstKeyValue(result: OpResult | undefined): KeyValue | undefined {
-  return result?.type === 'get' ? result.kvs[0] : undefined
 }

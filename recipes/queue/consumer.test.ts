@@ -162,9 +162,10 @@ describe('a consumer', () => {
     const consumer = user.queue.consume(({ value }) => void done.push(value))
     consumer.on('error', (error) => errors.push((error as { code?: string }).code))
     await sim.run(1_000)
-    for (let i = 0; i < 3; i++) void user.worker.injectFault('Txn', 'refused')
+    for (let i = 0; i < 100; i++) void user.worker.injectFault('Txn', 'refused')
     await sim.enqueue(sim.createUser('b'), 'x')
-    await sim.until('the request is rejected', () => errors.length === 3, 20_000)
+    await sim.until('the request is rejected', () => errors.length >= 3, 20_000)
+    user.worker.clearFaults()
     await sim.until('the item is done', () => done.length === 1, 20_000)
   })
 
@@ -202,7 +203,7 @@ describe('a consumer', () => {
     expect(sim.now - beganMs).toBeGreaterThanOrEqual(2_000)
     expect(signals[0]!.aborted).toBe(true)
     const item = await sim.receive(b, { timeoutMs: 1_000 })
-    expect(item.attempt).toBe(2)
+    expect(item.attempt).toBe(1)
   })
 
   test('stops when its signal aborts', async () => {

@@ -8,7 +8,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type ErrorCode, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, type Known, TypedEvents } from '../../client/internal.js'
+import { checkOptionNames, checkSignal, type Known, TypedEvents } from '../../client/internal.js'
 import { checkInteger, checkNotNegative, checkPositive } from '../checks/numbers.js'
 import { checkFunction, checkInternalCall } from '../checks/values.js'
 import { LostError, NotHeldError } from '../errors.js'
@@ -20,9 +20,12 @@ import {
 } from '../failure-reporter.js'
 import { applyJitter, pause } from '../retry/pause.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
+import type { DeadLetter } from './dead-letters.js'
 import { HandlerAttempt } from './handler-attempt.js'
+import { HandlerGate, ISOLATION_MS } from './handler-gate.js'
 import type { ItemHandler, QueueItem } from './item.js'
-import { ItemClaimer } from './item-claimer.js'
+import type { ItemClaim } from './item-claim.js'
+import { type ClaimingConsumer, type Delivery, ItemClaimer } from './item-claimer.js'
 
 /** Options for `Queue.consume`. */
 export interface ConsumeOptions {
@@ -49,12 +52,17 @@ const OPTION_NAMES: Known<keyof ConsumeOptions> = {
   signal: true,
 }
 
-/** Events of a {@link Consumer}. */
+/** Events of a {@link Consumer}. An error from a listener is logged, and has no other effect. */
 export interface ConsumerEvents<T> {
   /** An item was acknowledged. */
   readonly acked: QueueItem<T>
   /** An attempt failed. The item is delivered again, unless `dead` is true. */
   readonly failed: { readonly item: QueueItem<T>; readonly error: unknown; readonly dead: boolean }
+  /**
+   * An item became a dead letter in this process, for any reason: its handler failed, its worker
+   * crashed, or the codec rejected its value. Without a listener, each one is logged.
+   */
+  readonly dead: DeadLetter<T>
   /**
    * The claim on an item was lost while its handler was running, for example because the lease
    * expired. The item is delivered again.
@@ -111,23 +119,33 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #concurrency: number
   readonly #claimedMax: number
   readonly #timeoutMs: number
-  readonly #events = new TypedEvents<ConsumerEvents<T>>({
-    acked: true,
-    failed: true,
-    lost: true,
-    error: true,
-    recovered: true,
-  })
-  /** Aborts when the consumer closes, so that it claims no more items. */
+  readonly #events = new TypedEvents<ConsumerEvents<T>>(
+    { acked: true, failed: true, dead: true, lost: true, error: true, recovered: true },
+    (error) => this.#callbackFailures.reportSingleFailure(error),
+  )
+  /** Aborts when the consumer closes, so that it starts no more handlers. */
   readonly #closing = new AbortController()
-  /** Aborts when running handlers must stop. */
-  readonly #stopping = new AbortController()
   /** Items claimed in advance, in order. */
-  readonly #prefetched: QueueItem<T>[] = []
+  readonly #prefetched: Delivery<T>[] = []
+  /** One for each item, from the end of its wait in {@link #prefetched} until it is settled. */
   readonly #running = new Set<Promise<void>>()
+  /** Handlers that have not returned. */
+  readonly #attempts = new Set<HandlerAttempt<T>>()
+  readonly #gate: HandlerGate
+  readonly #hooks: ClaimingConsumer<T> = {
+    getMode: (position) => {
+      const freeCount = this.#concurrency - this.#running.size
+      if (position >= freeCount || !this.#gate.isOpen) return 'prefetched'
+      return this.#sharingMode
+    },
+    onDead: (letter) => this.#emit('dead', letter),
+    onPaused: () => this.#releasePrefetched(),
+  }
   readonly #failureReporter: FailureReporter
   /** Logs failed attempts, unless the event `failed` has a listener. */
   readonly #failures: FailureReporter
+  /** Logs errors from listeners, and from handlers that have settled their item themselves. */
+  readonly #callbackFailures: FailureReporter
   #onFreePlace: (() => void) | undefined
   #closed: Promise<void> | undefined
   readonly #removeAbortListener: () => void
@@ -148,6 +166,7 @@ export class Consumer<T> implements AsyncDisposable {
     checkInteger(concurrency, 'concurrency', 1)
     checkInteger(prefetch, 'prefetch', 0)
     checkPositive(handlerTimeoutMs, 'handlerTimeoutMs')
+    checkSignal(signal)
     this.#concurrency = concurrency
     this.#claimedMax = concurrency + prefetch
     this.#timeoutMs = handlerTimeoutMs
@@ -161,9 +180,13 @@ export class Consumer<T> implements AsyncDisposable {
     this.#failureReporter = new FailureReporter(client, `The consumer of '${name}'`, listener)
     const hasListener = () => this.#events.has('failed')
     this.#failures = createFailureReporter(client, `A handler for '${name}'`, hasListener)
+    this.#callbackFailures = new FailureReporter(client, `A callback for '${name}'`)
+    this.#gate = HandlerGate.forClient(client)
+    this.#gate.slots += concurrency
+    claimer.consumers.add(this.#hooks)
     const unlisten = claimer.sessions.failureReporter.addListener(listener)
-    // Every running attempt adds a listener, and Node warns about more than ten.
-    setMaxListeners(0, this.#stopping.signal, this.#closing.signal)
+    // Every item that waits at the gate adds a listener, and Node warns about more than ten.
+    setMaxListeners(0, this.#closing.signal)
     const onAbort = () => void this.close()
     this.#removeAbortListener = () => signal?.removeEventListener('abort', onAbort)
     if (signal?.aborted) this.#closing.abort()
@@ -196,9 +219,8 @@ export class Consumer<T> implements AsyncDisposable {
 
   /**
    * Stops claiming, returns prefetched items and waits for running handlers. If handlers exceed
-   * `drainMs`, their signals abort and their items are returned as failed. If the cluster does not
-   * respond, the consumer stops trying to acknowledge finished items after 3 s, and they are
-   * delivered again. Idempotent.
+   * `drainMs`, their signals abort and their items are returned without counting the attempt. If
+   * the cluster does not respond, it resolves 3 s after the last handler has ended. Idempotent.
    *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
    * @throws {ConclaveError} `invalid-argument`.
@@ -215,10 +237,20 @@ export class Consumer<T> implements AsyncDisposable {
   async #close(drainMs: number): Promise<void> {
     this.#removeAbortListener()
     this.#closing.abort()
-    const timer = this.#client.clock.after(Math.max(0, drainMs), () => this.#stopping.abort())
+    const timer = this.#client.clock.after(drainMs, () => {
+      for (const attempt of this.#attempts) attempt.interrupt()
+    })
     await this.ended
-    await Promise.all(this.#running)
+    await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
     timer.cancel()
+    const settling = Promise.all(this.#running).then(() => this.#claimer.waitForReleases())
+    await waitWithCloseTimeout(this.#client, settling)
+    this.#gate.slots -= this.#concurrency
+    this.#claimer.consumers.delete(this.#hooks)
+  }
+
+  get #sharingMode(): 'shared' | 'alone' {
+    return this.#gate.slots > 1 ? 'shared' : 'alone'
   }
 
   /** Emits an event. Returns whether there is a listener. */
@@ -245,7 +277,7 @@ export class Consumer<T> implements AsyncDisposable {
         return error
       }
     } finally {
-      for (const item of this.#prefetched.splice(0)) item.release().catch(() => {})
+      this.#releasePrefetched()
     }
     return undefined
   }
@@ -256,7 +288,9 @@ export class Consumer<T> implements AsyncDisposable {
    */
   async #claim(capacity: number): Promise<boolean> {
     try {
-      this.#acceptItems(await this.#claimer.claim(capacity, { signal: this.#closing.signal }))
+      const { signal } = this.#closing
+      this.#prefetched.push(...(await this.#claimer.claim(capacity, { signal }, this.#hooks)))
+      this.#startAttempts()
       return true
     } catch (error) {
       if (
@@ -289,18 +323,17 @@ export class Consumer<T> implements AsyncDisposable {
     })
   }
 
-  #acceptItems(items: readonly QueueItem<T>[]): void {
-    this.#prefetched.push(...items)
-    this.#startAttempts()
+  #releasePrefetched(): void {
+    for (const { claim } of this.#prefetched.splice(0)) this.#claimer.release(claim)
+    this.#onFreePlace?.()
   }
 
   #startAttempts(): void {
+    if (this.#claimer.isPaused) this.#releasePrefetched()
     while (this.#running.size < this.#concurrency && !this.#closing.signal.aborted) {
-      const item = this.#prefetched.shift()
-      if (item === undefined) return
-      // The claim was lost while the item waited here. The item is delivered again.
-      if (!item.held) continue
-      const run = this.#runAttempt(item).finally(() => {
+      const delivery = this.#prefetched.shift()
+      if (delivery === undefined) return
+      const run = this.#process(delivery).finally(() => {
         this.#running.delete(run)
         this.#startAttempts()
         this.#onFreePlace?.()
@@ -309,50 +342,73 @@ export class Consumer<T> implements AsyncDisposable {
     }
   }
 
-  /** Runs the handler for one item, then acknowledges the item or returns it as failed. */
-  async #runAttempt(item: QueueItem<T>): Promise<void> {
-    const attempt = new HandlerAttempt(this.#client, item, this.#stopping.signal, this.#timeoutMs)
-    try {
-      await attempt.run(this.#handler)
-    } catch (error) {
-      return this.#settle(item, async () => {
-        const delayMs = attempt.isDrained ? 0 : undefined
-        const dead = await item.nack({ reason: error, delayMs })
-        this.#failures.reportSingleFailure(error)
-        this.#events.emit('failed', { item, error, dead })
-      })
+  /** Runs an attempt as soon as the gate admits it, or else returns the item. */
+  async #process(delivery: Delivery<T>): Promise<void> {
+    const { signal } = this.#closing
+    const work = () => this.#runAttempt(delivery)
+    const isIsolated = delivery.claim.attempt.preparation === 'isolate'
+    if (await (isIsolated ? this.#gate.runIsolated(signal, work) : this.#gate.run(signal, work)))
+      return
+    this.#claimer.release(delivery.claim, signal.aborted ? 0 : ISOLATION_MS)
+  }
+
+  /** Runs the handler for one item, then acknowledges the item or returns it. */
+  async #runAttempt(delivery: Delivery<T>): Promise<void> {
+    const { item, claim } = delivery
+    const { preparation } = claim.attempt
+    if (preparation !== 'none') {
+      const mode = preparation === 'isolate' ? 'alone' : this.#sharingMode
+      await this.#retryWhileHeld(claim, () => claim.recordStart(mode))
     }
-    return this.#settle(item, async () => {
-      await item.ack()
-      this.#events.emit('acked', item)
-    })
+    // Any of these may have happened while the item waited. It is delivered again.
+    if (!item.held || this.#closing.signal.aborted || this.#claimer.isPaused)
+      return this.#claimer.release(claim)
+    const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs)
+    this.#attempts.add(attempt)
+    void attempt.start(this.#handler)
+    const failure = await attempt.outcome
+    this.#attempts.delete(attempt)
+    // A request of the handler to settle the item may still fail.
+    if (claim.state === 'settled') await claim.waitForSettling()
+    if (claim.state === 'settled') {
+      if (failure && !claim.isInterrupted) this.#callbackFailures.reportSingleFailure(failure.error)
+      return
+    }
+    const error = await this.#retryWhileHeld(claim, () => this.#settle(delivery, failure))
+    if (error !== undefined) this.#events.emit('lost', { item, error })
   }
 
-  /**
-   * Calls `settle`, which acknowledges or returns the item, until it succeeds or the item is lost.
-   * Gives up 3 s after the consumer was closed.
-   */
-  async #settle(item: QueueItem<T>, settle: () => Promise<void>): Promise<void> {
-    await waitWithCloseTimeout(
-      this.#client,
-      this.#retryUntilSettled(item, settle),
-      this.#closing.signal,
-    )
+  async #settle(
+    { item, claim }: Delivery<T>,
+    failure: { readonly error: unknown } | undefined,
+  ): Promise<void> {
+    if (failure === undefined) {
+      await claim.ack()
+      return this.#events.emit('acked', item)
+    }
+    if (claim.isInterrupted) return claim.release()
+    const { error } = failure
+    const dead = await item.nack({ reason: error })
+    this.#failures.reportSingleFailure(error)
+    this.#events.emit('failed', { item, error, dead })
   }
 
-  async #retryUntilSettled(item: QueueItem<T>, settle: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping
+  /** Calls `write` until the server accepts it. Returns the error if the item is lost first. */
+  async #retryWhileHeld(
+    claim: ItemClaim,
+    write: () => Promise<void>,
+  ): Promise<LostError | undefined> {
     for (let rejections = 0; ; rejections++) {
       try {
-        return await settle()
+        await write()
+        return undefined
       } catch (error) {
-        if (error instanceof LostError) return this.#events.emit('lost', { item, error })
+        if (error instanceof LostError) return error
         // The handler has settled the item itself.
-        if (error instanceof NotHeldError) return
+        if (error instanceof NotHeldError) return undefined
         this.#failureReporter.reportSingleFailure(error)
       }
-      if (signal.aborted) return
-      await this.#backOff(rejections, signal)
+      await this.#backOff(rejections, claim.signal)
     }
   }
 }

@@ -12,17 +12,20 @@ import {
   type Op,
   op,
   type RequestOptions,
-  type ValueCodec,
 } from '../../client/index.js'
 import { checkOptionNames, type Known } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkInternalCall } from '../checks/values.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
-import { commitGuarded } from './guarded.js'
-import { QueueKeys } from './keys.js'
-import { encodeRecord, type ItemRecord, parseDeadRecord } from './records.js'
+import { isOutcomeUnknown } from '../errors.js'
+import type { Failure } from '../failure-record.js'
+import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { createDoubtError, retryRequest } from './guarded.js'
+import { type Decoder, tryDecodeItemValue } from './item-value.js'
+import { changeAll, toRangeAfter } from './key-batches.js'
+import { parseId, QueueKeys } from './keys.js'
+import { type DeadRecord, encodeRecord, getFirstKeyValue, parseDeadRecord } from './records.js'
+import { runRequests } from './run-requests.js'
 
 /** An item whose last attempt failed. */
 export interface DeadLetter<T> {
@@ -31,8 +34,13 @@ export interface DeadLetter<T> {
   readonly value: T | undefined
   readonly priority: number
   readonly attempts: number
-  /** Error of the last attempt. */
+  /** Error of the last attempt and its causes, in one line of at most 1,000 characters. */
   readonly error: string
+  /**
+   * The same error with its code, causes and stack. The code is `lost` if the worker crashed, and
+   * `invalid-value` if the codec rejected the value.
+   */
+  readonly failure: Failure
   /** When the last attempt failed, by the worker's wall clock, in milliseconds since 1970. */
   readonly diedMs: number
 }
@@ -59,14 +67,27 @@ const LIMIT_MAX = 1_000
 /** Values per request; each may be up to 1 MiB. */
 const VALUES_AT_ONCE = 16
 
+/** Returns the operations that go with the removal of a dead letter; undefined to keep it. */
+type Removal = (id: string, kv: KeyValue, place: number) => Op[] | undefined
+
+/** Converts a record, which may be in another format, to a dead letter. */
+export function toDeadLetter<T>(
+  id: string,
+  record: DeadRecord | undefined,
+  value: T | undefined,
+): DeadLetter<T> {
+  const { priority = 0, attempts = 0, error = '', diedMs = 0, failure } = record ?? {}
+  return { id, priority, attempts, error, failure: failure ?? { message: error }, diedMs, value }
+}
+
 /** The dead letters of a queue: `queue.dead`. */
 export class DeadLetters<T> {
   readonly #client: Keyspace
   readonly #keys: QueueKeys
-  readonly #codec: Pick<ValueCodec<T, never>, 'decode'>
+  readonly #codec: Decoder<T>
 
   /** @internal Use `Queue.dead`. */
-  constructor(client: Keyspace, keys: QueueKeys, codec: Pick<ValueCodec<T, never>, 'decode'>) {
+  constructor(client: Keyspace, keys: QueueKeys, codec: Decoder<T>) {
     checkInternalCall(keys instanceof QueueKeys, 'DeadLetters', 'queue.dead')
     this.#client = client
     this.#keys = keys
@@ -84,18 +105,17 @@ export class DeadLetters<T> {
     const { limit = LIMIT, after, ...request } = options
     checkInteger(limit, 'limit', 1, LIMIT_MAX)
     if (after !== undefined) checkSegment(after, 'after')
-    const { prefix } = this.#keys.dead
-    const from = after === undefined ? prefix : `${this.#keys.deadItem(after)}\0`
-    const { kvs } = await this.#client.kv.getAll(
-      { from, to: prefix.replace(/\/$/, '0') },
-      { ...request, limit },
-    )
+    const keys = this.#keys
+    const range = toRangeAfter(keys.dead, after && keys.deadItem(after))
+    const { kvs } = await this.#client.kv.getAll(range, { ...request, limit })
     const deadLetters: DeadLetter<T>[] = []
     for (let i = 0; i < kvs.length; i += VALUES_AT_ONCE) {
       const batch = kvs.slice(i, i + VALUES_AT_ONCE)
-      const ids = batch.map((kv) => this.#keys.parseDeadId(kv.keyString))
+      const ids = batch.map((kv) => parseId(keys.dead, kv))
       const values = await this.#readValues(ids, request)
-      deadLetters.push(...batch.map((kv, k) => this.#createDeadLetter(ids[k]!, kv, values[k])))
+      deadLetters.push(
+        ...batch.map((kv, k) => toDeadLetter(ids[k]!, parseDeadRecord(kv), values[k])),
+      )
     }
     return deadLetters
   }
@@ -107,76 +127,93 @@ export class DeadLetters<T> {
    * @returns false if there is no such dead letter.
    * @throws {ConclaveError} `invalid-argument`, `cancelled`, `deadline-exceeded`, ….
    */
-  async requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
-    checkOptionNames(options, WAIT_NAMES)
-    const kv = await this.#client.kv.get(this.#key(id), options)
-    const record = kv === null ? undefined : parseDeadRecord(kv)
-    if (kv === null || record === undefined) return false
-    const { priority, bytes, error } = record
-    const item: ItemRecord = { priority, place: 0, attempts: 0, bytes, error }
-    return this.#removeDeadLetter(kv, [op.put(this.#keys.item(id), encodeRecord(item))], options)
-  }
-
-  /** Deletes a dead letter and its value. Returns false if there is none. */
-  async purge(id: string, options: WaitOptions = {}): Promise<boolean> {
-    checkOptionNames(options, WAIT_NAMES)
-    const kv = await this.#client.kv.get(this.#key(id), options)
-    return kv !== null && this.#removeDeadLetter(kv, [op.delete(this.#keys.value(id))], options)
-  }
-
-  #key(id: string): string {
-    checkSegment(id, 'id')
-    return this.#keys.deadItem(id)
+  requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#removeOne(id, options, this.#requeue)
   }
 
   /**
-   * Removes the dead letter in one transaction with `ops`. Returns false if another client has
-   * removed it first.
+   * Requeues all current dead letters in the order of their ids, 100 at a time. After a failure,
+   * some of them may have been requeued. Otherwise the same as {@link requeue}.
+   *
+   * @returns their number.
    */
-  async #removeDeadLetter(
-    kv: KeyValue,
-    ops: readonly Op[],
-    options: WaitOptions,
-  ): Promise<boolean> {
-    const info = { label: `the removal of the dead letter '${kv.keyString}'` }
-    return runOperation(this.#client, info, options, async (waiting) => {
-      const remove = async () => {
-        waiting.throwIfEnded()
-        const { succeeded } = await this.#client
-          .txn()
-          .if(compare(kv.key).createRevision('=', kv.createRevision))
-          .then(op.delete(kv.key), ...ops)
-          .commit({ signal: waiting.signal })
-        return succeeded
-      }
-      const shouldStop = () => waiting.hasEnded || this.#client.closed
-      const outcome = await commitGuarded(this.#client, shouldStop, remove, waiting.signal)
-      if (outcome === 'given-up') waiting.throwIfEnded()
-      // `perhaps`: this call or another client removed it. In both cases it is no longer a dead
-      // letter.
-      return outcome === 'done' || outcome === 'perhaps'
+  requeueAll(options: WaitOptions = {}): Promise<number> {
+    return this.#removeAll(options, this.#requeue)
+  }
+
+  /** Deletes a dead letter and its value. Returns false if there is none. */
+  purge(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#removeOne(id, options, this.#purge)
+  }
+
+  /** Deletes all current dead letters and their values, 100 at a time. Returns their number. */
+  purgeAll(options: WaitOptions = {}): Promise<number> {
+    return this.#removeAll(options, this.#purge)
+  }
+
+  readonly #requeue: Removal = (id, kv, place) => {
+    const record = parseDeadRecord(kv)
+    if (record === undefined) return undefined
+    const { priority, bytes, error } = record
+    const item = encodeRecord({ priority, place, attempts: 0, bytes, error })
+    return [op.put(this.#keys.item(id), item)]
+  }
+
+  readonly #purge: Removal = (id) => [op.delete(this.#keys.value(id))]
+
+  async #removeOne(id: string, options: WaitOptions, removal: Removal): Promise<boolean> {
+    checkOptionNames(options, WAIT_NAMES)
+    checkSegment(id, 'id')
+    const key = this.#keys.deadItem(id)
+    const info = { label: `the removal of the dead letter '${key}'` }
+    return runRequests(this.#client, info, options, async (waiting) => {
+      const { signal } = waiting
+      const kv = await retryRequest(waiting, () => this.#client.kv.get(key, { signal }))
+      return kv !== null && (await this.#remove([kv], waiting, removal)) > 0
     })
   }
 
-  async #readValues(
-    ids: readonly string[],
-    request: RequestOptions,
-  ): Promise<(KeyValue | undefined)[]> {
+  async #removeAll(options: WaitOptions, removal: Removal): Promise<number> {
+    checkOptionNames(options, WAIT_NAMES)
+    const { dead, name } = this.#keys
+    const info = { label: `the removal of the dead letters in the queue '${name}'` }
+    return runRequests(this.#client, info, options, (waiting) =>
+      changeAll(this.#client, dead, waiting, (kvs) => this.#remove(kvs, waiting, removal)),
+    )
+  }
+
+  /** Removes dead letters. Returns how many of them no other client has removed first. */
+  async #remove(kvs: readonly KeyValue[], waiting: WaitContext, removal: Removal): Promise<number> {
+    const nested = kvs.flatMap((kv, place) => {
+      const ops = removal(parseId(this.#keys.dead, kv), kv, place)
+      const isUnchanged = compare(kv.key).createRevision('=', kv.createRevision)
+      return ops ? [op.txn({ compare: [isUnchanged], success: [op.delete(kv.key), ...ops] })] : []
+    })
+    if (nested.length === 0) return 0
+    // Without the tail, producers with `lengthMax` count the items again.
+    const txn = this.#client.txn().then(...nested, op.delete(this.#keys.tail))
+    let inDoubt = false
+    const commit = () =>
+      txn.commit({ signal: waiting.signal }).catch((error: unknown) => {
+        inDoubt ||= isOutcomeUnknown(error)
+        throw error
+      })
+    try {
+      const { responses } = await retryRequest(waiting, commit)
+      // After a lost response, this call or another client has removed them.
+      if (inDoubt) return nested.length
+      return responses.filter((one) => one.type === 'txn' && one.succeeded).length
+    } catch (error) {
+      throw inDoubt ? createDoubtError('The dead letters may have been removed', error) : error
+    }
+  }
+
+  async #readValues(ids: readonly string[], request: RequestOptions): Promise<(T | undefined)[]> {
     const gets = ids.map((id) => op.get(this.#keys.value(id)))
     const { responses } = await this.#client
       .txn()
       .then(...gets)
       .commit(request)
-    return responses.map((one) => (one.type === 'get' ? one.kvs[0] : undefined))
-  }
-
-  #createDeadLetter(id: string, kv: KeyValue, value: KeyValue | undefined): DeadLetter<T> {
-    const { priority = 0, attempts = 0, error = '', diedMs = 0 } = parseDeadRecord(kv) ?? {}
-    const fields = { id, priority, attempts, error, diedMs }
-    try {
-      return { ...fields, value: value?.decode(this.#codec) }
-    } catch {
-      return { ...fields, value: undefined }
-    }
+    return responses.map((one) => tryDecodeItemValue(this.#codec, getFirstKeyValue(one)))
   }
 }

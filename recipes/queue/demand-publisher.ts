@@ -51,7 +51,7 @@ export class DemandPublisher {
     const key = this.#keys.consumer(lease)
     try {
       if (slots === 0) await client.kv.delete(key)
-      else await client.kv.put(key, encodeRecord({ owner, slots }), { lease })
+      else await client.kv.put(key, encodeRecord({ owner, slots, isPausable: true }), { lease })
       this.#publishedSlots = slots
     } catch {
       if (this.#session.alive) this.#publishLater()

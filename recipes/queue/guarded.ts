@@ -1,11 +1,11 @@
-/**
- * Retries a transaction until the cluster responds. The transaction must make its own condition
- * false, for example by deleting a key that must exist, so that a retry is not applied twice.
- */
+/** Retries the requests of a queue until the cluster responds. */
 
-import type { Keyspace } from '../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../client/index.js'
+import { messageOf } from '../../client/internal.js'
 import { isOutcomeUnknown } from '../errors.js'
+import type { WaitContext } from '../locks/wait-context.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { noteResponse } from './run-requests.js'
 
 /**
  * Result of the transaction:
@@ -19,7 +19,8 @@ import { retryUntilSettled } from '../retry/retry-until-settled.js'
 export type GuardedOutcome = 'done' | 'rejected' | 'perhaps' | 'given-up'
 
 /**
- * Retries the transaction until the cluster responds.
+ * Retries a transaction until the cluster responds. The transaction must make its own condition
+ * false, for example by deleting a key that must exist, so that a retry is not applied twice.
  *
  * @param shouldStop called after each failure; returns true to give up, which it must do
  *   eventually.
@@ -42,4 +43,22 @@ export async function commitGuarded(
     }
   }
   return (await retryUntilSettled(client, shouldStop, commitOnce, signal)) ?? 'given-up'
+}
+
+/** Retries a request that is safe to repeat. @throws the error that ended the wait, if it ends. */
+export async function retryRequest<T>(waiting: WaitContext, send: () => Promise<T>): Promise<T> {
+  const { client, signal } = waiting
+  waiting.throwIfEnded()
+  const shouldStop = () => waiting.hasEnded || client.closed
+  const run = async () => ({ value: await send() })
+  const response = await retryUntilSettled(client, shouldStop, run, signal)
+  if (response === undefined) waiting.throwIfEnded()
+  noteResponse(client)
+  return response!.value
+}
+
+/** Creates the error for a call that has ended after a write without a response. */
+export function createDoubtError(text: string, cause: unknown): ConclaveError {
+  const message = `${text}: ${messageOf(cause)}`
+  return new ConclaveError('outcome-unknown', message, { cause, outcomeUnknown: true })
 }

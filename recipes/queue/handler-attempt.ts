@@ -6,61 +6,60 @@
 
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import type { ItemHandler, QueueItem } from './item.js'
+import type { ItemHandler } from './item.js'
+import type { Delivery } from './item-claimer.js'
 
 /** One call to a handler. */
 export class HandlerAttempt<T> {
-  /** Whether the consumer stopped before the handler returned. */
-  isDrained = false
-  readonly #client: Keyspace
-  readonly #item: QueueItem<T>
-  readonly #stopping: AbortSignal
-  readonly #timeoutMs: number
+  /** Resolves when the attempt has ended, with what the handler threw if it failed. */
+  readonly outcome: Promise<{ readonly error: unknown } | undefined>
+  readonly #delivery: Delivery<T>
+  readonly #controller = new AbortController()
+  #end: (outcome: { readonly error: unknown } | undefined) => void = () => {}
 
-  constructor(client: Keyspace, item: QueueItem<T>, stopping: AbortSignal, timeoutMs: number) {
-    this.#client = client
-    this.#item = item
-    this.#stopping = stopping
-    this.#timeoutMs = timeoutMs
-  }
-
-  /** Runs the handler. Rejects with its error, or when the time limit is reached. */
-  async run(handler: ItemHandler<T>): Promise<void> {
-    const controller = new AbortController()
+  /** @param timeoutMs time limit of the attempt, in milliseconds; may be infinite. */
+  constructor(client: Keyspace, delivery: Delivery<T>, timeoutMs: number) {
+    this.#delivery = delivery
     // The handler may pass the signal to any number of calls.
-    setMaxListeners(0, controller.signal)
-    let end = (_reason: unknown) => {}
-    const ended = new Promise<never>((_resolve, reject) => {
-      end = (reason) => {
-        controller.abort(reason)
-        reject(reason)
-      }
-    })
-    ended.catch(() => {})
-    const { signal: lostSignal } = this.#item
-    const onLost = () => controller.abort(lostSignal.reason)
-    const onStop = () => {
-      this.isDrained = true
-      end(new ConclaveError('cancelled', 'The consumer was closed before the handler returned.'))
-    }
-    const isTimed = Number.isFinite(this.#timeoutMs)
+    setMaxListeners(0, this.#controller.signal)
     const onTimeout = () =>
-      end(
+      this.#abort(
         new ConclaveError(
           'deadline-exceeded',
-          `The handler did not return within ${this.#timeoutMs} ms.`,
+          `The handler did not return within ${timeoutMs} ms.`,
         ),
       )
-    const timer = isTimed ? this.#client.clock.after(this.#timeoutMs, onTimeout) : undefined
-    lostSignal.addEventListener('abort', onLost, { once: true })
-    this.#stopping.addEventListener('abort', onStop, { once: true })
+    const timer = Number.isFinite(timeoutMs) ? client.clock.after(timeoutMs, onTimeout) : undefined
+    delivery.claim.onLost = (error) => this.#controller.abort(error)
+    this.outcome = new Promise((resolve) => {
+      this.#end = (outcome) => {
+        timer?.cancel()
+        delivery.claim.onLost = undefined
+        resolve(outcome)
+      }
+    })
+  }
+
+  /** Calls the handler. Never rejects. */
+  async start(handler: ItemHandler<T>): Promise<void> {
     try {
-      const run = async () => handler(this.#item, controller.signal)
-      await Promise.race([run(), ended])
-    } finally {
-      timer?.cancel()
-      lostSignal.removeEventListener('abort', onLost)
-      this.#stopping.removeEventListener('abort', onStop)
+      await handler(this.#delivery.item, this.#controller.signal)
+      this.#end(undefined)
+    } catch (error) {
+      this.#end({ error })
     }
+  }
+
+  /** Ends the attempt because the consumer closes. It does not count as failed. */
+  interrupt(): void {
+    this.#delivery.claim.isInterrupted = true
+    this.#abort(
+      new ConclaveError('cancelled', 'The consumer was closed before the handler returned.'),
+    )
+  }
+
+  #abort(error: ConclaveError): void {
+    this.#end({ error })
+    this.#controller.abort(error)
   }
 }

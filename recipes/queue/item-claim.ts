@@ -8,46 +8,82 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { type Compare, compare, type Op, op } from '../../client/index.js'
+import { type Compare, compare, type Op, op, type RequestOptions } from '../../client/index.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
+import type { Failure } from '../failure-record.js'
 import type { Session } from '../session/session.js'
+import { type PlannedAttempt, toUncountedRecord } from './attempts.js'
 import { commitGuarded } from './guarded.js'
 import type { QueueKeys } from './keys.js'
-import { type DeadRecord, encodeRecord, type ItemRecord } from './records.js'
+import {
+  type ClaimMode,
+  createDeadRecord,
+  type DeadRecord,
+  encodeRecord,
+  type ItemRecord,
+} from './records.js'
+import { createDelay } from './retry-rule.js'
+
+/** Receives the end of a claim. */
+export interface ClaimListener {
+  /** @param isInterrupted whether the claim was lost although its attempt had not failed. */
+  onEnd(isInterrupted: boolean): void
+  onDead(record: DeadRecord): void
+}
+
+/** Returns options that end a request when its session would have expired, if not before. */
+export function limitToSession({ client, ttlSeconds }: Session): RequestOptions {
+  return { timeoutMs: Math.min(client.timeoutMs ?? Number.POSITIVE_INFINITY, ttlSeconds * 1_000) }
+}
 
 /** The claim that one session has on one item. */
 export class ItemClaim {
   readonly session: Session
   readonly id: string
-  /** The stored record. Its `attempts` include the current one. */
-  readonly record: ItemRecord
   readonly token: number
+  /** Whether the consumer has stopped the handler. A failure then does not count. */
+  isInterrupted = false
+  /** Called when the item is lost, before {@link signal} aborts. */
+  onLost: ((error: LostError) => void) | undefined
   readonly #keys: QueueKeys
-  readonly #onEnd: (claim: ItemClaim) => void
-  readonly #controller = new AbortController()
+  readonly #listener: ClaimListener
+  /** Created on first use, because it is expensive and most handlers have their own signal. */
+  #controller: AbortController | undefined
+  #lostError: LostError | undefined
+  #attempt: PlannedAttempt
   #state: 'held' | 'settled' | 'lost' = 'held'
+  #settling: Promise<void> | undefined
 
   constructor(
     session: Session,
     keys: QueueKeys,
-    {
-      id,
-      record,
-      token,
-    }: { readonly id: string; readonly record: ItemRecord; readonly token: number },
-    onEnd: (claim: ItemClaim) => void,
+    { id, attempt, token }: { id: string; attempt: PlannedAttempt; token: number },
+    listener: ClaimListener,
   ) {
     this.session = session
     this.#keys = keys
     this.id = id
-    this.record = record
+    this.#attempt = attempt
     this.token = token
-    this.#onEnd = onEnd
-    setMaxListeners(0, this.#controller.signal)
+    this.#listener = listener
+  }
+
+  get attempt(): PlannedAttempt {
+    return this.#attempt
+  }
+
+  /** The stored record. Its `attempts` include the current one. */
+  get record(): ItemRecord {
+    return this.#attempt.record
   }
 
   /** Aborts when the item is lost. */
   get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      setMaxListeners(0, this.#controller.signal)
+      if (this.#lostError !== undefined) this.#controller.abort(this.#lostError)
+    }
     return this.#controller.signal
   }
 
@@ -60,69 +96,92 @@ export class ItemClaim {
     return [compare(this.#keys.claim(this.id)).createRevision('=', this.token)]
   }
 
-  /** Marks the item as lost. */
-  lose(reason: LossReason, cause?: unknown): LostError {
-    if (this.#state === 'held') {
-      this.#state = 'lost'
-      this.#controller.abort(new LostError(this.#description, reason, cause))
-      this.#onEnd(this)
-    }
-    return this.signal.reason
+  /** Marks the item as lost, unless it has been settled. */
+  lose(reason: LossReason, cause?: unknown): void {
+    if (this.#state !== 'held') return
+    this.#state = 'lost'
+    this.#lostError = new LostError(this.#description, reason, cause)
+    this.onLost?.(this.#lostError)
+    this.#controller?.abort(this.#lostError)
+    this.#listener.onEnd(true)
+  }
+
+  /** Resolves when the last request to settle the item has ended. Never rejects. */
+  async waitForSettling(): Promise<void> {
+    await this.#settling?.catch(() => {})
+  }
+
+  /** Writes that the handler starts, so that a crash counts as an attempt. @throws {LostError} */
+  async recordStart(mode: ClaimMode): Promise<void> {
+    this.#checkHeld()
+    const record = { ...this.record, lastClaim: { ...this.record.lastClaim!, mode } }
+    this.#attempt = { record, preparation: 'none' }
+    const outcome = await this.#commit([op.put(this.#keys.item(this.id), encodeRecord(record))])
+    if (outcome !== 'done') this.lose(this.session.alive ? 'deleted' : 'expired')
+    this.#checkHeld()
   }
 
   /** Removes the item from the queue. */
   ack(also: readonly Op[] = []): Promise<void> {
-    const { item, value } = this.#itemKeys
-    return this.#settle([op.delete(item), op.delete(value), ...also])
+    const keys = this.#keys
+    return this.#settle([op.delete(keys.item(this.id)), op.delete(keys.value(this.id)), ...also])
   }
 
-  /** Returns the item to the queue with this record. */
+  /** Returns the item to the queue without counting the attempt. */
+  release(delayMs = 0, changes?: Partial<ItemRecord>): Promise<void> {
+    const delay = createDelay(this.session.client, delayMs)
+    const record = { ...toUncountedRecord(this.#attempt), ...delay, ...changes }
+    return this.#settle([op.put(this.#keys.item(this.id), encodeRecord(record))])
+  }
+
+  /** Returns the item to the queue with this record, after a failed attempt. */
   returnToQueue(record: ItemRecord): Promise<void> {
-    return this.#settle([op.put(this.#itemKeys.item, encodeRecord(record))])
+    return this.#settle([op.put(this.#keys.item(this.id), encodeRecord(record))], true)
   }
 
   /** Turns the item into a dead letter. */
-  moveToDeadLetters(error: string): Promise<void> {
-    const { priority, attempts, bytes } = this.record
-    const diedMs = this.session.client.clock.wall()
-    const record: DeadRecord = { priority, attempts, bytes, error, diedMs }
-    const { item } = this.#itemKeys
-    return this.#settle([
-      op.delete(item),
-      op.put(this.#keys.deadItem(this.id), encodeRecord(record)),
-    ])
+  async moveToDeadLetters(failure: Failure): Promise<void> {
+    const keys = this.#keys
+    const record = createDeadRecord(this.session.client, this.record, failure)
+    const put = op.put(keys.deadItem(this.id), encodeRecord(record))
+    await this.#settle([op.delete(keys.item(this.id)), put], true)
+    this.#listener.onDead(record)
   }
 
-  async #settle(ops: readonly Op[]): Promise<void> {
+  #checkHeld(): void {
     const { state } = this
-    if (state === 'lost') throw this.signal.reason
+    if (state === 'lost') throw this.#lostError
     if (state === 'settled') throw new NotHeldError(this.#description)
-    this.#state = 'settled'
-    const done = await this.#commit(ops).catch((error: unknown) => {
-      // The transaction was rejected, for example because the caller passed an invalid operation.
-      // The item is still held.
-      if (this.session.alive) this.#state = 'held'
-      else this.#onEnd(this)
-      throw error
-    })
-    this.#onEnd(this)
-    if (!done) throw new LostError(this.#description, this.session.alive ? 'deleted' : 'expired')
   }
 
-  async #commit(ops: readonly Op[]): Promise<boolean> {
+  #settle(ops: readonly Op[], hasFailed = false): Promise<void> {
+    this.#checkHeld()
+    this.#state = 'settled'
+    const { session } = this
+    this.#settling = this.#commit([op.delete(this.#keys.claim(this.id)), ...ops]).then(
+      (outcome) => {
+        const isDone = outcome === 'done' || (outcome === 'perhaps' && session.alive)
+        this.#listener.onEnd(!isDone && !hasFailed)
+        if (!isDone) throw new LostError(this.#description, session.alive ? 'deleted' : 'expired')
+      },
+      (error: unknown) => {
+        // The transaction was rejected, for example because the caller passed an invalid operation.
+        // The item is still held.
+        this.#state = 'held'
+        if (!session.alive) this.lose('expired')
+        throw error
+      },
+    )
+    return this.#settling
+  }
+
+  #commit(ops: readonly Op[]) {
     const { session } = this
     const commit = async () => {
       const txn = session.client.txn().if(...this.guard())
-      return (await txn.then(op.delete(this.#itemKeys.claim), ...ops).commit()).succeeded
+      return (await txn.then(...ops).commit(limitToSession(session))).succeeded
     }
-    const shouldStop = () => !session.alive
-    const outcome = await commitGuarded(session.client, shouldStop, commit, session.signal)
-    return outcome === 'done' || (outcome === 'perhaps' && session.alive)
-  }
-
-  get #itemKeys() {
-    const keys = this.#keys
-    return { item: keys.item(this.id), claim: keys.claim(this.id), value: keys.value(this.id) }
+    return commitGuarded(session.client, () => !session.alive, commit, session.signal)
   }
 
   get #description(): string {

@@ -1,5 +1,5 @@
 /**
- * Claims items for the consumers of one process.
+ * Claims items for the consumers of one `Queue` object.
  *
  * 1. Keep a copy of the queue's records with a watch (watch-queue.ts, known-items.ts).
  * 2. Choose this process's share of the ready items (shares.ts), so that consumers do not contend.
@@ -12,29 +12,31 @@
  * session.
  */
 
-import {
-  ConclaveError,
-  compare,
-  type Keyspace,
-  op,
-  type Timer,
-  type ValueCodec,
-} from '../../client/index.js'
+import type { Keyspace, Timer } from '../../client/index.js'
 import { isTransient } from '../errors.js'
+import { recordFailure } from '../failure-record.js'
+import { FailureReporter } from '../failure-reporter.js'
 import type { WaitOptions } from '../locks/wait-context.js'
 import { RequestQueue } from '../rate-limiter/request-queue.js'
 import { pause } from '../retry/pause.js'
+import { waitWithCloseTimeout } from '../session/closing.js'
 import type { SessionOptions } from '../session/options.js'
 import type { Session } from '../session/session.js'
 import { SessionSource } from '../session/source.js'
+import { countAttempts, planAttempt } from './attempts.js'
 import { CLAIMS_PER_TXN, type ClaimCandidate, type ClaimedItem, ClaimTxn } from './claim-txn.js'
+import { type DeadLetter, toDeadLetter } from './dead-letters.js'
 import { DemandPublisher } from './demand-publisher.js'
+import { createClosedError } from './errors.js'
+import { moveExhaustedItem } from './exhausted-item.js'
+import { HeldClaims } from './held-claims.js'
 import { QueueItem } from './item.js'
 import { ItemClaim } from './item-claim.js'
+import { type Decoder, decodeItemValue, tryDecodeItemValue } from './item-value.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import { KnownItems } from './known-items.js'
-import { encodeRecord } from './records.js'
+import { type ClaimMode, createNonce } from './records.js'
 import type { RetryRule } from './retry-rule.js'
 import { chooseShare } from './shares.js'
 import { watchQueue } from './watch-queue.js'
@@ -44,36 +46,62 @@ import { watchQueue } from './watch-queue.js'
  * is claimed, whatever its size.
  */
 const CLAIM_BYTES_MAX = 1024 * 1024
+/** Upper bound on the consumers that try to decode an item before the attempt counts. */
+const REJECTIONS_MAX = 100
 const RETRY_MS = 200
-const WORKER_LOST_REASON = 'Every worker that claimed the item crashed or lost its connection.'
 const VALUE_DELETED_REASON = 'The key that held the value was deleted.'
+
+/** A consumer, as its claimer sees it. */
+export interface ClaimingConsumer<T> {
+  /** Returns how the item at this position of its request would run. */
+  getMode(position: number): ClaimMode
+  /** Returns whether the program listens for dead letters. */
+  onDead(letter: DeadLetter<T>): boolean
+  onPaused(): void
+}
+
+/** A claimed item, and its claim. */
+export interface Delivery<T> {
+  readonly item: QueueItem<T>
+  readonly claim: ItemClaim
+  /** The consumer that received the item. Undefined after `claim()`. */
+  consumer: ClaimingConsumer<T> | undefined
+}
+
+interface ClaimRequest<T> {
+  readonly max: number
+  readonly consumer: ClaimingConsumer<T> | undefined
+}
 
 /** Claims items for all consumers of one `Queue` object. */
 export class ItemClaimer<T> {
-  readonly #client: Keyspace
-  readonly #keys: QueueKeys
-  readonly #codec: Pick<ValueCodec<T, never>, 'decode'>
-  readonly #rule: RetryRule
   /** Sessions for the claims, one at a time. */
   readonly sessions: SessionSource
+  /** Consumers add themselves until they have closed. */
+  readonly consumers = new Set<ClaimingConsumer<T>>()
+  readonly #client: Keyspace
+  readonly #keys: QueueKeys
+  readonly #codec: Decoder<T>
+  readonly #rule: RetryRule
   readonly #knownItems: KnownItems
+  readonly #claims: HeldClaims
+  readonly #codecReporter: FailureReporter
   readonly #controller = new AbortController()
+  readonly #requests: RequestQueue<ClaimRequest<T>, Delivery<T>[]>
+  /** Number of items that the waiting callers request. */
+  #requestedCount = 0
   #watching: Promise<void> | undefined
-  #isSynced = false
   #session: Session | undefined
   #demandPublisher: DemandPublisher | undefined
-  /** Number of items that each waiting caller requests. */
-  readonly #requests: RequestQueue<number, QueueItem<T>[]>
-  /** Claims by item id. */
-  readonly #claims = new Map<string, ItemClaim>()
-  #isClaiming = false
+  /** The claim that is in flight. Never rejects. */
+  #claiming: Promise<void> | undefined
   #isOpening = false
   #timer: Timer | undefined
 
   constructor(
     client: Keyspace,
     keys: QueueKeys,
-    codec: Pick<ValueCodec<T, never>, 'decode'>,
+    codec: Decoder<T>,
     retryRule: RetryRule,
     options: SessionOptions,
   ) {
@@ -84,9 +112,22 @@ export class ItemClaimer<T> {
     this.sessions = new SessionSource(client, options)
     this.#requests = new RequestQueue(client, `The queue '${keys.name}'`, {
       label: `an item from the queue '${keys.name}'`,
-      getObstacle: () => (this.#isSynced ? 'no item is ready' : undefined),
+      getObstacle: () => {
+        if (!this.#knownItems.isSynced) return undefined
+        return this.isPaused ? 'the queue is paused' : 'no item is ready'
+      },
     })
     this.#knownItems = new KnownItems(client.clock, keys, (attempts) => retryRule.delayMs(attempts))
+    this.#claims = new HeldClaims(client, keys, retryRule, {
+      onRefunded: () => this.#claimIfNeeded(),
+      onRejected: (error) => this.#requests.rejectAll(error),
+    })
+    this.#codecReporter = new FailureReporter(client, `The codec of the queue '${keys.name}'`)
+  }
+
+  /** Whether the queue is paused, as far as this process knows. */
+  get isPaused(): boolean {
+    return this.#knownItems.isPaused
   }
 
   /**
@@ -94,69 +135,78 @@ export class ItemClaimer<T> {
    *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `closed`, `permission-denied`, ….
    */
-  async claim(max: number, options: WaitOptions): Promise<QueueItem<T>[]> {
-    this.#checkOpen()
-    const granted = this.#requests.enqueue(max, options)
+  async claim(
+    max: number,
+    options: WaitOptions,
+    consumer?: ClaimingConsumer<T>,
+  ): Promise<Delivery<T>[]> {
+    if (this.#controller.signal.aborted) throw createClosedError(this.#keys.name)
+    const granted = this.#requests.enqueue({ max, consumer }, options)
+    this.#requestedCount += max
     this.#claimIfNeeded()
     try {
       return await granted
     } catch (error) {
-      // Without this caller, the published demand is too high.
-      if (!this.#controller.signal.aborted) this.#updateDemand()
+      this.#requestedCount -= max
+      this.#updateDemand()
       throw error
     }
   }
 
+  /** Returns an item without counting the attempt, in the background. */
+  release(claim: ItemClaim, delayMs = 0): void {
+    this.#claims.settleInBackground(claim, () => claim.release(delayMs))
+  }
+
+  /** Resolves when the items that no caller has taken are back in the queue. Never rejects. */
+  async waitForReleases(): Promise<void> {
+    await this.#claiming
+    await this.#claims.waitForWrites()
+  }
+
   /**
-   * Rejects waiting calls with `closed`, and closes the session, which returns claimed items to the
-   * queue. Idempotent.
+   * Rejects waiting calls with `closed`, returns claimed items without counting their attempts, and
+   * closes the session.
    */
   async close(): Promise<void> {
-    this.#requests.rejectAll(this.#closedError())
+    this.#requests.rejectAll(createClosedError(this.#keys.name))
     this.#controller.abort()
     this.#timer?.cancel()
+    const returning = Promise.all([this.#claims.close(), this.waitForReleases()])
+    const isReturned = await waitWithCloseTimeout(this.#client, returning)
     await this.#watching
-    await this.sessions.close()
-  }
-
-  #checkOpen(): void {
-    if (this.#controller.signal.aborted) throw this.#closedError()
-  }
-
-  #closedError(): ConclaveError {
-    return new ConclaveError(
-      'closed',
-      `The queue '${this.#keys.name}' is closed. Create a new one.`,
-    )
-  }
-
-  get #requestedCount(): number {
-    return this.#requests.list().reduce((sum, { request }) => sum + request, 0)
+    this.#knownItems.clear()
+    const closing = this.sessions.close()
+    // The caller has already waited for a cluster that does not respond.
+    if (isReturned) await closing
+    else closing.catch(() => {})
   }
 
   #updateDemand(): void {
-    if (this.#session?.alive)
+    if (this.#session?.alive && !this.#controller.signal.aborted)
       this.#demandPublisher?.update({ held: this.#claims.size, wanted: this.#requestedCount })
   }
 
   /** Claims ready items for waiting callers. Called whenever that may have become possible. */
   #claimIfNeeded(): void {
-    if (this.#isClaiming || this.#requests.size === 0 || this.#controller.signal.aborted) return
+    if (this.#claiming || this.#requests.size === 0 || this.#controller.signal.aborted) return
     this.#watching ??= this.#watch()
     if (!this.#session?.alive) return void this.#openSession()
     this.#updateDemand()
-    if (!this.#isSynced) return
-    const wantedCount = Math.min(this.#requestedCount, CLAIMS_PER_TXN)
+    const known = this.#knownItems
+    if (!known.isSynced || known.isPaused || this.#claims.isRefunding) return
     const nowMs = this.#client.clock.now()
-    const { take, nextCheckMs } = chooseShare(
-      this.#knownItems,
-      this.#session.id,
-      wantedCount,
-      nowMs,
-    )
+    const wantedCount = Math.min(this.#requestedCount, CLAIMS_PER_TXN)
+    const { take, nextCheckMs } = known.promoteDueItems()
+      ? chooseShare(known, this.#session.id, wantedCount, nowMs)
+      : { take: [], nextCheckMs: nowMs }
     this.#timer?.cancel()
     this.#timer = undefined
-    if (take.length > 0) void this.#claimReadyItems(this.#session, take)
+    if (take.length > 0)
+      this.#claiming = this.#claimReadyItems(this.#session, take).then(() => {
+        this.#claiming = undefined
+        this.#claimIfNeeded()
+      })
     else if (nextCheckMs !== undefined)
       this.#timer = this.#client.clock.after(Math.max(1, nextCheckMs - nowMs), () =>
         this.#claimIfNeeded(),
@@ -169,10 +219,10 @@ export class ItemClaimer<T> {
     try {
       const session = await this.sessions.get({ signal: this.#controller.signal })
       this.#session = session
+      this.#knownItems.leaseId = session.id
       this.#demandPublisher = new DemandPublisher(session, this.#keys)
       session.onLost((error) => {
-        for (const claim of [...this.#claims.values()])
-          if (claim.session === session) claim.lose(error.reason, error)
+        this.#claims.loseAll(session, error)
         this.#client.clock.soon(() => this.#claimIfNeeded())
       })
     } catch (error) {
@@ -185,24 +235,19 @@ export class ItemClaimer<T> {
 
   #watch(): Promise<void> {
     const onChange = (entries: ReadonlySet<KnownItem> | undefined) => {
-      this.#isSynced = true
-      for (const claim of entries === undefined
-        ? [...this.#claims.values()]
-        : this.#findClaims(entries))
+      const claims = entries && [...entries].flatMap(({ id }) => this.#claims.get(id) ?? [])
+      for (const claim of claims ?? this.#claims.list())
         if (this.#isClaimDeleted(claim)) claim.lose('deleted')
+      if (this.isPaused) for (const consumer of this.consumers) consumer.onPaused()
       this.#claimIfNeeded()
     }
     const onFailure = (error: unknown) => {
       this.#watching = undefined
-      this.#isSynced = false
+      this.#knownItems.clear()
       this.#requests.rejectAll(error)
     }
     const { signal } = this.#controller
     return watchQueue(this.#client, this.#keys, this.#knownItems, { onChange, onFailure }, signal)
-  }
-
-  #findClaims(entries: ReadonlySet<KnownItem>): ItemClaim[] {
-    return [...entries].flatMap(({ id }) => this.#claims.get(id) ?? [])
   }
 
   /** Whether the claim key was deleted by another client. */
@@ -211,42 +256,58 @@ export class ItemClaimer<T> {
     return isKnown && this.#knownItems.get(id)?.claim?.token !== token
   }
 
-  /** Claims items. Those that have used up their attempts become dead letters instead. */
+  /** Claims items. Those that have used up their attempts become dead letters first. */
   async #claimReadyItems(session: Session, take: readonly KnownItem[]): Promise<void> {
-    this.#isClaiming = true
+    const { attemptsMax } = this.#rule
+    const exhausted = take.filter(
+      ({ record }) => countAttempts(record!, attemptsMax) >= attemptsMax,
+    )
     try {
-      const candidates: ClaimCandidate[] = []
-      let bytes = 0
-      for (const entry of take) {
-        const { record, itemRevision } = entry
-        if (record === undefined) continue
-        const isExhausted = record.attempts >= this.#rule.attemptsMax
-        if (isExhausted) await this.#moveToDeadLetters({ entry, record, itemRevision })
-        else if (candidates.length === 0 || bytes + record.bytes <= CLAIM_BYTES_MAX) {
-          candidates.push({ entry, record, itemRevision })
-          bytes += record.bytes
-        } else break
-      }
-      if (candidates.length > 0) await this.#claim(session, candidates)
+      if (exhausted.length === 0) await this.#claim(session, take)
+      else await Promise.all(exhausted.map((entry) => this.#moveToDeadLetters(entry)))
     } catch (error) {
       if (!isTransient(error)) this.#requests.rejectAll(error)
       await pause(this.#client, RETRY_MS, this.#controller.signal)
-    } finally {
-      this.#isClaiming = false
     }
-    this.#claimIfNeeded()
   }
 
-  async #claim(session: Session, candidates: readonly ClaimCandidate[]): Promise<void> {
-    const claimed = await new ClaimTxn(session, this.#keys, candidates).run()
-    if (claimed === undefined) return
-    const items: QueueItem<T>[] = []
-    for (const [i, one] of claimed.entries()) {
-      if (one === undefined) this.#markOutdated(candidates[i]!)
-      else items.push(...this.#createItem(session, one))
+  async #claim(session: Session, take: readonly KnownItem[]): Promise<void> {
+    const nonce = createNonce(this.#client)
+    const candidates = this.#planAttempts(take, nonce)
+    const txn = new ClaimTxn(session, this.#keys, candidates, nonce)
+    const result = await txn.run().finally(() => {
+      if (!txn.isInDoubt) return
+      for (const { entry, attempt } of candidates) this.#claims.abandon(session, entry.id, attempt)
+    })
+    if (result === undefined) return
+    if (result.isPaused) this.#knownItems.setPaused(true, result.revision)
+    const deliveries: Delivery<T>[] = []
+    for (const [i, candidate] of candidates.entries()) {
+      const claimed = result.items[i]
+      const delivery = claimed && this.#acceptClaim(session, candidate, claimed)
+      if (delivery !== undefined) deliveries.push(delivery)
+      else if (claimed === undefined && !result.isPaused) this.#markOutdated(candidate)
     }
-    this.#deliverItems(items)
+    this.#deliver(deliveries)
     this.#updateDemand()
+  }
+
+  /** Plans an attempt for each item, for the caller that is expected to get it. */
+  #planAttempts(take: readonly KnownItem[], nonce: string): ClaimCandidate[] {
+    const candidates: ClaimCandidate[] = []
+    let bytes = 0
+    for (const { request } of this.#requests) {
+      for (let position = 0; position < request.max; position++) {
+        const entry = take[candidates.length]
+        if (entry?.record === undefined) return candidates
+        bytes += entry.record.bytes
+        if (candidates.length > 0 && bytes > CLAIM_BYTES_MAX) return candidates
+        const mode = request.consumer?.getMode(position)
+        const attempt = planAttempt(entry.record, this.#rule.attemptsMax, mode, nonce)
+        candidates.push({ entry, itemRevision: entry.itemRevision, attempt })
+      }
+    }
+    return candidates
   }
 
   /** Ignores the item until the watch reports why the claim failed. */
@@ -254,67 +315,100 @@ export class ItemClaimer<T> {
     if (entry.itemRevision === itemRevision && entry.claim === undefined) entry.isOutdated = true
   }
 
-  /** Creates the item for the caller. Returns no item if its value is missing or invalid. */
-  #createItem(session: Session, { candidate, token, kv }: ClaimedItem): QueueItem<T>[] {
-    const { entry, record } = candidate
-    this.#knownItems.recordClaim(entry, session.id, token)
-    const { delayMs: _delay, dueMs: _due, ...rest } = record
-    const attempt = { ...rest, attempts: record.attempts + 1 }
-    const onEnd = (ended: ItemClaim) => {
-      if (this.#claims.get(entry.id) === ended) this.#claims.delete(entry.id)
-      this.#updateDemand()
-    }
+  /** Creates the item for a caller. Settles it instead if its value is missing or invalid. */
+  #acceptClaim(
+    session: Session,
+    { entry, attempt }: ClaimCandidate,
+    { token, kv }: ClaimedItem,
+  ): Delivery<T> | undefined {
+    const { id } = entry
+    if (!session.alive || this.#controller.signal.aborted)
+      return void this.#claims.abandon(session, id, attempt)
+    this.#knownItems.recordClaim(entry, attempt.record, session.id, token)
+    let delivery: Delivery<T> | undefined
     const claim = new ItemClaim(
       session,
       this.#keys,
-      { id: entry.id, record: attempt, token },
-      onEnd,
+      { id, attempt, token },
+      {
+        onEnd: (isInterrupted) => {
+          this.#claims.remove(claim, isInterrupted)
+          this.#updateDemand()
+        },
+        onDead: (record) =>
+          this.#reportDeadLetter(
+            toDeadLetter(id, record, delivery?.item.value),
+            delivery?.consumer,
+          ),
+      },
     )
-    this.#claims.set(entry.id, claim)
-    if (!session.alive) return []
-    if (kv === undefined) return this.#skipItem(claim.moveToDeadLetters(VALUE_DELETED_REASON))
-    try {
-      return [new QueueItem(claim, kv.decode(this.#codec), this.#rule)]
-    } catch (error) {
-      // A later version of the program may be able to decode it, so this counts as a failed
-      // attempt.
-      return this.#skipItem(this.#rule.fail(claim, error))
+    this.#claims.add(claim)
+    if (kv === undefined) {
+      const failure = recordFailure(VALUE_DELETED_REASON)
+      return void this.#claims.settleInBackground(claim, () => claim.moveToDeadLetters(failure))
     }
+    try {
+      const item = new QueueItem(claim, decodeItemValue(this.#codec, kv), this.#rule)
+      delivery = { item, claim, consumer: undefined }
+    } catch (error) {
+      this.#claims.settleInBackground(claim, () => this.#rejectValue(claim, error))
+      this.#codecReporter.reportSingleFailure(error)
+    }
+    return delivery
   }
 
-  #skipItem(settling: Promise<unknown>): [] {
-    settling.catch(() => {})
-    return []
+  /**
+   * Settles an item that the codec rejects. Another version of the program may be able to decode
+   * it, so the attempt counts only once every consumer has tried.
+   */
+  #rejectValue(claim: ItemClaim, reason: unknown): Promise<unknown> {
+    const { rejectedBy: earlier } = claim.record
+    const rejectedBy = [...(Array.isArray(earlier) ? earlier : []), claim.session.id.toString(16)]
+    if (rejectedBy.length < REJECTIONS_MAX && this.#knownItems.hasConsumerBesides(rejectedBy))
+      return claim.release(0, { rejectedBy })
+    return this.#rule.fail(claim, { reason })
   }
 
   /** Delivers items to waiting callers in order, and returns the rest to the queue. */
-  #deliverItems(items: QueueItem<T>[]): void {
-    while (items.length > 0) {
+  #deliver(deliveries: Delivery<T>[]): void {
+    while (deliveries.length > 0) {
       const { first } = this.#requests
       if (first === undefined) break
-      first.grant(items.splice(0, first.request))
+      const { max, consumer } = first.request
+      const granted = deliveries.splice(0, max)
+      for (const delivery of granted) delivery.consumer = consumer
+      this.#requestedCount -= max
+      first.grant(granted)
     }
-    for (const item of items) item.release().catch(() => {})
+    for (const { claim } of deliveries) this.release(claim)
   }
 
-  async #moveToDeadLetters({ entry, record, itemRevision }: ClaimCandidate): Promise<void> {
-    const keys = this.#keys
-    const { id } = entry
-    const { priority, attempts, bytes, error = WORKER_LOST_REASON } = record
-    const dead = { priority, attempts, bytes, error, diedMs: this.#client.clock.wall() }
+  async #moveToDeadLetters(entry: KnownItem): Promise<void> {
     entry.isOutdated = true
     try {
-      await this.#client
-        .txn()
-        .if(
-          compare(keys.item(id)).modRevision('=', itemRevision),
-          compare(keys.claim(id)).missing(),
-        )
-        .then(op.delete(keys.item(id)), op.put(keys.deadItem(id), encodeRecord(dead)))
-        .commit()
-    } catch (failure) {
+      const moved = await moveExhaustedItem(
+        this.#client,
+        this.#keys,
+        entry,
+        this.#controller.signal,
+      )
+      if (moved === undefined) return
+      const value = tryDecodeItemValue(this.#codec, moved.kv)
+      this.#reportDeadLetter(toDeadLetter(entry.id, moved.record, value))
+    } catch (error) {
       entry.isOutdated = false
-      throw failure
+      throw error
     }
+  }
+
+  /** Reports a dead letter once: to a consumer that listens, preferably its own, or to the log. */
+  #reportDeadLetter(letter: DeadLetter<T>, own?: ClaimingConsumer<T>): void {
+    if (own?.onDead(letter) || [...this.consumers].some((one) => one.onDead(letter))) return
+    const { id, attempts, error } = letter
+    const queue = this.#keys.name
+    this.#client.log?.warn(
+      `The item ${id} in the queue '${queue}' became a dead letter after attempt ${attempts}: ${error}`,
+      { queue, id },
+    )
   }
 }

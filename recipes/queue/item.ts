@@ -2,7 +2,7 @@
 
 import type { Compare, Op } from '../../client/index.js'
 import { checkOptionNames, type Known } from '../../client/internal.js'
-import { checkInternalCall, checkList } from '../checks/values.js'
+import { checkBoolean, checkInternalCall, checkList } from '../checks/values.js'
 import { rethrowUnlessLost } from '../errors.js'
 import { ItemClaim } from './item-claim.js'
 import { checkDelay, type RetryRule } from './retry-rule.js'
@@ -10,15 +10,22 @@ import { checkDelay, type RetryRule } from './retry-rule.js'
 /** Options for {@link QueueItem.nack}. */
 export interface NackOptions {
   /**
-   * Delay before the next attempt, in milliseconds, from 0 to a week. Default: determined by the
-   * queue's `backoffMinMs`, `backoffMaxMs` and `backoffMs`.
+   * Delay before the next attempt, in milliseconds, from 0 to 100 years. Default: determined by
+   * the queue's `backoffMinMs`, `backoffMaxMs` and `backoffMs`.
    */
   readonly delayMs?: number | undefined
   /** Why the attempt failed: an error or a string. It is stored with the item. */
   readonly reason?: unknown
+  /**
+   * With false, the item becomes a dead letter even if it has attempts left. Default: true, unless
+   * `reason` is an `UnrecoverableError`.
+   */
+  readonly retry?: boolean | undefined
 }
 
-const NACK_NAMES: Known<keyof NackOptions> = { delayMs: true, reason: true }
+const NACK_NAMES: Known<keyof NackOptions> = { delayMs: true, reason: true, retry: true }
+
+const RELEASE_NAMES: Known<'delayMs'> = { delayMs: true }
 
 const ACK_NAMES: Known<'also'> = { also: true }
 
@@ -38,7 +45,10 @@ export class QueueItem<T> implements AsyncDisposable {
   readonly value: T
   readonly id: string
   readonly priority: number
-  /** Number of this attempt, starting at 1. Attempts that ended in a crash count too. */
+  /**
+   * Number of this attempt, starting at 1. Attempts that ended in a crash count too. An attempt that
+   * was interrupted, for example by `close()`, is repeated with the same number.
+   */
   readonly attempt: number
   /**
    * Increases with every claim in the queue. Pass it to systems that the handler changes, so that
@@ -104,18 +114,25 @@ export class QueueItem<T> implements AsyncDisposable {
    */
   async nack(options: NackOptions = {}): Promise<boolean> {
     checkOptionNames(options, NACK_NAMES)
-    const { delayMs, reason = 'The handler returned the item without a reason.' } = options
+    const { delayMs, retry, reason = 'The handler returned the item without a reason.' } = options
     if (delayMs !== undefined) checkDelay(delayMs)
-    return this.#rule.fail(this.#claim, reason, delayMs)
+    if (retry !== undefined) checkBoolean(retry, 'retry')
+    if (!this.#claim.isInterrupted) return this.#rule.fail(this.#claim, { reason, delayMs, retry })
+    await this.#claim.release()
+    return false
   }
 
   /**
-   * Returns the item without counting the attempt. Other consumers can get it at once. Throws the
-   * same errors as {@link ack}.
+   * Returns the item without counting the attempt. Throws the same errors as {@link nack}.
+   *
+   * @param options.delayMs delay before the item is ready again, in milliseconds, from 0 to 100
+   *   years. Default: 0.
    */
-  async release(): Promise<void> {
-    const { record } = this.#claim
-    await this.#claim.returnToQueue({ ...record, attempts: record.attempts - 1 })
+  async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
+    checkOptionNames(options, RELEASE_NAMES)
+    const { delayMs = 0 } = options
+    checkDelay(delayMs)
+    await this.#claim.release(delayMs)
   }
 
   /** Returns the item as failed, unless it was already acknowledged, returned or lost. */

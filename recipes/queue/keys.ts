@@ -4,14 +4,17 @@
  *     <name>/live/item/<id>         record of an item that is ready, delayed or claimed
  *     <name>/live/claim/<id>        claim of an item, on the lease of the worker
  *     <name>/live/consumer/<lease>  number of items that a consumer would take, on the same lease
+ *     <name>/live/paused            exists while the queue is paused
  *     <name>/value/<id>             value of an item or a dead letter
  *     <name>/dead/<id>              record of a dead letter
  *     <name>/seen/<id>              marker of a recent enqueue, on a lease that is not renewed
- *     <name>/tail                   written by each enqueue into a queue with `lengthMax`
+ *     <name>/seen/<id>/<nonce>      receipt: the call with this nonce was applied; on such a lease
+ *     <name>/tail                   written by each enqueue with `lengthMax`; on such a lease
  *
  * Consumers keep a copy of `live/`, so values are stored elsewhere.
  */
 
+import type { KeyValue } from '../../client/index.js'
 import { checkName } from '../checks/names.js'
 
 /** A parsed key under `live/`. */
@@ -29,7 +32,10 @@ export class QueueKeys {
   /** The keys that every consumer keeps a copy of. */
   readonly live: { readonly prefix: string }
   readonly items: { readonly prefix: string }
+  readonly claims: { readonly prefix: string }
+  readonly consumers: { readonly prefix: string }
   readonly dead: { readonly prefix: string }
+  readonly paused: string
   readonly tail: string
 
   /** @throws {ConclaveError} `invalid-argument`: the name is empty or ends in `/`. */
@@ -38,7 +44,10 @@ export class QueueKeys {
     this.name = name
     this.live = { prefix: `${name}/live/` }
     this.items = { prefix: `${name}/live/item/` }
+    this.claims = { prefix: `${name}/live/claim/` }
+    this.consumers = { prefix: `${name}/live/consumer/` }
     this.dead = { prefix: `${name}/dead/` }
+    this.paused = `${name}/live/paused`
     this.tail = `${name}/tail`
   }
 
@@ -47,11 +56,11 @@ export class QueueKeys {
   }
 
   claim(id: string): string {
-    return `${this.live.prefix}claim/${id}`
+    return `${this.claims.prefix}${id}`
   }
 
   consumer(leaseId: bigint): string {
-    return `${this.live.prefix}consumer/${leaseId.toString(16)}`
+    return `${this.consumers.prefix}${leaseId.toString(16)}`
   }
 
   value(id: string): string {
@@ -66,15 +75,19 @@ export class QueueKeys {
     return `${this.name}/seen/${id}`
   }
 
+  receipt(id: string, nonce: string): string {
+    return `${this.name}/seen/${id}/${nonce}`
+  }
+
   /** Parses a key under `live/`. Returns undefined for a key in any other format. */
   parse(key: string): LiveKey | undefined {
     const [, kind, id] = LIVE_KEY.exec(key.slice(this.live.prefix.length)) ?? []
     if (kind === undefined || id === undefined) return undefined
     return { kind: kind as LiveKey['kind'], id }
   }
+}
 
-  /** Returns the item id in the key of a dead letter. */
-  parseDeadId(key: string): string {
-    return key.slice(this.dead.prefix.length)
-  }
+/** Returns the id at the end of the key of an item or a dead letter. */
+export function parseId(range: { readonly prefix: string }, { keyString }: KeyValue): string {
+  return keyString.slice(range.prefix.length)
 }

@@ -8,13 +8,24 @@
  * learns of it from the watch measures the delay on its own monotonic clock. A consumer that finds
  * the item when it lists the whole queue uses the wall clock, but waits no longer than the delay.
  * An item whose worker lost its lease becomes ready after the backoff for its number of attempts.
+ * An item that this consumer could not decode waits as long as another consumer may decode it.
  */
 
 import type { Clock, KeyValue, WatchEvent } from '../../client/index.js'
 import type { QueueKeys } from './keys.js'
 import { KnownItem } from './known-item.js'
-import { parseClaimRecord, parseConsumerRecord, parseItemRecord } from './records.js'
+import {
+  type ItemRecord,
+  parseClaimRecord,
+  parseConsumerRecord,
+  parseItemRecord,
+} from './records.js'
 import { compareItems, SortedList } from './sorted-list.js'
+
+/** Upper bound on the delayed items that become ready in one turn of the event loop. */
+const DUE_ITEMS_MAX = 1_000
+/** How often an item that was left to other consumers is checked again, in milliseconds. */
+const RECHECK_MS = 5_000
 
 /** What a revision changed about an item. */
 interface ItemChange {
@@ -45,8 +56,15 @@ export class KnownItems {
   /** For each lease id, the number of claimed items and the revision of the last claim. */
   readonly #workers = new Map<bigint, { held: number; lastRevision: number }>()
 
+  /** Whether the copy is complete. False while the queue is being listed. */
+  isSynced = false
   /** Revision up to which changes have been applied. */
   revision = 0
+  /** Lease of this consumer. */
+  leaseId = 0n
+  #isPaused = false
+  /** Revision at which {@link isPaused} was known to be right. */
+  #pausedRevision = 0
 
   /** @param backoffMs delay of an item whose claim ended with its lease, in milliseconds. */
   constructor(clock: Clock, keys: QueueKeys, backoffMs: (attempts: number) => number) {
@@ -56,21 +74,37 @@ export class KnownItems {
   }
 
   /** Items that may be claimed now, in order. Skip those that are {@link KnownItem.isOutdated}. */
-  ready(): readonly KnownItem[] {
+  get ready(): Iterable<KnownItem> {
+    return this.#ready
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  /** Records whether the queue was paused at a revision, unless a later state is known. */
+  setPaused(isPaused: boolean, revision: number): void {
+    if (revision < this.#pausedRevision) return
+    this.#isPaused = isPaused
+    this.#pausedRevision = revision
+  }
+
+  /** Makes items ready whose delay is over. Returns false if there are more of them. */
+  promoteDueItems(): boolean {
     const nowMs = this.#clock.now()
-    for (let first = this.#waiting.items[0]; first !== undefined; ) {
-      if (first.dueAtMs > nowMs) break
-      this.#addToList(first, 'ready')
-      first = this.#waiting.items[0]
+    for (let count = 0; count < DUE_ITEMS_MAX; count++) {
+      const { first } = this.#waiting
+      if (first === undefined || first.dueAtMs > nowMs) return true
+      this.#updateList(first, 0)
     }
-    return this.#ready.items
+    return false
   }
 
   /**
    * When the next delayed item becomes ready, on the monotonic clock; undefined if there is none.
    */
   get nextDueMs(): number | undefined {
-    return this.#waiting.items[0]?.dueAtMs
+    return this.#waiting.first?.dueAtMs
   }
 
   get(id: string): KnownItem | undefined {
@@ -86,20 +120,34 @@ export class KnownItems {
     return this.#workers.get(leaseId) ?? { held: 0, lastRevision: 0 }
   }
 
-  /** Replaces the copy with a list of all keys at one revision. */
-  reset(kvs: readonly KeyValue[], revision: number): void {
-    this.revision = revision
+  /** Whether there is a consumer whose lease id, in hex, is not in the list. */
+  hasConsumerBesides(leaseIds: readonly string[]): boolean {
+    const listed = new Set(leaseIds)
+    for (const id of this.#consumers.keys()) if (!listed.has(id)) return true
+    return false
+  }
+
+  /** Empties the copy. */
+  clear(): void {
+    this.isSynced = false
+    this.revision = 0
+    this.#isPaused = false
+    this.#pausedRevision = 0
     this.#entries.clear()
     this.#ready.clear()
     this.#waiting.clear()
     this.#consumers.clear()
     this.#workers.clear()
-    const changed = new Set<KnownItem>()
+  }
+
+  /** Adds the next page of a list of all keys. Claims and consumers sort before items. */
+  addPage(kvs: readonly KeyValue[], revision: number): void {
+    if (this.revision === 0) this.setPaused(false, revision)
+    this.revision = revision
     for (const kv of kvs) {
       const entry = this.#applyKey(kv, true)
-      if (entry !== undefined) changed.add(entry)
+      if (entry !== undefined) this.#updateList(entry, this.#remainingDelayMs(entry))
     }
-    for (const entry of changed) this.#updateList(entry, this.#remainingDelayMs(entry))
   }
 
   /**
@@ -128,13 +176,13 @@ export class KnownItems {
   }
 
   /** Applies a claim made by this process before the watch reports it. */
-  recordClaim(entry: KnownItem, leaseId: bigint, token: number): void {
-    const { record, createRevision } = entry
+  recordClaim(entry: KnownItem, record: ItemRecord, leaseId: bigint, token: number): void {
+    const { createRevision } = entry
     const isNewer = this.#entries.get(entry.id) === entry && entry.claimRevision < token
-    if (!isNewer || record === undefined) return
+    if (!isNewer || entry.record === undefined) return
     this.#removeFromList(entry)
     this.#countClaim(entry.claim, -1)
-    entry.updateRecord({ ...record, attempts: record.attempts + 1 }, createRevision, token)
+    entry.updateRecord(record, createRevision, token)
     entry.updateClaim({ leaseId, token, record: undefined }, token)
     this.#countClaim(entry.claim, 1)
   }
@@ -157,7 +205,11 @@ export class KnownItems {
   #applyKey(kv: KeyValue, exists: boolean): KnownItem | undefined {
     const { modRevision: revision } = kv
     const key = this.#keys.parse(kv.keyString)
-    if (key === undefined) return undefined
+    if (key === undefined) {
+      if (kv.keyString === this.#keys.paused)
+        this.setPaused(exists, Math.max(revision, this.revision))
+      return undefined
+    }
     if (key.kind === 'consumer') {
       const record = exists ? parseConsumerRecord(kv) : undefined
       if (record === undefined) this.#removeConsumer(key.id)
@@ -211,14 +263,15 @@ export class KnownItems {
       this.#entries.delete(entry.id)
       return
     }
-    entry.dueAtMs = this.#clock.now() + delayMs
-    this.#addToList(entry, delayMs > 0 ? 'waiting' : 'ready')
+    const waitMs = delayMs > 0 || !this.#isLeftToOthers(entry.record) ? delayMs : RECHECK_MS
+    entry.dueAtMs = this.#clock.now() + waitMs
+    entry.listName = waitMs > 0 ? 'waiting' : 'ready'
+    ;(waitMs > 0 ? this.#waiting : this.#ready).add(entry)
   }
 
-  #addToList(entry: KnownItem, listName: 'ready' | 'waiting'): void {
-    this.#removeFromList(entry)
-    entry.listName = listName
-    ;(listName === 'ready' ? this.#ready : this.#waiting).add(entry)
+  #isLeftToOthers({ rejectedBy }: ItemRecord): boolean {
+    if (!Array.isArray(rejectedBy)) return false
+    return rejectedBy.includes(this.leaseId.toString(16)) && this.hasConsumerBesides(rejectedBy)
   }
 
   #removeFromList(entry: KnownItem): void {

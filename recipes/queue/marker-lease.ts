@@ -5,40 +5,56 @@
  * request that is retried or delayed is therefore applied at most once: as long as the marker
  * exists, the condition fails, and once the lease has expired, the server rejects any put on it.
  *
- * All enqueues within `dedupSeconds` share a lease, which lives twice as long. It is neither
- * renewed nor revoked, and the server deletes the markers when it expires.
+ * The enqueues of a client within `dedupSeconds` share a lease, which lives twice as long. It is
+ * neither renewed nor revoked, and the server deletes the markers when it expires.
  */
 
 import type { Keyspace, Lease } from '../../client/index.js'
-import type { WaitContext } from '../locks/wait-context.js'
 
-/** Grants the leases of one producer. */
+/** Upper bound on the keys of one lease. The server deletes them in one step. */
+const KEYS_MAX = 10_000
+
+const instances = new WeakMap<Keyspace, Map<number, MarkerLease>>()
+
+/** Grants the leases for all queues of a client that have the same `dedupSeconds`. */
 export class MarkerLease {
+  readonly dedupSeconds: number
   readonly #client: Keyspace
-  readonly #dedupSeconds: number
-  #granting: Promise<Lease> | undefined
+  #granting: Promise<void> | undefined
   #lease: Lease | undefined
+  #keyCount = 0
 
-  constructor(client: Keyspace, dedupSeconds: number) {
+  private constructor(client: Keyspace, dedupSeconds: number) {
     this.#client = client
-    this.#dedupSeconds = dedupSeconds
+    this.dedupSeconds = dedupSeconds
   }
 
-  /**
-   * Returns a lease that lives for at least `dedupSeconds`.
-   *
-   * @throws {ConclaveError} the error that ended the wait; `unavailable`, ….
-   */
-  async get(waiting: WaitContext): Promise<Lease> {
+  static forClient(client: Keyspace, dedupSeconds: number): MarkerLease {
+    const byDuration = instances.get(client) ?? new Map<number, MarkerLease>()
+    instances.set(client, byDuration)
+    if (!byDuration.has(dedupSeconds))
+      byDuration.set(dedupSeconds, new MarkerLease(client, dedupSeconds))
+    return byDuration.get(dedupSeconds)!
+  }
+
+  /** Returns a lease that lives for at least `dedupSeconds`; undefined if one has to be granted. */
+  find(keyCount: number): Lease | undefined {
+    const lease = this.#lease
+    if (lease === undefined || this.#keyCount >= KEYS_MAX) return undefined
+    if (this.#client.clock.now() >= lease.grantedAtMs + this.dedupSeconds * 1_000) return undefined
+    this.#keyCount += keyCount
+    return lease
+  }
+
+  /** Like {@link find}, but grants a lease if necessary. @throws {ConclaveError} `unavailable`, …. */
+  async get(keyCount: number): Promise<Lease> {
     for (;;) {
-      const lease = this.#lease
-      const isUsable = (one: Lease) =>
-        this.#client.clock.now() < one.grantedAtMs + this.#dedupSeconds * 1_000
-      if (lease !== undefined && isUsable(lease)) return lease
+      const lease = this.find(keyCount)
+      if (lease !== undefined) return lease
       this.#granting ??= this.#grant().finally(() => {
         this.#granting = undefined
       })
-      await waiting.race(this.#granting, 0)
+      await this.#granting
     }
   }
 
@@ -47,8 +63,8 @@ export class MarkerLease {
     this.#lease = undefined
   }
 
-  async #grant(): Promise<Lease> {
-    this.#lease = await this.#client.lease.grant(2 * this.#dedupSeconds)
-    return this.#lease
+  async #grant(): Promise<void> {
+    this.#lease = await this.#client.lease.grant(2 * this.dedupSeconds)
+    this.#keyCount = 0
   }
 }

@@ -1,15 +1,11 @@
 /** Checks and encodes items before they are enqueued. */
 
-import { ConclaveError, type Keyspace, type ValueCodec } from '../../client/index.js'
-import {
-  checkOptionNames,
-  encodeValue,
-  invalidArgument,
-  type Known,
-} from '../../client/internal.js'
+import type { Keyspace, ValueCodec } from '../../client/index.js'
+import { checkOptionNames, invalidArgument, type Known } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkObject } from '../checks/values.js'
+import { encodeItemValue, VALUE_BYTES_MAX } from './item-value.js'
 import type { ItemRecord } from './records.js'
 import { checkDelay, createDelay } from './retry-rule.js'
 
@@ -19,7 +15,7 @@ export interface ItemOptions {
    * Items with a higher priority are delivered first. An integer from -1000 to 1000. Default: 0.
    */
   readonly priority?: number
-  /** Delay before the item is ready, in milliseconds, from 0 to a week. Default: 0. */
+  /** Delay before the item is ready, in milliseconds, from 0 to 100 years. Default: 0. */
   readonly delayMs?: number
   /**
    * Prevents duplicates: an item is not enqueued if one with the same id is in the queue, is a dead
@@ -36,12 +32,12 @@ const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
 /** An item ready to be sent. */
 export interface NewItem {
   readonly id: string
+  /** Whether the id is random, so that no other item can have it. */
+  readonly isIdRandom: boolean
   readonly value: Uint8Array | string
   readonly record: ItemRecord
 }
 
-/** Upper bound on the size of a value, in bytes. etcd accepts requests of up to 1.5 MiB. */
-const VALUE_BYTES_MAX = 1024 * 1024
 const ID_BYTES_MAX = 256
 const PRIORITY_MAX = 1_000
 /** Length of a generated id, in bytes. */
@@ -69,38 +65,41 @@ export function createNewItem<In>(
         `id must have at most ${ID_BYTES_MAX} bytes, not ${Buffer.byteLength(id)}.`,
       )
   }
-  checkInteger(priority, 'priority', -PRIORITY_MAX, PRIORITY_MAX)
+  checkPriority(priority)
   checkDelay(delayMs)
-  const encoded = encodeValue(codec, value)
-  const bytes = Buffer.byteLength(encoded)
-  if (bytes > VALUE_BYTES_MAX) {
-    const text = `The value has ${bytes} bytes; the limit is ${VALUE_BYTES_MAX}. Store the data elsewhere and enqueue its location.`
-    throw new ConclaveError('request-too-large', text)
-  }
+  const { encoded, bytes } = encodeItemValue(codec, value)
   const record = { priority, place: 0, attempts: 0, bytes, ...createDelay(client, delayMs) }
   return {
     id: id ?? Buffer.from(client.random.bytes(RANDOM_ID_BYTES)).toString('hex'),
+    isIdRandom: id === undefined,
     value: encoded,
     record,
   }
 }
 
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkPriority(priority: number): void {
+  checkInteger(priority, 'priority', -PRIORITY_MAX, PRIORITY_MAX)
+}
+
 /** Splits items into batches that each fit into one transaction. Drops items with duplicate ids. */
-export function splitIntoBatches(items: readonly NewItem[], itemsMax: number): NewItem[][] {
-  const batches: NewItem[][] = []
+export function* splitIntoBatches(
+  items: readonly NewItem[],
+  itemsMax: number,
+): Generator<NewItem[]> {
   const ids = new Set<string>()
+  let batch: NewItem[] = []
   let bytes = 0
   for (const item of items) {
     if (ids.has(item.id)) continue
     ids.add(item.id)
-    let last = batches.at(-1)
     bytes += item.record.bytes
-    if (last === undefined || last.length === itemsMax || bytes > VALUE_BYTES_MAX) {
-      last = []
-      batches.push(last)
+    if (batch.length === itemsMax || bytes > VALUE_BYTES_MAX) {
+      yield batch
+      batch = []
       bytes = item.record.bytes
     }
-    last.push({ ...item, record: { ...item.record, place: last.length } })
+    batch.push(item)
   }
-  return batches
+  if (batch.length > 0) yield batch
 }

@@ -194,7 +194,7 @@ describe('a worker', () => {
     await sim.settle(again)
     await sim.settle(a.worker.client.kv.delete(`q/live/claim/${held.id}`))
     const beganMs = sim.now
-    expect((await sim.receive(b)).attempt).toBe(2)
+    expect((await sim.receive(b)).id).toBe(held.id)
     expect(sim.now - beganMs).toBeGreaterThanOrEqual(1_900)
   })
 

@@ -145,7 +145,7 @@ describe('items', () => {
     const lost = await sim.failure(item.ack())
     expect(lost).toBeInstanceOf(LostError)
     expect(lost.reason).toBe('deleted')
-    expect((await sim.receive(user)).attempt).toBe(2)
+    expect((await sim.receive(user)).attempt).toBe(1)
   })
 
   test('are claimed together as long as their values have at most 1 MiB in total', async () => {
@@ -189,12 +189,13 @@ describe('an id', () => {
     expect((await sim.receive(user)).value).toBe('x')
   })
 
-  test('leaves no permanent marker', async () => {
-    const user = sim.createUser('a', { dedupSeconds: 10 })
-    await sim.enqueue(user, 'x')
+  test('leaves no permanent marker, receipt or tail', async () => {
+    const user = sim.createUser('a', { dedupSeconds: 10, lengthMax: 5 })
+    const [, removed] = await sim.enqueue(user, 'x', 'y')
+    await sim.settle(user.queue.remove(removed!))
     await sim.settle((await sim.receive(user)).ack())
     await sim.settle(user.queue.close())
-    expect(await sim.keys()).toHaveLength(1)
+    expect(await sim.keys()).toHaveLength(4)
     await sim.run(25_000)
     expect(await sim.keys()).toEqual([])
   })
@@ -377,7 +378,7 @@ describe('input validation', () => {
     { priority: 1_001 },
     { delayMs: -1 },
     { delayMs: Number.NaN },
-    { delayMs: 8 * 24 * 3_600_000 },
+    { delayMs: 101 * 366 * 24 * 3_600_000 },
     { timeoutMs: 0 },
     { whenFull: 'drop' as unknown as 'wait' },
   ])('rejects an enqueue with %j, and sends nothing', async (options) => {

@@ -7,9 +7,9 @@
  */
 
 import {
-  ConclaveError,
   json,
   type Keyspace,
+  op,
   type RequestOptions,
   type ValueCodec,
 } from '../../client/index.js'
@@ -19,10 +19,10 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
+import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient, checkCodec, checkList } from '../checks/values.js'
 import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
@@ -30,14 +30,32 @@ import {
 } from '../session/options.js'
 import { type ConsumeOptions, Consumer, readDrainMs } from './consumer.js'
 import { DeadLetters } from './dead-letters.js'
-import { inspectQueue, type QueueParticipant, type QueueReport } from './inspect.js'
+import { createClosedError } from './errors.js'
+import type { Enqueued } from './insert-op.js'
+import {
+  type ItemReport,
+  inspectQueue,
+  listParticipants,
+  type QueueParticipant,
+  type QueueReport,
+  readItem,
+} from './inspect.js'
 import type { ItemHandler, QueueItem } from './item.js'
 import { ItemClaimer } from './item-claimer.js'
+import { ItemEditor } from './item-editor.js'
+import { encodeItemValue } from './item-value.js'
 import { QueueKeys } from './keys.js'
 import { MarkerLease } from './marker-lease.js'
-import { createNewItem, ITEM_NAMES, type ItemOptions, splitIntoBatches } from './new-item.js'
-import { type Enqueued, Producer } from './producer.js'
-import { type RetryOptions, RetryRule } from './retry-rule.js'
+import {
+  checkPriority,
+  createNewItem,
+  ITEM_NAMES,
+  type ItemOptions,
+  type NewItem,
+} from './new-item.js'
+import { Producer } from './producer.js'
+import { parseConsumerRecord } from './records.js'
+import { checkDelay, type RetryOptions, RetryRule } from './retry-rule.js'
 
 /** Options for a {@link Queue}. */
 export interface QueueOptions<Out, In = Out>
@@ -73,11 +91,27 @@ const OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
 
 /** Options for {@link Queue.enqueue}. */
 export interface EnqueueOptions extends WaitOptions {
-  /** Whether to fail with a `QueueFullError` or to wait for room. Default: `fail`. */
+  /**
+   * Whether to fail with a `QueueFullError` or to wait for room. Default: `fail`. A call that does
+   * not wait for room and has no `timeoutMs` fails once the cluster has not responded for the
+   * client's `timeoutMs`.
+   */
   readonly whenFull?: 'fail' | 'wait'
 }
 
 const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = { whenFull: true, signal: true, timeoutMs: true }
+
+const ENQUEUE_ITEM_NAMES = { ...ITEM_NAMES, ...ENQUEUE_NAMES }
+
+/** Options for {@link Queue.replace}. */
+export interface ReplaceOptions extends WaitOptions {
+  /** New priority, an integer from -1000 to 1000. Default: unchanged. */
+  readonly priority?: number
+  /** New delay from now, in milliseconds, from 0 to 100 years. Default: the due time is kept. */
+  readonly delayMs?: number
+}
+
+const REPLACE_NAMES: Known<keyof ReplaceOptions> = { ...WAIT_NAMES, priority: true, delayMs: true }
 
 /** Options for {@link Queue.claim}. */
 export interface ClaimOptions extends WaitOptions {
@@ -88,6 +122,9 @@ export interface ClaimOptions extends WaitOptions {
 const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, signal: true, timeoutMs: true }
 
 const CLAIM_MAX = 1_000
+/** Upper bounds on what `enqueueMany` encodes in one turn of the event loop. */
+const ENCODED_ITEMS_MAX = 1_000
+const ENCODED_BYTES_MAX = 4 * 1024 * 1024
 const DEDUP_SECONDS = 60
 const DEDUP_SECONDS_MIN = 10
 const DEDUP_SECONDS_MAX = 86_400
@@ -118,10 +155,13 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   readonly #options: QueueOptions<Out, In>
   readonly #rule: RetryRule
   readonly #producer: Producer
+  readonly #editor: ItemEditor
   readonly #consumers = new Set<Consumer<Out>>()
   /** Created by the first consumer. */
   #claimer: ItemClaimer<Out> | undefined
   #closed: Promise<void> | undefined
+  /** Whether the queue is closed, and its handlers have ended. Until then, they can use it. */
+  #isDrained = false
 
   /**
    * @param name must not be empty or end in `/`. The queue owns all keys under `<name>/`.
@@ -141,9 +181,10 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     this.#options = options
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = options.codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
-    this.#rule = new RetryRule(client, options)
-    const markerLease = new MarkerLease(client, dedupSeconds)
-    this.#producer = new Producer(client, this.#keys, markerLease, { lengthMax })
+    this.#rule = new RetryRule(client, name, options)
+    const markerLease = MarkerLease.forClient(client, dedupSeconds)
+    this.#producer = new Producer(client, this.#keys, markerLease, lengthMax)
+    this.#editor = new ItemEditor(client, this.#keys, markerLease)
     this.dead = new DeadLetters(client, this.#keys, this.#codec)
   }
 
@@ -154,10 +195,10 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    * @throws {QueueFullError} if the queue has `lengthMax` items.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
    *   `outcome-unknown`: the cluster did not respond in time, and the item may have been enqueued
-   *   (call `enqueue` again with the same `id`); `cancelled`, `permission-denied`, ….
+   *   (call `enqueue` again with the same `id`); `deadline-exceeded`, `cancelled`, ….
    */
   async enqueue(value: In, options: ItemOptions & EnqueueOptions = {}): Promise<string> {
-    checkOptionNames(options, { ...ITEM_NAMES, ...ENQUEUE_NAMES })
+    checkOptionNames(options, ENQUEUE_ITEM_NAMES)
     const { whenFull, signal, timeoutMs, ...item } = options
     const enqueueOptions = { signal, timeoutMs, ...(whenFull !== undefined && { whenFull }) }
     const [enqueued] = await this.enqueueMany([{ ...item, value }], enqueueOptions)
@@ -181,25 +222,17 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     if (whenFull !== 'fail' && whenFull !== 'wait')
       throw invalidArgument(`whenFull must be 'fail' or 'wait', not ${describeValue(whenFull)}.`)
     this.#checkOpen()
-    const newItems = items.map((item, i) =>
-      createNewItem(this.client, this.#codec, item, `items[${i}]`),
-    )
-    const info = {
-      label: `the enqueue request to the queue '${this.name}'`,
-      getObstacle: () => (this.#producer.isFull ? 'the queue is full' : undefined),
+    const newItems: NewItem[] = []
+    let [count, bytes] = [0, 0]
+    for (const [i, item] of [...items].entries()) {
+      if (++count > ENCODED_ITEMS_MAX || bytes > ENCODED_BYTES_MAX) {
+        await new Promise<void>((resolve) => this.client.clock.soon(resolve))
+        ;[count, bytes] = [0, 0]
+      }
+      newItems.push(createNewItem(this.client, this.#codec, item, `items[${i}]`))
+      bytes += newItems[i]!.record.bytes
     }
-    const results = new Map<string, Enqueued>()
-    await runOperation(this.client, info, { signal, timeoutMs }, async (waiting) => {
-      for (const batch of splitIntoBatches(newItems, this.#producer.itemsMax))
-        for (const result of await this.#producer.enqueue(batch, waiting, whenFull))
-          results.set(result.id, result)
-    })
-    const seenIds = new Set<string>()
-    return newItems.map(({ id }) => {
-      const duplicate = seenIds.has(id) || results.get(id)!.duplicate
-      seenIds.add(id)
-      return { id, duplicate }
-    })
+    return this.#producer.enqueue(newItems, { signal, timeoutMs }, whenFull === 'wait')
   }
 
   /**
@@ -212,7 +245,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     checkOptionNames(options, CLAIM_NAMES)
     const { max = 1, ...wait } = options
     checkInteger(max, 'max', 1, CLAIM_MAX)
-    return this.#openClaimer.claim(max, wait)
+    return this.#openClaimer.claim(max, wait).then((all) => all.map(({ item }) => item))
   }
 
   /** Claims one item. Otherwise the same as {@link claim}. */
@@ -231,11 +264,99 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`, `closed`.
    */
   consume(handler: ItemHandler<Out>, options: ConsumeOptions = {}): Consumer<Out> {
+    if (this.#closed !== undefined) throw createClosedError(this.name)
     const consumer = new Consumer(this.client, this.name, this.#openClaimer, handler, options)
     this.#consumers.add(consumer)
     const onClosed = () => this.#consumers.delete(consumer)
     void consumer.ended.then(() => consumer.close()).then(onClosed)
     return consumer
+  }
+
+  /** Returns an item or dead letter with its state and value; undefined if there is none. */
+  async get(id: string, options: RequestOptions = {}): Promise<ItemReport<Out> | undefined> {
+    checkSegment(id, 'id')
+    return readItem(this.client, this.#keys, this.#codec, id, options)
+  }
+
+  /**
+   * Removes a ready or delayed item, or a dead letter. Its id can be enqueued again at once.
+   *
+   * @returns false if there is no such item, or a consumer has claimed it.
+   * @throws {ConclaveError} `outcome-unknown`, `deadline-exceeded`, `invalid-argument`, ….
+   */
+  async remove(id: string, options: WaitOptions = {}): Promise<boolean> {
+    checkSegment(id, 'id')
+    checkOptionNames(options, WAIT_NAMES)
+    return this.#editor.remove(id, options)
+  }
+
+  /**
+   * Replaces the value of a ready or delayed item, which keeps its position and its attempts.
+   *
+   * @returns false if there is no such item, or a consumer has claimed it.
+   * @throws {ConclaveError} `request-too-large`; otherwise the same as {@link remove}.
+   */
+  async replace(id: string, value: In, options: ReplaceOptions = {}): Promise<boolean> {
+    checkSegment(id, 'id')
+    checkOptionNames(options, REPLACE_NAMES)
+    const { priority, delayMs, ...wait } = options
+    if (priority !== undefined) checkPriority(priority)
+    if (delayMs !== undefined) checkDelay(delayMs)
+    const changes = { value: encodeItemValue(this.#codec, value), priority, delayMs }
+    return this.#editor.update(id, changes, wait)
+  }
+
+  /**
+   * Sets the delay of a ready or delayed item. Throws the same errors as {@link remove}.
+   *
+   * @param delayMs counted from now, in milliseconds, up to 100 years. 0 makes the item ready.
+   * @returns false if there is no such item, or a consumer has claimed it.
+   */
+  async changeDelay(id: string, delayMs: number, options: WaitOptions = {}): Promise<boolean> {
+    checkSegment(id, 'id')
+    checkDelay(delayMs)
+    checkOptionNames(options, WAIT_NAMES)
+    return this.#editor.update(id, { delayMs }, options)
+  }
+
+  /**
+   * Removes all current ready and delayed items, 100 at a time. Claimed items and dead letters stay.
+   * Throws the same errors as {@link remove}; some items may have been removed by then.
+   *
+   * @returns their number.
+   */
+  async purge(options: WaitOptions = {}): Promise<number> {
+    checkOptionNames(options, WAIT_NAMES)
+    return this.#editor.purge(options)
+  }
+
+  /**
+   * Stops all processes from claiming items, until {@link resume} is called. Running handlers
+   * finish, prefetched items are returned, and producers can still enqueue. Idempotent.
+   *
+   * Consumers of versions without this method continue; a warning names them.
+   */
+  async pause(options: RequestOptions = {}): Promise<void> {
+    const { paused, consumers } = this.#keys
+    const txn = this.client.txn().then(op.put(paused, ''), op.get(consumers))
+    const [, listed] = (await txn.commit(options)).responses
+    const owners = (listed?.type === 'get' ? listed.kvs : [])
+      .flatMap((kv) => parseConsumerRecord(kv) ?? [])
+      .flatMap(({ owner, isPausable }) => (isPausable ? [] : [JSON.stringify(owner)]))
+    if (owners.length > 0)
+      this.client.log?.warn(
+        `The queue '${this.name}' is paused, but consumers of an older version continue: ${owners.join(', ')}. Upgrade or stop them.`,
+      )
+  }
+
+  /** Ends a pause. Does nothing if the queue is not paused. */
+  async resume(options: RequestOptions = {}): Promise<void> {
+    await this.client.kv.delete(this.#keys.paused, options)
+  }
+
+  /** Returns whether the queue is paused. */
+  async isPaused(options: RequestOptions = {}): Promise<boolean> {
+    return (await this.client.kv.get(this.#keys.paused, options)) !== null
   }
 
   /** Returns the number of ready, delayed and claimed items. */
@@ -248,13 +369,14 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     return inspectQueue(this.client, this.#keys, options)
   }
 
-  /** Returns all consumers. Costs as much as {@link inspect}. */
-  async participants(options: RequestOptions = {}): Promise<readonly QueueParticipant[]> {
-    return (await this.inspect(options)).participants
+  /** Returns all consumers. */
+  participants(options: RequestOptions = {}): Promise<readonly QueueParticipant[]> {
+    return listParticipants(this.client, this.#keys, options)
   }
 
   /**
-   * Closes this object's consumers and session. Items that are still claimed become ready again.
+   * Closes this object's consumers and session. Running handlers can use the queue until they have
+   * ended. Items that are still claimed then become ready again, and their attempts do not count.
    * Idempotent.
    *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
@@ -270,13 +392,14 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   }
 
   async #close(drainMs: number): Promise<void> {
-    await Promise.all([...this.#consumers].map((consumer) => consumer.close({ drainMs })))
+    const consumers = [...this.#consumers]
+    if (consumers.length > 0) await Promise.all(consumers.map((one) => one.close({ drainMs })))
+    this.#isDrained = true
     await this.#claimer?.close()
   }
 
   #checkOpen(): void {
-    if (this.#closed !== undefined)
-      throw new ConclaveError('closed', `The queue '${this.name}' is closed. Create a new one.`)
+    if (this.#isDrained) throw createClosedError(this.name)
   }
 
   get #openClaimer(): ItemClaimer<Out> {

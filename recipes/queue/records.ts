@@ -1,14 +1,18 @@
 /** The values of a queue's keys, encoded as JSON. Values in any other format are ignored. */
 
-import { json, type KeyValue } from '../../client/index.js'
+import { json, type Keyspace, type KeyValue, type OpResult } from '../../client/index.js'
+import { type Failure, formatFailure } from '../failure-record.js'
 
-/** Record of an item that is ready, delayed or claimed. */
+/**
+ * Record of an item that is ready, delayed or claimed. Consumers of every version keep the fields
+ * that they do not know.
+ */
 export interface ItemRecord {
   /** Items with a higher priority are delivered first. */
   readonly priority: number
   /** Position among the items that were enqueued in the same transaction. */
   readonly place: number
-  /** Number of claims so far. */
+  /** Number of attempts so far, including that of the current claim. */
   readonly attempts: number
   /** Size of the value, in bytes. */
   readonly bytes: number
@@ -18,6 +22,27 @@ export interface ItemRecord {
   readonly dueMs?: number
   /** Error of the last attempt. */
   readonly error?: string
+  /** Written by a claim, and removed when its worker returns the item; see attempts.ts. */
+  readonly lastClaim?: LastClaim | undefined
+  /** Number of attempts that were not counted because their worker had lost its session. */
+  readonly interruptions?: number
+  /** Lease ids, in hex, of the consumers whose codec rejected the value in this attempt. */
+  readonly rejectedBy?: readonly string[] | undefined
+}
+
+/**
+ * How an attempt runs: `prefetched` if its handler may not have started, `shared` if other handlers
+ * may run in the same process, and otherwise `alone`.
+ */
+export type ClaimMode = 'prefetched' | 'shared' | 'alone'
+
+/** What a claim notes in the record of its item. */
+export interface LastClaim {
+  /** The note is outdated if this differs from `attempts`: an older version has claimed the item. */
+  readonly attempt: number
+  readonly mode: ClaimMode
+  /** Makes the record unique, so that its worker can tell whether it has changed. */
+  readonly nonce: string
 }
 
 /** A claim on an item. */
@@ -34,6 +59,8 @@ export interface ConsumerRecord {
   readonly owner: string
   /** Number of items that the consumer holds or is ready to take. */
   readonly slots: number
+  /** Absent in the records of consumers that ignore a pause. */
+  readonly isPausable?: true
 }
 
 /** Record of a dead letter. */
@@ -43,6 +70,8 @@ export interface DeadRecord {
   readonly bytes: number
   /** Error of the last attempt. */
   readonly error: string
+  /** Absent in the records of older versions. */
+  readonly failure?: Failure
   /** When the last attempt failed, by the worker's wall clock, in milliseconds since 1970. */
   readonly diedMs: number
 }
@@ -86,12 +115,19 @@ function parseRecord<T>(kv: KeyValue, numbers: readonly (keyof T & string)[]): T
   return numbers.every((name) => Number.isFinite(fields[name])) ? (record as T) : undefined
 }
 
-/** Upper bound on the length of a stored error, in characters. */
-const REASON_CHARACTERS_MAX = 1_000
+/** Creates the record of a dead letter for an item whose last attempt has just failed. */
+export function createDeadRecord(client: Keyspace, item: ItemRecord, failure: Failure): DeadRecord {
+  const { priority, attempts, bytes } = item
+  const diedMs = client.clock.wall()
+  return { priority, attempts, bytes, error: formatFailure(failure), failure, diedMs }
+}
 
-/** Converts an error to the text that is stored. */
-export function describeReason(error: unknown): string {
-  const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
-  // The cut may leave half a surrogate pair, which UTF-8 cannot encode.
-  return Buffer.from(text.slice(0, REASON_CHARACTERS_MAX), 'utf8').toString('utf8')
+/** Creates a random value that identifies one call in the keys that it writes. */
+export function createNonce(client: Keyspace): string {
+  return Buffer.from(client.random.bytes(8)).toString('hex')
+}
+
+/** Returns the key that a read in a transaction has found. */
+export function getFirstKeyValue(result: OpResult | undefined): KeyValue | undefined {
+  return result?.type === 'get' ? result.kvs[0] : undefined
 }

@@ -1,16 +1,21 @@
 /** Decides when a failed item is delivered again, and when it becomes a dead letter. */
 
 import type { Keyspace } from '../../client/index.js'
-import { describeValue, invalidArgument } from '../../client/internal.js'
+import { describeValue, invalidArgument, messageOf } from '../../client/internal.js'
 import { type BackoffBounds, type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkOptionalFunction } from '../checks/values.js'
+import { formatFailure, recordFailure } from '../failure-record.js'
+import { FailureReporter } from '../failure-reporter.js'
 import { applyJitter } from '../retry/pause.js'
+import { toReturnedRecord } from './attempts.js'
+import { isUnrecoverable } from './errors.js'
+import type { NackOptions } from './item.js'
 import type { ItemClaim } from './item-claim.js'
-import { describeReason } from './records.js'
+import { ignoreRejection } from './item-value.js'
 
-/** Longest possible delay for an item, in milliseconds: a week. */
-export const DELAY_MS_MAX = 7 * 24 * 60 * 60 * 1_000
+/** Longest possible delay for an item, in milliseconds: 100 years. */
+const DELAY_MS_MAX = 36_525 * 24 * 60 * 60 * 1_000
 
 const ATTEMPTS_MAX = 5
 const BACKOFF: BackoffBounds = { minMs: 1_000, maxMs: 60_000 }
@@ -19,7 +24,7 @@ const BACKOFF: BackoffBounds = { minMs: 1_000, maxMs: 60_000 }
 export interface RetryOptions extends BackoffOptions {
   /**
    * Number of failed attempts after which an item becomes a dead letter, at least 1. Attempts that
-   * end in a crash count too. Default: 5.
+   * end in a crash count too, but not those that end because the consumer closes. Default: 5.
    */
   readonly attemptsMax?: number | undefined
   /**
@@ -31,7 +36,8 @@ export interface RetryOptions extends BackoffOptions {
   readonly backoffMaxMs?: number | undefined
   /**
    * Computes the delay after the given number of attempts, in milliseconds, instead of
-   * `backoffMinMs` and `backoffMaxMs`.
+   * `backoffMinMs` and `backoffMaxMs`. If it throws or returns anything but a finite number, these
+   * two apply and a warning is logged.
    */
   readonly backoffMs?: ((attempts: number) => number) | undefined
 }
@@ -42,40 +48,64 @@ export class RetryRule {
   readonly #client: Keyspace
   readonly #backoff: BackoffBounds
   readonly #backoffMs: ((attempts: number) => number) | undefined
+  readonly #name: string
+  #reporter: FailureReporter | undefined
 
   /** @throws {ConclaveError} `invalid-argument`. */
-  constructor(client: Keyspace, options: RetryOptions) {
+  constructor(client: Keyspace, name: string, options: RetryOptions) {
     const { attemptsMax = ATTEMPTS_MAX, backoffMs } = options
     checkInteger(attemptsMax, 'attemptsMax', 1)
     checkOptionalFunction(backoffMs, 'backoffMs')
     this.#client = client
+    this.#name = name
     this.attemptsMax = attemptsMax
     this.#backoff = resolveBackoff(options, BACKOFF)
     this.#backoffMs = backoffMs
   }
 
-  /** Returns the delay after the given number of attempts, in milliseconds. */
+  /** Returns the delay after the given number of attempts, in milliseconds. Never throws. */
   delayMs(attempts: number): number {
-    if (this.#backoffMs !== undefined) {
-      const delayMs = this.#backoffMs(attempts)
-      return Number.isFinite(delayMs) ? Math.min(Math.max(0, delayMs), DELAY_MS_MAX) : 0
-    }
+    const count = Math.max(1, attempts)
+    const customMs = this.#callBackoffMs(count)
+    if (customMs !== undefined) return Math.ceil(Math.min(Math.max(0, customMs), DELAY_MS_MAX))
     const { minMs, maxMs } = this.#backoff
-    const delayMs = Math.min(maxMs, minMs * 2 ** (attempts - 1), DELAY_MS_MAX)
-    return applyJitter(this.#client, delayMs)
+    const delayMs = Math.min(maxMs, minMs * 2 ** (count - 1), DELAY_MS_MAX)
+    return Math.ceil(applyJitter(this.#client, delayMs))
   }
 
   /** Settles an item whose attempt failed. Returns whether it became a dead letter. */
-  async fail(claim: ItemClaim, reason: unknown, delayMs?: number): Promise<boolean> {
+  async fail(claim: ItemClaim, { reason, delayMs, retry }: NackOptions): Promise<boolean> {
     const { attempts } = claim.record
-    const error = describeReason(reason)
-    if (attempts >= this.attemptsMax) {
-      await claim.moveToDeadLetters(error)
+    const failure = recordFailure(reason)
+    if (attempts >= this.attemptsMax || !(retry ?? !isUnrecoverable(reason))) {
+      await claim.moveToDeadLetters(failure)
       return true
     }
-    const waitMs = Math.ceil(delayMs ?? this.delayMs(attempts))
-    await claim.returnToQueue({ ...claim.record, error, ...createDelay(this.#client, waitMs) })
+    await claim.returnToQueue({
+      ...toReturnedRecord(claim.record),
+      error: formatFailure(failure),
+      ...createDelay(this.#client, Math.ceil(delayMs ?? this.delayMs(attempts))),
+    })
     return false
+  }
+
+  /** Calls the program's function. Returns undefined if there is none, or if it fails. */
+  #callBackoffMs(attempts: number): number | undefined {
+    if (this.#backoffMs === undefined) return undefined
+    let problem: string
+    try {
+      const delayMs = this.#backoffMs(attempts)
+      if (Number.isFinite(delayMs)) return delayMs
+      ignoreRejection(delayMs)
+      problem = `it returned ${describeValue(delayMs)} instead of a finite number`
+    } catch (error) {
+      problem = messageOf(error)
+    }
+    this.#reporter ??= new FailureReporter(this.#client, `backoffMs of the queue '${this.#name}'`)
+    this.#reporter.reportSingleFailure(
+      invalidArgument(`${problem} (attempt ${attempts}). Using backoffMinMs and backoffMaxMs.`),
+    )
+    return undefined
   }
 }
 
@@ -88,6 +118,6 @@ export function createDelay(client: Keyspace, delayMs: number) {
 export function checkDelay(delayMs: number): void {
   if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= DELAY_MS_MAX))
     throw invalidArgument(
-      `delayMs must be a number from 0 to ${DELAY_MS_MAX} (a week), not ${describeValue(delayMs)}.`,
+      `delayMs must be a number from 0 to ${DELAY_MS_MAX} (100 years), not ${describeValue(delayMs)}.`,
     )
 }

@@ -45,9 +45,14 @@ export function chooseShare(
   const take: KnownItem[] = []
   let nextCheckMs = known.nextDueMs
   let checkedCount = 0
-  for (const entry of known.ready()) {
+  for (const entry of known.ready) {
     if (take.length === wanted || checkedCount++ === CHECKED_ITEMS_MAX) break
     if (entry.isOutdated) continue
+    // Some consumers cannot decode this item, so the others do not wait for them.
+    if (entry.record?.rejectedBy !== undefined) {
+      take.push(entry)
+      continue
+    }
     const consumerIndex = assign()
     const isAssigned = ownIndex >= 0 && consumerIndex >= 0
     const distance = isAssigned

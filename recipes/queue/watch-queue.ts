@@ -1,6 +1,6 @@
 /** Keeps a consumer's copy of a queue up to date: lists the queue, then watches for changes. */
 
-import { ConclaveError, type Keyspace, type KeyValue } from '../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { hasCode, isTransient } from '../errors.js'
 import { BackOff } from '../retry/back-off.js'
 import type { QueueKeys } from './keys.js'
@@ -33,10 +33,9 @@ export async function watchQueue(
   const backOff = new BackOff(client, signal)
   while (!signal.aborted) {
     try {
-      const { kvs, revision } = await listLiveKeys(client, keys, signal)
-      items.reset(kvs, revision)
+      await listQueue(client, keys, items, signal)
       listener.onChange(undefined)
-      const watcher = client.watch(keys.live, { startRevision: revision + 1, signal })
+      const watcher = client.watch(keys.live, { startRevision: items.revision + 1, signal })
       for await (const { events } of watcher.batches()) listener.onChange(items.apply(events))
     } catch (error) {
       if (signal.aborted) return
@@ -47,21 +46,20 @@ export async function watchQueue(
   }
 }
 
-async function listLiveKeys(
+async function listQueue(
   client: Keyspace,
   keys: QueueKeys,
+  items: KnownItems,
   signal: AbortSignal,
-): Promise<{ readonly kvs: readonly KeyValue[]; readonly revision: number }> {
-  const all: KeyValue[] = []
-  let listRevision = 0
+): Promise<void> {
+  items.clear()
   for await (const { kvs, count, revision } of client.kv.pages(keys.live, { signal })) {
     if (count > KEYS_MAX)
       throw new ConclaveError(
         'too-many-keys',
         `The queue '${keys.name}' has ${count} keys; consumers support at most ${KEYS_MAX}.`,
       )
-    all.push(...kvs)
-    listRevision = revision
+    items.addPage(kvs, revision)
   }
-  return { kvs: all, revision: listRevision }
+  items.isSynced = true
 }

@@ -61,6 +61,11 @@ export class RequestQueue<Request, Grant> {
     return [...this.#pendingRequests]
   }
 
+  /** Iterates over the queued requests, oldest first. */
+  [Symbol.iterator](): Iterator<PendingRequest<Request, Grant>> {
+    return this.#pendingRequests.values()
+  }
+
   /** Rejects all queued requests. */
   rejectAll(error: unknown): void {
     for (const pending of this.list()) pending.reject(error)

@@ -19,13 +19,17 @@ export interface ItemEvent {
     | 'returned'
     /** The claim was deleted, but the item was not returned. */
     | 'lost'
+    /** The record was written without a change of the claim, for example to take an attempt back. */
+    | 'rewritten'
     /** The item became a dead letter. */
     | 'dead'
     | 'vanished'
   /** Create revision of the claim, or 0 if there is none. */
   readonly token: number
-  /** Number of claims so far, including this one. */
+  /** Number of attempts so far, including this one. */
   readonly attempts: number
+  /** Whether the attempt may be repeated with the same number if its worker crashes. */
+  readonly isRepeatable: boolean
   /** For a claim: earlier items that were skipped by the only consumer. */
   readonly passedOver: readonly string[]
 }
@@ -36,6 +40,8 @@ interface Item {
   priority: number
   place: number
   attempts: number
+  /** How the current attempt runs, according to the record. */
+  mode: string | undefined
   isDelayed: boolean
   /** Revision of the last change to the item or its claim. */
   changedAt: number
@@ -125,10 +131,12 @@ class QueueReplayer {
   ): void {
     const item = this.#items.get(id)
     const has = (part: string) => parts[part]!.has(id)
-    const addEvent = (
-      kind: ItemEvent['kind'],
-      { token, attempts } = item ?? { token: 0, attempts: 0 },
-    ) => this.events.push({ revision, id, kind, token, attempts, passedOver })
+    const addEvent = (kind: ItemEvent['kind']) => {
+      const { token = 0, attempts = 0, mode } = item ?? {}
+      const isRepeatable =
+        mode === 'prefetched' || (mode === 'shared' && attempts >= this.#attemptsMax)
+      this.events.push({ revision, id, kind, token, attempts, isRepeatable, passedOver })
+    }
     if (has('itemGone')) {
       if (has('deadPut')) addEvent('dead')
       else addEvent(has('claimGone') && item !== undefined && item.token > 0 ? 'acked' : 'vanished')
@@ -146,11 +154,11 @@ class QueueReplayer {
     item.isReady = !has('claimPut') && has('itemPut') && !item.isDelayed
     if (has('claimPut')) {
       item.token = revision
-      addEvent('claimed', item)
+      addEvent('claimed')
     } else if (has('claimGone')) {
-      addEvent(has('itemPut') ? 'returned' : 'lost', item)
+      addEvent(has('itemPut') ? 'returned' : 'lost')
       item.token = 0
-    }
+    } else if (has('itemPut')) addEvent('rewritten')
   }
 
   /**
@@ -186,7 +194,8 @@ function readRecord(text: string) {
     readonly place: number
     readonly attempts: number
     readonly delayMs?: number
+    readonly lastClaim?: { readonly mode: string }
   }
-  const { priority, place, attempts, delayMs = 0 } = record
-  return { priority, place, attempts, isDelayed: delayMs > 0 }
+  const { priority, place, attempts, delayMs = 0, lastClaim } = record
+  return { priority, place, attempts, mode: lastClaim?.mode, isDelayed: delayMs > 0 }
 }

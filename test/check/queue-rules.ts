@@ -122,10 +122,12 @@ class QueueChecker {
     const { kind, id, revision, attempts, passedOver } = event
     const at = `at revision ${revision}`
     if (kind === 'vanished') this.#addViolation('Q1', id, `vanished ${at}`)
+    if (kind === 'rewritten' && ![0, 1].includes((before?.attempts ?? 0) - attempts))
+      this.#addViolation('Q5', id, `went from ${before?.attempts} to ${attempts} attempts ${at}`)
     if (kind === 'claimed') {
-      if (before?.kind === 'claimed')
+      if (before?.kind === 'claimed' || (before?.kind === 'rewritten' && before.token > 0))
         this.#addViolation('Q4', id, `was claimed ${at}, but already had a claim`)
-      if (attempts !== (before?.attempts ?? 0) + 1)
+      if (attempts !== (before?.attempts ?? 0) + (before?.isRepeatable ? 0 : 1))
         this.#addViolation(
           'Q5',
           id,
@@ -134,6 +136,8 @@ class QueueChecker {
       if (passedOver.length > 0)
         this.#addViolation('Q6', id, `was claimed ${at} before the earlier items ${passedOver}`)
     }
+    if (kind === 'dead' && before?.kind === 'lost' && before.isRepeatable)
+      this.#addViolation('Q5', id, `became a dead letter ${at} by an attempt that does not count`)
     if (kind === 'dead' && attempts < this.#attemptsMax)
       this.#addViolation('Q5', id, `became a dead letter ${at} after only ${attempts} attempts`)
   }

@@ -1,5 +1,6 @@
 /** Fixture for queue tests: simulated processes that share a queue. */
 
+import { silentLog } from '../../client/host/log.js'
 import { Queue, type QueueItem, type QueueOptions } from '../../recipes/index.js'
 import { RecipeSimulation, type Worker } from './recipe-simulation.js'
 
@@ -11,9 +12,12 @@ export interface QueueUser {
 
 /** A simulated cluster whose processes share the queue `q`. */
 export class QueueSimulation extends RecipeSimulation {
+  /** Warnings of all processes that {@link createUser} has created. */
+  readonly warnings: string[] = []
+
   /** Creates a process that uses the queue. */
   createUser(owner: string, options: QueueOptions<string> = {}): QueueUser {
-    const worker = this.worker(owner)
+    const worker = this.worker(owner, { ...silentLog, warn: (line) => this.warnings.push(line) })
     return { worker, queue: new Queue<string>(worker.client, 'q', { owner, ...options }) }
   }
 

@@ -2,7 +2,13 @@
 
 import { expect, test } from '@jest/globals'
 import { op } from '../../../client/index.js'
-import { LostError, Queue, QueueFullError, Topic } from '../../../recipes/index.js'
+import {
+  LostError,
+  Queue,
+  QueueFullError,
+  Topic,
+  UnrecoverableError,
+} from '../../../recipes/index.js'
 import { onServers } from './on-servers.js'
 
 onServers((server) => {
@@ -64,10 +70,42 @@ onServers((server) => {
     await a!.close()
     await expect(item.ack()).rejects.toBeInstanceOf(LostError)
     const again = await b!.receive()
-    expect([again.value, again.attempt]).toEqual(['x', 2])
+    expect([again.value, again.attempt]).toEqual(['x', 1])
     expect(again.fencingToken).toBeGreaterThan(item.fencingToken)
     await again.ack()
     await b!.close()
+  })
+
+  test('items can be changed by id, and a queue can be paused, purged and requeued in bulk', async () => {
+    const queue = new Queue<number>(server.client(), 'managed', { lengthMax: 1_000 })
+    const enqueueAll = () =>
+      Promise.all(Array.from({ length: 250 }, (_, i) => queue.enqueue(i, { id: `${i}` })))
+    await queue.pause()
+    await enqueueAll()
+    expect(await queue.replace('7', 70, { priority: 1 })).toBe(true)
+    expect(await queue.changeDelay('7', 5 * 365 * 86_400_000)).toBe(true)
+    expect(await queue.get('7')).toMatchObject({ state: 'delayed', value: 70, priority: 1 })
+    expect(await queue.remove('7')).toBe(true)
+    expect(await queue.purge()).toBe(249)
+    await enqueueAll()
+    const fail = () => Promise.reject(new UnrecoverableError('no'))
+    const consumer = queue.consume(fail, { concurrency: 40, prefetch: 40 }).on('failed', () => {})
+    let count = 0
+    const waitForDead = (goal: number) =>
+      new Promise<void>((resolve) => {
+        const listener = () => {
+          if (++count < goal) return
+          consumer.off('dead', listener)
+          resolve()
+        }
+        consumer.on('dead', listener)
+      })
+    await Promise.all([waitForDead(250), queue.resume()])
+    expect((await Promise.all([waitForDead(500), queue.dead.requeueAll()]))[1]).toBe(250)
+    expect(await queue.dead.purgeAll()).toBe(250)
+    await queue.close()
+    const { kvs } = await queue.client.kv.getAll('managed/')
+    expect(kvs.filter(({ lease }) => lease === 0n)).toEqual([])
   })
 
   test('a topic delivers its messages in order, and reports which ones it has dropped', async () => {

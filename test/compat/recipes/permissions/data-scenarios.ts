@@ -116,7 +116,10 @@ export const DATA_SCENARIOS: Scenarios = {
   async 'queue: consume'({ user, root, name }) {
     await new Queue(root, name).enqueue(1, { id: 'a' })
     const queue = new Queue(user, name, { attemptsMax: 1 })
-    await (await queue.receive()).nack()
+    const item = await queue.receive()
+    const listening = queue.consume(() => {}).on('dead', () => {})
+    await item.nack()
+    await listening.close()
     await queue.dead.requeue('a')
     await new Promise((resolve) => queue.consume(() => {}).on('acked', resolve))
     expect(await queue.length()).toBe(0)

@@ -1,0 +1,69 @@
+/**
+ * Decides which attempts count.
+ *
+ * A claim counts its attempt in advance, because a crashed worker can no longer do so. It also notes
+ * how the attempt runs. If a note is found on an unclaimed item, the worker has crashed:
+ *
+ * - `prefetched`: the attempt does not count, since the handler may never have started. If the item
+ *   is prefetched again, its start is written, so that a second crash counts.
+ * - `shared`: the attempt counts, unless it was the last. Another item may have caused the crash, so
+ *   the last attempt is repeated while no other handler runs; see handler-gate.ts.
+ * - `alone`: the attempt counts.
+ */
+
+import type { ClaimMode, ItemRecord } from './records.js'
+
+/** What a claim writes, and what has to happen before the handler starts. */
+export interface PlannedAttempt {
+  readonly record: ItemRecord
+  /** `record`: the start must be written; `isolate`: and other handlers must have ended. */
+  readonly preparation: 'none' | 'record' | 'isolate'
+}
+
+/** Returns how the last attempt of an unclaimed item ran, if its worker never returned the item. */
+export function findLostAttempt({ lastClaim, attempts }: ItemRecord): ClaimMode | undefined {
+  return lastClaim?.attempt === attempts ? lastClaim.mode : undefined
+}
+
+/** Returns the attempts of an unclaimed item that count. */
+export function countAttempts(record: ItemRecord, attemptsMax: number): number {
+  const isUncounted = findLostAttempt(record) === 'prefetched' || isSuspect(record, attemptsMax)
+  return record.attempts - (isUncounted ? 1 : 0)
+}
+
+/** Whether the last attempt ended in a crash that another item may have caused. */
+function isSuspect(record: ItemRecord, attemptsMax: number): boolean {
+  return findLostAttempt(record) === 'shared' && record.attempts >= attemptsMax
+}
+
+/**
+ * Plans the next attempt of an unclaimed item.
+ *
+ * @param mode undefined if the program claims the item itself, without a consumer.
+ */
+export function planAttempt(
+  stored: ItemRecord,
+  attemptsMax: number,
+  mode: ClaimMode | undefined,
+  nonce: string,
+): PlannedAttempt {
+  const { delayMs: _delay, dueMs: _due, ...rest } = stored
+  const attempt = countAttempts(stored, attemptsMax) + 1
+  const needsIsolation = mode !== undefined && isSuspect(stored, attemptsMax)
+  const lastClaim = { attempt, mode: needsIsolation ? 'shared' : (mode ?? 'alone'), nonce }
+  const record = { ...rest, attempts: attempt, lastClaim }
+  if (needsIsolation) return { record, preparation: 'isolate' }
+  return { record, preparation: mode === 'prefetched' && stored.attempts > 0 ? 'record' : 'none' }
+}
+
+/** Returns the record that takes an attempt back. */
+export function toUncountedRecord({ record, preparation }: PlannedAttempt): ItemRecord {
+  // The note keeps this attempt from counting, and the next consumer needs it.
+  if (preparation === 'isolate') return record
+  return { ...record, attempts: record.attempts - 1, lastClaim: undefined }
+}
+
+/** Returns the record of an item whose attempt has failed and counts. */
+export function toReturnedRecord(record: ItemRecord): ItemRecord {
+  return { ...record, lastClaim: undefined, rejectedBy: undefined }
+}

@@ -1,0 +1,264 @@
+/**
+ * Enqueues items into a queue with `lengthMax`.
+ *
+ * Concurrent transactions would conflict (queue-room.ts), so the calls of one client wait in order,
+ * even if they come from several `Queue` objects. One transaction at a time enqueues the items of as
+ * many calls as fit. While the queue is full, one watch waits for an item to leave.
+ */
+
+import { type Keyspace, op, type TxnResult } from '../../client/index.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
+import type { WaitContext } from '../locks/wait-context.js'
+import { onAbort } from '../retry/abort.js'
+import { pause } from '../retry/pause.js'
+import { QueueFullError } from './errors.js'
+import { createDoubtError } from './guarded.js'
+import {
+  createInsertOp,
+  createLookupOp,
+  DOUBT_TEXT,
+  type Enqueued,
+  type Insert,
+  ITEMS_PER_TXN,
+  isInserted,
+} from './insert-op.js'
+import type { QueueKeys } from './keys.js'
+import type { MarkerLease } from './marker-lease.js'
+import type { NewItem } from './new-item.js'
+import { QueueRoom } from './queue-room.js'
+import { createNonce } from './records.js'
+import { noteResponse } from './run-requests.js'
+import { SortedList } from './sorted-list.js'
+
+const RETRY_MS = 50
+/** Upper bound on the values of several calls in one transaction, in bytes. */
+const MERGED_BYTES_MAX = 256 * 1024
+
+/** A call that enqueues all of its items or none. */
+interface Call {
+  readonly sequence: number
+  readonly inserts: readonly Insert[]
+  /** `sent`: a request may have enqueued its items. */
+  state: 'waiting' | 'sent' | 'ended'
+  resolve(results: Enqueued[]): void
+  reject(error: unknown): void
+}
+
+/** The producers that have calls, by queue and options. */
+const busyProducers = new WeakMap<Keyspace, Map<string, BoundedProducer>>()
+
+const bySequence = (a: Call, b: Call) => a.sequence - b.sequence
+
+/** Sends the enqueues for one queue with `lengthMax`. */
+export class BoundedProducer {
+  /** Whether the current calls have had to wait for room. */
+  isFull = false
+  readonly #client: Keyspace
+  readonly #keys: QueueKeys
+  readonly #markerLease: MarkerLease
+  readonly #lengthMax: number
+  readonly #room: QueueRoom
+  readonly #id: string
+  readonly #calls = new SortedList(bySequence)
+  /** The calls that fail if the queue is full. */
+  readonly #failingCalls = new SortedList(bySequence)
+  #lastSequence = 0
+  /** The last call that was made before the current count was requested; 0 without a count. */
+  #countedSequence = 0
+  /** Aborts the watch that waits for room. */
+  #watchController: AbortController | undefined
+
+  constructor(client: Keyspace, keys: QueueKeys, markers: MarkerLease, lengthMax: number) {
+    this.#client = client
+    this.#keys = keys
+    this.#markerLease = markers
+    this.#lengthMax = lengthMax
+    this.#room = new QueueRoom(client.clock, keys, lengthMax)
+    this.#id = `${lengthMax} ${markers.dedupSeconds} ${keys.name}`
+  }
+
+  /** The producer to use now: the one for the same queue that has calls, or else this one. */
+  get shared(): BoundedProducer {
+    return busyProducers.get(this.#client)?.get(this.#id) ?? this
+  }
+
+  /** @param items at most {@link ITEMS_PER_TXN} and `lengthMax`, with different ids. */
+  enqueue(items: readonly NewItem[], waiting: WaitContext, waits: boolean): Promise<Enqueued[]> {
+    waiting.throwIfEnded()
+    return new Promise((resolve, reject) => {
+      const nonce = createNonce(this.#client)
+      const end = () => {
+        call.state = 'ended'
+        removeListener()
+        this.#calls.delete(call)
+        this.#failingCalls.delete(call)
+      }
+      const call: Call = {
+        sequence: ++this.#lastSequence,
+        inserts: items.map((item) => ({ item, nonce })),
+        state: 'waiting',
+        resolve: (results) => {
+          end()
+          resolve(results)
+        },
+        reject: (error) => {
+          if (call.state === 'ended') return
+          reject(call.state === 'sent' ? createDoubtError(DOUBT_TEXT, error) : error)
+          // The next call may need less room.
+          if (call === this.#calls.first) this.#watchController?.abort()
+          end()
+        },
+      }
+      const removeListener = onAbort(waiting.signal, () => call.reject(waiting.endError))
+      this.#calls.add(call)
+      if (!waits) {
+        this.#failingCalls.add(call)
+        this.#watchController?.abort()
+      }
+      void this.#runUnlessBusy()
+    })
+  }
+
+  async #runUnlessBusy(): Promise<void> {
+    const client = this.#client
+    const busy = busyProducers.get(client) ?? new Map<string, BoundedProducer>()
+    if (busy.has(this.#id)) return
+    busyProducers.set(client, busy.set(this.#id, this))
+    for (let failures = 0; this.#calls.first !== undefined; ) {
+      failures = (await this.#step()) ? 0 : failures + 1
+      if (failures > 1) await pause(client, RETRY_MS * client.random.next())
+    }
+    this.#countedSequence = 0
+    this.isFull = false
+    busy.delete(this.#id)
+  }
+
+  /** Serves the first calls, or waits until that is possible. Returns false if it has to retry. */
+  async #step(): Promise<boolean> {
+    let batch = this.#chooseBatch(this.#calls)
+    if (batch.length === 0) batch = this.#chooseBatch(this.#failingCalls)
+    const failing = this.#failingCalls.first
+    try {
+      if (batch.length > 0) return await this.#send(batch)
+      if (failing !== undefined && failing.sequence <= this.#countedSequence)
+        failing.reject(new QueueFullError(this.#keys.name, this.#lengthMax))
+      else if (failing !== undefined || this.#countedSequence === 0) await this.#count()
+      else await this.#waitForDeletion()
+      return true
+    } catch (error) {
+      const isLeaseGone = hasCode(error, 'lease-not-found')
+      if (isLeaseGone) this.#markerLease.reset()
+      const isRetryable = (isLeaseGone || isTransient(error)) && !this.#client.closed
+      for (const call of batch.length > 0 || isRetryable ? batch : this.#calls.toArray())
+        if (!isRetryable || call.state === 'sent') call.reject(error)
+      return !isRetryable
+    }
+  }
+
+  /** Returns the first calls whose items fit into the queue and into one transaction. */
+  #chooseBatch(calls: Iterable<Call>): Call[] {
+    const itemsMax = Math.min(ITEMS_PER_TXN, this.#room.free)
+    const batch: Call[] = []
+    const ids = new Set<string>()
+    let bytes = 0
+    for (const call of calls) {
+      const items = call.inserts.map(({ item }) => item)
+      // A transaction must not write a key twice.
+      if (ids.size + items.length > itemsMax || items.some(({ id }) => ids.has(id))) break
+      for (const { id, record } of items) {
+        ids.add(id)
+        bytes += record.bytes
+      }
+      if (batch.length > 0 && bytes > MERGED_BYTES_MAX) break
+      batch.push(call)
+    }
+    return batch
+  }
+
+  /** Enqueues the items of the calls. Returns false if other producers may have taken the room. */
+  async #send(calls: readonly Call[]): Promise<boolean> {
+    const lease = await this.#markerLease.get(calls.length)
+    const batch = calls.filter(({ state }) => state === 'waiting')
+    if (batch.length === 0) return true
+    const [client, keys, room] = [this.#client, this.#keys, this.#room]
+    const inserts = batch.flatMap((call) => call.inserts)
+    const commit = (inDoubt: boolean) =>
+      client
+        .txn()
+        .if(...room.guard(inserts.length))
+        .then(...inserts.map((insert, place) => createInsertOp(keys, insert, place, lease)))
+        .then(...room.createWriteOps(lease))
+        .else(...(inDoubt ? inserts : []).map((insert) => createLookupOp(keys, insert)))
+        // This put fails if the markers have been deleted with their lease.
+        .else(
+          ...(inDoubt ? [op.put(keys.receipt(inserts[0]!.item.id, 'lease'), '', { lease })] : []),
+        )
+        .else(...room.createCountOps(lease))
+        .commit()
+    const sequence = this.#lastSequence
+    const { result, inDoubt } = await this.#commitUntilSettled(batch, commit)
+    this.#update(result, inserts.length, sequence)
+    const inserted = inserts.map(
+      ({ nonce }, i) => (result.succeeded || inDoubt) && isInserted(result.responses[i], nonce),
+    )
+    const isApplied = result.succeeded || inserted.includes(true)
+    let index = 0
+    for (const call of batch) {
+      const results = call.inserts.map(({ item }) => ({
+        id: item.id,
+        duplicate: !inserted[index++],
+      }))
+      if (isApplied) call.resolve(results)
+      else if (call.state === 'sent') call.state = 'waiting'
+    }
+    return isApplied
+  }
+
+  /** Retries a request whose outcome is unknown, as long as one of its calls waits. */
+  async #commitUntilSettled(
+    batch: readonly Call[],
+    commit: (inDoubt: boolean) => Promise<TxnResult>,
+  ): Promise<{ readonly result: TxnResult; readonly inDoubt: boolean }> {
+    const client = this.#client
+    for (const call of batch) call.state = 'sent'
+    for (let inDoubt = false; ; ) {
+      try {
+        return { result: await commit(inDoubt), inDoubt }
+      } catch (error) {
+        inDoubt ||= isOutcomeUnknown(error)
+        const sent = batch.filter(({ state }) => state === 'sent')
+        if (!inDoubt) for (const call of sent) call.state = 'waiting'
+        if (!inDoubt || !isTransient(error) || client.closed || sent.length === 0) throw error
+      }
+      await pause(client, RETRY_MS * client.random.next())
+    }
+  }
+
+  async #count(): Promise<void> {
+    const ops = this.#room.createCountOps(await this.#markerLease.get(1))
+    const sequence = this.#lastSequence
+    const txn = this.#client.txn().then(...ops)
+    this.#update(await txn.commit(), 0, sequence)
+  }
+
+  #update(result: TxnResult, addedCount: number, sequence: number): void {
+    noteResponse(this.#client)
+    this.#countedSequence = this.#room.update(result, addedCount) ? sequence : 0
+  }
+
+  /** Waits until an item leaves the queue, or the calls change. */
+  async #waitForDeletion(): Promise<void> {
+    this.isFull = true
+    this.#countedSequence = 0
+    this.#watchController = new AbortController()
+    const { signal } = this.#watchController
+    const options = { startRevision: this.#room.revision + 1, filters: ['noPut'] as const, signal }
+    try {
+      for await (const _deletion of this.#client.watch(this.#keys.items, options)) break
+    } catch (error) {
+      if (!signal.aborted && !hasCode(error, 'compacted')) throw error
+    } finally {
+      this.#watchController = undefined
+    }
+  }
+}

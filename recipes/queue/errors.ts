@@ -1,0 +1,49 @@
+/** The errors of queues. */
+
+import { ConclaveError } from '../../client/index.js'
+import { checkOptionNames, readProperty } from '../../client/internal.js'
+
+/** The queue has `lengthMax` items. Nothing was enqueued. */
+export class QueueFullError extends ConclaveError {
+  override readonly name = 'QueueFullError'
+  declare readonly code: 'queue-full'
+
+  constructor(name: string, lengthMax: number) {
+    super(
+      'queue-full',
+      `The queue '${name}' is full: it has ${lengthMax} items. Try again later, or set whenFull: 'wait'.`,
+    )
+  }
+}
+
+/**
+ * A failure that another attempt cannot resolve. If a handler throws it, the item becomes a dead
+ * letter at once.
+ *
+ * @example
+ * new Queue<string>(client, 'mails').consume(({ value }) => {
+ *   if (!value.includes('@')) throw new UnrecoverableError(`Not an address: ${value}`)
+ * })
+ */
+export class UnrecoverableError extends ConclaveError {
+  override readonly name: string = 'UnrecoverableError'
+  declare readonly code: 'unrecoverable'
+
+  constructor(
+    message = 'The item cannot be processed.',
+    options: { readonly cause?: unknown } = {},
+  ) {
+    checkOptionNames(options, { cause: true })
+    super('unrecoverable', message, { cause: options.cause })
+  }
+}
+
+/** Whether this is an {@link UnrecoverableError}, possibly from another copy of the package. */
+export function isUnrecoverable(thrown: unknown): boolean {
+  return readProperty(thrown, 'code') === 'unrecoverable'
+}
+
+/** Creates the error for a call on a closed queue. */
+export function createClosedError(name: string): ConclaveError {
+  return new ConclaveError('closed', `The queue '${name}' is closed. Create a new one.`)
+}

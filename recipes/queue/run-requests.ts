@@ -1,0 +1,41 @@
+/** The time limit for calls on a queue that wait only for the cluster. */
+
+import type { Keyspace } from '../../client/index.js'
+import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
+import { type OperationInfo, runOperation } from '../operation.js'
+
+/** When each client last got a response to such a call, on its monotonic clock. */
+const respondedAtMs = new WeakMap<Keyspace, number>()
+
+/** Records that the cluster has responded to a request, which extends the default time limit. */
+export function noteResponse(client: Keyspace): void {
+  respondedAtMs.set(client, client.clock.now())
+}
+
+/**
+ * Runs an operation. Without `timeoutMs`, it times out when the cluster has not responded for the
+ * client's `timeoutMs`. A call with many requests, or behind many other calls, may thus take longer.
+ */
+export function runRequests<T>(
+  client: Keyspace,
+  info: OperationInfo,
+  options: WaitOptions,
+  run: (waiting: WaitContext) => Promise<T>,
+): Promise<T> {
+  const { clock, timeoutMs: limitMs = Number.POSITIVE_INFINITY } = client
+  if (options.timeoutMs !== undefined || limitMs === Number.POSITIVE_INFINITY)
+    return runOperation(client, info, options, run)
+  return runOperation(client, info, options, async (waiting) => {
+    const check = () => {
+      const leftMs = (respondedAtMs.get(client) ?? Number.NEGATIVE_INFINITY) + limitMs - clock.now()
+      if (leftMs > 0) timer = clock.after(leftMs, check)
+      else waiting.timeOut(limitMs)
+    }
+    let timer = clock.after(limitMs, check)
+    try {
+      return await run(waiting)
+    } finally {
+      timer.cancel()
+    }
+  })
+}

@@ -1,0 +1,25 @@
+/** A sorted list behaves like a sorted array, across many chunks. */
+
+import { expect, test } from '@jest/globals'
+import { SeededRandom } from '../../test/model/random.js'
+import { SortedList } from './sorted-list.js'
+
+test.each([1, 2, 3])('stays sorted while it grows and shrinks (seed %i)', (seed) => {
+  const random = new SeededRandom(seed)
+  const list = new SortedList<number>((a, b) => a - b)
+  const model = new Set<number>()
+  for (const addChance of [0.9, 0.5, 0.1, 0, 1]) {
+    for (let step = 0; step < 20_000; step++) {
+      const value = random.between(0, 3_000)
+      if (!random.chance(addChance)) {
+        list.delete(value)
+        model.delete(value)
+      } else if (!model.has(value)) {
+        list.add(value)
+        model.add(value)
+      }
+    }
+    const sorted = [...model].sort((a, b) => a - b)
+    expect([[...list], list.toArray(), list.first]).toEqual([sorted, sorted, sorted[0]])
+  }
+})
