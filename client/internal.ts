@@ -8,6 +8,7 @@ export { checkOptions as checkOptionNames, checkSignal } from './kv/request-chec
 export { encodeValue, schemaCheck } from './kv/value-codec.js'
 export { goDurationMs } from './options/go-duration.js'
 export type { Known } from './options/known-names.js'
+export { Fifo } from './pipeline/fifo.js'
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'

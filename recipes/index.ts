@@ -15,6 +15,7 @@ export { Cron, type CronOptions, type StopOptions } from './cron/cron.js'
 export { GoJob, type GoJobTask, newGoJob } from './cron/gojob.js'
 export { RunCoordinator, type RunCoordinatorOptions } from './cron/run-coordinator.js'
 export {
+  type CronDialect,
   type DstRule,
   parseSchedule,
   type Schedule,
@@ -29,7 +30,7 @@ export type {
   OverlapPolicy,
   RetryPolicy,
 } from './cron/store/job.js'
-export type { JobInfo, RunningRun } from './cron/store/job-store.js'
+export type { JobInfo, RunningRun } from './cron/store/job-info.js'
 export type { TriggerOptions } from './cron/store/manual.js'
 export type { PauseOptions } from './cron/store/pauses.js'
 export type {

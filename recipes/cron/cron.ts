@@ -2,10 +2,10 @@
  * Distributed cron: jobs are stored in the cluster, and the nodes in a group share the work of
  * running them.
  *
- * Every node registers itself with a lease, and watches the records of its group (worker.ts). All
+ * Every node registers itself with a lease, and watches the records of its group (worker/worker.ts). All
  * nodes compute the same assignment of jobs to nodes. When a tick, a scheduled time of a job, is
  * due, the responsible node claims it in one transaction, which also stores it as the last handled
- * tick, so no tick is claimed twice (claim.ts). If a due tick has not been claimed after
+ * tick, so no tick is claimed twice (worker/claim.ts). If a due tick has not been claimed after
  * `standInMs`, another node takes over.
  */
 
@@ -20,16 +20,21 @@ import { checkSegment } from '../checks/names.js'
 import { checkInteger, checkNotNegative } from '../checks/numbers.js'
 import { checkClient, checkFunction, checkObject, checkString } from '../checks/values.js'
 import { hasCode } from '../errors.js'
+import { FailureReporter } from '../failure-reporter.js'
+import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
+import { runOperation } from '../operation.js'
+import { onAbort } from '../retry/abort.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
   REQUEST_NAMES,
 } from '../session/options.js'
-import { checkJobName, checkTags } from './store/check-job.js'
+import { checkJobName, checkTags, toPlainJob } from './store/check-job.js'
 import { readHistory } from './store/history.js'
 import type { CronJob, NodeTags } from './store/job.js'
-import { type JobInfo, JobStore } from './store/job-store.js'
+import type { JobInfo } from './store/job-info.js'
+import { JobStore } from './store/job-store.js'
 import { CronKeys } from './store/keys.js'
 import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js'
 import {
@@ -43,6 +48,7 @@ import { checkNoteIsNotJobName, type PauseOptions, writePause } from './store/pa
 import type { RunRecord } from './store/records.js'
 import { CronReporter } from './worker/cron-reporter.js'
 import type { CronEvents } from './worker/events.js'
+import { OwnJobs } from './worker/own-jobs.js'
 import type { JobHandler } from './worker/run-context.js'
 import { Worker } from './worker/worker.js'
 
@@ -61,6 +67,11 @@ export interface CronOptions {
   readonly standInMs?: number
   /** Key prefix for all groups. Default: `cron`. */
   readonly prefix?: string
+  /**
+   * Upper bound on the runs that are active on this node at the same time. Further runs wait for
+   * this or another node, and are not missed. Default: no limit.
+   */
+  readonly concurrency?: number
 }
 
 /** Options for {@link Cron.close}. */
@@ -114,10 +125,9 @@ export class Cron implements AsyncDisposable {
   readonly #keys: CronKeys
   readonly #jobStore: JobStore
   readonly #handlers = new Map<string, JobHandler>()
-  readonly #events = new TypedEvents<CronEvents>(EVENTS)
+  readonly #events: TypedEvents<CronEvents>
   readonly #reporter: CronReporter
-  /** Names of the jobs that this node has put. */
-  readonly #ownJobs = new Set<string>()
+  readonly #ownJobs = new OwnJobs()
   #worker: Worker | undefined
   #stopping: Promise<void> | undefined
 
@@ -140,11 +150,14 @@ export class Cron implements AsyncDisposable {
     if (tags !== undefined) checkTags(tags)
     checkSessionOptions({}, ttlSeconds)
     checkNotNegative(standInMs, 'standInMs')
+    if (options.concurrency !== undefined) checkInteger(options.concurrency, 'concurrency', 1)
     this.client = client
     this.group = group
     this.node = node ?? generateOwner(client)
     this.#options = options
     this.#jobStore = new JobStore(client, this.#keys)
+    const listeners = new FailureReporter(client, `A listener of the cron group '${group}'`)
+    this.#events = new TypedEvents(EVENTS, (error) => listeners.reportSingleFailure(error))
     this.#reporter = new CronReporter(client, group, this.#events)
   }
 
@@ -162,8 +175,13 @@ export class Cron implements AsyncDisposable {
     if (this.#handlers.size >= HANDLERS_MAX)
       throw invalidArgument(`A node supports at most ${HANDLERS_MAX} handlers.`)
     this.#handlers.set(name, handler)
-    this.#worker?.publishHandlers().catch((error) => this.#reporter.reportError(error))
+    this.#worker?.publishRegistration()
     return this
+  }
+
+  /** @internal Removes a handler, so that other nodes run its jobs. */
+  removeHandler(name: string): void {
+    if (this.#handlers.delete(name)) this.#worker?.publishRegistration()
   }
 
   /** Whether this node has a handler with this name. */
@@ -202,7 +220,7 @@ export class Cron implements AsyncDisposable {
   async remove(name: string, options: RequestOptions = {}): Promise<boolean> {
     checkOptionNames(options, REQUEST_NAMES)
     const wasThere = await this.#jobStore.remove(name, options)
-    this.#ownJobs.delete(name)
+    this.#ownJobs.forget(name)
     return wasThere
   }
 
@@ -226,7 +244,7 @@ export class Cron implements AsyncDisposable {
 
   /**
    * Resumes the given job or, without `job`, the whole group. Ticks that were due during the pause
-   * do not run; use {@link backfill} to run them.
+   * do not run; use {@link backfill} to run them. If it is not paused, nothing changes.
    *
    * @throws {ConclaveError} `invalid-argument`; `not-found`: there is no such job; `unavailable`,
    *   ….
@@ -252,8 +270,7 @@ export class Cron implements AsyncDisposable {
   async trigger(name: string, options: TriggerOptions = {}): Promise<string> {
     checkJobName(name)
     checkOptionNames(options, TRIGGER_NAMES)
-    const index = await this.#jobStore.read(options)
-    return triggerRun(this.client, this.#keys, index, name, options)
+    return triggerRun(this.client, this.#keys, name, options)
   }
 
   /**
@@ -272,8 +289,7 @@ export class Cron implements AsyncDisposable {
   ): Promise<number> {
     checkJobName(name)
     checkOptionNames(options, TRIGGER_NAMES)
-    const index = await this.#jobStore.read(options)
-    return backfillRuns(this.client, this.#keys, index, name, { fromMs, toMs }, options)
+    return backfillRuns(this.client, this.#keys, name, { fromMs, toMs }, options)
   }
 
   /** Returns all jobs in the group with their state, sorted by name. */
@@ -307,20 +323,29 @@ export class Cron implements AsyncDisposable {
 
   /**
    * Starts running jobs on this node. Resolves when the node is registered and has loaded the
-   * group's records, however long the cluster takes to respond. Recovers from lost sessions and
-   * connections. Idempotent.
+   * group's records. Recovers from lost sessions and connections. Idempotent.
    *
-   * @throws {ConclaveError} `closed`; `permission-denied`, ….
+   * Waits for a cluster that is down, unless `options` sets a limit. The node keeps trying after
+   * that limit, until it is closed.
+   *
+   * @throws {ConclaveError} `closed`; `permission-denied`; `deadline-exceeded`, `cancelled`, ….
    */
-  async start(): Promise<void> {
+  async start(options: WaitOptions = {}): Promise<void> {
+    checkOptionNames(options, WAIT_NAMES)
     if (this.#stopping !== undefined)
       throw new ConclaveError('closed', 'The Cron is closed. Create a new one.')
     const { tags = {}, ttlSeconds = DEFAULT_TTL_SECONDS, standInMs = STAND_IN_MS } = this.#options
-    this.#worker ??= new Worker(this.client, this.#keys, {
-      ...{ node: this.node, tags, ttlSeconds, standInMs },
-      ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
+    const { concurrency = Number.POSITIVE_INFINITY } = this.#options
+    const label = `the start of the cron group '${this.group}'`
+    await runOperation(this.client, { label }, options, ({ signal }) => {
+      signal.throwIfAborted()
+      this.#worker ??= new Worker(this.client, this.#keys, {
+        ...{ node: this.node, tags, ttlSeconds, standInMs, concurrency },
+        ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
+      })
+      const aborted = new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)))
+      return Promise.race([this.#worker.ready(), aborted])
     })
-    await this.#worker.ready()
   }
 
   /**
@@ -349,7 +374,7 @@ export class Cron implements AsyncDisposable {
     return this.close()
   }
 
-  /** Adds a listener. */
+  /** Adds a listener. If it throws or rejects, the client logs a warning. */
   on<K extends keyof CronEvents>(name: K, listener: Listener<CronEvents[K]>): this {
     this.#events.on(name, listener)
     return this
@@ -361,9 +386,11 @@ export class Cron implements AsyncDisposable {
     return this
   }
 
-  async #put(job: CronJob, onlyNew: boolean, options: RequestOptions): Promise<boolean> {
-    const isWritten = await this.#jobStore.put(job, onlyNew, options)
-    this.#ownJobs.add(job.name)
+  async #put(given: CronJob, onlyNew: boolean, options: RequestOptions): Promise<boolean> {
+    const { job, warnings } = toPlainJob(given)
+    const { isWritten, revision } = await this.#jobStore.put(job, onlyNew, options)
+    this.#ownJobs.add(job.name, revision)
+    for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
     return isWritten
   }
 
@@ -388,6 +415,11 @@ export class Cron implements AsyncDisposable {
       await checkNoteIsNotJobName(this.client, this.#keys, method, options.note ?? '', options)
     try {
       await writePause(this.client, this.#keys, isPaused, options)
+      if (options.job === undefined && typeof note === 'string')
+        this.#reporter.warnOnce(
+          `A string is the note, not the name of a job, so the call ${method}d the whole group. Call ${method}({ job }) for one job, or ${method}({ note }) for the group.`,
+          `${method}('${note}')`,
+        )
       return true
     } catch (error) {
       if (hasCode(error, 'not-found')) return false

@@ -1,8 +1,10 @@
 /** A port of gojob's test program, and tests with node failures. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
 import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
 import { type GoJob, type GoJobTask, newGoJob, type RunContext } from '../index.js'
+import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
 
@@ -169,4 +171,46 @@ test('invalid arguments are rejected immediately', () => {
   expect(() => jobs.addJob('soon', new TestJob())).toThrow(/soon/)
   void jobs.addJob('', new TestJob())
   expect(() => jobs.addJob('', new TestJob())).toThrow(/already/)
+})
+
+test.each(ODD_THROWN_VALUES)('a stop() that throws %s is logged', async (_name, create) => {
+  const lines: string[] = []
+  const worker = sim.worker('node1', { ...silentLog, warn: (line) => lines.push(line) })
+  const jobs = newGoJob(worker.client, 'test', 'node1')
+  const stops: (() => unknown)[] = [
+    () => {
+      throw create()
+    },
+    () => Promise.reject(create()),
+  ]
+  const good = new TestJob()
+  for (const [i, stop] of stops.entries())
+    void jobs.addJob('* * * * * ?', {
+      getName: () => `bad-${i}`,
+      run: () => new Promise(() => {}),
+      stop,
+    })
+  void jobs.addJob('* * * * * ?', good)
+  await sim.settle(jobs.startAll())
+  await sim.run(1_500)
+  await sim.settle(jobs.deleteByName('bad-0'))
+  await sim.settle(jobs.stopAll())
+  expect(good.stops).toBe(1)
+  expect(lines[0]).toMatch(/stop\(\) of a job/)
+  expect((await sim.keys()).filter((key) => /members|runs/.test(key))).toEqual([])
+})
+
+test('a node that has deleted a job leaves its ticks to the node that adds it again', async () => {
+  const job = new TestJob()
+  const nodes = ['node1', 'node2'].map((name) => newGoJob(sim.worker(name).client, 'test', name))
+  for (const [one, other] of [nodes, nodes.toReversed()]) {
+    await sim.settle(one!.startAll())
+    await sim.settle(other!.startAll())
+    if (!one!.isExist('testjob')) await sim.settle(one!.addJob('* * * * * ?', job))
+    await sim.settle(one!.deleteByName('testjob'))
+    await sim.settle(other!.addJob('* * * * * ?', job))
+    const before = job.runs.length
+    await sim.run(5_000)
+    expect(job.runs.length - before).toBe(5)
+  }
 })

@@ -7,9 +7,9 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { invalidArgument } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import { checkFunction, checkString } from '../checks/values.js'
+import { FailureReporter } from '../failure-reporter.js'
 import { Cron, type CronOptions } from './cron.js'
 import { parseSchedule } from './schedule/schedule.js'
 import { checkJobName } from './store/check-job.js'
@@ -20,7 +20,10 @@ export interface GoJobTask {
   getName(): string
   /** Runs the job. If it throws, the run has failed. */
   run(context: RunContext): unknown
-  /** Called when a run must end early, and when the job is stopped or deleted on this node. */
+  /**
+   * Called when a run must end early, and when the job is stopped or deleted on this node. If it
+   * throws or rejects, the client logs a warning.
+   */
   stop(): void
 }
 
@@ -33,6 +36,7 @@ export class GoJob implements AsyncDisposable {
   readonly #group: string
   readonly #options: CronOptions
   readonly #tasks = new Map<string, { readonly spec: string; readonly task: GoJobTask }>()
+  readonly #stopFailures: FailureReporter
   #cron: Cron | undefined
   /** Set while the node is started or starting. */
   #starting: Promise<void> | undefined
@@ -44,6 +48,7 @@ export class GoJob implements AsyncDisposable {
     this.#options = options
     // Throws immediately if the group or an option is invalid.
     this.#newCron()
+    this.#stopFailures = new FailureReporter(client, `stop() of a job in the group '${group}'`)
   }
 
   /**
@@ -61,7 +66,7 @@ export class GoJob implements AsyncDisposable {
     const name = task.getName()
     checkJobName(name, 'task.getName()')
     const schedule = spec.trim() === '' ? EVERY_MINUTE : spec
-    parseSchedule(schedule, { name })
+    parseSchedule(schedule, { name, dialect: 'unix' })
     if (this.#tasks.has(name))
       throw new ConclaveError('already-exists', `This node already has a job '${name}'.`)
     this.#tasks.set(name, { spec: schedule, task })
@@ -81,7 +86,7 @@ export class GoJob implements AsyncDisposable {
     this.#cron = undefined
     this.#starting = undefined
     const stopping = cron.close()
-    for (const { task } of this.#tasks.values()) task.stop()
+    for (const { task } of this.#tasks.values()) void this.#stopTask(task)
     await stopping
   }
 
@@ -99,8 +104,9 @@ export class GoJob implements AsyncDisposable {
     checkJobName(name)
     const known = this.#tasks.get(name)
     this.#tasks.delete(name)
+    this.#cron?.removeHandler(name)
     await (this.#cron ?? this.#newCron()).remove(name)
-    known?.task.stop()
+    if (known !== undefined) void this.#stopTask(known.task)
   }
 
   /** Whether this node has added a job with this name and not deleted it. */
@@ -133,22 +139,30 @@ export class GoJob implements AsyncDisposable {
     try {
       await this.#put(cron, name)
     } catch (error) {
-      if (this.#tasks.get(name) === added) this.#tasks.delete(name)
+      if (this.#tasks.get(name) === added) {
+        this.#tasks.delete(name)
+        cron.removeHandler(name)
+      }
       throw error
     }
   }
 
   async #put(cron: Cron, name: string): Promise<void> {
-    const { spec } = this.#tasks.get(name)!
-    if (!cron.handles(name)) cron.handle(name, (context) => this.#run(name, context))
-    await cron.put({ name, schedule: spec })
+    const { spec, task } = this.#tasks.get(name)!
+    if (!cron.handles(name)) cron.handle(name, (context) => this.#run(task, context))
+    await cron.put({ name, schedule: spec, dialect: 'unix' })
   }
 
-  async #run(name: string, context: RunContext): Promise<void> {
-    // The job may have been deleted and added again.
-    const task = this.#tasks.get(name)?.task
-    if (task === undefined) throw invalidArgument(`The job '${name}' was deleted on this node.`)
-    const onAbort = () => task.stop()
+  async #stopTask(task: GoJobTask): Promise<void> {
+    try {
+      await task.stop()
+    } catch (error) {
+      this.#stopFailures.reportSingleFailure(error)
+    }
+  }
+
+  async #run(task: GoJobTask, context: RunContext): Promise<void> {
+    const onAbort = () => void this.#stopTask(task)
     context.signal.addEventListener('abort', onAbort, { once: true })
     try {
       await task.run(context)

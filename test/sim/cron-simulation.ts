@@ -1,5 +1,6 @@
 /** Fixture for cron tests: cron nodes on a simulated cluster, and a record of all handler calls. */
 
+import type { Log } from '../../client/index.js'
 import type { CronEvents } from '../../recipes/cron/worker/events.js'
 import { Cron, type CronJob, type CronOptions, type RunContext } from '../../recipes/index.js'
 import { RecipeSimulation, type Worker } from './recipe-simulation.js'
@@ -43,6 +44,15 @@ const EVENT_NAMES: readonly (keyof CronEvents)[] = [
 /** A simulated cluster with cron nodes. */
 export class CronSimulation extends RecipeSimulation {
   readonly calls: HandlerCall[] = []
+  /** Warnings of the clients that {@link createUnheardCron} has created. */
+  readonly logged: string[] = []
+
+  /** Creates a `Cron` without listeners, whose client logs to {@link logged}. */
+  createUnheardCron(name: string, options: CronOptions = {}): Cron {
+    const warn = (message: string) => this.logged.push(message)
+    const log: Log = { debug() {}, info() {}, warn, error: warn, child: () => log }
+    return new Cron(this.worker(name, log).client, 'g', { node: name, ttlSeconds: 5, ...options })
+  }
 
   /**
    * Creates a cron node.
@@ -114,6 +124,11 @@ export class CronSimulation extends RecipeSimulation {
     return this.calls
       .filter((call) => call.job === job)
       .map(({ scheduledMs }) => scheduledMs / 1_000)
+  }
+
+  /** Returns the events with this name that a node has emitted. */
+  eventsOf<K extends keyof CronEvents>({ reported }: CronNode, kind: K): CronEvents[K][] {
+    return reported.filter(({ name }) => name === kind).map(({ event }) => event as CronEvents[K])
   }
 
   /** Current wall-clock time in milliseconds since 1970. */

@@ -25,12 +25,7 @@ export type PatternFields = Readonly<Record<FieldName, Field>>
 /** Local times that match an expression, in local seconds (see civil-time.ts). */
 export class CivilPattern {
   readonly #time: TimeOfDay
-  readonly #months: ReadonlySet<number>
-  /** Undefined if every year matches. */
-  readonly #years: ReadonlySet<number> | undefined
-  /** Rules for the two day fields. */
-  readonly #daysOfMonth: readonly DayRule[]
-  readonly #daysOfWeek: readonly DayRule[]
+  readonly #fields: PatternFields
   readonly #matchesEitherDayField: boolean
   /** The last month examined, as `year * 12 + month`, and its matching days. */
   #cachedMonth = -1
@@ -43,10 +38,7 @@ export class CivilPattern {
   constructor(fields: PatternFields, dayMatch: 'or' | 'and') {
     const [ofMonth, ofWeek] = [fields['day of month'], fields['day of week']]
     this.#time = new TimeOfDay(fields.hour.values, fields.minute.values, fields.second.values)
-    this.#months = new Set(fields.month.values)
-    this.#years = fields.year.values.length === 0 ? undefined : new Set(fields.year.values)
-    this.#daysOfMonth = [...ofMonth.values.map(dayOfMonth), ...ofMonth.rules]
-    this.#daysOfWeek = [...ofWeek.values.map(everyWeekday), ...ofWeek.rules]
+    this.#fields = fields
     this.#matchesEitherDayField = dayMatch === 'or' && !ofMonth.isWild && !ofWeek.isWild
   }
 
@@ -115,14 +107,17 @@ export class CivilPattern {
 
   #findMatchingDays(year: number, month: number): number {
     if (year < YEAR_MIN || year > YEAR_MAX) return 0
-    if (!this.#months.has(month) || this.#years?.has(year) === false) return 0
+    const fields = this.#fields
+    if (!fields.month.values.includes(month)) return 0
+    if (fields.year.values.length > 0 && !fields.year.values.includes(year)) return 0
     const shape = {
       length: daysInMonth(year, month),
       firstWeekday: weekdayOfDays(daysFromCivil(year, month, 1)),
     }
-    const daysBy = (rules: readonly DayRule[]) =>
-      rules.reduce((days, rule) => days | rule(shape), 0)
-    const [ofMonth, ofWeek] = [daysBy(this.#daysOfMonth), daysBy(this.#daysOfWeek)]
+    const daysBy = ({ values, rules }: Field, toRule: (value: number) => DayRule) =>
+      [...values.map(toRule), ...rules].reduce((days, rule) => days | rule(shape), 0)
+    const ofMonth = daysBy(fields['day of month'], dayOfMonth)
+    const ofWeek = daysBy(fields['day of week'], everyWeekday)
     return (this.#matchesEitherDayField ? ofMonth | ofWeek : ofMonth & ofWeek) & everyDay(shape)
   }
 }

@@ -51,10 +51,31 @@ export interface FieldText {
   readonly name: string | undefined
 }
 
+/** Parsed fields, which the schedules of many jobs share. */
+const sharedFields = new Map<string, Field>()
+const SHARED_FIELDS_MAX = 10_000
+
+/** Whether an expression or a field contains `H`, so that its values depend on a name. */
+export function dependsOnName(text: string): boolean {
+  return /(^|[\s,+])h/i.test(text)
+}
+
 /**
  * @throws {ConclaveError} `invalid-argument`, with the field, the column and the accepted syntax.
  */
 export function parseField(field: FieldText): Field {
+  const hashed = dependsOnName(field.text) ? parseParts(field) : undefined
+  const key = `${field.spec.name} ${field.text} ${hashed?.values ?? ''}`
+  let shared = sharedFields.get(key)
+  if (shared === undefined) {
+    shared = hashed ?? parseParts(field)
+    if (sharedFields.size >= SHARED_FIELDS_MAX) sharedFields.clear()
+    sharedFields.set(key, shared)
+  }
+  return shared
+}
+
+function parseParts(field: FieldText): Field {
   const values = new Set<number>()
   const rules: DayRule[] = []
   let column = field.column

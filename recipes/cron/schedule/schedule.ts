@@ -16,15 +16,27 @@ import { checkNotEmpty } from '../../checks/names.js'
 import { checkInteger } from '../../checks/numbers.js'
 import { DAY_SECONDS, daysFromCivil, YEAR_MAX } from './civil-time.js'
 import { CronSchedule, type DstRule } from './cron-schedule.js'
+import {
+  type CronDialect,
+  checkDialect,
+  describeDialectRisk,
+  isAwsExpression,
+  translateExpression,
+} from './dialects.js'
 import { NEVER, type Occurrences, parseAt, parseEvery } from './every.js'
 import { parseExpression } from './expression.js'
 import { getTimeZone } from './time-zone.js'
+import { checkZoneName, describeZoneRisk } from './zone-names.js'
 
 export type { DstRule } from './cron-schedule.js'
+export type { CronDialect } from './dialects.js'
 
 /** Options for {@link parseSchedule}. */
 export interface ScheduleOptions {
-  /** IANA time zone in which the fields apply. Default: `UTC`, whatever the process uses. */
+  /**
+   * IANA time zone in which the fields apply. Default: the zone that a prefix `CRON_TZ=` or `TZ=`
+   * names, or else `UTC`, whatever the process uses.
+   */
   readonly timeZone?: string
   /**
    * What happens to fixed times of day when the clocks change. Default: `debian`.
@@ -44,6 +56,11 @@ export interface ScheduleOptions {
    * begins with `*` or `?`). Default: `or`, as in cron.
    */
   readonly dayMatch?: 'or' | 'and'
+  /**
+   * The scheduler for which the expression was written. Default: `unix`, with a warning if the
+   * expression shows signs of another dialect.
+   */
+  readonly dialect?: CronDialect
 }
 
 const OPTION_NAMES: Known<keyof ScheduleOptions> = {
@@ -51,12 +68,15 @@ const OPTION_NAMES: Known<keyof ScheduleOptions> = {
   dst: true,
   name: true,
   dayMatch: true,
+  dialect: true,
 }
 
 /** The instants of a schedule, in milliseconds since 1970-01-01T00:00Z. */
 export interface Schedule {
   /** The expression with single spaces. */
   readonly text: string
+  /** Reasons why the schedule may not mean what its author intended, each with the remedy. */
+  readonly warnings: readonly string[]
   /** Returns the first instant after `afterMs`; undefined if there is none up to 2199. */
   next(afterMs: number): number | undefined
   /** Returns the last instant before `beforeMs`; undefined if there is none since 1970. */
@@ -66,6 +86,20 @@ export interface Schedule {
   /** Returns up to `count` of the next instants; `count` is at most 10,000. */
   upcoming(afterMs: number, count: number): number[]
 }
+
+/** A schedule in the form that every released version reads. */
+export interface PlainSchedule {
+  /** In the dialect `unix`, without a prefix. Unchanged if it already had this form. */
+  readonly text: string
+  /** Undefined if neither the options nor a prefix name a zone. */
+  readonly timeZone: string | undefined
+  /** Whether the instants depend on the zone, unlike those of `@every`. */
+  readonly isLocal: boolean
+  readonly warnings: readonly string[]
+}
+
+const ZONE_PREFIX = /^(?:CRON_)?TZ=(["']?)(\S*)\1 /i
+const NO_WARNINGS: readonly string[] = Object.freeze([])
 
 const TEXT_LENGTH_MAX = 1_000
 const COUNT_MAX = 10_000
@@ -84,15 +118,40 @@ const NICKNAMES: Readonly<Record<string, string>> = {
 const NICKNAMES_ALLOWED = [...Object.keys(NICKNAMES), '@every', '@at', '@manually', '@never']
 
 /**
- * Parses a schedule: five, six or seven fields, or a nickname such as `@daily`.
+ * Parses a schedule: five, six or seven fields, or a nickname such as `@daily`. A prefix such
+ * as `CRON_TZ=Europe/Berlin` sets the time zone.
  *
- * @throws {ConclaveError} `invalid-argument`: a field is invalid, or no day ever matches. The
- *   message names the field, the column and the accepted syntax.
+ * @throws {ConclaveError} `invalid-argument`: a field is invalid, no day ever matches, or the time
+ *   zone is not an IANA name. The message names the field, the column and the accepted syntax.
  * @example
  * const schedule = parseSchedule('30 2 * * mon-fri', { timeZone: 'Europe/Berlin' })
  * const nextAtMs = schedule.next(client.clock.wall())
  */
 export function parseSchedule(text: string, options: ScheduleOptions = {}): Schedule {
+  const { text: plain, timeZone = 'UTC', isLocal, warnings } = toPlainSchedule(text, options)
+  if (isLocal) checkZoneName(timeZone)
+  const occurrences = parseOccurrences(plain, { ...options, timeZone })
+  return new ParsedSchedule(toSingleSpaces(text), occurrences, warnings)
+}
+
+/**
+ * Parses the text of a {@link PlainSchedule}. Accepts every zone that `Intl` knows, because stored
+ * jobs may have an abbreviation.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function parsePlainSchedule(text: string, options: ScheduleOptions): Schedule {
+  checkOptions(options)
+  return new ParsedSchedule(text, parseOccurrences(text, options), NO_WARNINGS)
+}
+
+/**
+ * Translates the dialect of a schedule, and takes the zone out of its prefix. Checks neither the
+ * fields nor the zone.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function toPlainSchedule(text: string, options: ScheduleOptions): PlainSchedule {
   checkOptions(options)
   if (typeof text !== 'string' || text.trim() === '')
     throw invalidArgument(
@@ -102,11 +161,36 @@ export function parseSchedule(text: string, options: ScheduleOptions = {}): Sche
     throw invalidArgument(
       `The schedule must have at most ${TEXT_LENGTH_MAX} characters, not ${text.length}.`,
     )
-  const plain = text.trim().replace(/\s+/g, ' ')
-  return new ParsedSchedule(
-    plain,
-    plain.startsWith('@') ? parseNickname(plain, options) : parseFields(plain, options),
-  )
+  const { dialect } = options
+  const spaced = toSingleSpaces(text)
+  const [prefix = '', , timeZone = options.timeZone] = ZONE_PREFIX.exec(spaced) ?? []
+  if (options.timeZone !== undefined && timeZone !== options.timeZone)
+    throw invalidArgument(
+      `The schedule '${spaced}' names another time zone than timeZone, ${describeValue(options.timeZone)}. Remove one of them.`,
+    )
+  const body = spaced.slice(prefix.length)
+  const isNickname = body.startsWith('@')
+  const isGuess = dialect === undefined && !isNickname
+  if (isGuess && isAwsExpression(body))
+    throw invalidArgument(
+      `The schedule '${body}' is invalid: of 6 fields, the first is the second, and '?' is allowed in day fields only. If it is from Amazon EventBridge, set dialect to 'aws'.`,
+    )
+  const plain = dialect === undefined || isNickname ? body : translateExpression(body, dialect)
+  const isLocal = !/^@(every|at|manually|never)\b/i.test(body)
+  const warnings = [
+    isGuess ? describeDialectRisk(body) : undefined,
+    isLocal && timeZone !== undefined ? describeZoneRisk(timeZone) : undefined,
+  ].filter((warning) => warning !== undefined)
+  return { text: plain === spaced ? text : plain, timeZone, isLocal, warnings }
+}
+
+function toSingleSpaces(text: string): string {
+  return text.trim().replace(/\s+/g, ' ')
+}
+
+function parseOccurrences(text: string, options: ScheduleOptions): Occurrences {
+  const spaced = toSingleSpaces(text)
+  return spaced.startsWith('@') ? parseNickname(spaced, options) : parseFields(spaced, options)
 }
 
 /** @throws {ConclaveError} `invalid-argument`. */
@@ -118,6 +202,7 @@ function checkOptions(options: ScheduleOptions): void {
   if (!['or', 'and'].includes(dayMatch))
     throw invalidArgument(`dayMatch must be 'or' or 'and', not ${describeValue(dayMatch)}.`)
   if (name !== undefined) checkNotEmpty(name, 'name')
+  checkDialect(options.dialect)
 }
 
 function parseNickname(text: string, options: ScheduleOptions): Occurrences {
@@ -151,10 +236,12 @@ function toMs(seconds: number | undefined): number | undefined {
 /** Limits occurrences to the supported years. */
 class ParsedSchedule implements Schedule {
   readonly text: string
+  readonly warnings: readonly string[]
   readonly #occurrences: Occurrences
 
-  constructor(text: string, times: Occurrences) {
+  constructor(text: string, times: Occurrences, warnings: readonly string[]) {
     this.text = text
+    this.warnings = warnings
     this.#occurrences = times
   }
 

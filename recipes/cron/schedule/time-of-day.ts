@@ -12,9 +12,9 @@ export class TimeOfDay {
 
   /** Each set must have at least one value. */
   constructor(hours: readonly number[], minutes: readonly number[], seconds: readonly number[]) {
-    this.#hours = new ValueSet(hours, 23)
-    this.#minutes = new ValueSet(minutes, 59)
-    this.#seconds = new ValueSet(seconds, 59)
+    this.#hours = getValueSet(hours, 23)
+    this.#minutes = getValueSet(minutes, 59)
+    this.#seconds = getValueSet(seconds, 59)
     this.first = toSeconds(this.#hours.first, this.#minutes.first, this.#seconds.first)
     this.last = toSeconds(this.#hours.last, this.#minutes.last, this.#seconds.last)
   }
@@ -52,6 +52,14 @@ export class TimeOfDay {
       ? undefined
       : toSeconds(earlier, this.#minutes.last, this.#seconds.last)
   }
+}
+
+/** The sets of parsed fields, which schedules share. */
+const valueSets = new WeakMap<readonly number[], ValueSet>()
+
+function getValueSet(values: readonly number[], max: number): ValueSet {
+  if (!valueSets.has(values)) valueSets.set(values, new ValueSet(values, max))
+  return valueSets.get(values)!
 }
 
 function toSeconds(hour: number, minute: number, second: number): number {

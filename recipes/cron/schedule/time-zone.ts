@@ -31,22 +31,17 @@ const ZONES_KEPT_MAX = 1_000
 
 /** A time zone by its IANA name. Use {@link getTimeZone}. */
 export class TimeZone {
-  readonly name: string
+  /** The name under which `Intl` knows the zone. */
+  readonly resolvedName: string
   readonly #format: Intl.DateTimeFormat | undefined
   readonly #windows = new Map<number, readonly OffsetPeriod[]>()
 
   /** @throws {RangeError} if there is no such time zone. */
   constructor(name: string) {
-    this.name = name
-    const format = new Intl.DateTimeFormat('en-US', {
-      timeZone: name,
-      calendar: 'gregory',
-      numberingSystem: 'latn',
-      hourCycle: 'h23',
-      ...{ year: 'numeric', month: 'numeric', day: 'numeric' },
-      ...{ hour: 'numeric', minute: 'numeric', second: 'numeric' },
-    })
-    this.#format = format.resolvedOptions().timeZone === 'UTC' ? undefined : format
+    // The first use of `Intl` in a process takes tens of milliseconds.
+    const format = name === 'UTC' ? undefined : createFormat(name)
+    this.resolvedName = format?.resolvedOptions().timeZone ?? name
+    this.#format = this.resolvedName === 'UTC' ? undefined : format
   }
 
   /**
@@ -117,17 +112,30 @@ const zones = new Map<string, TimeZone>()
  * @throws {ConclaveError} `invalid-argument`: there is no such time zone.
  */
 export function getTimeZone(name: string): TimeZone {
-  const cached = zones.get(name)
-  if (cached !== undefined) return cached
-  let created: TimeZone
-  try {
-    created = new TimeZone(name)
-  } catch {
-    throw invalidArgument(
-      `timeZone must be an IANA name, such as 'Europe/Berlin' or 'UTC', not ${describeValue(name)}.`,
-    )
-  }
+  const zone = findTimeZone(name)
+  if (zone !== undefined) return zone
+  throw invalidArgument(`This version of Node does not know the time zone ${describeValue(name)}.`)
+}
+
+/** Same as {@link getTimeZone}, but returns undefined if there is no such time zone. */
+export function findTimeZone(name: string): TimeZone | undefined {
+  if (zones.has(name)) return zones.get(name)
   if (zones.size >= ZONES_KEPT_MAX) zones.clear()
-  zones.set(name, created)
-  return created
+  try {
+    zones.set(name, new TimeZone(name))
+  } catch {
+    return undefined
+  }
+  return zones.get(name)
+}
+
+function createFormat(timeZone: string): Intl.DateTimeFormat {
+  return new Intl.DateTimeFormat('en-US', {
+    timeZone,
+    calendar: 'gregory',
+    numberingSystem: 'latn',
+    hourCycle: 'h23',
+    ...{ year: 'numeric', month: 'numeric', day: 'numeric' },
+    ...{ hour: 'numeric', minute: 'numeric', second: 'numeric' },
+  })
 }

@@ -9,6 +9,9 @@ import {
 import { checkSegment } from '../../checks/names.js'
 import { checkInteger } from '../../checks/numbers.js'
 import { checkBoolean, checkJson, checkObject, checkString } from '../../checks/values.js'
+import { toPlainSchedule } from '../schedule/schedule.js'
+import { findTimeZone } from '../schedule/time-zone.js'
+import { checkZoneName } from '../schedule/zone-names.js'
 import type { CronJob, JobAfter, JobRecord, NodeTags, OverlapPolicy, RetryPolicy } from './job.js'
 import { createTicks } from './ticks.js'
 
@@ -18,10 +21,12 @@ import { createTicks } from './ticks.js'
 const JOB_NAMES: Known<keyof (CronJob & JobRecord)> = {
   name: true,
   schedule: true,
+  dialect: true,
   timeZone: true,
   dst: true,
   runAtMs: true,
   runInMs: true,
+  removeWhenDone: true,
   after: true,
   handler: true,
   data: true,
@@ -70,8 +75,38 @@ const OVERLAP_POLICIES: Readonly<Record<OverlapPolicy, true>> = {
   allow: true,
 }
 
-/** Checks all fields of a job. @throws {ConclaveError} `invalid-argument`. */
-export function checkJob(job: CronJob): void {
+/**
+ * Checks a job, and converts its schedule to the form that every released version reads: without a
+ * dialect or a prefix. Accepts abbreviations of time zones; see {@link checkJobZone}.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly string[] } {
+  checkJob(given)
+  const { dialect: _dialect, ...rest } = given
+  if (given.schedule === undefined) return { job: rest, warnings: [] }
+  const { text, timeZone, warnings } = readSchedule(given.schedule, given)
+  const job = { ...rest, schedule: text, ...(timeZone !== undefined && { timeZone }) }
+  if (timeZone !== undefined && findTimeZone(timeZone) === undefined) checkJobZone(job)
+  // Throws if the expression is invalid.
+  createTicks({ ...job, sinceMs: 0 })
+  return { job, warnings }
+}
+
+/** @throws {ConclaveError} `invalid-argument`: the schedule's time zone is not an IANA name. */
+export function checkJobZone(job: CronJob): void {
+  if (job.schedule === undefined || job.timeZone === undefined) return
+  if (readSchedule(job.schedule, job).isLocal) checkZoneName(job.timeZone)
+}
+
+function readSchedule(schedule: string, { timeZone, dialect }: CronJob) {
+  return toPlainSchedule(schedule, {
+    ...(timeZone !== undefined && { timeZone }),
+    ...(dialect !== undefined && { dialect }),
+  })
+}
+
+function checkJob(job: CronJob): void {
   checkObject(job, 'job', "{ name: 'invoices', schedule: '0 6 * * *' }")
   checkOptionNames(job, JOB_NAMES)
   checkParts(job)
@@ -88,8 +123,9 @@ export function checkJob(job: CronJob): void {
   checkOneOf(job.recover, ['markLost', 'rerun'], 'recover')
   if (job.nodes !== 'all') checkOptionalWhole(job.nodes, 'nodes', 1, NODES_MAX)
   checkAfter(job)
-  // Throws if the expression or the time zone is invalid.
-  createTicks({ ...job, sinceMs: 0 })
+  if (job.removeWhenDone !== undefined) checkBoolean(job.removeWhenDone, 'removeWhenDone')
+  if (job.removeWhenDone === true && (job.runAtMs ?? job.runInMs) === undefined)
+    throw invalidArgument(`removeWhenDone needs runAtMs or runInMs in the job '${job.name}'.`)
 }
 
 function checkParts({ retry, after, tags, data, pauseOnFailure, timeZone, dst }: CronJob): void {

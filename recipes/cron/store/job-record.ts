@@ -1,6 +1,5 @@
 /** Creates the stored record of a job. */
 
-import { checkJob } from './check-job.js'
 import type { CronJob, JobRecord, RetryPolicy } from './job.js'
 import { computeRunAtMs, hasSameDueTicks } from './job-times.js'
 
@@ -11,13 +10,12 @@ export interface StoredJob {
 }
 
 /**
- * Checks a job and creates its record.
+ * Creates the record of a job.
  *
+ * @param job a result of `toPlainJob`.
  * @param stored the current record, if there is one.
- * @throws {ConclaveError} `invalid-argument`.
  */
 export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob): JobRecord {
-  checkJob(job)
   const { runInMs, times: _times, sinceMs: _sinceMs, ...rest } = job as CronJob & Partial<JobRecord>
   const before = stored?.value
   const runAtMs = computeRunAtMs(job, wallMs, before)

@@ -1,61 +1,34 @@
 /** Stores, removes and lists the jobs in a group. Needs no session. */
 
 import {
-  type Compare,
   ConclaveError,
   compare,
   type Keyspace,
-  type KeyValue,
   type Op,
   op,
   type RequestOptions,
 } from '../../../client/index.js'
+import { invalidArgument } from '../../../client/internal.js'
 import { checkInteger } from '../../checks/numbers.js'
-import { isOutcomeUnknown } from '../../errors.js'
-import { pause } from '../../retry/pause.js'
-import { checkChain } from './chain.js'
-import { checkJobName } from './check-job.js'
-import { type CronJob, type JobRecord, jobCodec } from './job.js'
-import { createJobRecord, withRetryNames } from './job-record.js'
+import { checkJobName, checkJobZone } from './check-job.js'
+import { type CronJob, jobCodec } from './job.js'
+import { createJobInfo, type JobInfo } from './job-info.js'
+import { createJobRecord } from './job-record.js'
 import { computeCountedUpToMs } from './job-times.js'
 import type { CronKeys } from './keys.js'
-import { LiveIndex } from './live-index.js'
-import { Placement } from './placement.js'
-import type { LaneState, MarkerRecord, PauseRecord } from './records.js'
+import { readGroup, readJob } from './read-group.js'
+import { retryUnknownOutcome, toRequestOptions } from './requests.js'
+import { Slices } from './slices.js'
 import { listUpcomingTicks } from './ticks.js'
 
-/** An active run. */
-export interface RunningRun extends Omit<MarkerRecord, 'by'> {
-  readonly run: string
-  /** Name of the run's lane if each tick runs on several nodes; otherwise empty. */
-  readonly lane: string
-  readonly scheduledMs: number
-  readonly attempt: number
-  readonly fencingToken: number
+/** Result of {@link JobStore.put}. */
+export interface PutResult {
+  readonly isWritten: boolean
+  /** A revision at which the job existed. */
+  readonly revision: number
 }
 
-/** A job and its state. */
-export interface JobInfo {
-  readonly job: JobRecord
-  /** Set if the job or the whole group is paused. */
-  readonly paused: PauseRecord | undefined
-  /** Next tick, in milliseconds since 1970; undefined if there is none or the job is paused. */
-  readonly nextMs: number | undefined
-  /** Nodes that can run the job; the first is responsible. */
-  readonly nodes: readonly string[]
-  /**
-   * Last handled tick and tick counts, by lane. A job has one lane, whose name is empty, or several
-   * if each tick runs on several nodes.
-   */
-  readonly counters: Readonly<Record<string, Omit<LaneState, 'by'>>>
-  readonly running: readonly RunningRun[]
-  /** Number of waiting runs: buffered, triggered, or about to be retried. */
-  readonly waiting: number
-}
-
-const TRIES_MAX = 10
-const RETRY_MS = 100
-const KEYS_MAX = 100_000
+const CONFLICTS_MAX = 10
 
 /** The stored jobs of one group. */
 export class JobStore {
@@ -67,67 +40,44 @@ export class JobStore {
     this.#keys = keys
   }
 
-  /** Reads all records of the group, except for the history. */
-  async read(options: RequestOptions = {}): Promise<LiveIndex> {
-    const index = new LiveIndex(this.#keys)
-    // Callers may pass an object that has other options too.
-    const { signal, timeoutMs, metadata, requireLeader } = options
-    const request = { signal, timeoutMs, metadata, requireLeader, limit: KEYS_MAX }
-    const { kvs, more } = await this.#client.kv.getAll(this.#keys.live, request)
-    if (more)
-      throw new ConclaveError(
-        'too-many-keys',
-        `The group has more than ${KEYS_MAX} keys. Split its jobs into several groups.`,
-      )
-    for (const kv of kvs) index.put(kv)
-    return index
-  }
-
   /**
    * Stores a job. Writes nothing if an identical job is already stored.
    *
+   * @param job a result of `toPlainJob`.
    * @param onlyNew whether to leave an existing job unchanged.
-   * @returns whether the job was written.
    */
-  async put(job: CronJob, onlyNew: boolean, options: RequestOptions): Promise<boolean> {
-    const nowMs = this.#client.clock.wall()
-    const newRecord = createJobRecord(job, nowMs)
-    if (job.after !== undefined) checkChain(newRecord, await this.read(options))
+  async put(job: CronJob, onlyNew: boolean, options: RequestOptions): Promise<PutResult> {
+    const client = this.#client
+    const nowMs = client.clock.wall()
+    if (job.after !== undefined) await this.#checkChain(job, options)
     const key = this.#keys.job(job.name)
     let written: string | undefined
-    for (let tries = 1; ; tries++) {
-      try {
-        const kv: KeyValue | null = await this.#client.kv.get(key, options)
+    return retryUnknownOutcome(client, options, async (request) => {
+      for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
+        const kv = await client.kv.get(key, request)
+        const modRevision = kv?.modRevision ?? 0
         // An earlier request with an unknown outcome was applied.
-        if (kv !== null && kv.text() === written) return true
-        if (kv !== null && onlyNew) return false
-        const record =
-          kv === null
-            ? newRecord
-            : createJobRecord(job, nowMs, {
-                value: kv.decode(jobCodec),
-                modRevision: kv.modRevision,
-              })
-        const text = JSON.stringify(record)
-        if (kv?.text() === text) return false
+        if (kv !== null && kv.text() === written) return { isWritten: true, revision: modRevision }
+        if (kv !== null && onlyNew) return { isWritten: false, revision: modRevision }
+        const stored = kv === null ? undefined : { value: kv.decode(jobCodec), modRevision }
+        // A program that puts a job with an abbreviation at every start must still start.
+        if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
+        const text = JSON.stringify(createJobRecord(job, nowMs, stored))
+        if (kv?.text() === text) return { isWritten: false, revision: modRevision }
         written = text
-        const { succeeded } = await this.#client
+        const { succeeded, revision } = await client
           .txn()
-          .if(compare(key).modRevision('=', kv?.modRevision ?? 0))
+          .if(compare(key).modRevision('=', modRevision))
           .then(op.put(key, text))
-          .commit(options)
-        if (succeeded) return true
+          .commit(request)
+        if (succeeded) return { isWritten: true, revision }
         written = undefined
-      } catch (error) {
-        if (!isOutcomeUnknown(error) || tries >= TRIES_MAX) throw error
-        await pause(this.#client, RETRY_MS, options.signal)
       }
-      if (tries >= TRIES_MAX)
-        throw new ConclaveError(
-          'conflict',
-          `Could not store the job '${job.name}': other clients changed it ${TRIES_MAX} times in the meantime.`,
-        )
-    }
+      throw new ConclaveError(
+        'conflict',
+        `Could not store the job '${job.name}': other clients changed it ${CONFLICTS_MAX} times in the meantime.`,
+      )
+    })
   }
 
   /**
@@ -137,87 +87,70 @@ export class JobStore {
    */
   async remove(name: string, options: RequestOptions): Promise<boolean> {
     checkJobName(name)
-    const keys = this.#keys
-    const deleteWithLanes = (key: string) => [op.delete(key), op.delete({ prefix: `${key}@` })]
-    const lane = { job: name, lane: '' }
-    // The markers of active runs are not deleted here. Each is deleted when its run ends, or with
-    // the lease of its node.
-    const openRuns = keys.openRun(lane, '')
-    const ops: Op[] = [
-      op.delete(keys.job(name)),
-      op.delete(keys.pause(name)),
-      ...deleteWithLanes(keys.state(lane)),
-      op.delete({ prefix: openRuns }),
-      op.delete({ prefix: `${openRuns.slice(0, -1)}@` }),
-      op.delete({ prefix: keys.historyPrefix(name) }),
-    ]
-    const jobExists: Compare = compare(keys.job(name)).exists()
-    for (let tries = 1; ; tries++) {
-      try {
-        const { succeeded } = await this.#client
-          .txn()
-          .if(jobExists)
-          .then(...ops)
-          .commit(options)
-        return succeeded || tries > 1
-      } catch (error) {
-        if (!isOutcomeUnknown(error) || tries >= TRIES_MAX) throw error
-        await pause(this.#client, RETRY_MS, options.signal)
-      }
-    }
+    return retryUnknownOutcome(this.#client, options, async (request, isRetry) => {
+      const { succeeded } = await this.#client
+        .txn()
+        .if(compare(this.#keys.job(name)).exists())
+        .then(...createRemoveOps(this.#keys, name))
+        .commit(request)
+      return succeeded || isRetry
+    })
   }
 
   /** Returns every job with its state, sorted by name. */
   async list(options: RequestOptions): Promise<JobInfo[]> {
-    const index = await this.read(options)
-    const placement = new Placement(index)
-    const nowMs = this.#client.clock.wall()
-    const names = [...index.jobs.keys()].sort()
-    return names.map((name) => createJobInfo(index, placement, name, nowMs))
+    const { clock } = this.#client
+    const { index } = await readGroup(this.#client, this.#keys, options)
+    const nowMs = clock.wall()
+    const slices = new Slices(clock)
+    await slices.next()
+    const infos: JobInfo[] = []
+    // The names are in the order of their bytes already, so sorting them takes linear time.
+    for (const name of [...index.jobs.keys()].sort()) {
+      if (slices.count()) await slices.next()
+      infos.push(createJobInfo(index, name, nowMs))
+    }
+    return infos
   }
 
   /** Returns the next ticks of a job, even if it is paused. */
   async next(name: string, count: number, options: RequestOptions): Promise<number[]> {
     checkInteger(count, 'count', 1, 10_000)
-    const index = await this.read(options)
-    const job = index.jobs.get(name)
-    if (job === undefined)
-      throw new ConclaveError('not-found', `There is no job '${name}' in the group.`)
-    const { state } = index.lanes.get(name) ?? {}
+    const id = { job: name, lane: '' }
+    const keys = this.#keys
+    const { job, index } = await readJob(this.#client, keys, name, options, [keys.state(id)])
+    const state = index.findLane(id)?.state
     const countedMs = computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs })
     return listUpcomingTicks(job.ticks, Math.max(countedMs, this.#client.clock.wall()), count)
   }
+
+  /**
+   * Rejects a job that would eventually run after itself.
+   *
+   * @throws {ConclaveError} `invalid-argument`.
+   */
+  async #checkChain({ name, after }: CronJob, options: RequestOptions): Promise<void> {
+    const path = new Set([name])
+    let before = after?.job
+    // The stored jobs may already contain a cycle.
+    while (before !== undefined && !path.has(before)) {
+      path.add(before)
+      const kv = await this.#client.kv.get(this.#keys.job(before), toRequestOptions(options))
+      before = kv?.decode(jobCodec).after?.job
+    }
+    if (before !== name) return
+    const cycle = [...path, name].join(' < ')
+    throw invalidArgument(`after.job must not lead back to the job itself: ${cycle}.`)
+  }
 }
 
-function createJobInfo(
-  index: LiveIndex,
-  placement: Placement,
-  name: string,
-  nowMs: number,
-): JobInfo {
-  const job = index.jobs.get(name)!
-  const lanes = [...index.lanes.values()].filter(({ id }) => id.job === name)
-  const paused = index.pausesFor(name).find((pause) => pause?.value.paused)?.value
-  const counters: Record<string, Omit<LaneState, 'by'>> = {}
-  const running: RunningRun[] = []
-  let lastMs = nowMs
-  let waiting = 0
-  for (const { id, state, markers, openRuns } of lanes) {
-    if (state !== undefined) {
-      const { by: _by, ...counter } = state.value
-      counters[id.lane] = counter
-      lastMs = Math.max(lastMs, computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs }))
-    }
-    for (const { value } of openRuns.values()) if (value.phase === 'waiting') waiting++
-    for (const [run, { value, createRevision: fencingToken }] of markers) {
-      const { by: _by, ...mark } = value
-      const { scheduledMs = 0, attempt = 1 } = openRuns.get(run)?.value ?? {}
-      running.push({ ...mark, run, lane: id.lane, scheduledMs, attempt, fencingToken })
-    }
-  }
-  const { runsMax = Number.POSITIVE_INFINITY } = job.value
-  const isOver = Object.values(counters).some(({ ticks }) => ticks >= runsMax)
-  const nextMs = paused === undefined && !isOver ? job.ticks.next(lastMs) : undefined
-  const nodes = placement.eligibleFor(name)
-  return { job: withRetryNames(job.value), paused, nextMs, nodes, counters, running, waiting }
+/**
+ * Returns the operations that delete a job and its records. The marker of an active run stays until
+ * the run ends or the lease of its node expires.
+ */
+export function createRemoveOps(keys: CronKeys, name: string): Op[] {
+  const ranges = [...keys.statesOf(name), ...keys.openRunsOf(name)]
+  return [keys.job(name), keys.pause(name), ...ranges, { prefix: keys.historyPrefix(name) }].map(
+    (range) => op.delete(range),
+  )
 }

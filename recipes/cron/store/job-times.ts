@@ -7,8 +7,8 @@
  * belongs to an earlier schedule.
  */
 
-import type { LaneView } from '../worker/step.js'
 import type { CronJob, JobRecord } from './job.js'
+import type { LaneState, PausePeriod } from './records.js'
 import type { StoredRecord } from './stored-record.js'
 import { createTicks } from './ticks.js'
 
@@ -62,7 +62,12 @@ export function computeCountedUpToMs({
   job,
   state,
   floorMs,
-}: Pick<LaneView, 'job' | 'state' | 'floorMs'>): number {
+}: {
+  readonly job: StoredRecord<JobRecord>
+  readonly state: StoredRecord<LaneState> | undefined
+  /** Applies if the lane has no counter. */
+  readonly floorMs: number
+}): number {
   if (state === undefined) return floorMs
   const { sinceMs, runAtMs } = job.value
   const { lastMs } = state.value
@@ -73,16 +78,13 @@ export function computeCountedUpToMs({
 }
 
 /**
- * Returns the time up to which no tick runs, because earlier ticks have been handled or were due
- * during a pause.
+ * Whether a job with `runAtMs` came due during one of the pauses. A job that was put with a time in
+ * the past came due when it was put.
  */
-export function computeDueAfterMs(view: LaneView): number {
-  const countedMs = computeCountedUpToMs(view)
-  const resumedMs = Math.max(...view.pauses.map((pause) => pause?.value.atMs ?? 0))
-  const { runAtMs, times } = view.job.value
-  // A job that was put after the last pause or resume is due even if its `runAtMs` is earlier.
-  const isPutLater = runAtMs !== undefined && times !== undefined && times.atMs >= resumedMs
-  return isPutLater ? countedMs : Math.max(countedMs, resumedMs)
+export function wasDueDuring(job: JobRecord, periods: readonly PausePeriod[]): boolean {
+  const putMs = job.times?.atMs ?? 0
+  const dueMs = Math.max(job.runAtMs!, putMs)
+  return periods.some(([fromMs, toMs]) => putMs < toMs && fromMs < dueMs && dueMs <= toMs)
 }
 
 function isOlderThanSchedule(

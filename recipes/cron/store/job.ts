@@ -1,7 +1,7 @@
 /** Jobs as programs define them and as they are stored. */
 
 import { json } from '../../../client/index.js'
-import type { DstRule } from '../schedule/schedule.js'
+import type { CronDialect, DstRule } from '../schedule/schedule.js'
 
 /** Properties of a node, such as `{ role: 'web', zone: 'a' }`. */
 export type NodeTags = Readonly<Record<string, string>>
@@ -72,7 +72,12 @@ export interface CronJob {
   readonly name: string
   /** Cron expression; see `parseSchedule`. */
   readonly schedule?: string
-  /** IANA time zone of the schedule. Default: UTC. */
+  /**
+   * The scheduler for which `schedule` was written. The job is stored with the `unix` expression
+   * for the same times. Default: `unix`, with a warning about signs of another dialect.
+   */
+  readonly dialect?: CronDialect
+  /** IANA time zone of the schedule. Default: that of its prefix `CRON_TZ=`, or else UTC. */
   readonly timeZone?: string
   /** What happens to fixed times of day when the clocks change. Default: `debian`. */
   readonly dst?: DstRule
@@ -83,6 +88,11 @@ export interface CronJob {
    * even after the run. To set a new time, remove the job first.
    */
   readonly runInMs?: number
+  /**
+   * Whether to remove a job with `runAtMs` or `runInMs` once it has run. A job that did not succeed
+   * stays until its history expires. Default: false.
+   */
+  readonly removeWhenDone?: boolean
   readonly after?: JobAfter
   /** Name of the handler. Default: the job's name. */
   readonly handler?: string
@@ -95,7 +105,10 @@ export interface CronJob {
   readonly nodes?: number | 'all'
   /** Tags that a node must have to run the job. */
   readonly tags?: NodeTags
-  /** What happens to a run that is due while an earlier one is active. Default: `skip`. */
+  /**
+   * What happens to a run that is due while an earlier one is active. Default: `skip`; the tick of
+   * a job with `runAtMs` or `runInMs` waits.
+   */
   readonly overlap?: OverlapPolicy
   /**
    * What happens to ticks that no node ran in time. Default: `skip`; a job with `runAtMs` or
@@ -132,7 +145,7 @@ export interface CronJob {
   readonly pauseOnFailure?: boolean
   /** Number of runs kept in the history. 0 keeps none. Default: 100. */
   readonly historyMax?: number
-  /** How long runs are kept in the history, in milliseconds. Default: 7 days. */
+  /** How long runs are kept after their end, in milliseconds. Default: 7 days. */
   readonly historyAgeMs?: number
 }
 
@@ -153,7 +166,7 @@ export interface ScheduleChange {
 }
 
 /** A job as stored. */
-export interface JobRecord extends Omit<CronJob, 'runInMs'> {
+export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
   /** When the job was first put or its schedule last changed. Only later ticks are due. */
   readonly sinceMs: number
   /**

@@ -84,6 +84,16 @@ export class CronKeys {
     return `${this.#root}open/${laneName(lane)}/${run}`
   }
 
+  /** Ranges that contain the counters of all lanes of a job. */
+  statesOf(job: string): (string | Range)[] {
+    return [`${this.#root}states/${job}`, { prefix: `${this.#root}states/${job}@` }]
+  }
+
+  /** Ranges that contain the waiting and active runs of all lanes of a job. */
+  openRunsOf(job: string): Range[] {
+    return [{ prefix: `${this.#root}open/${job}/` }, { prefix: `${this.#root}open/${job}@` }]
+  }
+
   /** Key of an active run's marker, which has the lease of the node that executes the run. */
   marker(lane: LaneId, run: string): string {
     return `${this.#root}runs/${laneName(lane)}/${run}`

@@ -1,7 +1,7 @@
 /**
  * Index of a group's records, by the job, lane or node that they belong to.
  *
- * It is filled key by key, from a cache or from a single read. A record that cannot be parsed is
+ * It is filled key by key, from a read and then from a watch. A record that cannot be parsed is
  * reported and ignored, because a later version of this package may have written it.
  */
 
@@ -9,6 +9,8 @@ import type { KeyValue } from '../../../client/index.js'
 import { type JobRecord, jobCodec } from './job.js'
 import type { CronKeys, KeyParts, LaneId } from './keys.js'
 import { parseLaneName, WHOLE_GROUP } from './keys.js'
+import { listPeriods } from './pause-record.js'
+import { Placement } from './placement.js'
 import {
   type LaneState,
   type MarkerRecord,
@@ -17,12 +19,12 @@ import {
   memberCodec,
   type OpenRunRecord,
   openRunCodec,
-  type PauseRecord,
   pauseCodec,
+  type StoredPause,
   stateCodec,
 } from './records.js'
 import { type StoredRecord, toStoredRecord } from './stored-record.js'
-import { createTicks, type Ticks } from './ticks.js'
+import { SharedTicks, type Ticks } from './ticks.js'
 
 /** A job with its ticks. */
 export interface IndexedJob extends StoredRecord<JobRecord> {
@@ -34,21 +36,28 @@ export interface LaneRecords {
   readonly id: LaneId
   state: StoredRecord<LaneState> | undefined
   /** Keyed by the run's name. */
-  readonly openRuns: Map<string, StoredRecord<OpenRunRecord>>
+  openRuns: ReadonlyMap<string, StoredRecord<OpenRunRecord>>
   /** Keyed by the run's name. */
-  readonly markers: Map<string, StoredRecord<MarkerRecord>>
+  markers: ReadonlyMap<string, StoredRecord<MarkerRecord>>
 }
+
+/** Shared by all lanes without runs, which are most of them. */
+export const NO_RUNS: ReadonlyMap<string, never> = new Map<string, never>()
 
 /** Records of one group. */
 export class LiveIndex {
   readonly jobs = new Map<string, IndexedJob>()
   readonly members = new Map<string, StoredRecord<MemberRecord>>()
-  readonly pauses = new Map<string, StoredRecord<PauseRecord>>()
-  /** Keyed by the lane's name. */
-  readonly lanes = new Map<string, LaneRecords>()
+  readonly #pauses = new Map<string, StoredRecord<StoredPause>>()
+  /** Keyed by job. */
+  readonly #lanes = new Map<string, readonly LaneRecords[]>()
+  /** Names of the jobs with `after`, by the job that they follow. */
+  readonly #followers = new Map<string, Set<string>>()
+  readonly #sharedTicks = new SharedTicks()
   readonly #keys: CronKeys
   readonly #onInvalidRecord: (error: unknown) => void
   readonly #wall: () => number
+  #placement: Placement | undefined
   /** Incremented when a node joins, leaves, or changes its tags or handlers. */
   membersVersion = 0
 
@@ -87,74 +96,129 @@ export class LiveIndex {
     return parts
   }
 
-  /** Removes all records. */
-  clear(): void {
-    this.membersVersion++
-    for (const map of [this.jobs, this.members, this.pauses, this.lanes]) map.clear()
+  /** Assigns jobs to the current nodes. */
+  get placement(): Placement {
+    this.#placement ??= new Placement(
+      [...this.members].map(([name, { value }]) => [
+        name,
+        { tags: value.tags ?? {}, handlers: new Set(value.handlers) },
+      ]),
+    )
+    return this.#placement
   }
 
   /** Returns the pauses of the job and of the group. */
-  pausesFor(job: string): readonly (StoredRecord<PauseRecord> | undefined)[] {
-    return [this.pauses.get(job), this.pauses.get(WHOLE_GROUP)]
+  pausesFor(job: string): readonly (StoredRecord<StoredPause> | undefined)[] {
+    return [this.#pauses.get(job), this.#pauses.get(WHOLE_GROUP)]
+  }
+
+  /** Returns the lanes of a job that have records. */
+  lanesOf(job: string): readonly LaneRecords[] {
+    return this.#lanes.get(job) ?? []
+  }
+
+  /** Returns the records of a lane, if it has any. */
+  findLane({ job, lane }: LaneId): LaneRecords | undefined {
+    return this.#lanes.get(job)?.find(({ id }) => id.lane === lane)
+  }
+
+  /** Yields the jobs whose option `after` names this job. */
+  *followersOf(job: string): Generator<IndexedJob> {
+    for (const name of this.#followers.get(job) ?? []) yield this.jobs.get(name)!
   }
 
   #put({ kind, name, run }: KeyParts, kv: KeyValue): void {
-    switch (kind) {
-      case 'jobs': {
-        const job = toStoredRecord(kv, jobCodec)
-        const value = { ...job.value, sinceMs: Math.min(job.value.sinceMs, this.#wall()) }
-        this.jobs.set(name, { ...job, value, ticks: createTicks(value) })
-        return
-      }
-      case 'members': {
-        const member = toStoredRecord(kv, memberCodec)
-        const before = this.members.get(name)
-        if (before === undefined || serializeCapabilities(before) !== serializeCapabilities(member))
-          this.membersVersion++
-        this.members.set(name, member)
-        return
-      }
-      case 'paused': {
-        const pause = toStoredRecord(kv, pauseCodec)
-        const value = { ...pause.value, atMs: Math.min(pause.value.atMs, this.#wall()) }
-        this.pauses.set(name, { ...pause, value })
-        return
-      }
-      case 'states':
-        this.#getLane(name).state = toStoredRecord(kv, stateCodec)
-        return
-      case 'open':
-        this.#getLane(name).openRuns.set(run, toStoredRecord(kv, openRunCodec))
-        return
-      case 'runs':
-        this.#getLane(name).markers.set(run, toStoredRecord(kv, markerCodec))
+    if (kind === 'jobs') this.#putJob(name, kv)
+    else if (kind === 'members') {
+      const member = toStoredRecord(kv, memberCodec)
+      const before = this.members.get(name)
+      if (serializeCapabilities(member) !== (before && serializeCapabilities(before)))
+        this.#changeMembers()
+      this.members.set(name, member)
+    } else if (kind === 'paused') {
+      const pause = toStoredRecord(kv, pauseCodec)
+      const wallMs = this.#wall()
+      const periods = listPeriods(pause.value).map(
+        ([fromMs, toMs]) => [fromMs, Math.min(toMs, wallMs)] as const,
+      )
+      // A record that is paused stays as it is, because it has no period for the current pause.
+      const value = pause.value.paused ? pause.value : { ...pause.value, periods }
+      this.#pauses.set(name, { ...pause, value })
+    } else {
+      const lane = this.#getLane(name)
+      if (kind === 'states') lane.state = toStoredRecord(kv, stateCodec)
+      else if (kind === 'open')
+        lane.openRuns = setRun(lane.openRuns, run, toStoredRecord(kv, openRunCodec))
+      else lane.markers = setRun(lane.markers, run, toStoredRecord(kv, markerCodec))
     }
   }
 
+  #putJob(name: string, kv: KeyValue): void {
+    const { value: stored, key, createRevision, modRevision, lease } = toStoredRecord(kv, jobCodec)
+    const wallMs = this.#wall()
+    const value = stored.sinceMs > wallMs ? { ...stored, sinceMs: wallMs } : stored
+    const ticks = this.#sharedTicks.acquire(value)
+    this.#releaseJob(name)
+    this.jobs.set(name, { value, key, createRevision, modRevision, lease, ticks })
+    const followed = value.after?.job
+    if (followed !== undefined)
+      this.#followers.set(followed, (this.#followers.get(followed) ?? new Set<string>()).add(name))
+  }
+
+  /** Undoes what {@link #putJob} has added for the current record of a job. */
+  #releaseJob(name: string): void {
+    const job = this.jobs.get(name)?.value
+    if (job !== undefined) this.#sharedTicks.release(job)
+    const followed = job?.after?.job
+    if (followed === undefined) return
+    const followers = this.#followers.get(followed)!
+    followers.delete(name)
+    if (followers.size === 0) this.#followers.delete(followed)
+  }
+
+  #changeMembers(): void {
+    this.membersVersion++
+    this.#placement = undefined
+  }
+
   #delete({ kind, name, run }: KeyParts): void {
-    if (kind === 'jobs') this.jobs.delete(name)
-    else if (kind === 'members') {
-      if (this.members.delete(name)) this.membersVersion++
-    } else if (kind === 'paused') this.pauses.delete(name)
+    if (kind === 'jobs') {
+      this.#releaseJob(name)
+      this.jobs.delete(name)
+    } else if (kind === 'members') {
+      if (this.members.delete(name)) this.#changeMembers()
+    } else if (kind === 'paused') this.#pauses.delete(name)
     else {
-      const lane = this.lanes.get(name)
+      const lane = this.findLane(parseLaneName(name))
       if (lane === undefined) return
       if (kind === 'states') lane.state = undefined
-      else if (kind === 'open') lane.openRuns.delete(run)
-      else lane.markers.delete(run)
-      const isEmpty = lane.state === undefined && lane.openRuns.size + lane.markers.size === 0
-      if (isEmpty) this.lanes.delete(name)
+      else if (kind === 'open') lane.openRuns = deleteRun(lane.openRuns, run)
+      else lane.markers = deleteRun(lane.markers, run)
+      if (lane.state !== undefined || lane.openRuns.size + lane.markers.size > 0) return
+      const others = this.lanesOf(lane.id.job).filter((one) => one !== lane)
+      if (others.length === 0) this.#lanes.delete(lane.id.job)
+      else this.#lanes.set(lane.id.job, others)
     }
   }
 
   #getLane(name: string): LaneRecords {
-    let lane = this.lanes.get(name)
+    const id = parseLaneName(name)
+    let lane = this.findLane(id)
     if (lane === undefined) {
-      lane = { id: parseLaneName(name), state: undefined, openRuns: new Map(), markers: new Map() }
-      this.lanes.set(name, lane)
+      lane = { id, state: undefined, openRuns: NO_RUNS, markers: NO_RUNS }
+      this.#lanes.set(id.job, this.lanesOf(id.job).concat(lane))
     }
     return lane
   }
+}
+
+function setRun<T>(runs: ReadonlyMap<string, T>, name: string, record: T): Map<string, T> {
+  return (runs === NO_RUNS ? new Map<string, T>() : (runs as Map<string, T>)).set(name, record)
+}
+
+function deleteRun<T>(runs: ReadonlyMap<string, T>, name: string): ReadonlyMap<string, T> {
+  ;(runs as Map<string, T>).delete(name)
+  return runs.size === 0 ? NO_RUNS : runs
 }
 
 /** Returns a node's tags, handlers and start time as text, for comparison. */

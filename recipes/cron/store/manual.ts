@@ -13,14 +13,13 @@ import {
 } from '../../../client/index.js'
 import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
 import { checkJson } from '../../checks/values.js'
-import { isOutcomeUnknown } from '../../errors.js'
-import { pause } from '../../retry/pause.js'
 import { checkOverlap } from './check-job.js'
 import { DEFAULTS, type OverlapPolicy } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
-import type { IndexedJob, LiveIndex } from './live-index.js'
-import { Placement } from './placement.js'
+import type { IndexedJob } from './live-index.js'
+import { readJob } from './read-group.js'
 import type { OpenRunRecord, RunCause } from './records.js'
+import { retryUnknownOutcome } from './requests.js'
 
 /** Options for `Cron.trigger` and `Cron.backfill`. */
 export interface TriggerOptions extends RequestOptions {
@@ -34,12 +33,6 @@ export interface TriggerOptions extends RequestOptions {
 const BACKFILL_MAX = 1_000
 /** Records per transaction. */
 const WRITES_MAX = 50
-const TRIES_MAX = 5
-/**
- * Delay before a write with an unknown outcome is retried, in milliseconds. It grows with each
- * attempt.
- */
-const RETRY_MS = 100
 
 /**
  * Requests an immediate run. Creates it exactly once, even if the write has to be retried.
@@ -51,16 +44,15 @@ const RETRY_MS = 100
 export async function triggerRun(
   client: Keyspace,
   keys: CronKeys,
-  index: LiveIndex,
   name: string,
   { overlap, data, ...options }: TriggerOptions,
 ): Promise<string> {
   checkOverlap(overlap)
   if (data !== undefined) checkJson(data, 'data')
-  const job = getJob(index, name)
+  const { job, lanes } = await readLanes(client, keys, name, options)
   const nowMs = client.clock.wall()
   const run = `${runName(nowMs)}-${randomId(client.random).toString(16)}`
-  const records = getLanes(index, job).map((lane) => {
+  const records = lanes.map((lane) => {
     const record = createWaitingRun(job, lane, {
       run,
       scheduledMs: nowMs,
@@ -82,7 +74,6 @@ export async function triggerRun(
 export async function backfillRuns(
   client: Keyspace,
   keys: CronKeys,
-  index: LiveIndex,
   name: string,
   times: { readonly fromMs: number; readonly toMs: number },
   { overlap = 'bufferAll', data, ...options }: TriggerOptions,
@@ -94,7 +85,7 @@ export async function backfillRuns(
       `fromMs and toMs must be finite numbers with fromMs less than toMs, not ${describeValue(fromMs)} and ${describeValue(toMs)}.`,
     )
   if (data !== undefined) checkJson(data, 'data')
-  const job = getJob(index, name)
+  const { job, lanes } = await readLanes(client, keys, name, options)
   const nowMs = client.clock.wall()
   const suffix = randomId(client.random).toString(16)
   const records: OpenRunRecord[] = []
@@ -108,23 +99,19 @@ export async function backfillRuns(
     const run = `${runName(tickMs)}-${suffix}`
     const fields = { run, scheduledMs: tickMs, dueMs: nowMs, cause: 'backfill' } as const
     const overrides = { overlap, ...(data !== undefined && { data }) }
-    for (const lane of getLanes(index, job))
-      records.push({ ...createWaitingRun(job, lane, fields), ...overrides })
+    for (const lane of lanes) records.push({ ...createWaitingRun(job, lane, fields), ...overrides })
   }
   await writeAll(client, keys, job, records, options)
   return count
 }
 
-function getJob(index: LiveIndex, name: string): IndexedJob {
-  const job = index.jobs.get(name)
-  if (job === undefined)
-    throw new ConclaveError('not-found', `There is no job '${name}' in the group.`)
-  return job
-}
-
-function getLanes(index: LiveIndex, job: IndexedJob): readonly LaneId[] {
-  const lanes = new Placement(index).lanesOf(job.value.name)
-  if (lanes.length > 0) return lanes
+/** Reads a job and determines its lanes. Only with `nodes: 'all'` do they depend on the nodes. */
+async function readLanes(client: Keyspace, keys: CronKeys, name: string, options: RequestOptions) {
+  let { job, index } = await readJob(client, keys, name, options)
+  if (job.value.nodes === 'all')
+    ({ job, index } = await readJob(client, keys, name, options, [{ prefix: keys.member('') }]))
+  const names = [...index.placement.assign(job.value).lanes.keys()]
+  if (names.length > 0) return { job, lanes: names.map((lane) => ({ job: name, lane })) }
   throw new ConclaveError(
     'failed-precondition',
     `No node can run the job '${job.value.name}': none has both its handler and the tags that it requires.`,
@@ -171,19 +158,13 @@ async function writePart(
     compare(keys.openRun(one, one.run)).missing(),
     compare(keys.history(one, one.run)).missing(),
   ])
-  for (let tries = 1; ; tries++) {
-    try {
-      const { succeeded } = await client
-        .txn()
-        .if(compare(job.key).exists(), ...notWritten)
-        .then(...records.map((one) => op.put(keys.openRun(one, one.run), JSON.stringify(one))))
-        .commit(options)
-      if (succeeded || tries > 1) return
+  await retryUnknownOutcome(client, options, async (request, isRetry) => {
+    const { succeeded } = await client
+      .txn()
+      .if(compare(job.key).exists(), ...notWritten)
+      .then(...records.map((one) => op.put(keys.openRun(one, one.run), JSON.stringify(one))))
+      .commit(request)
+    if (!succeeded && !isRetry)
       throw new ConclaveError('not-found', `The job '${job.value.name}' was removed.`)
-    } catch (error) {
-      if (!isOutcomeUnknown(error) || tries === TRIES_MAX || options.signal?.aborted === true)
-        throw error
-    }
-    await pause(client, RETRY_MS * tries, options.signal)
-  }
+  })
 }

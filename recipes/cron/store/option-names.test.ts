@@ -50,6 +50,7 @@ const CASES: [string, string, (options: Wrong) => unknown][] = [
   ['timeout', 'timeoutMs', (o) => cron.jobs(o)],
   ['timeout', 'timeoutMs', (o) => cron.next('a', 1, o)],
   ['limits', 'limit', (o) => cron.history('a', o)],
+  ['timeout', 'timeoutMs', (o) => cron.start(o)],
   ['drain', 'drainMs', (o) => cron.stop(o)],
   ['drain', 'drainMs', (o) => cron.close(o)],
   ['ttlSecond', 'ttlSeconds', (o) => new Cron(cron.client, 'g', o)],

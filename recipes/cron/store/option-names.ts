@@ -12,6 +12,7 @@ export const CRON_NAMES: Known<keyof CronOptions> = {
   ttlSeconds: true,
   standInMs: true,
   prefix: true,
+  concurrency: true,
 }
 
 export const STOP_NAMES: Known<keyof StopOptions> = { drainMs: true }

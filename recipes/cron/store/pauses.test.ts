@@ -1,6 +1,6 @@
-/** Pausing one job and pausing the whole group cannot be confused. */
+/** Pauses apply to the job or the group that the caller meant, and only to their own period. */
 
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
 
 const EVERY_SECOND = '* * * * * *'
@@ -61,4 +61,67 @@ test('resume(undefined, { job }), which the first release allows, resumes only t
   await sim.settle(node.cron.pause({ job: 'reports' }))
   await sim.settle(released.call(node.cron, undefined, { job: 'invoices' }))
   expect(await pausedJobs()).toEqual(['reports'])
+})
+
+test('pause(text) says once that it paused the whole group', async () => {
+  const cron = sim.createUnheardCron('admin')
+  await sim.settle(cron.pause('audit', { job: 'invoices' }))
+  await sim.settle(cron.pause({ note: 'maintenance' }))
+  expect(sim.logged).toEqual([])
+  for (const note of ['invoice', 'again']) await sim.settle(cron.pause(note))
+  expect(sim.logged).toEqual([expect.stringMatching(/pause\('invoice'\).*paused the whole group/)])
+})
+
+describe.each([
+  ['group', {}],
+  ['job', { job: 'reminder' }],
+])('a %s with a job that runs once', (_name, target) => {
+  async function runNode(): Promise<CronNode> {
+    const runner = await sim.startNode('b', { reminder: 0 })
+    await sim.run(2_000)
+    return runner
+  }
+
+  beforeEach(() => sim.put(node, { name: 'reminder', runInMs: 1_000 }))
+
+  test.each([false, true])('is not changed by resume() (paused earlier: %s)', async (wasPaused) => {
+    if (wasPaused) await sim.settle(node.cron.pause(target).then(() => node.cron.resume(target)))
+    await sim.run(2_000)
+    const readPauses = () => sim.settle(node.worker.client.kv.getAll('cron/g/paused/'))
+    const { kvs } = await readPauses()
+    await sim.settle(node.cron.resume(target))
+    expect((await readPauses()).kvs).toEqual(kvs)
+    await runNode()
+    expect(sim.ticks('reminder')).toHaveLength(1)
+  })
+
+  test('still runs it if it was due before the pause began', async () => {
+    await sim.run(2_000)
+    for (const method of ['pause', 'pause', 'resume', 'pause', 'resume'] as const) {
+      await sim.settle(node.cron[method](target))
+      await sim.run(1_000)
+    }
+    await runNode()
+    expect(sim.ticks('reminder')).toHaveLength(1)
+  })
+
+  test('reports it as missed if it was due during one of many pauses', async () => {
+    for (let i = 0; i < 12; i++) {
+      await sim.settle(node.cron.pause(target))
+      await sim.run(1_500)
+      await sim.settle(node.cron.resume(target))
+    }
+    const runner = await runNode()
+    expect(sim.ticks('reminder')).toEqual([])
+    expect(sim.eventsOf(runner, 'missed')).toMatchObject([{ job: 'reminder', count: 1 }])
+  })
+})
+
+test('many clients can pause and resume at the same time', async () => {
+  const many = (call: (i: number) => Promise<void>) =>
+    sim.settle(Promise.all(Array.from({ length: 30 }, (_, i) => call(i))))
+  await many((i) => node.cron.pause({ note: `note ${i}` }))
+  expect(await pausedJobs()).toEqual(['invoices', 'reports'])
+  await many(() => node.cron.resume())
+  expect(await pausedJobs()).toEqual([])
 })

@@ -12,7 +12,10 @@ import {
 } from '../../../client/index.js'
 import { invalidArgument } from '../../../client/internal.js'
 import { type CronKeys, WHOLE_GROUP } from './keys.js'
-import type { PauseRecord } from './records.js'
+import { createPauseRecord } from './pause-record.js'
+import { createNoJobError } from './read-group.js'
+import { pauseCodec } from './records.js'
+import { retryUnknownOutcome, toRequestOptions } from './requests.js'
 
 /** Options for `Cron.pause` and `Cron.resume`. */
 export interface PauseOptions extends RequestOptions {
@@ -24,28 +27,49 @@ export interface PauseOptions extends RequestOptions {
   readonly by?: string
 }
 
+const CONFLICTS_MAX = 10
+
 /**
- * Pauses or resumes a job or the whole group.
+ * Pauses or resumes a job or the whole group. Resuming what is not paused writes nothing.
  *
  * Resuming does not delete the record. A node that starts a run checks that the record's mod
  * revision has not changed. Deleting the record would reset it to 0, which could hide a change.
  *
- * @throws {ConclaveError} `not-found`: there is no such job.
+ * @throws {ConclaveError} `not-found`: there is no such job; `conflict`.
  */
-export async function writePause(
+export function writePause(
   client: Keyspace,
   keys: CronKeys,
   paused: boolean,
   { job, note = '', by = '', ...options }: PauseOptions,
 ): Promise<void> {
-  const record: PauseRecord = { paused, note, by, atMs: client.clock.wall() }
+  const key = keys.pause(job ?? WHOLE_GROUP)
   const guards = job === undefined ? [] : [compare(keys.job(job)).exists()]
-  const { succeeded } = await client
-    .txn()
-    .if(...guards)
-    .then(op.put(keys.pause(job ?? WHOLE_GROUP), JSON.stringify(record)))
-    .commit(options)
-  if (!succeeded) throw new ConclaveError('not-found', `There is no job '${job}' in the group.`)
+  return retryUnknownOutcome(client, options, async (request) => {
+    for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
+      const read = await client
+        .txn()
+        .if(...guards)
+        .then(op.get(key))
+        .commit(request)
+      if (!read.succeeded) throw createNoJobError(job!)
+      const [kv] = read.responses[0].kvs
+      const before = kv?.decode(pauseCodec)
+      // A second pause replaces the note, unless it was written at the same time as this one.
+      if ((before?.paused ?? false) === paused && (!paused || conflicts > 0)) return
+      const record = createPauseRecord({ paused, note, by, atMs: client.clock.wall() }, before)
+      const { succeeded } = await client
+        .txn()
+        .if(...guards, compare(key).modRevision('=', kv?.modRevision ?? 0))
+        .then(op.put(key, JSON.stringify(record)))
+        .commit(request)
+      if (succeeded) return
+    }
+    throw new ConclaveError(
+      'conflict',
+      `Could not write '${key}': other clients changed it ${CONFLICTS_MAX} times in the meantime.`,
+    )
+  })
 }
 
 /**
@@ -60,12 +84,11 @@ export async function checkNoteIsNotJobName(
   keys: CronKeys,
   method: string,
   note: string,
-  { signal, timeoutMs, metadata, requireLeader }: RequestOptions,
+  options: RequestOptions,
 ): Promise<void> {
   // Job names are not empty and do not contain `/`.
   if (note === '' || note.includes('/')) return
-  const request = { signal, timeoutMs, metadata, requireLeader }
-  if ((await client.kv.get(keys.job(note), request)) === null) return
+  if ((await client.kv.get(keys.job(note), toRequestOptions(options))) === null) return
   throw invalidArgument(
     `${method}('${note}') would ${method} every job in the group, with '${note}' as the note. Call ${method}({ job: '${note}' }), or ${method}({ note: '${note}' }) for the whole group.`,
   )

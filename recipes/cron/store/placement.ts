@@ -15,68 +15,59 @@
  * their transactions then succeeds (claim.ts).
  */
 
-import { rendezvous } from '../../membership/rendezvous-order.js'
-import { DEFAULTS, type JobRecord } from './job.js'
-import { type LaneId, laneName } from './keys.js'
-import type { LiveIndex } from './live-index.js'
-import type { MemberRecord } from './records.js'
+import { RendezvousOrder } from '../../membership/rendezvous-order.js'
+import { DEFAULTS, type JobRecord, type NodeTags } from './job.js'
 
 /** Nodes of a lane, the responsible one first. May be empty. */
 export type Workers = readonly string[]
 
-/** The lanes of all jobs and their nodes. */
+/** What a node can run. */
+export interface NodeCapabilities {
+  readonly tags: NodeTags
+  readonly handlers: Pick<ReadonlySet<string>, 'has'>
+}
+
+/** The nodes of one job. */
+export interface Assignment {
+  /** Nodes that can run the job, in order of preference. */
+  readonly eligible: Workers
+  /** Keyed by the lane's name within the job. */
+  readonly lanes: ReadonlyMap<string, Workers>
+}
+
+/** Upper bound on the sets of nodes whose hashes are kept. */
+const ORDERS_MAX = 1_000
+
+/** Assigns jobs to one set of nodes. Keeps nothing per job. */
 export class Placement {
-  readonly #index: LiveIndex
-  readonly #workers = new Map<string, Workers>()
-  /** Keyed by job. */
-  readonly #lanes = new Map<string, readonly LaneId[]>()
-  /** For each job, the nodes that can run it, in order of preference. */
-  readonly #eligible = new Map<string, Workers>()
+  readonly #nodes: readonly (readonly [string, NodeCapabilities])[]
+  readonly #orders = new Map<string, RendezvousOrder>()
 
-  constructor(index: LiveIndex) {
-    this.#index = index
-    for (const name of index.jobs.keys()) this.updateJob(name)
+  constructor(nodes: Iterable<readonly [string, NodeCapabilities]>) {
+    this.#nodes = [...nodes]
   }
 
-  /** Updates a job that was added, changed or removed. */
-  updateJob(name: string): void {
-    for (const lane of this.lanesOf(name)) this.#workers.delete(laneName(lane))
-    this.#lanes.delete(name)
-    this.#eligible.delete(name)
-    const job = this.#index.jobs.get(name)?.value
-    if (job === undefined) return
-    const { members } = this.#index
-    const eligible = [...members]
-      .filter(([, { value }]) => canRun(value, job))
-      .map(([node]) => node)
-    const order = rendezvous(eligible, name, Math.max(1, eligible.length))
-    this.#eligible.set(name, order)
-    const lanes = assignLanes(job, order)
-    for (const [lane, workers] of lanes) this.#workers.set(laneName({ job: name, lane }), workers)
-    this.#lanes.set(
-      name,
-      lanes.map(([lane]) => ({ job: name, lane })),
-    )
+  /** Returns the lanes of a job and their nodes. */
+  assign(job: JobRecord): Assignment {
+    const able = this.#nodes.filter(([, node]) => canRun(node, job)).map(([name]) => name)
+    const eligible = this.#sort(able, job.name)
+    return { eligible, lanes: new Map(assignLanes(job, eligible)) }
   }
 
-  /** The lanes of all jobs. */
-  get lanes(): LaneId[] {
-    return [...this.#lanes.values()].flat()
+  /** Returns the node that looks after a job that no node can run. */
+  chooseAnyNode(job: string): string | undefined {
+    const all = this.#nodes.map(([name]) => name)
+    return this.#sort(all, job)[0]
   }
 
-  /** Returns the lanes of a job. */
-  lanesOf(job: string): readonly LaneId[] {
-    return this.#lanes.get(job) ?? []
-  }
-
-  /** Returns the nodes of a lane; empty if the lane no longer exists or no node can run it. */
-  workersOf(lane: LaneId): Workers {
-    return this.#workers.get(laneName(lane)) ?? []
-  }
-
-  /** Returns the nodes that can run a job, in order. */
-  eligibleFor(job: string): Workers {
-    return this.#eligible.get(job) ?? []
+  #sort(nodes: string[], job: string): Workers {
+    if (nodes.length <= 1) return nodes
+    const key = nodes.join('/')
+    if (!this.#orders.has(key)) {
+      if (this.#orders.size >= ORDERS_MAX) this.#orders.clear()
+      this.#orders.set(key, new RendezvousOrder(nodes))
+    }
+    return this.#orders.get(key)!.owners(job, nodes.length)
   }
 }
 
@@ -91,7 +82,8 @@ function assignLanes({ nodes = DEFAULTS.nodes }: JobRecord, order: Workers): [st
   })
 }
 
-function canRun({ tags, handlers }: MemberRecord, job: JobRecord): boolean {
-  const hasTags = Object.entries(job.tags ?? {}).every(([name, value]) => tags[name] === value)
-  return hasTags && handlers.includes(job.handler ?? job.name)
+/** Whether a node has the handler of a job and the tags that the job requires. */
+export function canRun({ tags, handlers }: NodeCapabilities, job: JobRecord): boolean {
+  if (!handlers.has(job.handler ?? job.name)) return false
+  return Object.entries(job.tags ?? {}).every(([name, value]) => tags[name] === value)
 }

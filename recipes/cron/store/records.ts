@@ -1,6 +1,7 @@
 /** Records that are stored for a group, as JSON. Times are milliseconds since 1970. */
 
 import { json } from '../../../client/index.js'
+import type { Failure } from '../../failure-record.js'
 import type { NodeTags, OverlapPolicy } from './job.js'
 import type { LaneId } from './keys.js'
 
@@ -83,8 +84,20 @@ export interface PauseRecord {
   readonly note: string
   /** Who paused or resumed it. */
   readonly by: string
-  /** When it was paused or resumed. Earlier ticks do not run after a resume. */
+  /** When it was paused or resumed. */
   readonly atMs: number
+}
+
+/** A pause that has ended. Ticks after its start and up to its end do not run. */
+export type PausePeriod = readonly [fromMs: number, toMs: number]
+
+/** A pause record as stored. */
+export interface StoredPause extends PauseRecord {
+  /**
+   * The pauses that have ended, oldest first. Without this field, which released versions neither
+   * write nor read, the pause counts as having begun in 1970.
+   */
+  readonly periods?: readonly PausePeriod[]
 }
 
 /**
@@ -118,8 +131,10 @@ export interface RunRecord extends LaneId {
   /** Fencing token of the last attempt. */
   readonly fencingToken: number
   readonly outcome: RunOutcome
-  /** What the handler threw, if the run did not succeed. */
+  /** What the handler threw, or why it timed out, with its causes. At most 1,000 characters. */
   readonly error?: string
+  /** The same as `error`, with the code and the stack. Absent if an older version ran the job. */
+  readonly failure?: Failure
   /** The first and the last 4096 characters that the handler logged. */
   readonly log?: string
   readonly progress?: unknown
@@ -129,5 +144,5 @@ export const memberCodec = json<MemberRecord>()
 export const stateCodec = json<LaneState>()
 export const openRunCodec = json<OpenRunRecord>()
 export const markerCodec = json<MarkerRecord>()
-export const pauseCodec = json<PauseRecord>()
+export const pauseCodec = json<StoredPause>()
 export const runCodec = json<RunRecord>()

@@ -4,8 +4,10 @@
  */
 
 import { nameHash } from '../schedule/name-hash.js'
-import { parseSchedule } from '../schedule/schedule.js'
+import { dependsOnName } from '../schedule/parse-field.js'
+import { parsePlainSchedule } from '../schedule/schedule.js'
 import type { JobRecord } from './job.js'
+import type { PausePeriod } from './records.js'
 
 /** Ticks in milliseconds since 1970. */
 export interface Ticks {
@@ -19,18 +21,78 @@ const NEVER: Ticks = { next: () => undefined, previous: () => undefined }
 
 /** @throws {ConclaveError} `invalid-argument`: the expression or the time zone is invalid. */
 export function createTicks(job: JobRecord): Ticks {
-  const { startMs = Number.NEGATIVE_INFINITY, endMs = Number.POSITIVE_INFINITY } = job
-  const ticks = createUnboundedTicks(job)
-  return {
+  return applyBounds(job, createUnboundedTicks(job))
+}
+
+/** Parses each schedule once for all jobs that have it, and keeps it as long as one of them. */
+export class SharedTicks {
+  readonly #entries = new Map<string, { readonly ticks: Ticks; jobs: number }>()
+
+  /** Same as {@link createTicks}. Call {@link release} when the job is gone. */
+  acquire(job: JobRecord): Ticks {
+    const key = toScheduleKey(job)
+    if (key === undefined) return createTicks(job)
+    const entry = this.#entries.get(key) ?? { ticks: createUnboundedTicks(job), jobs: 0 }
+    if (entry.jobs++ === 0) this.#entries.set(key, entry)
+    return applyBounds(job, entry.ticks)
+  }
+
+  release(job: JobRecord): void {
+    const key = toScheduleKey(job)
+    if (key !== undefined && --this.#entries.get(key)!.jobs === 0) this.#entries.delete(key)
+  }
+}
+
+/** Returns undefined if no other job can have the same ticks. */
+function toScheduleKey({ schedule, timeZone, dst, runAtMs }: JobRecord): string | undefined {
+  if (schedule === undefined || runAtMs !== undefined || dependsOnName(schedule)) return undefined
+  return `${dst} ${timeZone} ${schedule}`
+}
+
+function applyBounds({ startMs, endMs }: JobRecord, ticks: Ticks): Ticks {
+  if (startMs === undefined && endMs === undefined) return ticks
+  return new BoundedTicks(ticks, startMs ?? 0, endMs ?? Number.POSITIVE_INFINITY)
+}
+
+class BoundedTicks implements Ticks {
+  readonly #ticks: Ticks
+  readonly #startMs: number
+  readonly #endMs: number
+
+  constructor(ticks: Ticks, startMs: number, endMs: number) {
+    this.#ticks = ticks
+    this.#startMs = startMs
+    this.#endMs = endMs
+  }
+
+  next(afterMs: number): number | undefined {
+    const tickMs = this.#ticks.next(Math.max(afterMs, this.#startMs - 1))
+    return tickMs === undefined || tickMs >= this.#endMs ? undefined : tickMs
+  }
+
+  previous(beforeMs: number): number | undefined {
+    const tickMs = this.#ticks.previous(Math.min(beforeMs, this.#endMs))
+    return tickMs === undefined || tickMs < this.#startMs ? undefined : tickMs
+  }
+}
+
+/** Leaves out the ticks that were due during pauses. */
+export function excludePeriods(ticks: Ticks, periods: readonly PausePeriod[]): Ticks {
+  const findPeriod = (tickMs: number | undefined) =>
+    periods.find(([fromMs, toMs]) => tickMs !== undefined && fromMs < tickMs && tickMs <= toMs)
+  const excluding: Ticks = {
     next(afterMs) {
-      const tickMs = ticks.next(Math.max(afterMs, startMs - 1))
-      return tickMs === undefined || tickMs >= endMs ? undefined : tickMs
+      const tickMs = ticks.next(afterMs)
+      const period = findPeriod(tickMs)
+      return period === undefined ? tickMs : excluding.next(period[1])
     },
     previous(beforeMs) {
-      const tickMs = ticks.previous(Math.min(beforeMs, endMs))
-      return tickMs === undefined || tickMs < startMs ? undefined : tickMs
+      const tickMs = ticks.previous(beforeMs)
+      const period = findPeriod(tickMs)
+      return period === undefined ? tickMs : excluding.previous(Math.floor(period[0]) + 1)
     },
   }
+  return excluding
 }
 
 /**
@@ -58,15 +120,27 @@ export function listUpcomingTicks(ticks: Ticks, afterMs: number, count: number):
 }
 
 function createUnboundedTicks({ name, schedule, timeZone, dst, runAtMs }: JobRecord): Ticks {
-  if (runAtMs !== undefined)
-    return {
-      next: (afterMs) => (afterMs < runAtMs ? runAtMs : undefined),
-      previous: (beforeMs) => (beforeMs > runAtMs ? runAtMs : undefined),
-    }
+  if (runAtMs !== undefined) return new SingleTick(runAtMs)
   if (schedule === undefined) return NEVER
-  return parseSchedule(schedule, {
+  return parsePlainSchedule(schedule, {
     name,
     ...(timeZone !== undefined && { timeZone }),
     ...(dst !== undefined && { dst }),
   })
+}
+
+class SingleTick implements Ticks {
+  readonly #atMs: number
+
+  constructor(atMs: number) {
+    this.#atMs = atMs
+  }
+
+  next(afterMs: number): number | undefined {
+    return afterMs < this.#atMs ? this.#atMs : undefined
+  }
+
+  previous(beforeMs: number): number | undefined {
+    return beforeMs > this.#atMs ? this.#atMs : undefined
+  }
 }

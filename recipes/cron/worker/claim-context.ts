@@ -1,13 +1,22 @@
-/** What a node needs to commit a step: a transaction that starts, delays, skips or ends runs. */
+/** What the parts of a node's worker share. */
 
+import type { Keyspace } from '../../../client/index.js'
 import type { CronKeys } from '../store/keys.js'
 import type { LiveIndex } from '../store/live-index.js'
-import type { Placement } from '../store/placement.js'
+import type { CronReporter } from './cron-reporter.js'
+import type { JobHandler } from './run-context.js'
 
 /** The node that commits steps, and the state that they are based on. */
 export interface ClaimContext {
+  readonly client: Keyspace
   readonly keys: CronKeys
   readonly node: string
+  readonly handlers: ReadonlyMap<string, JobHandler>
+  readonly reports: CronReporter
+  /** The current index. */
   readonly index: LiveIndex
-  readonly placement: Placement
+  /** Has a job examined again, because something other than its records has changed. */
+  touch(job: string): void
+  /** Has the queued jobs examined soon. */
+  scheduleCycle(): void
 }

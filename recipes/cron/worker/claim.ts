@@ -20,10 +20,11 @@ import { randomId } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../errors.js'
 import { pause } from '../../retry/pause.js'
 import type { Session } from '../../session/session.js'
-import { createChainedRunOps } from '../store/chain.js'
 import { WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
+import { nestOps } from '../store/requests.js'
 import type { StoredRecord } from '../store/stored-record.js'
+import { createChainedRunOps } from './chain.js'
 import type { ClaimContext } from './claim-context.js'
 import type { EndedRun, LaneView, Step } from './step.js'
 
@@ -60,7 +61,7 @@ export async function commitStep(
       const result = await client
         .txn()
         .if(...createGuards(context, view, step))
-        .then(...createStepOps(context, session, view, step, by))
+        .then(...nestOps(createStepOps(context, session, view, step, by)))
         .else(...reads)
         .commit()
       if (result.succeeded) return { isCommitted: true, revision: result.revision }
@@ -84,17 +85,15 @@ export async function commitStep(
 
 function createGuards({ keys }: ClaimContext, view: LaneView, step: Step): Compare[] {
   const { job, id, state, pauses } = view
-  const isUnchanged = (key: string, one: StoredRecord<unknown> | undefined) =>
-    compare(key).modRevision('=', one?.modRevision ?? 0)
-  const stored = step.ends.map(({ open }) => open)
-  if (step.replaces !== undefined) stored.push(step.replaces)
-  return [
-    isUnchanged(keys.state(id), state),
-    isUnchanged(job.key, job),
-    isUnchanged(keys.pause(id.job), pauses[0]),
-    isUnchanged(keys.pause(WHOLE_GROUP), pauses[1]),
-    ...stored.map((open) => isUnchanged(open.key, open)),
+  const records: [string, StoredRecord<unknown> | undefined][] = [
+    [keys.state(id), state],
+    [job.key, job],
+    [keys.pause(id.job), pauses[0]],
+    [keys.pause(WHOLE_GROUP), pauses[1]],
   ]
+  for (const { open } of step.ends) records.push([open.key, open])
+  if (step.replaces !== undefined) records.push([step.replaces.key, step.replaces])
+  return records.map(([key, record]) => compare(key).modRevision('=', record?.modRevision ?? 0))
 }
 
 function createStepOps(
@@ -107,7 +106,7 @@ function createStepOps(
   const { keys, node } = context
   const { id } = view
   if (step.kind === 'forget') return [op.delete(keys.state(id))]
-  const ops: Op[] = [op.put(keys.state(id), JSON.stringify({ ...step.state, by }))]
+  const ops: Op[] = [op.put(keys.state(id), JSON.stringify({ by, ...step.state }))]
   for (const ending of step.ends) ops.push(...createEndedRunOps(context, view, ending))
   const { open } = step
   if (open === undefined) return ops
@@ -115,7 +114,7 @@ function createStepOps(
   if (step.kind !== 'start') return [...ops, op.put(key, JSON.stringify(open))]
   const startedMs = session.client.clock.wall()
   const marker: MarkerRecord = { node, startedMs, by }
-  const running: OpenRunRecord = { ...open, node, startedMs }
+  const running: OpenRunRecord = Object.assign({}, open, { node, startedMs })
   return [
     ...ops,
     op.put(key, JSON.stringify(running)),
@@ -158,9 +157,9 @@ function createOrphanRunRecord(
 ): RunRecord {
   const { job, lane, run, scheduledMs, cause, attempt, startedMs = open.dueMs } = open
   return {
-    ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
     endedMs: startedMs,
     node: open.node ?? '',
     fencingToken: marker?.createRevision ?? 0,
+    ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
   }
 }

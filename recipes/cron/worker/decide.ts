@@ -13,12 +13,14 @@
  */
 
 import { DEFAULTS } from '../store/job.js'
-import { computeCountedUpToMs, computeDueAfterMs } from '../store/job-times.js'
+import { computeCountedUpToMs, wasDueDuring } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
+import { listPeriods } from '../store/pause-record.js'
 import type { LaneState, OpenRunRecord } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
-import { checkMissedTicks } from './catch-up.js'
-import { chooseOverlapAction } from './overlap.js'
+import { excludePeriods } from '../store/ticks.js'
+import { checkMissedTicks, type MissedTicks } from './catch-up.js'
+import { chooseActionWhileFull, chooseOverlapAction, getTickOverlap } from './overlap.js'
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
 
 /** How often a run may lose its node before the run is recorded as lost. */
@@ -37,6 +39,14 @@ export function decide(view: LaneView, wallMs: number): Decision {
   return typeof tick === 'number' ? Math.min(waiting, tick) : tick
 }
 
+/**
+ * Replaces a step that would start a run on a node that has no room for it. A due tick is stored as
+ * a waiting run, so that it is not missed however long it has to wait.
+ */
+export function decideWhileFull(view: LaneView, wallMs: number): Decision {
+  return findTickStep(view, wallMs, true)
+}
+
 function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
   const { recover = DEFAULTS.recover, windowMs = DEFAULTS.windowMs } = view.job.value
   for (const open of view.openRuns) {
@@ -46,7 +56,7 @@ function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
     if (!view.isAbandoned) {
       const retryFields = { attempt: attempt + 1, losses: losses + 1, dueMs: wallMs } as const
       const next = { ...rest, run, scheduledMs, phase: 'waiting', ...retryFields } as const
-      return { ...createNoopStep(view), kind: 'requeue', open: next, replaces: open }
+      return createStep(view, 'requeue', { open: next, replaces: open })
     }
     // A node that can run the job may come back within `windowMs`.
     if (wallMs - scheduledMs > windowMs) return createEndStep(view, open, 'lost')
@@ -60,17 +70,22 @@ function createEndStep(
   outcome?: EndedRun['outcome'],
 ): Step {
   const ending = outcome === undefined ? { open } : { open, outcome }
-  return { ...createNoopStep(view), kind: 'end', ends: [ending] }
+  return createStep(view, 'end', { ends: [ending] })
 }
 
 /** Cleans up a lane without nodes, such as that of a removed node. */
 function findAbandonedLaneStep(view: LaneView, wallMs: number): Decision {
   const { windowMs = DEFAULTS.windowMs } = view.job.value
-  const old = view.openRuns.find(({ value }) => wallMs - value.dueMs > windowMs)
-  if (old?.value.phase === 'waiting') return createEndStep(view, old)
-  const isOld = view.state !== undefined && view.state.value.lastMs < wallMs - windowMs
-  const isEmpty = view.openRuns.length + view.markers.size === 0
-  return isOld && isEmpty ? { ...createNoopStep(view), kind: 'forget' } : FOREVER
+  const [oldest] = view.openRuns
+    .filter(({ value }) => value.phase === 'waiting')
+    .sort((a, b) => a.value.dueMs - b.value.dueMs)
+  if (oldest !== undefined) {
+    const dropAtMs = oldest.value.dueMs + windowMs + 1
+    return wallMs < dropAtMs ? dropAtMs : createEndStep(view, oldest)
+  }
+  if (view.state === undefined || view.openRuns.length + view.markers.size > 0) return FOREVER
+  const forgetAtMs = view.state.value.lastMs + windowMs + 1
+  return wallMs < forgetAtMs ? forgetAtMs : createStep(view, 'forget')
 }
 
 function findWaitingStep(view: LaneView, wallMs: number): Decision {
@@ -92,42 +107,55 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
   return FOREVER
 }
 
-function findTickStep(view: LaneView, wallMs: number): Decision {
+function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision {
   const { runsMax = FOREVER } = view.job.value
   const before = createCounter(view)
   if (isPaused(view) || before.ticks >= runsMax) return FOREVER
-  const due = checkMissedTicks(view.job, computeDueAfterMs(view), wallMs)
+  const due = findDueTicks(view, before.lastMs, wallMs)
   if (typeof due === 'number') return due
   const state = { ...before, lastMs: due.upToMs, missed: before.missed + due.missed }
   const { tickMs, missed } = due
-  if (tickMs === undefined) return { ...createNoopStep(view), kind: 'miss', state, missed }
+  if (tickMs === undefined) return createStep(view, 'miss', { state, missed })
   const change = { state: { ...state, ticks: state.ticks + 1 }, missed }
   const open = createTickRun(view, tickMs, wallMs)
-  switch (view.markers.size === 0 ? 'start' : chooseOverlapAction(view, tickMs)) {
+  const action = view.markers.size === 0 ? 'start' : chooseOverlapAction(view, tickMs)
+  const isStart = action === 'start' || action === 'terminate'
+  switch (isFull && isStart ? chooseActionWhileFull(view) : action) {
     case 'start':
       return createStartStep(view, open, change)
     case 'terminate':
       return createStartStep(view, open, { ...change, ends: toTerminatedRuns(view) })
     case 'buffer':
-      return { ...createNoopStep(view), ...change, kind: 'buffer', open }
+      return createStep(view, 'buffer', { open, ...change })
     case 'replace': {
       const isWaiting = ({ value }: StoredRecord<OpenRunRecord>) => value.phase === 'waiting'
       const ends = view.openRuns.filter((one) => isWaiting(one) && one.value.cause === 'tick')
-      return {
-        ...createNoopStep(view),
-        ...change,
-        kind: 'buffer',
-        open,
-        ends: ends.map(toEndedRun),
-      }
+      return createStep(view, 'buffer', { open, ends: ends.map(toEndedRun), ...change })
     }
     case 'skip': {
       const skipped = { ...state, skipped: state.skipped + 1 }
-      return { ...createNoopStep(view), kind: 'skip', state: skipped, missed, skippedMs: tickMs }
+      return createStep(view, 'skip', { state: skipped, missed, skippedMs: tickMs })
     }
     case 'later':
       return FOREVER
   }
+}
+
+/** Same as {@link checkMissedTicks}, but ticks that were due during a pause do not run. */
+function findDueTicks(
+  { job, pauses }: LaneView,
+  fromMs: number,
+  wallMs: number,
+): MissedTicks | number {
+  const periods = pauses.flatMap((pause) => (pause === undefined ? [] : listPeriods(pause.value)))
+  const { runAtMs } = job.value
+  if (periods.length === 0) return checkMissedTicks(job, fromMs, wallMs)
+  if (runAtMs === undefined)
+    return checkMissedTicks({ ...job, ticks: excludePeriods(job.ticks, periods) }, fromMs, wallMs)
+  // No later tick makes up for this one, so it is reported.
+  if (job.ticks.next(fromMs) !== undefined && wasDueDuring(job.value, periods))
+    return { tickMs: undefined, upToMs: runAtMs, missed: 1 }
+  return checkMissedTicks(job, fromMs, wallMs)
 }
 
 function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunRecord {
@@ -138,11 +166,12 @@ function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunR
   const isAgain = state !== undefined && state.value.lastMs >= tickMs
   const isTaken = isAgain || markers.has(name) || openRuns.some(({ value }) => value.run === name)
   return {
-    ...id,
+    job: id.job,
+    lane: id.lane,
     run: isTaken ? `${name}-${job.modRevision.toString(16)}` : name,
     scheduledMs: tickMs,
     cause: 'tick',
-    overlap: job.value.overlap ?? DEFAULTS.overlap,
+    overlap: getTickOverlap(job.value),
     phase: 'waiting',
     dueMs: wallMs,
     attempt: 1,
@@ -151,7 +180,7 @@ function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunR
 }
 
 function createStartStep(view: LaneView, open: OpenRunRecord, change: Partial<Step>): Step {
-  return { ...createNoopStep(view), ...change, kind: 'start', open: { ...open, phase: 'running' } }
+  return createStep(view, 'start', { open: { ...open, phase: 'running' }, ...change })
 }
 
 function toTerminatedRuns(view: LaneView): EndedRun[] {
@@ -164,8 +193,9 @@ function toEndedRun(open: StoredRecord<OpenRunRecord>): EndedRun {
   return { open }
 }
 
-function createNoopStep(view: LaneView): Pick<Step, 'state' | 'ends' | 'missed'> {
-  return { state: createCounter(view), ends: [], missed: 0 }
+/** The spread comes last, because it is slow if other properties follow it. */
+function createStep(view: LaneView, kind: Step['kind'], change: Partial<Step> = {}): Step {
+  return { kind, state: change.state ?? createCounter(view), ends: [], missed: 0, ...change }
 }
 
 function createCounter(view: LaneView): Omit<LaneState, 'by'> {

@@ -7,31 +7,22 @@
  * remains, so other nodes treat the run as active.
  */
 
-import { compare, type Op, op, type TxnResult } from '../../../client/index.js'
+import { compare, type Op, op } from '../../../client/index.js'
 import { isOutcomeUnknown } from '../../errors.js'
 import { pause } from '../../retry/pause.js'
 import { backOffMs, DEFAULTS, type JobRecord } from '../store/job.js'
-import type { OpenRunRecord, PauseRecord, RunOutcome, RunRecord } from '../store/records.js'
+import { createPauseRecord } from '../store/pause-record.js'
+import type { OpenRunRecord, RunRecord } from '../store/records.js'
+import { nestOps } from '../store/requests.js'
 import { createHistoryOps } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
-import type { RunOptions } from './run-options.js'
-
-/** Result of a handler. */
-export interface HandlerResult {
-  readonly outcome: RunOutcome
-  readonly startedMs: number
-  readonly error?: string
-  readonly log?: string
-  readonly progress?: unknown
-}
+import type { Run } from './run.js'
 
 /** Result of a run. */
 export interface RunResult {
   readonly record: RunRecord
   /** When the run is retried, in milliseconds since 1970. */
   readonly retryAtMs?: number
-  /** Revision of the transaction; 0 if the end could not be recorded. */
-  readonly revision: number
 }
 
 const RETRY_DELAY_MS_MIN = 100
@@ -39,80 +30,60 @@ const RETRY_DELAY_MS_MAX = 5_000
 const FOREVER = Number.POSITIVE_INFINITY
 
 /** Records the end of a run. Never rejects. */
-export async function endRun(
-  context: ClaimContext,
-  options: RunOptions,
-  end: HandlerResult,
-): Promise<RunResult> {
-  const { session, job, open } = options
-  const { client } = session
-  const record = createRunRecord(context, options, end, client.clock.wall())
-  const lost: RunResult = { record: { ...record, outcome: 'lost' }, revision: 0 }
-  if (end.outcome === 'lost') return lost
-  const retry = createRetry(job, open, record, client.random.next())
-  const ops = retry === undefined ? createFinalOps(context, job, record) : []
-  const write =
+export async function endRun(context: ClaimContext, run: Run, job: JobRecord): Promise<RunResult> {
+  const record = run.createRecord()
+  if (record.outcome === 'lost') return { record }
+  const key = context.keys.openRun(run.open, run.open.run)
+  const retry = createRetry(job, run.open, record, context.client.random.next())
+  const result = await commitEnd(context, run, () =>
     retry === undefined
-      ? op.delete(context.keys.openRun(open, open.run))
-      : op.put(context.keys.openRun(open, open.run), JSON.stringify(retry))
-  const result = retry === undefined ? { record } : { record, retryAtMs: retry.dueMs }
+      ? [op.delete(key), ...createFinalOps(context, job, record)]
+      : [op.put(key, JSON.stringify(retry))],
+  )
+  if (result === 'lost') return { record: { ...record, outcome: 'lost' } }
+  return result === 'written' && retry ? { record, retryAtMs: retry.dueMs } : { record }
+}
+
+/** Makes a run whose handler has not been called wait for another node. Never rejects. */
+export async function releaseRun(context: ClaimContext, run: Run): Promise<undefined> {
+  const key = context.keys.openRun(run.open, run.open.run)
+  await commitEnd(context, run, () => [op.put(key, JSON.stringify(toWaitingRun(run.open)))])
+  return undefined
+}
+
+/** Deletes the marker and applies the operations or, if the job was removed, deletes the run. */
+async function commitEnd(
+  { client, keys, reports }: ClaimContext,
+  { session, open, fencingToken }: Run,
+  createOps: () => Op[],
+): Promise<'written' | 'removed' | 'lost'> {
+  const marker = keys.marker(open, open.run)
+  const isHeld = compare(marker).createRevision('=', fencingToken)
   let inDoubt = false
-  for (
-    let pauseMs = RETRY_DELAY_MS_MIN;
-    session.alive;
-    pauseMs = Math.min(2 * pauseMs, RETRY_DELAY_MS_MAX)
-  ) {
+  for (let ms = RETRY_DELAY_MS_MIN; session.alive; ms = Math.min(2 * ms, RETRY_DELAY_MS_MAX)) {
     try {
-      const { succeeded, revision } = await commit(context, options, [write, ...ops])
-      if (succeeded) return { ...result, revision }
-      const deletion = await deleteRemovedRun(context, options)
-      if (deletion.succeeded) return { record, revision: deletion.revision }
+      const end = await client
+        .txn()
+        .if(isHeld, compare(keys.job(open.job)).exists())
+        .then(op.delete(marker), ...nestOps(createOps()))
+        .commit()
+      if (end.succeeded) return 'written'
+      const deletion = await client
+        .txn()
+        .if(isHeld)
+        .then(op.delete(marker), op.delete(keys.openRun(open, open.run)))
+        .commit()
+      if (deletion.succeeded) return 'removed'
       // The marker is gone. If an earlier request had an unknown outcome, that request deleted it;
       // otherwise the run was lost.
-      return inDoubt ? { ...result, revision } : lost
+      return inDoubt ? 'written' : 'lost'
     } catch (error) {
       if (isOutcomeUnknown(error)) inDoubt = true
-      else options.onError(error)
+      else reports.reportError(error)
     }
-    await pause(client, pauseMs, session.signal)
+    await pause(client, ms, session.signal)
   }
-  return lost
-}
-
-function commit(
-  { keys }: ClaimContext,
-  { session, open, fencingToken }: RunOptions,
-  ops: readonly Op[],
-): Promise<TxnResult> {
-  const marker = keys.marker(open, open.run)
-  return session.client
-    .txn()
-    .if(compare(marker).createRevision('=', fencingToken), compare(keys.job(open.job)).exists())
-    .then(op.delete(marker), ...ops)
-    .commit()
-}
-
-/** Deletes the marker of a run whose job was removed. */
-function deleteRemovedRun(
-  { keys }: ClaimContext,
-  { session, open, fencingToken }: RunOptions,
-): Promise<TxnResult> {
-  const marker = keys.marker(open, open.run)
-  return session.client
-    .txn()
-    .if(compare(marker).createRevision('=', fencingToken))
-    .then(op.delete(marker), op.delete(keys.openRun(open, open.run)))
-    .commit()
-}
-
-function createRunRecord(
-  { node }: ClaimContext,
-  { open, fencingToken }: RunOptions,
-  end: HandlerResult,
-  endedMs: number,
-): RunRecord {
-  const { job, lane, run, scheduledMs, cause, attempt } = open
-  return { job, lane, run, scheduledMs, cause, attempt, ...end, endedMs, node, fencingToken }
+  return 'lost'
 }
 
 /** Returns the record of the next attempt, if there is one. */
@@ -122,15 +93,25 @@ function createRetry(
   { outcome, endedMs, error }: RunRecord,
   random: number,
 ): OpenRunRecord | undefined {
-  const { node: _node, startedMs: _startedMs, ...rest } = open
-  const next = { ...rest, phase: 'waiting', attempt: open.attempt + 1 } as const
-  if (outcome === 'aborted' && recover === 'rerun')
-    return { ...next, dueMs: endedMs, losses: open.losses + 1 }
+  const attemptsMax = retry === undefined ? 1 : (retry.attempts ?? FOREVER)
+  // Closing a node is not a failure of the run, so the same attempt starts again.
+  if (outcome === 'aborted' && (recover === 'rerun' || attemptsMax > 1))
+    return { ...toWaitingRun(open), dueMs: endedMs }
   const failures = open.attempt - open.losses
-  if (retry === undefined || failures >= (retry.attempts ?? FOREVER)) return undefined
+  if (retry === undefined || failures >= attemptsMax) return undefined
   if (outcome !== 'failure' && outcome !== 'timeout') return undefined
-  const pauseMs = Math.round(backOffMs(retry, failures + 1) * (0.5 + random / 2))
-  return { ...next, dueMs: endedMs + pauseMs, ...(error !== undefined && { error }) }
+  const dueMs = endedMs + Math.round(backOffMs(retry, failures + 1) * (0.5 + random / 2))
+  const next = { ...toWaitingRun(open), attempt: open.attempt + 1, dueMs }
+  return { ...next, ...(error !== undefined && { error }) }
+}
+
+/** A run that has been claimed once is no longer skipped because of another run. */
+function toWaitingRun({ node: _node, startedMs: _ms, ...open }: OpenRunRecord): OpenRunRecord {
+  return {
+    ...open,
+    phase: 'waiting',
+    overlap: open.overlap === 'skip' ? 'bufferAll' : open.overlap,
+  }
 }
 
 /**
@@ -142,11 +123,7 @@ function createFinalOps(context: ClaimContext, job: JobRecord, record: RunRecord
   const { outcome, endedMs: atMs, run, error = outcome } = record
   const isFailure = outcome === 'failure' || outcome === 'timeout'
   if (job.pauseOnFailure !== true || !isFailure) return ops
-  const paused: PauseRecord = {
-    paused: true,
-    note: `Run ${run} failed: ${error}`,
-    by: record.node,
-    atMs,
-  }
+  const change = { paused: true, note: `Run ${run} failed: ${error}`, by: record.node, atMs }
+  const paused = createPauseRecord(change, context.index.pausesFor(job.name)[0]?.value)
   return [...ops, op.put(context.keys.pause(job.name), JSON.stringify(paused))]
 }

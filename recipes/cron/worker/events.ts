@@ -1,10 +1,7 @@
 /** Events that a `Cron` emits. */
 
-import type { TypedEvents } from '../../../client/internal.js'
 import type { Recovered } from '../../failure-reporter.js'
-import type { LaneId } from '../store/keys.js'
 import type { RunRecord } from '../store/records.js'
-import type { Step } from './step.js'
 
 /** A run that started on this node. */
 export interface StartedRun {
@@ -26,11 +23,11 @@ export interface CronEvents {
    * record the end.
    */
   readonly finished: RunRecord
-  /** An attempt failed on this node. The run will be retried, perhaps on another node. */
+  /** An attempt failed, or `close()` aborted it. The run starts again, perhaps on another node. */
   readonly retried: { readonly record: RunRecord; readonly retryAtMs: number }
-  /** This node skipped a tick because an earlier run was still active. */
+  /** This node skipped a tick, a triggered or a chained run, because of an earlier run. */
   readonly skipped: { readonly job: string; readonly lane: string; readonly scheduledMs: number }
-  /** This node found ticks that no node ran in time. */
+  /** This node found ticks that no node ran in time, or a single tick that was due in a pause. */
   readonly missed: {
     readonly job: string
     readonly lane: string
@@ -60,23 +57,4 @@ export interface CronEvents {
   readonly error: unknown
   /** The cluster has responded again after an `error`. */
   readonly reconnected: Recovered
-}
-
-/**
- * Emits the events for a committed step, which starts, delays, skips or ends runs. `started` is
- * emitted elsewhere, when the handler is called.
- */
-export function emitStepEvents(
-  events: TypedEvents<CronEvents>,
-  { job, lane }: LaneId,
-  { kind, missed, skippedMs, open, ends, state }: Step,
-): void {
-  const upToMs = open?.scheduledMs ?? state.lastMs
-  if (missed > 0) events.emit('missed', { job, lane, count: missed, upToMs })
-  if (skippedMs !== undefined) events.emit('skipped', { job, lane, scheduledMs: skippedMs })
-  if (kind === 'requeue') events.emit('recovered', { job, lane, run: open!.run, rerun: true })
-  for (const { open: ended, outcome } of ends) {
-    const { run } = ended.value
-    if (outcome === 'lost') events.emit('recovered', { job, lane, run, rerun: false })
-  }
 }

@@ -40,6 +40,8 @@ const RECHECK_INTERVAL_MS = 10_000
  * clock may be wrong. In milliseconds.
  */
 const PAIR_SKEW_MS_MAX = 600_000
+/** The offset of the wall clock counts as unchanged within this many milliseconds. */
+const OFFSET_NOISE_MS = 2
 /** Number of this node's writes whose times are kept. */
 const WRITES_MAX = 8
 
@@ -54,6 +56,8 @@ export class GroupClock {
   readonly #readings = new Map<string, { readonly reading: ClockReading; readonly atMs: number }>()
   /** Revisions of this node's records, and when they were sent, newest first. */
   readonly #writes: { readonly revision: number; readonly sentMs: number }[] = []
+  /** The skew for one offset of this node's wall clock. It is needed for every job. */
+  #skew: { readonly ownMs: number; readonly ms: number } | undefined
   #sentMs = 0
   #seenRevision = 0
   #isRequestDue = true
@@ -85,6 +89,12 @@ export class GroupClock {
    */
   skewMs(): number {
     const ownMs = this.#clock.wall() - this.#clock.now()
+    if (this.#skew === undefined || Math.abs(ownMs - this.#skew.ownMs) > OFFSET_NOISE_MS)
+      this.#skew = { ownMs, ms: this.#computeSkewMs(ownMs) }
+    return this.#skew.ms
+  }
+
+  #computeSkewMs(ownMs: number): number {
     const all = [...this.#bounds.values()]
     const aheadMs =
       ownMs -
@@ -140,6 +150,7 @@ export class GroupClock {
   reset(): void {
     this.#readings.clear()
     this.#bounds.clear()
+    this.#skew = undefined
     this.#writes.length = 0
     this.#seenRevision = 0
     this.#isRequestDue = true
@@ -157,6 +168,7 @@ export class GroupClock {
       if (members.get(name)?.value.clock === undefined) {
         this.#readings.delete(name)
         this.#bounds.delete(name)
+        this.#skew = undefined
       }
     const asking: string[] = []
     for (const [name, { value, modRevision }] of members) {
@@ -196,6 +208,7 @@ export class GroupClock {
     const isStepped = before !== undefined && lowMs > before.highMs
     const isTighter = before !== undefined && !isStepped && before.highMs < highMs
     this.#bounds.set(name, { lowMs, highMs: isTighter ? before.highMs : highMs })
+    this.#skew = undefined
   }
 
   /** Whether another clock appears to be behind, which may only mean that its reading is old. */

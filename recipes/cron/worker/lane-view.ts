@@ -3,29 +3,32 @@
  * several if each tick runs on several nodes.
  */
 
-import { type LaneId, laneName } from '../store/keys.js'
-import type { LiveIndex } from '../store/live-index.js'
-import type { Placement } from '../store/placement.js'
+import type { LaneId } from '../store/keys.js'
+import { type IndexedJob, type LiveIndex, NO_RUNS } from '../store/live-index.js'
 import type { LaneView } from './step.js'
 
-/** Returns the records of a lane; undefined if its job does not exist. */
+/**
+ * Returns the records of a lane. Later changes to the index do not affect them.
+ *
+ * @param isAbandoned whether no node can start runs in the lane.
+ */
 export function createLaneView(
   index: LiveIndex,
-  placement: Placement,
+  job: IndexedJob,
   id: LaneId,
-): LaneView | undefined {
-  const job = index.jobs.get(id.job)
-  if (job === undefined) return undefined
-  const records = index.lanes.get(laneName(id))
+  isAbandoned: boolean,
+): LaneView {
+  const { state, openRuns = NO_RUNS, markers = NO_RUNS } = index.findLane(id) ?? {}
   // With `nodes: 'all'`, a node does not run ticks from before it joined.
   const member = job.value.nodes === 'all' ? index.members.get(id.lane) : undefined
   return {
-    ...{ id, job },
-    state: records?.state,
-    openRuns: [...(records?.openRuns.values() ?? [])],
-    markers: new Map(records?.markers),
+    id,
+    job,
+    state,
+    openRuns: [...openRuns.values()],
+    markers: markers.size === 0 ? NO_RUNS : new Map(markers),
     pauses: index.pausesFor(id.job),
     floorMs: Math.max(job.value.sinceMs, member?.value.sinceMs ?? 0),
-    isAbandoned: placement.workersOf(id).length === 0,
+    isAbandoned,
   }
 }

@@ -1,112 +1,125 @@
 /**
- * Keeps a group's index up to date. Its source is a client cache, which always reflects a single
- * revision.
+ * Keeps a group's index up to date: reads the group at one revision, and watches it from the next.
  *
- * While the cluster does not respond, the index stays unchanged. If the cache fails, another one is
- * opened after a delay.
+ * Unlike a client cache, it keeps only the parsed records, and works in slices. While the cluster
+ * does not respond, the index stays unchanged.
  */
 
-import type { Cache, Keyspace } from '../../../client/index.js'
+import type { Keyspace, WatchEvent } from '../../../client/index.js'
+import { hasCode, isTransient } from '../../errors.js'
 import { pause } from '../../retry/pause.js'
 import type { CronKeys, KeyParts } from '../store/keys.js'
 import { LiveIndex } from '../store/live-index.js'
+import { readGroup } from '../store/read-group.js'
+import { Slices } from '../store/slices.js'
 
 /** Receives changes to the index, and failures. */
 export interface ViewListener {
-  /** The given key has changed. Undefined if any key may have changed. */
-  changed(parts: KeyParts | undefined): void
+  /** The index has been replaced, so any key may have changed. */
+  loaded(): void
+  /** A key has changed. */
+  changed(parts: KeyParts, isDeleted: boolean): void
+  /** The index is complete as of a new revision. */
+  advanced(): void
   failed(error: unknown): void
   /** Called instead of `failed` if the user has never had permission to read the records. */
   denied(error: unknown): void
 }
 
+/** Delays before the group is read again after a transient and after another failure. */
+const TRANSIENT_RETRY_MS = 500
 const RETRY_MS = 5_000
+/** A revision with more changes than this, such as the expiry of a lease, takes several slices. */
+const UNDIVIDED_EVENTS_MAX = 200
 
 /** The live records of one group. */
 export class LiveView {
-  readonly index: LiveIndex
+  /** Replaced whenever the group has been read again. */
+  index: LiveIndex
+  /**
+   * Revision of the index. 0 while the group is being read, and while only some of the changes of a
+   * revision have been applied.
+   */
+  revision = 0
   readonly #client: Keyspace
   readonly #keys: CronKeys
   readonly #listener: ViewListener
-  readonly #controller = new AbortController()
-  #cache: Cache | undefined
-  #isFilled = false
-  #wasFilled = false
-  /** Closes the current cache. */
-  #endCache: () => void = () => {}
-  #isRestarting = false
+  readonly #createIndex: () => LiveIndex
+  #controller = new AbortController()
+  #wasLoaded = false
 
   /** @param getWallMs returns the current time; see {@link LiveIndex}. */
   constructor(client: Keyspace, keys: CronKeys, listener: ViewListener, getWallMs: () => number) {
     this.#client = client
     this.#keys = keys
     this.#listener = listener
-    this.index = new LiveIndex(keys, (error) => listener.failed(error), getWallMs)
-    this.#follow().catch((error) => listener.failed(error))
+    this.#createIndex = () => new LiveIndex(keys, (error) => listener.failed(error), getWallMs)
+    this.index = this.#createIndex()
+    void this.#follow(this.#controller.signal)
   }
 
-  /** Revision of the index; 0 until the records have been read. */
-  get revision(): number {
-    return this.#isFilled ? (this.#cache?.revision ?? 0) : 0
-  }
-
-  /**
-   * Reads all records again, because the store has been replaced. Until then, {@link revision} is
-   * 0.
-   */
+  /** Reads all records again, because the store has been replaced. */
   restart(): void {
-    this.#isFilled = false
-    this.#isRestarting = true
-    this.#endCache()
+    this.close()
+    this.#controller = new AbortController()
+    void this.#follow(this.#controller.signal)
   }
 
-  /** Closes the cache. */
+  /** Stops following the group. */
   close(): void {
+    this.revision = 0
     this.#controller.abort()
-    this.#cache?.close()
   }
 
-  async #follow(): Promise<void> {
-    const { signal } = this.#controller
-    while (!signal.aborted && !this.#client.closed) {
-      await this.#runCache()
-      this.#isFilled = false
-      if (!this.#isRestarting && !this.#client.closed) await pause(this.#client, RETRY_MS, signal)
+  async #follow(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await this.#load(signal)
+        await this.#watch(signal)
+      } catch (error) {
+        if (signal.aborted) return
+        this.revision = 0
+        if (hasCode(error, 'compacted')) continue
+        if (hasCode(error, 'permission-denied') && !this.#wasLoaded) this.#listener.denied(error)
+        // The session reports an outage.
+        else if (!isTransient(error)) this.#listener.failed(error)
+        if (this.#client.closed) return
+        await pause(this.#client, isTransient(error) ? TRANSIENT_RETRY_MS : RETRY_MS, signal)
+      }
     }
   }
 
-  #runCache(): Promise<void> {
-    return new Promise((resolve) => {
-      const cache = this.#client.cache(this.#keys.live)
-      this.#cache = cache
-      this.#isRestarting = false
-      this.#endCache = () => {
-        cache.close()
-        resolve()
+  async #load(signal: AbortSignal): Promise<void> {
+    const group = await readGroup(this.#client, this.#keys, { signal }, this.#createIndex)
+    signal.throwIfAborted()
+    this.index = group.index
+    this.revision = group.revision
+    this.#wasLoaded = true
+    this.#listener.loaded()
+    this.#listener.advanced()
+  }
+
+  async #watch(signal: AbortSignal): Promise<void> {
+    const options = { startRevision: this.revision + 1, progressNotify: true, fragment: true }
+    const slices = new Slices(this.#client.clock)
+    const watcher = this.#client.watch(this.#keys.live, { ...options, signal })
+    for await (const { events } of watcher.batches()) {
+      let undivided = 0
+      for (const [i, event] of events.entries()) {
+        signal.throwIfAborted()
+        const { modRevision } = event.kv
+        const isLast = events[i + 1]?.kv.modRevision !== modRevision
+        this.#apply(event)
+        this.revision = isLast ? modRevision : 0
+        undivided = isLast ? 0 : undivided + 1
+        if (isLast) this.#listener.advanced()
+        if (slices.count() && (isLast || undivided > UNDIVIDED_EVENTS_MAX)) await slices.next()
       }
-      cache.on('synced', () => this.#fill(cache))
-      cache.on('change', ({ keyString, after }) => {
-        if (this.#isFilled && this.#cache === cache) this.#change(keyString, after)
-      })
-      cache.on('error', (error) => {
-        if (error.code === 'permission-denied' && !this.#wasFilled) this.#listener.denied(error)
-        else this.#listener.failed(error)
-      })
-      cache.on('end', () => resolve())
-    })
+    }
   }
 
-  #fill(cache: Cache): void {
-    if (this.#cache !== cache || this.#isRestarting) return
-    this.index.clear()
-    for (const [, kv] of cache.entries()) this.index.put(kv)
-    this.#isFilled = true
-    this.#wasFilled = true
-    this.#listener.changed(undefined)
-  }
-
-  #change(key: string, after: Parameters<LiveIndex['put']>[0] | undefined): void {
-    const parts = after === undefined ? this.index.delete(key) : this.index.put(after)
-    if (parts !== undefined) this.#listener.changed(parts)
+  #apply({ type, kv }: WatchEvent): void {
+    const parts = type === 'put' ? this.index.put(kv) : this.index.delete(kv.keyString)
+    if (parts !== undefined) this.#listener.changed(parts, type === 'delete')
   }
 }

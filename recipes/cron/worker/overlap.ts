@@ -5,6 +5,7 @@
  * crashes, the run counts as active for at most the lease's TTL.
  */
 
+import { DEFAULTS, type JobRecord, type OverlapPolicy } from '../store/job.js'
 import type { LaneView } from './step.js'
 
 /**
@@ -23,11 +24,32 @@ export type OverlapAction = 'start' | 'terminate' | 'buffer' | 'replace' | 'skip
 const RUNNING_MAX = 100
 const WAITING_MAX = 100
 
+/** Returns the policy for the ticks of a job. By default, a job's only tick is never skipped. */
+export function getTickOverlap({ overlap, runAtMs }: JobRecord): OverlapPolicy {
+  return overlap ?? (runAtMs === undefined ? DEFAULTS.overlap : 'bufferAll')
+}
+
+/**
+ * Returns what to do with a tick that could start if the node were not full. The first such tick
+ * waits. For later ones, it counts as an active run.
+ */
+export function chooseActionWhileFull({ job, openRuns }: LaneView): OverlapAction {
+  const waiting = openRuns.filter(
+    ({ value }) => value.phase === 'waiting' && value.cause === 'tick' && value.attempt === 1,
+  ).length
+  if (waiting === 0) return 'buffer'
+  const overlap = getTickOverlap(job.value)
+  if (overlap === 'cancelOther' || overlap === 'terminateOther') return 'replace'
+  if (overlap === 'allow' || overlap === 'bufferAll')
+    return waiting < WAITING_MAX ? 'buffer' : 'skip'
+  return job.value.catchUp === 'all' ? 'later' : 'skip'
+}
+
 /** Returns what to do with a tick in a lane that has an active run. */
 export function chooseOverlapAction(view: LaneView, tickMs: number): OverlapAction {
-  const { overlap, catchUp } = view.job.value
+  const { catchUp } = view.job.value
   const waiting = view.openRuns.filter(({ value }) => value.phase === 'waiting').length
-  switch (overlap) {
+  switch (getTickOverlap(view.job.value)) {
     case 'allow':
       return view.markers.size < RUNNING_MAX ? 'start' : 'skip'
     case 'bufferOne':

@@ -7,7 +7,8 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import type { CronJob, JobRecord } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
-import type { LaneState, PauseRecord } from '../store/records.js'
+import { createPauseRecord } from '../store/pause-record.js'
+import type { LaneState, StoredPause } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createTicks } from '../store/ticks.js'
 import { decide } from './decide.js'
@@ -53,7 +54,7 @@ class Implementation {
   #revision = 1
   #job: StoredRecord<JobRecord> | undefined
   #state: StoredRecord<LaneState> | undefined
-  #pause: StoredRecord<PauseRecord> | undefined
+  #pause: StoredRecord<StoredPause> | undefined
 
   put(times: Omit<CronJob, 'name'>, wallMs: number): void {
     const value = createJobRecord({ name: 'work', catchUp: 'all', ...times }, wallMs, this.#job)
@@ -61,7 +62,9 @@ class Implementation {
   }
 
   pause(paused: boolean, atMs: number): void {
-    this.#pause = this.#store({ paused, note: '', by: '', atMs })
+    const before = this.#pause?.value
+    if (paused || before?.paused)
+      this.#pause = this.#store(createPauseRecord({ paused, note: '', by: '', atMs }, before))
   }
 
   work(wallMs: number): void {
@@ -115,7 +118,6 @@ class Model {
 
   pause(paused: boolean): void {
     this.#isPaused = paused
-    this.#due = []
   }
 
   tick(ms: number): void {
@@ -126,7 +128,7 @@ class Model {
   }
 
   work(): void {
-    this.started.push(...this.#due.splice(0))
+    if (!this.#isPaused) this.started.push(...this.#due.splice(0))
   }
 }
 
@@ -159,6 +161,6 @@ test('every due tick runs exactly once, and no other tick runs', () => {
         expect(implementation.started).toEqual(model.started)
       }
     }),
-    { numRuns: 500 },
+    { numRuns: 1_000, seed: 21 },
   )
 })

@@ -1,133 +1,166 @@
-/** Starts runs on a node and tracks them until they end. */
+/** Starts the runs that a node has claimed, and tracks them until their end has been written. */
 
-import { ConclaveError, type Keyspace } from '../../../client/index.js'
+import { ConclaveError } from '../../../client/index.js'
 import type { Session } from '../../session/session.js'
-import { pruneHistory } from '../store/history.js'
-import { laneName } from '../store/keys.js'
+import type { LaneId } from '../store/keys.js'
+import type { LaneRecords } from '../store/live-index.js'
 import type { OpenRunRecord } from '../store/records.js'
 import type { ClaimContext } from './claim-context.js'
-import type { CronReporter } from './cron-reporter.js'
-import type { RunResult } from './end-run.js'
-import { Run } from './run.js'
-import type { JobHandler } from './run-context.js'
-import type { LaneView, Step } from './step.js'
+import { endRun, releaseRun } from './end-run.js'
+import { Run, type RunDependencies } from './run.js'
+import { TaskQueue } from './task-queue.js'
 
-/** Options for a {@link RunTracker}. */
-export interface RunTrackerOptions {
-  readonly handlers: ReadonlyMap<string, JobHandler>
-  readonly reports: CronReporter
-  /**
-   * Called when a run has ended. `revision` is that of the transaction that recorded the end; 0 if
-   * the end could not be recorded.
-   */
-  readonly onEnd: (run: Run, revision: number) => void
-}
+/** Upper bound on requests in flight that record the end or the progress of runs. */
+const WRITES_MAX = 48
+/** When all runs are aborted, this many are aborted at once, and the others in slices. */
+const IMMEDIATE_ABORTS_MAX = 100
 
-/** Number of ended runs of a job after which a node prunes the job's history. */
-const RUNS_PER_PRUNE = 8
-
-/** The active runs of one node. */
+/** The runs of one node. */
 export class RunTracker {
-  readonly #client: Keyspace
-  readonly #options: RunTrackerOptions
-  /** Keyed by fencing token. */
-  readonly #runs = new Map<number, Run>()
-  /** Number of ended runs by job. */
-  readonly #endedRunCounts = new Map<string, number>()
+  /** Number of runs whose handler is active or about to be called. */
+  activeCount = 0
+  /** Number of runs whose end has not been written yet. */
+  unfinishedCount = 0
+  readonly #context: ClaimContext
+  readonly #deps: RunDependencies
+  /** Keyed by job and by fencing token. An ended run stays until its marker has left the index. */
+  readonly #runs = new Map<string, Map<number, Run>>()
+  #session: Session | undefined
+  #isClosing = false
 
-  constructor(client: Keyspace, options: RunTrackerOptions) {
-    this.#client = client
-    this.#options = options
+  constructor(context: ClaimContext) {
+    const { clock } = context.client
+    this.#context = context
+    this.#deps = {
+      context,
+      calls: new TaskQueue(clock),
+      writes: new TaskQueue(clock, WRITES_MAX),
+      onReturn: (run) => this.#end(run),
+    }
   }
 
-  /** Active runs. */
-  get runs(): readonly Run[] {
-    return [...this.#runs.values()]
+  /** Returns the jobs that have runs on this node. */
+  jobNames(): Iterable<string> {
+    return this.#runs.keys()
   }
 
-  /** Whether the end of a run in this lane is being written. */
-  isEndingIn(lane: string): boolean {
-    return this.runs.some((run) => run.isEnding && run.isIn(lane))
+  /** Whether the index may not show yet that a run of this node in the lane has ended. */
+  isEndingIn({ job, lane }: LaneId): boolean {
+    for (const { open, phase } of this.#runs.get(job)?.values() ?? [])
+      if (open.lane === lane && (phase === 'ending' || phase === 'ended')) return true
+    return false
   }
 
-  /** Starts a claimed run. Does nothing if the node lacks its handler. */
-  startRun(
-    context: ClaimContext,
-    session: Session,
-    open: OpenRunRecord,
-    fencingToken: number,
-  ): void {
-    const { reports, handlers } = this.#options
-    const job = context.index.jobs.get(open.job)?.value
-    const handler = handlers.get(job?.handler ?? open.job)
-    if (job === undefined || handler === undefined) return
-    const { lane, run, scheduledMs, attempt } = open
-    reports.events.emit('started', { job: open.job, lane, run, scheduledMs, attempt, fencingToken })
-    const onError = (error: unknown) => reports.reportError(error)
-    const startedRun = new Run(context, { session, job, open, fencingToken, handler, onError })
-    this.#runs.set(fencingToken, startedRun)
-    void startedRun.done.then((end) => this.#handleRunEnd(context, startedRun, end))
+  /** Adds a claimed run and starts it soon, unless it has been added before. */
+  add(session: Session, open: OpenRunRecord, fencingToken: number): void {
+    const runs = this.#runs.get(open.job) ?? new Map<number, Run>()
+    if (runs.get(fencingToken)?.session === session) return
+    if (session !== this.#session)
+      session.onLost((error) =>
+        this.#forEachRun((run) => {
+          if (run.session === session) run.lose(error.reason, error)
+        }),
+      )
+    this.#session = session
+    const run = new Run(this.#deps, session, open, fencingToken)
+    this.#runs.set(open.job, runs.set(fencingToken, run))
+    this.activeCount++
+    this.unfinishedCount++
+    this.#deps.calls.add(() => this.#start(run))
   }
 
-  /**
-   * Updates the runs of a lane: stops those that are lost or replaced, and starts those that this
-   * node has claimed but not started, because the response to the claim was lost.
-   */
-  syncLane(context: ClaimContext, session: Session, view: LaneView, wallMs: number): void {
-    const name = laneName(view.id)
-    const replacements = view.openRuns.filter(
-      ({ value }) =>
-        value.phase === 'waiting' && value.overlap === 'cancelOther' && value.dueMs <= wallMs,
-    )
-    for (const run of this.runs.filter((one) => one.isIn(name) && !one.isEnding)) {
+  /** Compares the runs of a job with the index: stops those that are lost or replaced. */
+  sync(job: string, { revision, wallMs }: { revision: number; wallMs: number }): void {
+    const replacements = new Map<LaneRecords, number>()
+    for (const run of this.#runs.get(job)?.values() ?? []) {
       const { open, fencingToken } = run
-      if (view.markers.get(open.run)?.createRevision !== fencingToken) run.lose('deleted')
-      else if (replacements.some(({ modRevision }) => modRevision > fencingToken))
-        run.stop('cancelled', createReplacedError(open))
+      if (run.phase === 'ended' && !run.session.alive) this.#forget(run)
+      if (revision < fencingToken || run.phase === 'ending') continue
+      const lane = this.#context.index.findLane(open)
+      const isHeld = lane?.markers.get(open.run)?.createRevision === fencingToken
+      if (run.phase === 'ended') {
+        if (!isHeld) this.#forget(run)
+      } else if (!isHeld) run.lose('deleted')
+      else if (!run.isStopped) {
+        if (!replacements.has(lane)) replacements.set(lane, findReplacement(lane, wallMs))
+        if (replacements.get(lane)! > fencingToken) run.stop('cancelled', createReplacedError(open))
+      }
     }
-    for (const [run, { lease, createRevision }] of view.markers) {
-      if (lease !== session.id || this.#runs.has(createRevision)) continue
-      const open = view.openRuns.find(({ value }) => value.run === run)
-      if (open !== undefined) this.startRun(context, session, open.value, createRevision)
+  }
+
+  /** Starts the runs of a job that this node has claimed, if the response to the claim was lost. */
+  adopt(id: LaneId, session: Session): void {
+    const records = this.#context.index.findLane(id)
+    for (const [run, { lease, createRevision }] of records?.markers ?? []) {
+      const open = records!.openRuns.get(run)
+      if (lease === session.id && open !== undefined) this.add(session, open.value, createRevision)
     }
+  }
+
+  /** From now on, runs whose handler has not been called yet are left to other nodes. */
+  stopStarting(): void {
+    this.#isClosing = true
   }
 
   /** Aborts all runs. */
-  stopAll(): void {
+  abortAll(): void {
     const error = new ConclaveError('cancelled', 'The Cron was closed.')
-    for (const run of this.#runs.values()) run.stop('aborted', error)
+    this.#forEachRun((run) => run.stop('aborted', error))
   }
 
-  #handleRunEnd(
-    { keys, index }: ClaimContext,
-    run: Run,
-    { record, retryAtMs, revision }: RunResult,
-  ): void {
-    const { reports, onEnd } = this.#options
-    this.#runs.delete(run.fencingToken)
-    reports.reportRunEnd(record, retryAtMs)
-    onEnd(run, revision)
-    this.#pruneIfDue({ keys, index }, record.job)
+  #forEachRun(action: (run: Run) => void): void {
+    let count = 0
+    for (const runs of this.#runs.values())
+      for (const run of runs.values())
+        if (++count <= IMMEDIATE_ABORTS_MAX) action(run)
+        else this.#deps.calls.add(() => action(run))
   }
 
-  /** Counts the runs that a committed step has ended, so that their jobs' history gets pruned. */
-  handleStep(context: ClaimContext, { ends }: Step): void {
-    for (const { open, outcome } of ends)
-      if (outcome !== undefined) this.#pruneIfDue(context, open.value.job)
-  }
-
-  /**
-   * Counts an ended run of a job, and prunes the job's history after every {@link RUNS_PER_PRUNE}
-   * runs.
-   */
-  #pruneIfDue({ keys, index }: Pick<ClaimContext, 'keys' | 'index'>, name: string): void {
-    const count = this.#endedRunCounts.get(name) ?? 0
-    this.#endedRunCounts.set(name, count + 1)
+  #start(run: Run): void {
+    const { index, handlers, reports } = this.#context
+    const { job: name, lane, scheduledMs, attempt } = run.open
     const job = index.jobs.get(name)?.value
-    // If this fails, the next call deletes what is left.
-    if (job !== undefined && count % RUNS_PER_PRUNE === 0)
-      pruneHistory(this.#client, keys, job).catch(() => {})
+    const handler = handlers.get(job?.handler ?? name)
+    if (job === undefined || handler === undefined || this.#isClosing || run.isStopped) {
+      run.phase = 'ending'
+      this.#end(run)
+      return
+    }
+    const { fencingToken } = run
+    const started = { job: name, lane, run: run.open.run, scheduledMs, attempt, fencingToken }
+    reports.events.emit('started', started)
+    run.start(job, handler)
   }
+
+  #end(run: Run): void {
+    const context = this.#context
+    this.activeCount--
+    context.scheduleCycle()
+    this.#deps.writes.add(async () => {
+      const result = await (run.job ? endRun(context, run, run.job) : releaseRun(context, run))
+      run.phase = 'ended'
+      this.unfinishedCount--
+      if (!run.session.alive) this.#forget(run)
+      context.touch(run.open.job)
+      if (result !== undefined) context.reports.reportRunEnd(result.record, result.retryAtMs)
+    })
+  }
+
+  #forget(run: Run): void {
+    const runs = this.#runs.get(run.open.job)
+    if (runs?.get(run.fencingToken) === run) runs.delete(run.fencingToken)
+    if (runs?.size === 0) this.#runs.delete(run.open.job)
+  }
+}
+
+/** Returns the revision of the newest due run that cancels the others; 0 if there is none. */
+function findReplacement({ openRuns }: LaneRecords, wallMs: number): number {
+  let revision = 0
+  for (const { value, modRevision } of openRuns.values()) {
+    const isDue = value.phase === 'waiting' && (value.attempt === 1 || value.dueMs <= wallMs)
+    if (isDue && value.overlap === 'cancelOther') revision = Math.max(revision, modRevision)
+  }
+  return revision
 }
 
 function createReplacedError({ job, run }: OpenRunRecord): ConclaveError {

@@ -1,5 +1,5 @@
 /**
- * Executes one run: calls the handler, aborts it if necessary, and records the result.
+ * Executes one run: calls the handler, and aborts it if necessary.
  *
  * A handler that ignores its signal is abandoned after {@link STOP_TIMEOUT_MS}. The run then ends,
  * even though the handler may still be active. Systems that check the fencing token reject its
@@ -8,74 +8,84 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, compare, type Timer } from '../../../client/index.js'
+import { messageOf } from '../../../client/internal.js'
 import { type LossReason, LostError } from '../../errors.js'
+import { formatFailure, recordFailure } from '../../failure-record.js'
 import type { Session } from '../../session/session.js'
+import type { JobRecord } from '../store/job.js'
 import { laneName } from '../store/keys.js'
-import type { OpenRunRecord, RunOutcome } from '../store/records.js'
+import type { OpenRunRecord, RunOutcome, RunRecord } from '../store/records.js'
 import type { ClaimContext } from './claim-context.js'
-import { endRun, type RunResult } from './end-run.js'
-import type { RunContext } from './run-context.js'
+import type { JobHandler, RunContext } from './run-context.js'
 import { RunLog } from './run-log.js'
-import type { RunOptions } from './run-options.js'
 import { RunProgress } from './run-progress.js'
+import type { TaskQueue } from './task-queue.js'
 
 /** How long a handler has to return after its signal aborts, in milliseconds. */
 export const STOP_TIMEOUT_MS = 5_000
 
-/** Maximum length of a stored error, in characters. */
-const ERROR_LENGTH_MAX = 1_000
-
 /** Why a run is aborted. */
 type StopReason = Extract<RunOutcome, 'timeout' | 'cancelled' | 'aborted' | 'lost'>
 
-/** An active run. */
+/** What the runs of a node share. */
+export interface RunDependencies {
+  readonly context: ClaimContext
+  /** For calls into the program. */
+  readonly calls: TaskQueue
+  /** For requests to the cluster. */
+  readonly writes: TaskQueue
+  /** Called once, when the handler has returned or was abandoned. */
+  onReturn(run: Run): void
+}
+
+/** A run that this node has claimed. */
 export class Run {
   readonly open: OpenRunRecord
   readonly fencingToken: number
   readonly session: Session
-  readonly startedMs: number
-  /** Resolves with the result; never rejects. */
-  readonly done: Promise<RunResult>
-  readonly #claimContext: ClaimContext
-  readonly #options: RunOptions
-  readonly #controller = new AbortController()
-  readonly #log = new RunLog()
-  readonly #progress: RunProgress
-  readonly #timers: Timer[] = []
-  #stopReason: StopReason | undefined
-  /** Whether the handler has returned or was abandoned. */
-  #isEnding = false
-  #giveUp: () => void = () => {}
+  /**
+   * - `claimed`: the handler has not been called yet.
+   * - `running`: the handler is active.
+   * - `ending`: the handler has returned or was abandoned, and the end is being written.
+   * - `ended`: the end has been written.
+   */
+  phase: 'claimed' | 'running' | 'ending' | 'ended' = 'claimed'
+  /** The job as of the start. Undefined if the handler has not been called. */
+  job: JobRecord | undefined
+  readonly #deps: RunDependencies
+  #controller: AbortController | undefined
+  #log: RunLog | undefined
+  #progress: RunProgress | undefined
+  #timer: Timer | undefined
+  #stop: { readonly reason: StopReason; readonly error: Error } | undefined
+  #thrown: { readonly value: unknown } | undefined
+  #startedMs = 0
+  #endedMs = 0
 
-  /** Starts the run. */
-  constructor(context: ClaimContext, options: RunOptions) {
-    const { session, open, fencingToken } = options
-    this.#claimContext = context
-    this.#options = options
-    this.open = open
+  constructor(deps: RunDependencies, session: Session, open: OpenRunRecord, fencingToken: number) {
+    this.#deps = deps
     this.session = session
+    this.open = open
     this.fencingToken = fencingToken
-    this.startedMs = session.client.clock.wall()
-    setMaxListeners(0, this.#controller.signal)
-    const key = context.keys.marker(open, open.run)
-    const marker = { node: context.node, startedMs: this.startedMs, by: '' }
-    this.#progress = new RunProgress(session.client, key, marker, this.#createGuard())
-    this.done = this.#run()
   }
 
-  /**
-   * Whether the run belongs to the lane with this name. A job has one lane, or several if each tick
-   * runs on several nodes.
-   */
-  isIn(lane: string): boolean {
-    return laneName(this.open) === lane
+  /** Whether the run has been told to stop, or its session is lost. */
+  get isStopped(): boolean {
+    return this.#stop !== undefined || !this.session.alive
   }
 
-  /**
-   * Whether the handler has returned or was abandoned, and only its result remains to be recorded.
-   */
-  get isEnding(): boolean {
-    return this.#isEnding
+  /** Calls the handler. */
+  start(job: JobRecord, handler: JobHandler): void {
+    this.job = job
+    this.phase = 'running'
+    this.#startedMs = this.session.client.clock.wall()
+    if (job.timeoutMs !== undefined) this.#setTimer(job.timeoutMs, () => this.#handleTimeout())
+    const fail = (value: unknown) => this.#finish({ value })
+    try {
+      Promise.resolve(handler(this.#createRunContext(job))).then(() => this.#finish(), fail)
+    } catch (error) {
+      fail(error)
+    }
   }
 
   /**
@@ -83,75 +93,106 @@ export class Run {
    * `lost`.
    */
   stop(reason: StopReason, error: Error): void {
-    if (this.#isEnding || (this.#stopReason !== undefined && reason !== 'lost')) return
-    const isFirst = this.#stopReason === undefined
-    this.#stopReason = reason
-    if (!isFirst) return
-    this.#controller.abort(error)
-    this.#startTimer(STOP_TIMEOUT_MS, () => this.#giveUp())
+    const isFirst = this.#stop === undefined
+    if (this.phase === 'ending' || this.phase === 'ended' || !(isFirst || reason === 'lost')) return
+    this.#stop = { reason, error }
+    if (!isFirst || this.phase === 'claimed') return
+    this.#setTimer(STOP_TIMEOUT_MS, () => this.#finish())
+    this.#controller?.abort(error)
   }
 
   /** Marks the run as lost: its marker was deleted, or the session was lost. */
   lose(reason: LossReason, cause?: unknown): void {
+    if (this.#stop?.reason === 'lost') return
     this.stop('lost', new LostError(`Run ${this.#name}`, reason, cause))
   }
 
-  async #run(): Promise<RunResult> {
-    const { session, job } = this.#options
-    const removeLossListener = session.onLost((error) => this.lose(error.reason, error))
-    if (job.timeoutMs !== undefined) this.#startTimer(job.timeoutMs, () => this.#handleTimeout())
-    const gaveUp = new Promise<undefined>((resolve) => {
-      this.#giveUp = () => resolve(undefined)
-    })
-    const failure = await Promise.race([this.#callHandler(), gaveUp])
-    this.#isEnding = true
-    removeLossListener()
-    this.#progress.close()
-    for (const timer of this.#timers) timer.cancel()
-    const outcome = this.#stopReason ?? (failure === undefined ? 'success' : 'failure')
-    const error = outcome === 'success' ? undefined : failure
-    return endRun(this.#claimContext, this.#options, {
-      outcome: this.#isLost ? 'lost' : outcome,
-      startedMs: this.startedMs,
-      ...(error !== undefined && { error }),
-      ...(this.#log.text !== undefined && { log: this.#log.text }),
-      ...(this.#progress.value !== undefined && { progress: this.#progress.value }),
-    })
-  }
-
-  /** Calls the handler. Returns its error as text, or undefined if it succeeds. */
-  async #callHandler(): Promise<string | undefined> {
-    try {
-      await this.#options.handler(this.#createRunContext())
-      return undefined
-    } catch (error) {
-      return describeError(error).slice(0, ERROR_LENGTH_MAX)
+  /** Describes the attempt, once the handler has returned or was abandoned. */
+  createRecord(): RunRecord {
+    const { job, lane, run, scheduledMs, cause, attempt } = this.open
+    const reason = this.#isLost ? 'lost' : this.#stop?.reason
+    const thrown = this.#thrown ?? (reason === 'timeout' && { value: this.#stop!.error })
+    const failure = thrown && recordFailure(thrown.value)
+    const [log, progress] = [this.#log?.text, this.#progress?.value]
+    return {
+      job,
+      lane,
+      run,
+      scheduledMs,
+      cause,
+      attempt,
+      outcome: reason ?? (failure ? 'failure' : 'success'),
+      startedMs: this.#startedMs,
+      endedMs: this.#endedMs,
+      node: this.#deps.context.node,
+      fencingToken: this.fencingToken,
+      ...(failure && { error: formatFailure(failure), failure }),
+      ...(log !== undefined && { log }),
+      ...(progress !== undefined && { progress }),
     }
   }
 
-  #createRunContext(): RunContext {
-    const { open, job, fencingToken } = this.#options
+  /** Does little, because thousands of handlers may return in one turn of the event loop. */
+  #finish(thrown?: { readonly value: unknown }): void {
+    if (this.phase !== 'running') return
+    this.phase = 'ending'
+    this.#thrown = thrown
+    this.#endedMs = this.session.client.clock.wall()
+    this.#timer?.cancel()
+    this.#progress?.close()
+    this.#deps.onReturn(this)
+  }
+
+  #createRunContext(job: JobRecord): RunContext {
+    const { open } = this
     const run = this
+    const data = open.data === undefined ? job.data : open.data
     return {
       job: open.job,
       lane: open.lane,
-      node: this.#claimContext.node,
+      node: this.#deps.context.node,
       scheduledMs: open.scheduledMs,
       attempt: open.attempt,
-      fencingToken,
-      data: open.data ?? job.data,
-      signal: this.#controller.signal,
+      fencingToken: this.fencingToken,
+      // A handler that changes its data must not affect later runs.
+      data: typeof data === 'object' ? JSON.parse(JSON.stringify(data)) : data,
+      get signal() {
+        return run.#getSignal()
+      },
       get held() {
-        return !run.#isLost && !run.#isEnding
+        return run.phase === 'running' && !run.#isLost
       },
       guard: () => this.#createGuard(),
-      progress: (value) => this.#progress.set(value),
-      log: (line) => this.#log.add(line),
+      progress: (value) => this.#getProgress().set(value),
+      log: (line) => {
+        this.#log ??= new RunLog()
+        this.#log.add(messageOf(line))
+      },
     }
   }
 
+  #getSignal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      setMaxListeners(0, this.#controller.signal)
+      if (this.#stop !== undefined) this.#controller.abort(this.#stop.error)
+    }
+    return this.#controller.signal
+  }
+
+  #getProgress(): RunProgress {
+    const { context, writes } = this.#deps
+    this.#progress ??= new RunProgress(context.client, writes, {
+      key: context.keys.marker(this.open, this.open.run),
+      marker: { node: context.node, startedMs: this.#startedMs, by: '' },
+      guard: this.#createGuard(),
+    })
+    if (this.phase !== 'running') this.#progress.close()
+    return this.#progress
+  }
+
   get #isLost(): boolean {
-    return !this.session.alive || this.#stopReason === 'lost'
+    return !this.session.alive || this.#stop?.reason === 'lost'
   }
 
   get #name(): string {
@@ -159,25 +200,19 @@ export class Run {
   }
 
   #createGuard(): Compare[] {
-    const key = this.#claimContext.keys.marker(this.open, this.open.run)
+    const key = this.#deps.context.keys.marker(this.open, this.open.run)
     return [compare(key).createRevision('=', this.fencingToken)]
   }
 
   #handleTimeout(): void {
-    const text = `Run ${this.#name} exceeded its limit of ${this.#options.job.timeoutMs} ms.`
+    if (this.phase !== 'running') return
+    const text = `Run ${this.#name} exceeded its limit of ${this.job!.timeoutMs} ms.`
     this.stop('timeout', new ConclaveError('deadline-exceeded', text))
   }
 
-  #startTimer(ms: number, run: () => void): void {
-    this.#timers.push(this.session.client.clock.after(ms, run))
-  }
-}
-
-/** Converts a thrown value to text. The conversion itself may throw, too. */
-function describeError(error: unknown): string {
-  try {
-    return error instanceof Error ? `${error.name}: ${error.message}` : String(error)
-  } catch {
-    return 'The handler threw a value that cannot be converted to text.'
+  /** Replaces the timer. The timers of many runs may fire together, so their work is queued. */
+  #setTimer(ms: number, task: () => void): void {
+    this.#timer?.cancel()
+    this.#timer = this.session.client.clock.after(ms, () => this.#deps.calls.add(task))
   }
 }

@@ -9,8 +9,8 @@ import type {
   LaneState,
   MarkerRecord,
   OpenRunRecord,
-  PauseRecord,
   RunOutcome,
+  StoredPause,
 } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 
@@ -22,7 +22,7 @@ export interface LaneView {
   readonly openRuns: readonly StoredRecord<OpenRunRecord>[]
   /** Keyed by the run's name. */
   readonly markers: ReadonlyMap<string, StoredRecord<MarkerRecord>>
-  readonly pauses: readonly (StoredRecord<PauseRecord> | undefined)[]
+  readonly pauses: readonly (StoredRecord<StoredPause> | undefined)[]
   /** Ticks up to this time are not due while the lane has no counter. */
   readonly floorMs: number
   /** Whether no node can start runs in the lane. */
@@ -40,7 +40,8 @@ export interface EndedRun {
  * A step in a lane.
  *
  * - `start`: starts the run `open`.
- * - `buffer`: stores the tick `open` as a waiting run, because another run is active.
+ * - `buffer`: stores the tick `open` as a waiting run, because another run is active or the node is
+ *   full.
  * - `requeue`: stores the run `open` as a waiting run again, because its node was lost.
  * - `skip`, `miss`: marks ticks as handled without running them.
  * - `end`: ends runs that no node can continue.

@@ -8,75 +8,85 @@
 import { compare, type Keyspace, op } from '../../../client/index.js'
 import type { JobRecord } from '../store/job.js'
 import type { CronKeys, LaneId } from '../store/keys.js'
-import { laneName } from '../store/keys.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import type { LaneState } from '../store/records.js'
+import { Slices } from '../store/slices.js'
+import type { ClaimContext } from './claim-context.js'
+import type { OwnJobs } from './own-jobs.js'
 
 interface LaneCounter {
   readonly id: LaneId
   readonly state: LaneState
 }
 
-/** The jobs of the group before the store was replaced. */
+/** The group before the store was replaced. */
 export interface GroupSnapshot {
-  readonly jobs: readonly {
-    readonly record: JobRecord
-    readonly counters: readonly LaneCounter[]
-  }[]
+  /** The last index of the old store, which no longer changes. */
+  readonly index: LiveIndex
   /** Revision of the new store when the client noticed the replacement. Later changes are kept. */
   readonly revision: number
 }
 
 /** Upper bound on counters per transaction. */
 const COUNTERS_MAX = 50
-
-/** Copies the jobs and counters of an index. */
-export function createGroupSnapshot({ jobs, lanes }: LiveIndex): Pick<GroupSnapshot, 'jobs'> {
-  const counters = new Map<string, LaneCounter[]>()
-  for (const { id, state } of lanes.values()) {
-    if (state === undefined) continue
-    const ofJob = counters.get(id.job) ?? []
-    ofJob.push({ id, state: state.value })
-    counters.set(id.job, ofJob)
-  }
-  return {
-    jobs: [...jobs].map(([name, { value }]) => ({
-      record: value,
-      counters: counters.get(name) ?? [],
-    })),
-  }
-}
+/** Upper bound on jobs that are restored at the same time. */
+const RESTORES_MAX = 32
 
 /**
  * Restores whatever is missing or outdated in the new store. Can safely be called again, and on
  * several nodes at once.
  *
- * @param index index of the new store.
- * @param ownJobs names of the jobs that this node has put.
  * @returns false if another client has changed a job in the meantime; call it again once the index
  *   is up to date.
  * @throws {ConclaveError} `unavailable`, ….
  */
 export async function restoreGroup(
-  client: Keyspace,
-  keys: CronKeys,
-  index: LiveIndex,
-  { jobs, revision }: GroupSnapshot,
-  ownJobs: ReadonlySet<string>,
+  context: ClaimContext,
+  snapshot: GroupSnapshot,
+  ownJobs: OwnJobs,
 ): Promise<boolean> {
+  const slices = new Slices(context.client.clock)
   let isDone = true
-  for (const { record, counters } of jobs) {
-    const stored = index.jobs.get(record.name)
-    if (ownJobs.has(record.name) && isOlderVersion(stored, record, revision)) {
-      if (!(await restoreJob(client, keys, index, record, counters))) isDone = false
-      continue
-    }
-    // If `runAtMs` differs, the job has been put with another time. It must run then, so its
-    // counter is not restored.
-    if (stored === undefined || stored.value.runAtMs !== record.runAtMs) continue
-    for (const { id, state } of counters) await restoreCounter(client, keys, id, state)
+  let pending: Promise<boolean>[] = []
+  const settle = async () => {
+    if ((await Promise.all(pending)).includes(false)) isDone = false
+    pending = []
   }
+  for (const { value } of snapshot.index.jobs.values()) {
+    pending.push(restoreIfOutdated(context, snapshot, ownJobs, value))
+    if (pending.length < RESTORES_MAX) continue
+    await settle()
+    if (slices.count()) await slices.next()
+  }
+  await settle()
   return isDone
+}
+
+async function restoreIfOutdated(
+  { client, keys, index }: ClaimContext,
+  snapshot: GroupSnapshot,
+  ownJobs: OwnJobs,
+  record: JobRecord,
+): Promise<boolean> {
+  const { name } = record
+  const counters = snapshot.index
+    .lanesOf(name)
+    .flatMap(({ id, state }) => (state === undefined ? [] : [{ id, state: state.value }]))
+  const stored = index.jobs.get(name)
+  if (ownJobs.has(name) && isOlderVersion(stored, record, snapshot.revision)) {
+    const revision = await restoreJob(client, keys, index, record, counters)
+    if (revision !== undefined) ownJobs.add(name, revision)
+    return revision !== undefined
+  }
+  if (stored !== undefined && ownJobs.has(name)) ownJobs.add(name, stored.modRevision)
+  // If `runAtMs` differs, the job has been put with another time. It must run then, so its
+  // counter is not restored.
+  if (stored === undefined || stored.value.runAtMs !== record.runAtMs) return true
+  for (const { id, state } of counters) {
+    const lastMs = index.findLane(id)?.state?.value.lastMs
+    if (lastMs === undefined || lastMs < state.lastMs) await restoreCounter(client, keys, id, state)
+  }
+  return true
 }
 
 /** Whether the stored job is missing, or comes from a backup that is older than the snapshot. */
@@ -103,24 +113,28 @@ function serializeDefinition({ times: _times, sinceMs: _sinceMs, ...definition }
   return JSON.stringify(Object.entries(definition).sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** Puts a job and its counters in one transaction. Returns false if one of them has changed. */
+/**
+ * Puts a job and its counters in one transaction.
+ *
+ * @returns its revision; undefined if one of them has changed.
+ */
 async function restoreJob(
   client: Keyspace,
   keys: CronKeys,
   index: LiveIndex,
   { times, ...record }: JobRecord,
   counters: readonly LaneCounter[],
-): Promise<boolean> {
+): Promise<number | undefined> {
   const key = keys.job(record.name)
   // The stored revision belongs to the old store. Without it, the revision of this put applies.
   const { revision: _revision, ...newTimes } = times ?? { atMs: record.sinceMs }
   const job = times === undefined ? record : { ...record, times: newTimes }
   const restored = counters.slice(0, COUNTERS_MAX).map(({ id, state }) => {
-    const stored = index.lanes.get(laneName(id))?.state
+    const stored = index.findLane(id)?.state
     const isAhead = stored !== undefined && stored.value.lastMs > state.lastMs
     return { key: keys.state(id), stored, state: isAhead ? stored.value : state }
   })
-  const { succeeded } = await client
+  const { succeeded, revision } = await client
     .txn()
     .if(
       compare(key).modRevision('=', index.jobs.get(record.name)?.modRevision ?? 0),
@@ -131,7 +145,7 @@ async function restoreJob(
       ...restored.map((one) => op.put(one.key, JSON.stringify(one.state))),
     )
     .commit()
-  return succeeded
+  return succeeded ? revision : undefined
 }
 
 /** Restores the last handled tick of a lane, unless the store already contains a later one. */

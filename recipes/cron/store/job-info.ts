@@ -1,0 +1,65 @@
+/** The state of a job, as `Cron.jobs` returns it. */
+
+import type { JobRecord } from './job.js'
+import { withRetryNames } from './job-record.js'
+import { computeCountedUpToMs } from './job-times.js'
+import type { LiveIndex } from './live-index.js'
+import type { LaneState, MarkerRecord, PauseRecord } from './records.js'
+
+/** An active run. */
+export interface RunningRun extends Omit<MarkerRecord, 'by'> {
+  readonly run: string
+  /** Name of the run's lane if each tick runs on several nodes; otherwise empty. */
+  readonly lane: string
+  readonly scheduledMs: number
+  readonly attempt: number
+  readonly fencingToken: number
+}
+
+/** A job and its state. */
+export interface JobInfo {
+  readonly job: JobRecord
+  /** Set if the job or the whole group is paused. */
+  readonly paused: PauseRecord | undefined
+  /** Next tick, in milliseconds since 1970; undefined if there is none or the job is paused. */
+  readonly nextMs: number | undefined
+  /** Nodes that can run the job; the first is responsible. */
+  readonly nodes: readonly string[]
+  /**
+   * Last handled tick and tick counts, by lane. A job has one lane, whose name is empty, or several
+   * if each tick runs on several nodes.
+   */
+  readonly counters: Readonly<Record<string, Omit<LaneState, 'by'>>>
+  readonly running: readonly RunningRun[]
+  /** Number of waiting runs: buffered, triggered, or about to be retried. */
+  readonly waiting: number
+}
+
+/** Describes a job that the index contains. */
+export function createJobInfo(index: LiveIndex, name: string, nowMs: number): JobInfo {
+  const job = index.jobs.get(name)!
+  const pause = index.pausesFor(name).find((one) => one?.value.paused)?.value
+  const paused = pause && { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
+  const counters: Record<string, Omit<LaneState, 'by'>> = {}
+  const running: RunningRun[] = []
+  let lastMs = nowMs
+  let waiting = 0
+  for (const { id, state, markers, openRuns } of index.lanesOf(name)) {
+    if (state !== undefined) {
+      const { by: _by, ...counter } = state.value
+      counters[id.lane] = counter
+      lastMs = Math.max(lastMs, computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs }))
+    }
+    for (const { value } of openRuns.values()) if (value.phase === 'waiting') waiting++
+    for (const [run, { value, createRevision: fencingToken }] of markers) {
+      const { by: _by, ...mark } = value
+      const { scheduledMs = 0, attempt = 1 } = openRuns.get(run)?.value ?? {}
+      running.push({ ...mark, run, lane: id.lane, scheduledMs, attempt, fencingToken })
+    }
+  }
+  const { runsMax = Number.POSITIVE_INFINITY } = job.value
+  const isOver = Object.values(counters).some(({ ticks }) => ticks >= runsMax)
+  const nextMs = paused === undefined && !isOver ? job.ticks.next(lastMs) : undefined
+  const nodes = index.placement.assign(job.value).eligible
+  return { job: withRetryNames(job.value), paused, nextMs, nodes, counters, running, waiting }
+}

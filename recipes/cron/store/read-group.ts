@@ -1,0 +1,86 @@
+/** Reads the records of a whole group, or only those of one job. */
+
+import {
+  ConclaveError,
+  type Keyspace,
+  type Op,
+  op,
+  type Range,
+  type RequestOptions,
+} from '../../../client/index.js'
+import { hasCode } from '../../errors.js'
+import type { CronKeys } from './keys.js'
+import { type IndexedJob, LiveIndex } from './live-index.js'
+import { toRequestOptions } from './requests.js'
+import { Slices } from './slices.js'
+
+/** Upper bound on the keys of a group, without its history. A job that has run has two. */
+const KEYS_MAX = 1_000_000
+/** Number of keys in the first response. */
+const FIRST_PAGE_KEYS = 256
+
+/**
+ * Reads all records of a group except for the history, as of one revision, in slices.
+ *
+ * @param createIndex creates the index to fill. Called again if the revision is compacted.
+ * @throws {ConclaveError} `too-many-keys`, `unavailable`, ….
+ */
+export async function readGroup(
+  client: Keyspace,
+  keys: CronKeys,
+  options: RequestOptions,
+  createIndex = () => new LiveIndex(keys),
+): Promise<{ readonly index: LiveIndex; readonly revision: number }> {
+  const request = toRequestOptions(options)
+  const slices = new Slices(client.clock)
+  for (;;) {
+    const first = await client.kv.getAll(keys.live, { ...request, limit: FIRST_PAGE_KEYS })
+    if (first.count > KEYS_MAX)
+      throw new ConclaveError(
+        'too-many-keys',
+        `The group has more than ${KEYS_MAX} keys. Split its jobs into several groups.`,
+      )
+    const { revision } = first
+    const index = createIndex()
+    const kvs = first.more ? client.kv.stream(keys.live, { ...request, revision }) : first.kvs
+    try {
+      for await (const kv of kvs) {
+        index.put(kv)
+        if (slices.count()) await slices.next()
+      }
+      return { index, revision }
+    } catch (error) {
+      if (!hasCode(error, 'compacted')) throw error
+    }
+  }
+}
+
+/**
+ * Reads a job, and with it the given keys, in one request.
+ *
+ * @throws {ConclaveError} `not-found`, `unavailable`, ….
+ */
+export async function readJob(
+  client: Keyspace,
+  keys: CronKeys,
+  name: string,
+  options: RequestOptions,
+  more: readonly (string | Range)[] = [],
+): Promise<{ readonly job: IndexedJob; readonly index: LiveIndex }> {
+  const reads: Op[] = [keys.job(name), ...more].map((range) => op.get(range))
+  const { responses } = await client
+    .txn()
+    .then(...reads)
+    .commit(toRequestOptions(options))
+  const index = new LiveIndex(keys)
+  for (const response of responses)
+    if (response.type === 'get') for (const kv of response.kvs) index.put(kv)
+  const job = index.jobs.get(name)
+  if (job === undefined) throw createNoJobError(name)
+  return { job, index }
+}
+
+/** Creates the error for a job that does not exist. */
+export function createNoJobError(name: string): ConclaveError {
+  return new ConclaveError('not-found', `There is no job '${name}' in the group.`)
+}

@@ -1,0 +1,57 @@
+/** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
+
+import { type Keyspace, type Op, op, type RequestOptions } from '../../../client/index.js'
+import { isOutcomeUnknown } from '../../errors.js'
+import { pause } from '../../retry/pause.js'
+
+const ATTEMPTS_MAX = 10
+const RETRY_MS = 100
+/**
+ * Operations per list. etcd allows 128 in a transaction, minus the length of the lists that it is
+ * nested in.
+ */
+const OPS_MAX = 50
+
+/** Returns only the options for a request, from an object that may have others too. */
+export function toRequestOptions(options: RequestOptions): RequestOptions {
+  const { signal, timeoutMs, metadata, requireLeader } = options
+  return { signal, timeoutMs, metadata, requireLeader }
+}
+
+/**
+ * Calls `write` again while its outcome is unknown, until the time limit of the call has passed.
+ *
+ * @param write must be safe to repeat. It gets the options for its requests.
+ * @throws {ConclaveError} `outcome-unknown` if the cluster does not respond again in time.
+ */
+export async function retryUnknownOutcome<T>(
+  client: Keyspace,
+  options: RequestOptions,
+  write: (request: RequestOptions, isRetry: boolean) => Promise<T>,
+): Promise<T> {
+  const { clock, timeoutMs = Number.POSITIVE_INFINITY } = client
+  const endMs = clock.now() + (options.timeoutMs ?? timeoutMs)
+  let request = toRequestOptions(options)
+  let unknown: unknown
+  for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
+    try {
+      return await write(request, attempt > 1)
+    } catch (error) {
+      if (!isOutcomeUnknown(error)) throw unknown ?? error
+      unknown = error
+    }
+    await pause(client, RETRY_MS, options.signal)
+    const leftMs = Math.floor(endMs - clock.now())
+    if (leftMs <= 0 || options.signal?.aborted) break
+    if (Number.isFinite(leftMs)) request = { ...request, timeoutMs: leftMs }
+  }
+  throw unknown
+}
+
+/** Nests operations, so that up to 2500 of them fit into one transaction. */
+export function nestOps(ops: Op[]): Op[] {
+  if (ops.length <= OPS_MAX) return ops
+  return Array.from({ length: Math.ceil(ops.length / OPS_MAX) }, (_, i) =>
+    op.txn({ success: ops.slice(i * OPS_MAX, (i + 1) * OPS_MAX) }),
+  )
+}

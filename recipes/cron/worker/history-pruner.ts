@@ -1,0 +1,152 @@
+/**
+ * Keeps the history of jobs within their limits, and removes jobs with `removeWhenDone`.
+ *
+ * One node looks after each job. It reads the oldest runs when it takes the job over, and from then
+ * on counts the runs that end on any node. It reads them again only when there are too many, or
+ * when the oldest has expired. Many jobs share a request.
+ */
+
+import { Fifo } from '../../../client/internal.js'
+import { isOutcomeUnknown, isTransient } from '../../errors.js'
+import {
+  type DoneJob,
+  PRUNED_RUNS_MAX,
+  type PruneRequest,
+  type PruneResult,
+  pruneHistories,
+} from '../store/history.js'
+import { DEFAULTS } from '../store/job.js'
+import { computeCountedUpToMs } from '../store/job-times.js'
+import type { IndexedJob, LiveIndex } from '../store/live-index.js'
+import type { Assignment } from '../store/placement.js'
+import type { ClaimContext } from './claim-context.js'
+import { createLaneView } from './lane-view.js'
+import type { LocalHistory, LocalJob } from './local-job.js'
+
+/** Upper bounds on the jobs and on the runs that one request examines. */
+const BATCH_JOBS_MAX = 64
+const BATCH_RUNS_MAX = 256
+/** Number of runs by which a history may exceed `historyMax` before it is pruned. */
+const EXCESS_RUNS_MAX = 8
+/** Upper bound on the time for which expired runs are left to be deleted together. */
+const EXPIRY_DELAY_MS_MAX = 60_000
+const RETRY_MS = 5_000
+
+const FOREVER = Number.POSITIVE_INFINITY
+
+/** Prunes the histories for which one node is responsible. */
+export class HistoryPruner {
+  readonly #context: ClaimContext
+  readonly #getWallMs: () => number
+  readonly #requests = new Fifo<PruneRequest & { readonly history: LocalHistory }>()
+  #isWorking = false
+
+  constructor(context: ClaimContext, getWallMs: () => number) {
+    this.#context = context
+    this.#getWallMs = getWallMs
+  }
+
+  /** Counts a run of the job that has ended, on any node. */
+  countRun({ history }: LocalJob): void {
+    if (history === undefined) return
+    history.runs++
+    history.dueMs = Math.min(history.dueMs, this.#getWallMs() + history.historyAgeMs)
+  }
+
+  /**
+   * Prunes the history of a job for which this node is responsible, if that is due.
+   *
+   * @returns when to call it again, in milliseconds since 1970, or `Infinity`.
+   */
+  update(local: LocalJob, job: IndexedJob, assignment: Assignment, wallMs: number): number {
+    const { index } = this.#context
+    const { historyMax = DEFAULTS.historyMax, historyAgeMs = DEFAULTS.historyAgeMs } = job.value
+    if (local.history?.historyMax !== historyMax || local.history.historyAgeMs !== historyAgeMs) {
+      // Every run writes a counter, and only jobs with several lanes lose their counters.
+      const isNew = (job.value.nodes ?? 1) === 1 && index.lanesOf(local.name).length === 0
+      const dueMs = isNew ? FOREVER : wallMs
+      local.history = {
+        historyMax,
+        historyAgeMs,
+        runs: 0,
+        dueMs,
+        doneRevision: 0,
+        isPruning: false,
+      }
+    }
+    const { history } = local
+    if (history.isPruning) return FOREVER
+    const done = job.value.removeWhenDone ? findDone(index, job, assignment) : undefined
+    const excess = history.runs - historyMax
+    const isTooLong = historyMax > 0 && excess >= Math.min(historyMax, EXCESS_RUNS_MAX)
+    const isNewlyDone = done !== undefined && done.revision !== history.doneRevision
+    if (wallMs < history.dueMs && !isTooLong && !isNewlyDone) return history.dueMs
+    const expected = history.dueMs === 0 ? FOREVER : Math.max(0, done ? history.runs : excess)
+    this.#requests.push({ job, done, history, limit: Math.min(expected + 2, PRUNED_RUNS_MAX) })
+    history.runs = 0
+    history.dueMs = FOREVER
+    history.doneRevision = done?.revision ?? 0
+    history.isPruning = true
+    if (!this.#isWorking) {
+      this.#isWorking = true
+      this.#context.client.clock.soon(() => void this.#work())
+    }
+    return FOREVER
+  }
+
+  /** Drops the requests that have not been sent. */
+  clear(): void {
+    this.#requests.replace([])
+  }
+
+  async #work(): Promise<void> {
+    const { client, keys, reports, touch } = this.#context
+    while (this.#requests.length > 0 && !client.closed) {
+      const batch = this.#takeBatch()
+      let results: PruneResult[] | undefined
+      try {
+        results = await pruneHistories(client, keys, batch, this.#getWallMs())
+      } catch (error) {
+        // The session reports an outage.
+        if (!isTransient(error) && !isOutcomeUnknown(error)) reports.reportError(error)
+      }
+      const wallMs = this.#getWallMs()
+      for (const [i, { job, history }] of batch.entries()) {
+        const { runs, dueMs } = results?.[i] ?? { runs: 0, dueMs: wallMs + RETRY_MS }
+        const earliestMs = wallMs + Math.min(history.historyAgeMs / 8, EXPIRY_DELAY_MS_MAX)
+        history.runs += runs
+        history.dueMs = dueMs === 0 ? 0 : Math.min(history.dueMs, Math.max(dueMs, earliestMs))
+        history.isPruning = false
+        touch(job.value.name)
+      }
+    }
+    this.#isWorking = false
+  }
+
+  #takeBatch() {
+    const batch = [this.#requests.shift()!]
+    let runs = batch[0]!.limit
+    while (this.#requests.length > 0 && batch.length < BATCH_JOBS_MAX && runs < BATCH_RUNS_MAX) {
+      runs += this.#requests.first!.limit
+      batch.push(this.#requests.shift()!)
+    }
+    return batch
+  }
+}
+
+/** Returns the state of a job with `runAtMs` if none of its lanes has anything left to run. */
+function findDone(index: LiveIndex, job: IndexedJob, { lanes }: Assignment): DoneJob | undefined {
+  const { name, runAtMs } = job.value
+  const records = index.lanesOf(name)
+  if (runAtMs === undefined || records.length === 0) return undefined
+  if (records.some(({ openRuns }) => openRuns.size > 0)) return undefined
+  for (const lane of new Set([...lanes.keys(), ...records.map(({ id }) => id.lane)])) {
+    const view = createLaneView(index, job, { job: name, lane }, false)
+    if (job.ticks.next(computeCountedUpToMs(view)) !== undefined) return undefined
+  }
+  const states = records.flatMap(({ state }) => state ?? [])
+  return {
+    revision: Math.max(job.modRevision, ...states.map(({ modRevision }) => modRevision)),
+    isMissed: states.every(({ value }) => value.ticks === 0),
+  }
+}

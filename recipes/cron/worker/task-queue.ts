@@ -1,0 +1,58 @@
+/** Runs small tasks in order, in slices, with a limit on those that wait for the cluster. */
+
+import type { Clock } from '../../../client/index.js'
+import { Fifo } from '../../../client/internal.js'
+import { Slices } from '../store/slices.js'
+
+/** A task. If it returns a promise, it is pending until the promise settles. Must not fail. */
+export type Task = () => Promise<void> | void
+
+/** A queue of tasks. */
+export class TaskQueue {
+  readonly #clock: Clock
+  readonly #pendingMax: number
+  readonly #tasks = new Fifo<Task>()
+  #pending = 0
+  #isScheduled = false
+
+  /** @param pendingMax upper bound on pending tasks. Default: none. */
+  constructor(clock: Clock, pendingMax = Number.POSITIVE_INFINITY) {
+    this.#clock = clock
+    this.#pendingMax = pendingMax
+  }
+
+  /** Adds a task. It starts at the end of this turn of the event loop, or later. */
+  add(task: Task): void {
+    this.#tasks.push(task)
+    this.#schedule()
+  }
+
+  get #canStart(): boolean {
+    return this.#tasks.length > 0 && this.#pending < this.#pendingMax
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || !this.#canStart) return
+    this.#isScheduled = true
+    this.#clock.soon(() => this.#runSlice())
+  }
+
+  #runSlice(): void {
+    const slices = new Slices(this.#clock)
+    while (this.#canStart) {
+      const result = this.#tasks.shift()!()
+      if (result instanceof Promise) {
+        this.#pending++
+        void result.then(this.#onSettled)
+      }
+      if (slices.count()) break
+    }
+    this.#isScheduled = false
+    this.#schedule()
+  }
+
+  readonly #onSettled = () => {
+    this.#pending--
+    this.#schedule()
+  }
+}
