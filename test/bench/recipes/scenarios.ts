@@ -4,6 +4,7 @@ import { barrier, groupJoins, jobs, latch, restoredKeys, rounds, terms } from '.
 import { etcd3Lock, etcd3Transfers } from './etcd3-scenarios.js'
 import { permits, readers, threeLocks, workerIds, writers } from './held-resources.js'
 import { contendedLock, failOver, uncontendedLock } from './locks.js'
+import { manyJobs } from './many-jobs.js'
 import { consume, enqueue, queueLatency } from './queues.js'
 import type { Scenario } from './scenario.js'
 import { transfers } from './transfers.js'
@@ -49,4 +50,7 @@ export const SCENARIOS: Readonly<Record<string, Row>> = {
   'persistent-node': { ours: restoredKeys },
   'leader-selector': { ours: terms },
   cron: { ours: jobs },
+  'cron-1000': { ours: manyJobs(1_000) },
+  'cron-10000': { ours: manyJobs(10_000) },
+  'cron-100000': { ours: manyJobs(100_000) },
 }

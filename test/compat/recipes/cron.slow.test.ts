@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals'
 import { Cron, type RunContext } from '../../../recipes/index.js'
 import { checkCron } from '../../check/cron-rules.js'
+import { waitFor } from '../../process/process-cluster.js'
 import { onServers } from './on-servers.js'
 
 onServers((server) => {
@@ -62,5 +63,29 @@ onServers((server) => {
     for (const name of ['beat', 'flaky', 'after']) expect(await other.remove(name)).toBe(true)
     await other.stop()
     expect(await server.client().kv.count({ prefix: 'jobs/' })).toBe(0)
+  }, 60_000)
+
+  test('300 jobs follow one job, and 300 others remove themselves when they are done', async () => {
+    const client = server.client()
+    const cron = new Cron(client, 'g', { prefix: 'many', concurrency: 20 })
+    const errors: unknown[] = []
+    const ran: string[] = []
+    cron.on('error', (error) => errors.push(error)).handle('work', ({ job }) => ran.push(job))
+    const names = Array.from({ length: 300 }, (_, i) => i)
+    const job = { handler: 'work', historyAgeMs: 1_000 }
+    await Promise.all(
+      names.flatMap((i) => [
+        cron.put({ ...job, name: `follower-${i}`, after: { job: 'first' } }),
+        cron.put({ ...job, name: `once-${i}`, runInMs: 0, removeWhenDone: true }),
+      ]),
+    )
+    await cron.put({ ...job, name: 'first', runInMs: 0 })
+    await cron.start()
+    // The node, and the record and the counter of each job that stays.
+    const isTidy = async () => ran.length >= 601 && (await client.kv.count('many/')) === 603
+    await waitFor('the history to expire', isTidy)
+    expect([ran.length, new Set(ran).size, errors]).toEqual([601, 601, []])
+    expect(await cron.jobs()).toHaveLength(301)
+    await cron.close()
   }, 60_000)
 })
