@@ -8,6 +8,7 @@
 import { ConclaveError, type Keyspace, type Timer } from '../client/index.js'
 import { messageOf, readProperty, toError } from '../client/internal.js'
 import { isTransient } from './errors.js'
+import { formatFailure, recordFailure } from './failure-record.js'
 
 /**
  * How long a transient failure must last before it is logged, in milliseconds. Longer than the
@@ -172,6 +173,7 @@ export function getConnectionReporter(client: Keyspace): FailureReporter {
  * cause, and not the usual advice to read the value before retrying: recipes retry safely.
  */
 function describeReason(error: Error): string {
-  const isUnknown = error instanceof ConclaveError && error.code === 'outcome-unknown'
+  if (!(error instanceof ConclaveError)) return formatFailure({ ...recordFailure(error), name: '' })
+  const isUnknown = error.code === 'outcome-unknown'
   return isUnknown && error.cause ? ConclaveError.from(error.cause).message : messageOf(error)
 }

@@ -1,6 +1,7 @@
 /** Runs a recipe's operation within the caller's time limit. */
 
 import type { Keyspace } from '../client/index.js'
+import { readProperty } from '../client/internal.js'
 import { WaitContext, type WaitOptions } from './locks/wait-context.js'
 
 /** What an operation waits for, as described in its timeout error. */
@@ -43,6 +44,6 @@ export async function runOperation<T>(
  * because the caller must be told.
  */
 function isAbortedBy({ signal }: WaitContext, error: unknown): boolean {
-  const { cause, outcomeUnknown } = Object(error) as { cause?: unknown; outcomeUnknown?: boolean }
-  return signal.aborted && cause === signal.reason && outcomeUnknown !== true
+  const isCause = signal.aborted && readProperty(error, 'cause') === signal.reason
+  return isCause && readProperty(error, 'outcomeUnknown') !== true
 }

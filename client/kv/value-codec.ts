@@ -143,7 +143,10 @@ export function decodeValue<T>(
  */
 export function encodeValue<T>(codec: Pick<ValueCodec<unknown, T>, 'encode'>, value: T): Bytes {
   try {
-    return codec.encode(value)
+    const encoded = codec.encode(value)
+    if (typeof encoded === 'string' || encoded instanceof Uint8Array) return encoded
+    Promise.resolve(encoded).catch(() => {})
+    throw new Error(`encode() must return a string or a Uint8Array, not ${describeValue(encoded)}.`)
   } catch (cause) {
     if (needsNoWrapping(cause)) throw cause
     const reason = messageOf(cause)
@@ -179,8 +182,9 @@ export function schemaCheck<Out>(schema: StandardSchema<unknown, Out>): (value: 
       result.catch(() => {})
       throw invalidArgument('The schema returned a promise. Use one that validates synchronously.')
     }
-    if (result.issues !== undefined) throw new SchemaError(result.issues)
-    return result.value
+    if (result?.issues !== undefined) throw new SchemaError(result.issues)
+    if ('value' in Object(result)) return result.value
+    throw new Error(`validate() must return { value } or { issues }, not ${describeValue(result)}.`)
   }
 }
 

@@ -3,7 +3,7 @@
 import { compare, type Keyspace, op, type RequestOptions } from '../../client/index.js'
 import { checkName } from '../checks/names.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
-import { WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
 import { type CommitResult, ConfirmedCommits } from '../retry/confirmed-commits.js'
 import { pause } from '../retry/pause.js'
@@ -82,8 +82,9 @@ export class Barrier implements AsyncDisposable {
       this.#isHolder ||= succeeded
       return succeeded
     }
-    if (this.#sessionRunner !== undefined) return this.#sessionRunner.run(options, label, hold)
-    return this.#runWithWaitContext(options, (waiting) => hold(this.#session, waiting))
+    const limited = withClientTimeout(this.#client, options)
+    if (this.#sessionRunner !== undefined) return this.#sessionRunner.run(limited, label, hold)
+    return this.#runWithWaitContext(limited, (waiting) => hold(this.#session, waiting))
   }
 
   /**
@@ -117,7 +118,7 @@ export class Barrier implements AsyncDisposable {
    */
   release(options: WaitOptions = {}): Promise<boolean> {
     this.#isHolder = false
-    return this.#runWithWaitContext(options, async (waiting) => {
+    return this.#runWithWaitContext(withClientTimeout(this.#client, options), async (waiting) => {
       const { token } = await this.#readToken(waiting)
       if (token === undefined) return false
       let tries = 0

@@ -253,6 +253,7 @@ export class DoubleBarrierAttempt {
           .else(...this.#createReadOps())
           .commit()
       const result = await retryUntilSettled(client, shouldStop, leave, this.#session.signal)
+      if (result?.succeeded) await this.#barrierKeys.deleteUnusedRoundKey(client)
       if (result === undefined || result.succeeded) return undefined
       this.#state = this.#parseState(result.responses, token, result.revision)
     }

@@ -1,6 +1,14 @@
 /** The keys of a double barrier. */
 
-import { type GetOpResult, type KeyValue, type Op, type OpResult, op } from '../../client/index.js'
+import {
+  compare,
+  type GetOpResult,
+  type Keyspace,
+  type KeyValue,
+  type Op,
+  type OpResult,
+  op,
+} from '../../client/index.js'
 import { checkName } from '../checks/names.js'
 
 /** A double barrier at one revision. */
@@ -64,6 +72,16 @@ export class DoubleBarrierKeys {
   /** Whether an earlier round still has participants inside. */
   hasEarlierRound({ round, oldest }: DoubleBarrierState, token: number): boolean {
     return oldest[0] !== undefined && oldest[0].createRevision <= round && round < token
+  }
+
+  /** Deletes the round key, unless there are participants. Ignores errors: it has no effect then. */
+  async deleteUnusedRoundKey(client: Keyspace): Promise<void> {
+    await client
+      .txn()
+      .if(compare(this.waiters).missing())
+      .then(op.delete(this.roundKey))
+      .commit()
+      .catch(() => {})
   }
 
   encodeParticipant(owner: string): string {

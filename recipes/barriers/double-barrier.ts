@@ -1,13 +1,6 @@
 /** A barrier that a fixed number of clients enter and leave together. */
 
-import {
-  ConclaveError,
-  compare,
-  type GetOpResult,
-  type Keyspace,
-  op,
-  type RequestOptions,
-} from '../../client/index.js'
+import { ConclaveError, type GetOpResult, op, type RequestOptions } from '../../client/index.js'
 import { checkOptionNames, stringifiable } from '../../client/internal.js'
 import { checkInteger } from '../checks/numbers.js'
 import { LostError, NotHeldError } from '../errors.js'
@@ -199,18 +192,22 @@ export class DoubleBarrier {
    * 4. Once no keys are left, the round is over.
    */
   async #leave(inside: EnteredParticipant, waiting: WaitContext): Promise<void> {
-    const { session, token, round } = inside
+    const { session, token } = inside
     const key = this.#keyOf(session)
     let isInside = true
     try {
       for (;;) {
-        const { oldest, newest, ownKey, revision } = await this.#readOldestAndNewest(
+        const { oldest, newest, ownKey, roundKey, revision } = await this.#readOldestAndNewest(
           inside,
           waiting,
         )
         if (isInside && ownKey?.createRevision !== token)
           throw new LostError(this.#label, 'deleted')
-        if (oldest === undefined || newest === undefined) return
+        if (oldest === undefined || newest === undefined) {
+          // The oldest participant usually deletes the key, but it may have crashed.
+          if (roundKey !== undefined) await this.#barrierKeys.deleteUnusedRoundKey(session.client)
+          return
+        }
         if (isInside && oldest.keyString === key && newest.keyString !== key) {
           await this.#waitForDeletion(newest.key, revision, waiting)
           continue
@@ -219,7 +216,8 @@ export class DoubleBarrier {
           await deleteKey(session, key, token)
           isInside = false
         }
-        if (oldest.keyString === key) return await this.#deleteRoundKey(session.client, round)
+        if (oldest.keyString === key)
+          return await this.#barrierKeys.deleteUnusedRoundKey(session.client)
         await this.#waitForDeletion(oldest.key, revision, waiting)
       }
     } finally {
@@ -228,7 +226,7 @@ export class DoubleBarrier {
     }
   }
 
-  /** Reads the oldest and the newest key in the round, and this participant's key. */
+  /** Reads the oldest and the newest key in the round, this participant's key and the round key. */
   async #readOldestAndNewest({ session, round }: EnteredParticipant, waiting: WaitContext) {
     const first = { sort: 'createRevision', limit: 1, maxCreateRevision: round } as const
     const { waiters } = this.#barrierKeys
@@ -239,11 +237,14 @@ export class DoubleBarrier {
           op.get(waiters, { ...first, order: 'ascending', keysOnly: true }),
           op.get(waiters, { ...first, order: 'descending', keysOnly: true }),
           op.get(this.#keyOf(session), { keysOnly: true }),
+          op.get(this.#barrierKeys.roundKey, { keysOnly: true }),
         )
         .commit({ signal: waiting.signal }),
     )
-    const [oldest, newest, ownKey] = (responses as readonly GetOpResult[]).map(({ kvs }) => kvs[0])
-    return { oldest, newest, ownKey, revision }
+    const [oldest, newest, ownKey, roundKey] = (responses as readonly GetOpResult[]).map(
+      ({ kvs }) => kvs[0],
+    )
+    return { oldest, newest, ownKey, roundKey, revision }
   }
 
   #waitForDeletion(keyOrRange: Uint8Array, revision: number, waiting: WaitContext): Promise<void> {
@@ -255,21 +256,11 @@ export class DoubleBarrier {
     const key = this.#keyOf(session)
     try {
       await deleteKey(session, key, token)
+      await this.#barrierKeys.deleteUnusedRoundKey(session.client)
     } catch {
       // The key expires with the session.
     } finally {
       session.getLocalLock(key).release()
     }
-  }
-
-  /** Deletes the round key, unless new participants have arrived. */
-  async #deleteRoundKey(client: Keyspace, round: number): Promise<void> {
-    const { roundKey, waiters } = this.#barrierKeys
-    await client
-      .txn()
-      .if(compare(waiters).missing(), compare(roundKey).value('=', String(round)))
-      .then(op.delete(roundKey))
-      .commit()
-      .catch(() => {})
   }
 }

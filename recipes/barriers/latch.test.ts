@@ -126,7 +126,7 @@ describe('a latch', () => {
     await sim.run(500)
     controller.abort()
     expect(await sim.failure(counting)).toMatchObject({ code: 'cancelled' })
-    const healed = latch.countDown()
+    const healed = latch.countDown({ timeoutMs: Number.POSITIVE_INFINITY })
     await sim.run(8_000)
     sim.heal()
     expect(await sim.settle(healed)).toBe(1)

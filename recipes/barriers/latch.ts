@@ -12,7 +12,7 @@ import { checkName, checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient } from '../checks/values.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import { WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { retryWhileWaiting } from '../locks/wait-for-change.js'
 import { pause } from '../retry/pause.js'
 import { generateOwner } from '../session/options.js'
@@ -105,7 +105,7 @@ export class Latch {
     checkOptionNames(options, COUNT_DOWN_NAMES)
     const { id = this.id, ...wait } = options
     checkSegment(id, 'id')
-    return this.#runWithWaitContext(wait, (waiting) =>
+    return this.#runWithWaitContext(withClientTimeout(this.#client, wait), (waiting) =>
       this.#countDown(`${this.#callerRange.prefix}${id}`, waiting),
     )
   }
@@ -147,7 +147,7 @@ export class Latch {
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, ….
    */
   reset(options: WaitOptions = {}): Promise<void> {
-    return this.#runWithWaitContext(options, async (waiting) => {
+    return this.#runWithWaitContext(withClientTimeout(this.#client, options), async (waiting) => {
       const { signal } = waiting
       const latch = await retryWhileWaiting(waiting, () =>
         this.#client.kv.get(this.#latchKey, { signal }),

@@ -3,9 +3,14 @@
 import type { ConclaveError } from '../../client/index.js'
 import { invalidArgument, readProperty } from '../../client/internal.js'
 
+/** Whether a value is a promise, including one of another realm or library. */
+export function isPromise(value: unknown): value is PromiseLike<unknown> {
+  return typeof readProperty(value, 'then') === 'function'
+}
+
 /** Whether a value is a promise. If so, its rejection is ignored, since no caller awaits it. */
 export function discardPromise(value: unknown): boolean {
-  if (typeof readProperty(value, 'then') !== 'function') return false
+  if (!isPromise(value)) return false
   Promise.resolve(value).catch(() => {})
   return true
 }

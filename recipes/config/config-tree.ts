@@ -7,7 +7,6 @@ import {
   type Keyspace,
   type KeyValue,
   type RequestOptions,
-  SchemaError,
   type StandardSchema,
   type ValueCodec,
 } from '../../client/index.js'
@@ -16,10 +15,12 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  messageOf,
   schemaCheck,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkClient, checkCodec } from '../checks/values.js'
+import { hasCode } from '../errors.js'
 import { guardedPut } from '../retry/guarded-put.js'
 import { encodeChecked } from './config.js'
 import { LastValidValue } from './last-valid-value.js'
@@ -172,10 +173,10 @@ function validateTree<T>(check: (tree: TreeLevel) => T, tree: TreeLevel, prefix:
   try {
     return check(tree)
   } catch (cause) {
-    if (!(cause instanceof SchemaError)) throw cause
+    if (hasCode(cause, 'invalid-argument')) throw cause
     throw new ConclaveError(
       'invalid-value',
-      `The configuration under ${prefix}/ is invalid: ${cause.message}`,
+      `The configuration under ${prefix}/ is invalid: ${messageOf(cause)}`,
       { cause },
     )
   }

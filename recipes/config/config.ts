@@ -13,7 +13,11 @@ import { checkOptionNames, encodeValue, type Known } from '../../client/internal
 import { checkName } from '../checks/names.js'
 import { checkClient, checkCodec, checkFunction } from '../checks/values.js'
 import { hasCode } from '../errors.js'
+import type { WaitContext } from '../locks/wait-context.js'
+import { runOperation } from '../operation.js'
 import { guardedPut } from '../retry/guarded-put.js'
+import { REQUEST_NAMES } from '../session/options.js'
+import { Turn } from '../turn.js'
 import { LastValidValue } from './last-valid-value.js'
 
 /** Options for a {@link Config}. */
@@ -96,6 +100,8 @@ export class Config<T> extends LastValidValue<T> {
 
   /**
    * Changes the value. After a conflict, the new value is read and `change` is called again.
+   * Concurrent updates through one client run one after another. `signal` and `timeoutMs` also end
+   * the wait for `change`.
    *
    * @param change returns the new value. May be called several times.
    * @returns the revision of the write.
@@ -107,19 +113,44 @@ export class Config<T> extends LastValidValue<T> {
     options: RequestOptions = {},
   ): Promise<number> {
     checkFunction(change, 'change')
-    for (let tries = 1; ; tries++) {
+    checkOptionNames(options, REQUEST_NAMES)
+    const { signal, timeoutMs } = options
+    let obstacle: string | undefined
+    const info = {
+      label: `the update of the configuration ${this.key}`,
+      getObstacle: () => obstacle,
+    }
+    const turn = new Turn(this.client)
+    /** Returns undefined after a conflict that may be retried. */
+    const attempt = async (waiting: WaitContext, isLast: boolean): Promise<number | undefined> => {
+      obstacle = 'other updates are in front'
+      await turn.take(`config ${this.key}`, waiting.signal)
+      waiting.throwIfEnded()
+      obstacle = 'the callback did not return'
       // There must be no `await` between this line and `get()`, so that the revision belongs to the
       // value.
       const modRevision = this.#cache.get(this.key)?.modRevision ?? 0
-      const value = await change(this.get())
+      const value = await waiting.race(Promise.resolve(change(this.get())), 0)
+      obstacle = undefined
+      const request = { ...options, signal: waiting.signal }
       try {
-        return await this.#put(value, modRevision, options)
+        return await this.#put(value, modRevision, request)
       } catch (error) {
-        const isConflict = hasCode(error, 'conflict')
-        if (!isConflict || tries === UPDATE_TRIES_MAX) throw error
+        if (!hasCode(error, 'conflict') || isLast) throw error
       }
-      await this.#cache.get(this.key, { consistent: true })
+      await this.#cache.get(this.key, { consistent: true, signal: waiting.signal })
+      return undefined
     }
+    return runOperation(this.client, info, { signal, timeoutMs }, async (waiting) => {
+      try {
+        for (let tries = 1; ; tries++) {
+          const revision = await attempt(waiting, tries === UPDATE_TRIES_MAX)
+          if (revision !== undefined) return revision
+        }
+      } finally {
+        turn.end()
+      }
+    })
   }
 
   async #put(value: T, modRevision: number, options: RequestOptions): Promise<number> {

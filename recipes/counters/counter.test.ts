@@ -54,13 +54,13 @@ describe('a counter', () => {
     expect(await get()).toBe(9)
   })
 
-  test('needs one round trip for one add, and two for a hundred concurrent ones', async () => {
+  test('needs one round trip for one add, and one for a hundred concurrent ones', async () => {
     await add()
     const before = txns()
     await add()
     expect(txns() - before).toBe(1)
     const sums = await sim.settle(Promise.all(Array.from({ length: 100 }, () => counter.add())))
-    expect(txns() - before).toBe(3)
+    expect(txns() - before).toBe(2)
     expect(sums).toEqual(Array.from({ length: 100 }, (_, i) => i + 3))
   })
 

@@ -4,8 +4,9 @@ import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/
 import { describeValue, invalidArgument } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
-import { WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { type PendingRequest, RequestQueue } from '../rate-limiter/request-queue.js'
+import { SharedBatches } from '../shared-batches.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /**
@@ -32,17 +33,23 @@ export class CounterOverflowError extends RangeError implements ConclaveError {
   }
 }
 
+/** Returns the new value, or undefined to leave the value as it is. */
+type Change = (current: number) => number | undefined
+
+/** A call that waits for its change, and is granted the value before it. */
+type PendingChange = PendingRequest<Change, number>
+
 /**
  * A distributed counter.
  *
- * The number is the value of the key `<name>/value`, in decimal digits. Concurrent calls to
- * {@link add} on one object are combined into one write. Every call counts once, even if its
+ * The number is the value of the key `<name>/value`, in decimal digits. Concurrent changes of one
+ * counter through one client are combined into one write. Every call counts once, even if its
  * response is lost.
  *
  * | | round trips |
  * | --- | --- |
  * | `add`, `set` | 1, or 2 the first time; 1 more for each conflict |
- * | 100 concurrent `add`s | 1 or 2 |
+ * | 100 concurrent calls | 1 or 2 |
  * | `get` | 1 |
  *
  * @example
@@ -50,12 +57,14 @@ export class CounterOverflowError extends RangeError implements ConclaveError {
  * console.log(await visits.add(1))
  */
 export class Counter {
+  static readonly #batches = new SharedBatches<Counter, void>((counters) =>
+    counters[0]!.#applyChanges(new Set(counters)),
+  )
   readonly client: Keyspace
   readonly name: string
   readonly #label: string
   readonly #atomicValue: AtomicValue
-  readonly #pendingAdds: RequestQueue<number, number>
-  #isAdding = false
+  readonly #pendingChanges: RequestQueue<Change, number>
 
   /**
    * Creates the counter without sending anything.
@@ -70,7 +79,7 @@ export class Counter {
     this.name = name
     this.#label = `The counter '${name}'`
     this.#atomicValue = new AtomicValue(client, `${name}/value`, this.#label, `${name}/marks`)
-    this.#pendingAdds = new RequestQueue(client, this.#label)
+    this.#pendingChanges = new RequestQueue(client, this.#label)
   }
 
   /**
@@ -83,9 +92,11 @@ export class Counter {
    */
   async add(amount = 1, options: WaitOptions = {}): Promise<number> {
     checkSafeInteger(amount, 'amount')
-    const added = this.#pendingAdds.enqueue(amount, options)
-    if (!this.#isAdding) void this.#addAll()
-    return added
+    const next = (current: number) => {
+      if (Number.isSafeInteger(current + amount)) return current + amount
+      throw new CounterOverflowError(this.#label, current, amount)
+    }
+    return (await this.#change(next, options)) + amount
   }
 
   /** Returns the value; 0 if the counter has never been used. */
@@ -121,62 +132,51 @@ export class Counter {
     return (await this.#change(next, options)) === expected
   }
 
-  async #change(
-    next: (current: number) => number | undefined,
-    options: WaitOptions,
-  ): Promise<number> {
-    const waiting = new WaitContext(this.client, options, this.#label)
-    try {
-      const { before } = await this.#atomicValue.update(
-        (state) => next(this.#parseNumber(state))?.toString(),
-        waiting,
-      )
-      return this.#parseNumber(before)
-    } finally {
-      waiting.close()
-    }
+  /** Returns the value before the change. */
+  #change(next: Change, options: WaitOptions): Promise<number> {
+    const before = this.#pendingChanges.enqueue(next, withClientTimeout(this.client, options))
+    void Counter.#batches.add(this.client, this.name, this)
+    return before
   }
 
-  async #addAll(): Promise<void> {
-    this.#isAdding = true
-    while (this.#pendingAdds.size > 0) {
-      const batch = this.#pendingAdds.list()
-      for (const pending of batch) pending.markSent()
-      await this.#addBatch(batch)
+  /** Applies the waiting changes of these objects in one write. Never rejects. */
+  async #applyChanges(counters: ReadonlySet<Counter>): Promise<void> {
+    const listWaiting = () => [...counters].flatMap((counter) => counter.#pendingChanges.list())
+    const requested = new Set(listWaiting())
+    if (requested.size === 0) return
+    let batch: PendingChange[] | undefined
+    let results: (number | Error)[] = []
+    const next = (state: AtomicValueState) => {
+      let value = this.#parseNumber(state)
+      let isChanged = false
+      // Callers that gave up during the first read are certain that their change was not sent.
+      batch ??= listWaiting().filter((pending) => requested.has(pending))
+      results = batch.map((pending) => {
+        const before = value
+        pending.markSent()
+        try {
+          const after = pending.request(before)
+          isChanged ||= after !== undefined
+          value = after ?? before
+          return before
+        } catch (error) {
+          return error as Error
+        }
+      })
+      return isChanged ? String(value) : undefined
     }
-    this.#isAdding = false
-  }
-
-  async #addBatch(batch: readonly PendingRequest<number, number>[]): Promise<void> {
-    let sums: (number | CounterOverflowError)[] = []
-    const next = (current: number) => {
-      sums = this.#sums(current, batch)
-      return sums.findLast((sum) => typeof sum === 'number')
-    }
+    let waiting: WaitContext | undefined
     try {
-      await this.#change(next, {})
-      for (const [i, pending] of batch.entries()) {
-        const sum = sums[i]!
-        if (typeof sum === 'number') pending.grant(sum)
-        else pending.reject(sum)
-      }
+      waiting = new WaitContext(this.client, {}, this.#label)
+      await this.#atomicValue.update(next, waiting)
+      for (const [i, result] of results.entries())
+        if (typeof result === 'number') batch![i]!.grant(result)
+        else batch![i]!.reject(result)
     } catch (error) {
-      for (const pending of batch) pending.reject(error)
+      for (const pending of requested) pending.reject(error)
+    } finally {
+      waiting?.close()
     }
-  }
-
-  /** Returns the value after each request, or its error. */
-  #sums(
-    current: number,
-    batch: readonly PendingRequest<number, number>[],
-  ): (number | CounterOverflowError)[] {
-    let value = current
-    return batch.map(({ request }) => {
-      const sum = value + request
-      if (!Number.isSafeInteger(sum)) return new CounterOverflowError(this.#label, value, request)
-      value = sum
-      return sum
-    })
   }
 
   #parseNumber({ text = '0' }: AtomicValueState): number {

@@ -104,7 +104,7 @@ describe('misuse and failures', () => {
     sim.cut(worker)
     const error = await sim.failure(sequence.next(1, { timeoutMs: 3_000 }))
     expect(error.code).toBe('deadline-exceeded')
-    const later = sequence.next()
+    const later = sequence.next(1, { timeoutMs: Number.POSITIVE_INFINITY })
     await sim.run(5_000)
     sim.heal()
     expect(await sim.settle(later)).toBeGreaterThanOrEqual(1)

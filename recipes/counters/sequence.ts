@@ -10,9 +10,10 @@ import {
 import { checkName } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient } from '../checks/values.js'
-import { WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { RequestQueue } from '../rate-limiter/request-queue.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { SharedBatches } from '../shared-batches.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /** Options for a {@link Sequence}. */
@@ -27,6 +28,14 @@ const OPTION_NAMES: Known<keyof SequenceOptions> = { blockSize: true, first: tru
 
 /** Upper bound on how many numbers one call can request. */
 const COUNT_MAX = 1e9
+
+/** An object's request for a block of numbers. */
+interface Claim {
+  readonly sequence: Sequence
+  readonly count: number
+  /** Position of the block among the numbers that its batch reserves. */
+  offset: number
+}
 
 /**
  * Hands out unique integers. The integers from one `Sequence` object are in ascending order.
@@ -48,6 +57,10 @@ const COUNT_MAX = 1e9
  * console.log(await orders.next())
  */
 export class Sequence {
+  /** Combines the claims of all objects with one name. The result is the first reserved number. */
+  static readonly #claims = new SharedBatches<Claim, number>((claims) =>
+    claims[0]!.sequence.#reserve(claims),
+  )
   readonly client: Keyspace
   readonly name: string
   readonly #atomicValue: AtomicValue
@@ -86,14 +99,14 @@ export class Sequence {
 
   /**
    * Returns the next number, or the first of `count` consecutive ones. Retries after transient
-   * errors until the call times out or is aborted.
+   * errors until the call times out, by default after the client's `timeoutMs`, or is aborted.
    *
    * @throws {ConclaveError} `failed-precondition`: there are no safe integers left, or the stored
    *   number has decreased; `invalid-argument`, `cancelled`, `deadline-exceeded`, ….
    */
   async next(count = 1, options: WaitOptions = {}): Promise<number> {
     checkInteger(count, 'count', 1, COUNT_MAX)
-    const result = this.#requests.enqueue(count, options)
+    const result = this.#requests.enqueue(count, withClientTimeout(this.client, options))
     if (!this.#isServing) void this.#processRequests()
     return result
   }
@@ -119,24 +132,31 @@ export class Sequence {
 
   /** Reserves enough numbers for all waiting callers. */
   async #claimBlock(): Promise<void> {
-    const waiting = new WaitContext(this.client, {}, this.#label)
     const shouldStop = () => this.#requests.size === 0
+    await retryUntilSettled(this.client, shouldStop, async () => {
+      const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
+      const size = Math.max(this.#blockSize, requested - (this.#blockEnd - this.#blockStart))
+      const count = Math.max(size, this.#requests.first?.request ?? 0)
+      const claim: Claim = { sequence: this, count, offset: 0 }
+      const start = (await Sequence.#claims.add(this.client, this.name, claim)) + claim.offset
+      if (start - claim.offset < this.#blockEnd) throw createRollbackError(this.#label)
+      // An adjacent block extends the current one.
+      if (start !== this.#blockEnd || this.#blockStart === this.#blockEnd) this.#blockStart = start
+      this.#blockEnd = start + count
+    })
+  }
+
+  /** Reserves consecutive blocks in one write. Returns the first number. */
+  async #reserve(claims: readonly Claim[]): Promise<number> {
+    let count = 0
+    for (const claim of claims) {
+      claim.offset = count
+      count += claim.count
+    }
+    const waiting = new WaitContext(this.client, {}, this.#label)
     try {
-      await retryUntilSettled(this.client, shouldStop, async () => {
-        const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
-        const size = Math.max(this.#blockSize, requested - (this.#blockEnd - this.#blockStart))
-        const needed = Math.max(size, this.#requests.first?.request ?? 0)
-        const { before } = await this.#atomicValue.update(
-          (state) => this.#valueAfterClaim(state, needed),
-          waiting,
-        )
-        const start = this.#parseStart(before)
-        if (start < this.#blockEnd) throw createRollbackError(this.#label)
-        // An adjacent block extends the current one.
-        if (start !== this.#blockEnd || this.#blockStart === this.#blockEnd)
-          this.#blockStart = start
-        this.#blockEnd = start + needed
-      })
+      const next = (state: AtomicValueState) => this.#valueAfterClaim(state, count)
+      return this.#parseStart((await this.#atomicValue.update(next, waiting)).before)
     } finally {
       waiting.close()
     }

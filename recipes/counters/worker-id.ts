@@ -19,11 +19,13 @@ import { checkInteger } from '../checks/numbers.js'
 import { LostError } from '../errors.js'
 import { KeyOwnership } from '../locks/key-ownership.js'
 import { Mutex } from '../locks/mutex.js'
-import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
+import { type WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { waitForChange } from '../locks/wait-for-change.js'
+import { runOperation } from '../operation.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { Turn } from '../turn.js'
 import { WorkerId } from './worker-id-handle.js'
 
 /** Options for {@link WorkerIds}. */
@@ -135,12 +137,22 @@ export class WorkerIds {
 
   /**
    * Acquires an id if one is free and no other client is acquiring one at that moment. Otherwise
-   * returns undefined.
+   * returns undefined. Concurrent calls on one client run one after another.
    */
   tryAcquire(options: WaitOptions = {}): Promise<WorkerId | undefined> {
-    return this.#runWithSession(options, (session, waiting) =>
-      this.#acquireId(session, waiting, false),
-    )
+    const { client } = this.#sessionRunner
+    return runOperation(client, { label: this.#label }, options, async ({ signal }) => {
+      const turn = new Turn(client)
+      try {
+        await turn.take(`worker-id ${this.name}`, signal)
+        return await this.#runWithSession(
+          withClientTimeout(client, { ...options, signal }),
+          (session, waiting) => this.#acquireId(session, waiting, false),
+        )
+      } finally {
+        turn.end()
+      }
+    })
   }
 
   /** Returns the holders sorted by id, including the last holders of ids in quarantine. */
@@ -158,6 +170,10 @@ export class WorkerIds {
       .sort((a, b) => a.id - b.id)
   }
 
+  get #label(): string {
+    return `A worker id from '${this.name}'`
+  }
+
   get #prefix(): string {
     return `${this.name}/ids/`
   }
@@ -170,8 +186,7 @@ export class WorkerIds {
     options: WaitOptions,
     run: (session: Session, waiting: WaitContext) => Promise<T>,
   ): Promise<T> {
-    const label = `A worker id from '${this.name}'`
-    return this.#sessionRunner.run(options, label, async (session, waiting) => {
+    return this.#sessionRunner.run(options, this.#label, async (session, waiting) => {
       const worker = await run(session, waiting)
       // The id was acquired after the caller had stopped waiting, so release it.
       if (waiting.isClosed) worker?.release().catch(() => {})
@@ -188,15 +203,16 @@ export class WorkerIds {
     const mutex = new Mutex(session, `${this.name}/queue`)
     const lock = canWait ? await mutex.acquire({ signal }) : await mutex.tryAcquire({ signal })
     if (lock === undefined) return undefined
-    const keySession = await this.#getKeySession(session, waiting)
+    let keySession = session
     let worker: WorkerId | undefined
     try {
+      keySession = await this.#getKeySession(session, waiting)
       const id = await this.#findFreeId(session, waiting, canWait)
       if (id !== undefined)
         worker = await this.#claimId(session, keySession, id, lock.guard(), waiting)
       return worker
     } finally {
-      if (worker === undefined && keySession !== session) await keySession.close()
+      if (worker === undefined && keySession !== session) await keySession.close().catch(() => {})
       // A delayed request to create the id's key fails from here on, because it requires the mutex.
       await lock[Symbol.asyncDispose]()
     }

@@ -7,6 +7,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  readProperty,
   TypedEvents,
 } from '../../client/internal.js'
 import { checkBoolean, checkBytes, checkFunction } from '../checks/values.js'
@@ -18,7 +19,13 @@ import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
 import type { Session } from '../session/session.js'
 import { SessionSource } from '../session/source.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
-import { LeaderTerm, type LeaderWork, runTerm, WorkStuckError } from './leader-term.js'
+import {
+  isStuckError,
+  LeaderTerm,
+  type LeaderWork,
+  runTerm,
+  type WorkStuckError,
+} from './leader-term.js'
 import { type Candidate, ElectionObserver } from './observer.js'
 
 /** Options for a {@link LeaderSelector} and its sessions. */
@@ -285,7 +292,7 @@ export class LeaderSelector implements AsyncDisposable {
     try {
       await this.#runTerms(source, work, stopping)
     } catch (error) {
-      if (!(error instanceof WorkStuckError)) throw error
+      if (!isStuckError(error)) throw error
       this.#stuckError = error
       this.#closeController.abort(error)
       throw error
@@ -308,8 +315,8 @@ export class LeaderSelector implements AsyncDisposable {
           failures = 0
         }
       } catch (error) {
-        if (stopping.aborted && (Object(error) as Error).cause === stopping.reason) return
-        if (error instanceof WorkStuckError || this.#client.closed || !autoRequeue) throw error
+        if (stopping.aborted && readProperty(error, 'cause') === stopping.reason) return
+        if (isStuckError(error) || this.#client.closed || !autoRequeue) throw error
         this.#reportFailure(error)
         failures++
       }

@@ -2,6 +2,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, type Keyspace } from '../../client/index.js'
+import { readProperty } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import type { LostError } from '../errors.js'
 import { onAbort, waitForAbort } from '../retry/abort.js'
@@ -89,6 +90,11 @@ export class WorkStuckError extends ConclaveError {
   }
 }
 
+/** Whether any thrown value is a {@link WorkStuckError}. A bare `instanceof` fails on some. */
+export function isStuckError(thrown: unknown): thrown is WorkStuckError {
+  return thrown instanceof ConclaveError && thrown instanceof WorkStuckError
+}
+
 /**
  * Calls the callback and waits for it to finish.
  *
@@ -157,7 +163,7 @@ async function waitWithStopTimeout(
 
 /** Whether the callback threw the error because its signal was aborted. */
 function isCausedByAbort(error: unknown, signal: AbortSignal): boolean {
-  if (!signal.aborted || error instanceof WorkStuckError) return false
-  const { cause, name } = Object(error) as { cause?: unknown; name?: unknown }
+  if (!signal.aborted || isStuckError(error)) return false
+  const [cause, name] = [readProperty(error, 'cause'), readProperty(error, 'name')]
   return error === signal.reason || cause === signal.reason || name === 'AbortError'
 }

@@ -1,15 +1,24 @@
 /** Observes an election without taking part in it. */
 
-import type { Keyspace, KeyValue, RequestOptions, WatchOptions } from '../../client/index.js'
+import type {
+  Keyspace,
+  KeyValue,
+  Range,
+  RequestOptions,
+  Watcher,
+  WatchOptions,
+} from '../../client/index.js'
 import {
   checkOptionNames,
   checkSignal,
   type Known,
   leavable,
   stringifiable,
+  toError,
 } from '../../client/internal.js'
 import { checkClient, checkInternalCall } from '../checks/values.js'
 import { hasCode, isTransient } from '../errors.js'
+import { FailureReporter, getConnectionReporter } from '../failure-reporter.js'
 import { LockQueue } from '../locks/lock-queue.js'
 import { BackOff } from '../retry/back-off.js'
 import { pause } from '../retry/pause.js'
@@ -142,12 +151,17 @@ export class ElectionObserver {
    * Reads the oldest key at the given revision, or at the current one if that has been compacted.
    */
   async #read(readRevision: number | undefined, signal: AbortSignal): Promise<LeaderSnapshot> {
+    const reporter = getConnectionReporter(this.#client)
     for (let asOf = readRevision; ; ) {
+      const startedAtMs = this.#client.clock.now()
       try {
         const options = { signal, ...(asOf !== undefined && { revision: asOf }) }
         const { kv, revision } = await this.queue.readFirst(options)
+        reporter.reportRecovery()
         return { kv, revision: asOf ?? revision }
       } catch (error) {
+        if (isTransient(error) && !signal.aborted)
+          reporter.reportFailure(toError(error), startedAtMs)
         if (asOf !== undefined && isCompacted(error)) asOf = undefined
         else await this.#pauseIfTransient(error, signal)
       }
@@ -163,8 +177,7 @@ export class ElectionObserver {
     startRevision: number,
     signal: AbortSignal,
   ): AsyncGenerator<LeaderSnapshot, number | undefined, undefined> {
-    const watcher = this.#client.watch(leader.key, { startRevision, signal })
-    for await (const { type, kv } of watcher) {
+    for await (const { type, kv } of this.#watch(leader.key, { startRevision, signal })) {
       if (type === 'delete') return kv.modRevision
       yield { kv, revision: kv.modRevision }
     }
@@ -174,9 +187,18 @@ export class ElectionObserver {
   /** Waits for the first put in an empty queue, and returns its revision. */
   async #waitForFirstPut(startRevision: number, signal: AbortSignal) {
     const options: WatchOptions = { startRevision, signal, filters: ['noDelete'] }
-    const watcher = this.#client.watch(this.queue.range, options)
-    for await (const { kv } of watcher) return kv.modRevision
+    for await (const { kv } of this.#watch(this.queue.range, options)) return kv.modRevision
     return undefined
+  }
+
+  /** Starts a watch whose outages are logged, since the observer has no events. */
+  #watch(range: Uint8Array | Range, options: WatchOptions): Watcher {
+    const reporter = new FailureReporter(this.#client, `Observing the election '${this.name}'`)
+    return this.#client
+      .watch(range, options)
+      .on('disconnected', (error) => reporter.reportDisconnect(error))
+      .on('resumed', () => reporter.reportRecovery())
+      .on('end', () => reporter.close())
   }
 
   /** Waits before a retry. @throws the error, if it is not transient. */

@@ -1,6 +1,8 @@
 /** Keeps one key in the store, for persistent nodes. */
 
 import { ConclaveError, compare, type Keyspace, KeyValue, op } from '../../client/index.js'
+import { toError } from '../../client/internal.js'
+import { isPromise } from '../checks/promises.js'
 import { hasCode, LostError, TakenError } from '../errors.js'
 import type { LocalLock } from '../locks/local-lock.js'
 import { WaitContext } from '../locks/wait-context.js'
@@ -31,7 +33,7 @@ export interface KeyReconcilerOptions {
   /** Whether the key outlives its process. */
   readonly isPersistent: boolean
   /** Whether to replace another client's key. */
-  readonly takeOver: (holder: KeyValue) => boolean
+  readonly takeOver: (holder: KeyValue) => boolean | Promise<boolean>
   /**
    * Whether to delete the key when {@link KeyReconciler.run} ends. False if the session will be
    * closed, which deletes the key.
@@ -39,6 +41,8 @@ export interface KeyReconcilerOptions {
   shouldRemove(): boolean
   /** Returns the desired value. */
   value(): Uint8Array
+  /** Called before a put. The function it returns is called if the value was written but is old. */
+  beforePut(): () => void
   /** Called when the key has the desired value. */
   onSettled(): void
   onPresent(fencingToken: number): void
@@ -80,6 +84,8 @@ export class KeyReconciler {
   #session: Session | undefined
   /** Whether the key has never been held, so that `takeOver` applies. */
   #mayTakeOver = true
+  /** What a `takeOver` that returned a promise said about the key at a mod revision. */
+  #takeOverAnswer: { readonly modRevision: number; isYes: boolean } | undefined
   /** Whether the last event was `present`. */
   #isPresent = false
   /** Whether a persistent key must be read again, because the last session was lost. */
@@ -243,12 +249,33 @@ export class KeyReconciler {
   #mustWaitForHolder(): boolean {
     const { kv, isForeign } = this.#keyState
     if (kv === undefined || !isForeign) return false
-    if (this.#mayTakeOver && this.#options.takeOver(kv)) return false
+    if (this.#mayTakeOver && this.#shouldTakeOver(kv)) return false
     if (this.#reportedHolder !== kv.createRevision) {
       this.#reportedHolder = kv.createRevision
       this.#options.onFailure(new TakenError(this.#options.key, kv))
     }
     return true
+  }
+
+  /** Asks `takeOver`. A promise counts as false until it resolves. */
+  #shouldTakeOver(kv: KeyValue): boolean {
+    if (this.#takeOverAnswer?.modRevision === kv.modRevision) return this.#takeOverAnswer.isYes
+    const result: unknown = this.#options.takeOver(kv)
+    if (!isPromise(result)) return Boolean(result)
+    const answer = { modRevision: kv.modRevision, isYes: false }
+    this.#takeOverAnswer = answer
+    void Promise.resolve(result)
+      .then(
+        (isYes) => {
+          answer.isYes = Boolean(isYes)
+        },
+        async (error) => {
+          await this.#reportFailure(error)
+          if (this.#takeOverAnswer === answer) this.#takeOverAnswer = undefined
+        },
+      )
+      .then(() => this.wake())
+    return false
   }
 
   /** Puts the key, or reads it if its mod revision has changed. */
@@ -262,6 +289,8 @@ export class KeyReconciler {
     const lease = isPersistent && keyState.token !== undefined ? 0n : session.id
     const before = keyState.kv
     const knownRevision = keyState.revision
+    const onWritten = this.#options.beforePut()
+    let isWritten = false
     keyState.beginPut(value)
     try {
       const { succeeded, responses, revision } = await this.#client
@@ -270,6 +299,7 @@ export class KeyReconciler {
         .then(op.put(key, value, { lease }))
         .else(op.get(key))
         .commit()
+      isWritten = succeeded && (!isPersistent || lease === 0n)
       if (succeeded)
         keyState.confirmPut(createKeyValueAfterPut(before, key, value, lease, revision))
       else {
@@ -289,6 +319,7 @@ export class KeyReconciler {
       else await this.#reportFailure(error)
     }
     this.#reportPresence()
+    if (isWritten && this.token !== undefined && !this.#isUpToDate(session)) onWritten()
   }
 
   /** Watches the key until the signal aborts. */
@@ -315,6 +346,7 @@ export class KeyReconciler {
     this.#keyState.reset()
     this.#mayTakeOver = true
     this.#reportedHolder = 0
+    this.#takeOverAnswer = undefined
     this.#reportPresence('store-reset')
     this.wake()
   }
@@ -374,9 +406,10 @@ export class KeyReconciler {
     return this.#keyState.isForeign ? 'taken' : 'deleted'
   }
 
-  async #reportFailure(error: unknown): Promise<void> {
+  async #reportFailure(thrown: unknown): Promise<void> {
+    const error = toError(thrown)
     if (error instanceof LostError) return
-    this.#options.onFailure(error instanceof Error ? error : new Error(String(error)))
+    this.#options.onFailure(error)
     await this.#backOff.wait(FAILURE_DELAY_MS)
   }
 

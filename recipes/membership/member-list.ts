@@ -10,6 +10,7 @@ import type {
   KeyValue,
 } from '../../client/index.js'
 import type { FailureReporter } from '../failure-reporter.js'
+import { withClientTimeout } from '../locks/wait-context.js'
 import { BackOff } from '../retry/back-off.js'
 import type { GroupMember } from './group-member.js'
 
@@ -84,7 +85,7 @@ export class MemberList<T> {
    */
   async readMembers(options: ConsistentRead): Promise<GroupMember<T>[]> {
     const { consistent: _consistent, ...wait } = options
-    await this.#cache.ready(wait)
+    await this.#cache.ready(withClientTimeout(this.#client, wait))
     return (await this.#cache.getAll(undefined, options)).filter(isMember)
   }
 

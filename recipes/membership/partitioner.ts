@@ -10,7 +10,9 @@ import {
   TypedEvents,
   toError,
 } from '../../client/internal.js'
+import { checkSynchronous } from '../checks/promises.js'
 import { checkFunction, checkInternalCall } from '../checks/values.js'
+import { hasCode } from '../errors.js'
 import { createFailureReporter, type FailureReporter } from '../failure-reporter.js'
 import type { GroupMember } from './group-member.js'
 import type { GroupMembership } from './group-membership.js'
@@ -91,6 +93,8 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   readonly #events = new TypedEvents<PartitionerEvents>({ moved: true, error: true })
   readonly #failureReporter: FailureReporter
   #order: RendezvousOrder | undefined
+  /** Whether the order was dropped after a change that no listener was waiting for. */
+  #isOutdated = false
   /** Members and weights of the current order, to detect changes. */
   #membersJson = ''
   readonly #onGroupChange = ({ revision }: { readonly revision: number }) =>
@@ -115,6 +119,8 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   /** Adds a listener. */
   on<K extends keyof PartitionerEvents>(name: K, listener: Listener<PartitionerEvents[K]>): this {
     this.#events.on(name, listener)
+    // The next change is compared with this order.
+    if (this.#isOutdated) this.#updateOrder(0)
     return this
   }
 
@@ -167,6 +173,7 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
 
   #getOrder(): RendezvousOrder {
     this.#order ??= this.#computeOrder()
+    this.#isOutdated = false
     return this.#order
   }
 
@@ -181,8 +188,9 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
 
   #getWeight(member: GroupMember<T>): number {
     try {
-      const weight = this.#weightOf(member)
-      if (weight >= 0 && weight < Number.POSITIVE_INFINITY) return weight
+      const weight = checkSynchronous(this.#weightOf(member), 'weightOf')
+      const number = weight === null ? Number.NaN : Number(weight)
+      if (number >= 0 && number < Number.POSITIVE_INFINITY) return number
       throw invalidArgument(
         `The weight of the member '${member.id}' must be 0 or greater, not ${describeValue(weight)}.`,
       )
@@ -196,8 +204,17 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   #updateOrder(revision: number): void {
     const before = this.#order
     const membersBefore = this.#membersJson
-    const after = this.#computeOrder()
-    this.#order = after
+    this.#order = undefined
+    this.#isOutdated = true
+    if (!this.#events.has('moved') && !this.#events.has('error')) return
+    let after: RendezvousOrder
+    try {
+      after = this.#getOrder()
+    } catch (error) {
+      // An earlier listener of the group may have closed it.
+      if (hasCode(error, 'closed')) return
+      throw error
+    }
     if (before === undefined) return
     if (membersBefore !== this.#membersJson)
       this.#events.emit('moved', new PartitionMove(revision, before, after))

@@ -20,7 +20,7 @@ export interface PersistentNodeOptions<T> extends SessionSourceOptions {
    * holds it when the node starts. Default for ephemeral keys: false, so the node waits until the
    * key is free. Default for persistent keys: true, since they never expire.
    */
-  readonly takeOver?: (holder: KeyValue) => boolean
+  readonly takeOver?: (holder: KeyValue) => boolean | Promise<boolean>
 }
 
 /** Names of the {@link PersistentNodeOptions}. */

@@ -21,7 +21,7 @@ import { checkName } from '../checks/names.js'
 import { checkClient, checkCodec, checkFunction } from '../checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../errors.js'
 import { type FailureListener, FailureReporter } from '../failure-reporter.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { Waiters } from '../locks/waiters.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { resolveSessionSource } from '../session/resolve-session-source.js'
@@ -70,10 +70,12 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   readonly #ownsSessions: boolean
   readonly #isPersistent: boolean
   readonly #codec: Pick<ValueCodec<unknown, T>, 'encode'>
-  readonly #takeOver: (holder: KeyValue) => boolean
+  readonly #takeOver: (holder: KeyValue) => boolean | Promise<boolean>
   /** Last known state of the key, kept from `pause()` to `resume()`. */
   readonly #keyState = new OwnKeyState()
-  readonly #waiters: Waiters
+  /** The calls that wait, and the number of updates that each needs to be written. */
+  readonly #waiters = new Map<Waiters, number>()
+  #updateCount = 0
   #value: T
   #bytes: Uint8Array
   #state: 'new' | 'started' | 'paused' | 'closed' = 'new'
@@ -112,7 +114,6 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     this.#value = value
     this.#isPersistent = mode === 'persistent'
     this.#takeOver = takeOver ?? (() => this.#isPersistent)
-    this.#waiters = new Waiters(client, `The key ${key}`)
     this.#ownsSessions = ownsSessions
     this.#sessions = sessions
     this.#failureReporter = this.#createFailureReporter()
@@ -181,7 +182,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits until the key has the latest value.
+   * Waits until the key has the value that is the latest now, or a later one.
    *
    * @throws {ConclaveError} `cancelled`; `deadline-exceeded`, with the last failure as its cause;
    *   `permission-denied` and other failures that a retry cannot fix;
@@ -197,15 +198,22 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
       )
     if (this.#endError !== undefined) throw this.#endError
     if (this.#reconciler?.isSettled) return
-    await this.#waiters.wait(
-      options,
-      () => this.#failureReporter.currentError ?? this.#sessions.failureReporter.currentError,
-    )
+    const waiter = new Waiters(this.client, `The key ${this.key}`)
+    this.#waiters.set(waiter, this.#updateCount)
+    try {
+      await waiter.wait(
+        options,
+        () => this.#failureReporter.currentError ?? this.#sessions.failureReporter.currentError,
+      )
+    } finally {
+      this.#waiters.delete(waiter)
+    }
   }
 
   /**
    * Changes the value, and waits until the key has it. Resolves at once while the node is paused or
    * not started. If there are several updates in quick succession, only the last may be written.
+   * The wait has the client's `timeoutMs` by default; after it, the value is still written later.
    *
    * @throws {ConclaveError} `invalid-argument`: the value cannot be encoded. Otherwise the same as
    *   {@link ready}.
@@ -215,8 +223,9 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     if (this.#state === 'closed') throw createClosedError()
     this.#bytes = this.#encode(value)
     this.#value = value
+    this.#updateCount++
     this.#reconciler?.wake()
-    if (this.#state === 'started') await this.ready(options)
+    if (this.#state === 'started') await this.ready(withClientTimeout(this.client, options))
   }
 
   /**
@@ -292,7 +301,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
       // If pause() or close() stopped the run, that call throws the error.
       if (controller.signal.aborted) return
       this.#endError = error
-      this.#waiters.reject(error)
+      this.#rejectWaiters(error)
     })
   }
 
@@ -300,7 +309,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   async #stopRun(reason: ConclaveError): Promise<boolean> {
     this.#stopController.abort()
     this.#reconciler?.wake()
-    this.#waiters.reject(reason)
+    this.#rejectWaiters(reason)
     this.#removeSessionListener()
     return waitWithCloseTimeout(this.client, this.#running ?? Promise.resolve())
   }
@@ -313,9 +322,13 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
       takeOver: this.#takeOver,
       shouldRemove: () => !this.#isDeletedWithSession,
       value: () => this.#bytes,
+      beforePut: () => {
+        const count = this.#updateCount
+        return () => this.#resolveWaiters(count)
+      },
       onSettled: () => {
         this.#failureReporter.reportRecovery()
-        this.#waiters.resolve()
+        this.#resolveWaiters(this.#updateCount)
       },
       onPresent: (fencingToken: number) => this.#events.emit('present', { fencingToken }),
       onAbsent: (reason: AbsenceReason) => this.#events.emit('absent', { reason }),
@@ -342,7 +355,15 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 
   #reportFailure(error: Error): void {
     this.#failureReporter.reportFailure(error)
-    if (!isTransient(error) && !(error instanceof TakenError)) this.#waiters.reject(error)
+    if (!isTransient(error) && !(error instanceof TakenError)) this.#rejectWaiters(error)
+  }
+
+  #resolveWaiters(writtenCount: number): void {
+    for (const [waiter, count] of this.#waiters) if (count <= writtenCount) waiter.resolve()
+  }
+
+  #rejectWaiters(error: unknown): void {
+    for (const waiter of this.#waiters.keys()) waiter.reject(error)
   }
 
   #encode(value: T): Uint8Array {

@@ -14,8 +14,10 @@
 import { ConclaveError, compare, op } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
+import { FailureReporter } from '../failure-reporter.js'
 import type { WaitContext } from '../locks/wait-context.js'
 import { pause } from '../retry/pause.js'
+import { SharedBatches } from '../shared-batches.js'
 import {
   type Floor,
   formatRevision,
@@ -45,6 +47,10 @@ const ROUNDS_MAX = 50
 
 /** Publishes the messages of one {@link Topic} object. */
 export class Publisher {
+  /** Runs one cleanup for all publishers of a client that have the same topic and retention. */
+  static readonly #cleanups = new SharedBatches<Publisher, Floor | undefined>(([first]) =>
+    first!.#drop(),
+  )
   readonly #store: TopicStore
   readonly #countMax: number
   readonly #ageMsMax: number
@@ -54,7 +60,7 @@ export class Publisher {
   /** Number of messages to publish before the next cleanup. */
   #publishesUntilDrop = 0
   #lastDropMs = Number.NEGATIVE_INFINITY
-  #dropping: Promise<void> | undefined
+  #failureReporter: FailureReporter | undefined
 
   constructor(
     store: TopicStore,
@@ -90,7 +96,7 @@ export class Publisher {
             throw error
           },
         )
-        if (result.revision !== undefined) return await this.#dropIfDue(result.revision)
+        if (result.revision !== undefined) return await this.#dropIfDue(result.revision, waiting)
         // The condition on the floor failed, so earlier requests with the same floor can no longer
         // be applied. If messages from around that time were dropped, this one may have been among
         // them.
@@ -134,29 +140,39 @@ export class Publisher {
   }
 
   /** Waits for the cleanup, if one is due, so that publishers cannot outrun it. */
-  async #dropIfDue(revision: number): Promise<number> {
-    const nowMs = this.#store.client.clock.now()
+  async #dropIfDue(revision: number, waiting: WaitContext): Promise<number> {
+    const { client, name } = this.#store
+    const nowMs = client.clock.now()
     const isAgeDue = nowMs - this.#lastDropMs >= this.#ageMsMax / 10
-    if (--this.#publishesUntilDrop < 0 || isAgeDue) {
-      this.#dropping ??= this.#drop().finally(() => {
-        this.#dropping = undefined
-      })
-      await this.#dropping
-    }
+    if (--this.#publishesUntilDrop >= 0 && !isAgeDue) return revision
+    this.#publishesUntilDrop = Math.floor(this.#countMax / 20)
+    this.#lastDropMs = nowMs
+    const key = `${this.#countMax} ${this.#ageMsMax} ${name}`
+    const cleanup = Publisher.#cleanups.add(client, key, this).then(
+      (floor) => {
+        this.#floor = floor
+      },
+      (error) => this.#reportFailedCleanup(error),
+    )
+    // The message is published, so the call succeeds even if its time is up.
+    await waiting.race(cleanup, 0).catch(() => {})
     return revision
   }
 
-  async #drop(): Promise<void> {
-    this.#publishesUntilDrop = Math.floor(this.#countMax / 20)
-    this.#lastDropMs = this.#store.client.clock.now()
-    try {
-      for (let round = 0; round < ROUNDS_MAX; round++) if (!(await this.#dropBatch())) return
-    } catch {
-      // The message is published, so the error is not reported. The next `publish` retries the
-      // cleanup.
-      this.#publishesUntilDrop = 0
-      this.#floor = undefined
-    }
+  /** Drops the messages that exceed the retention. Returns the floor, if it is known. */
+  async #drop(): Promise<Floor | undefined> {
+    for (let round = 0; round < ROUNDS_MAX; round++) if (!(await this.#dropBatch())) break
+    return this.#floor
+  }
+
+  /** Makes the next `publish` retry the cleanup. Logs the error, unless it is transient. */
+  #reportFailedCleanup(error: unknown): void {
+    const { client, name } = this.#store
+    this.#publishesUntilDrop = 0
+    this.#floor = undefined
+    if (isTransient(error)) return
+    this.#failureReporter ??= new FailureReporter(client, `Dropping old messages of '${name}'`)
+    this.#failureReporter.reportSingleFailure(error)
   }
 
   /** Drops one batch. Returns whether there may be more to drop. */

@@ -24,7 +24,7 @@ import {
 } from '../../client/internal.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient, checkCodec, checkInternalCall, checkObject } from '../checks/values.js'
-import type { WaitOptions } from '../locks/wait-context.js'
+import { type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { runOperation } from '../operation.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { Publisher, RETENTION_NAMES, type Retention } from './publisher.js'
@@ -127,7 +127,7 @@ export class Topic<Out, In = Out> {
       throw new ConclaveError('request-too-large', text)
     }
     const info = { label: `the publish request to the topic '${this.name}'` }
-    return runOperation(this.client, info, options, (waiting) =>
+    return runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
       this.#publisher.publish(encoded, waiting),
     )
   }
@@ -224,7 +224,7 @@ export class TopicCursor {
 
   /**
    * Acknowledges a message and all messages before it. The position never moves back. Retries until
-   * the cluster responds.
+   * the call times out, by default after the client's `timeoutMs`.
    *
    * @throws {ConclaveError} `invalid-argument`, `cancelled`, `deadline-exceeded`, ….
    */
@@ -233,21 +233,26 @@ export class TopicCursor {
     checkInteger(message.revision, 'message.revision', 1)
     const value = formatRevision(message.revision)
     const info = { label: `the update of the cursor '${this.#key}'` }
-    await runOperation(this.#client, info, options, async (waiting) => {
-      const ack = async () => {
+    await runOperation(
+      this.#client,
+      info,
+      withClientTimeout(this.#client, options),
+      async (waiting) => {
+        const ack = async () => {
+          waiting.throwIfEnded()
+          await this.#client
+            .txn()
+            .if(compare(this.#key).value('>', value))
+            .else(op.put(this.#key, value))
+            .commit({ signal: waiting.signal })
+          return true
+        }
+        const shouldStop = () => waiting.hasEnded || this.#client.closed
+        if (await retryUntilSettled(this.#client, shouldStop, ack, waiting.signal)) return
         waiting.throwIfEnded()
-        await this.#client
-          .txn()
-          .if(compare(this.#key).value('>', value))
-          .else(op.put(this.#key, value))
-          .commit({ signal: waiting.signal })
-        return true
-      }
-      const shouldStop = () => waiting.hasEnded || this.#client.closed
-      if (await retryUntilSettled(this.#client, shouldStop, ack, waiting.signal)) return
-      waiting.throwIfEnded()
-      throw new ConclaveError('closed', 'The client is closed. Create a new one.')
-    })
+        throw new ConclaveError('closed', 'The client is closed. Create a new one.')
+      },
+    )
   }
 
   /** Deletes the position. */

@@ -4,7 +4,7 @@ import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { checkOptionNames, type Listener, toError } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import { checkBoolean, checkFunction, checkInternalCall } from '../checks/values.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import type { Instance } from './instance.js'
 import { isTimeout, type Picked } from './picked.js'
@@ -113,6 +113,7 @@ export class Service implements AsyncDisposable {
   /**
    * Picks an instance and calls `work` with it. An error thrown by `work` counts as a failure of
    * the instance, unless the caller cancelled the work for a reason other than a timeout.
+   * `timeoutMs`, by default the client's, limits the wait for the instances to load.
    */
   async using<T>(
     work: (instance: Instance) => T | Promise<T>,
@@ -121,7 +122,7 @@ export class Service implements AsyncDisposable {
     checkFunction(work, 'work')
     checkOptionNames(options, USING_NAMES)
     const { signal, timeoutMs, ...picking } = options
-    await this.ready({ signal, timeoutMs })
+    await this.ready(withClientTimeout(this.client, { signal, timeoutMs }))
     const picked = this.pick(picking)
     try {
       const result = await work(picked.instance)

@@ -46,6 +46,9 @@ const LOST_LEASES_MAX = 3
 /** How long optional markers are left out after they were denied, in milliseconds. */
 const DENIED_MARKERS_SKIP_MS = 60_000
 
+/** Upper bound on the marker prefixes whose leases a client reuses. Each counter has its own. */
+const PREFIXES_MAX = 10_000
+
 const instances = new WeakMap<Keyspace, Map<string, ConfirmedCommits>>()
 
 /**
@@ -92,8 +95,9 @@ export class ConfirmedCommits {
     }
     let commits = byPrefix.get(prefix)
     if (commits === undefined) {
+      if (byPrefix.size >= PREFIXES_MAX) byPrefix.clear()
       commits = new ConfirmedCommits(client, prefix)
-      byPrefix.set(prefix, commits)
+      if (commits.#needsMarker) byPrefix.set(prefix, commits)
     }
     return commits
   }

@@ -198,6 +198,20 @@ export class ReadSet {
     return { revision, position, found }
   }
 
+  /** Returns the id of the first target that differs in a prefetch; undefined if none does. */
+  findChanged({ found }: Prefetch): string | undefined {
+    const isChanged = ({ id, keys, isRange }: ReadTarget): boolean => {
+      const kvs = found.get(id) ?? []
+      if (!isRange) return this.#isChanged(keys as Bytes, kvs[0])
+      return kvs.some((kv) => this.#isChanged(kv.key, kv))
+    }
+    return this.#targets.find(isChanged)?.id
+  }
+
+  #isChanged(key: Bytes, kv: KeyValue | undefined): boolean {
+    return this.#guards.get(keyToText(key))?.kv?.modRevision !== kv?.modRevision
+  }
+
   async #read(target: ReadTarget): Promise<readonly KeyValue[]> {
     if (!this.#level.guardsReads) return this.#queueRead(target)
     let found = this.#cache.get(target.id)

@@ -12,7 +12,8 @@
  *    reads.
  *
  * Transactions of one client do not conflict with each other: one that reads what another is about
- * to commit runs on the result of that commit (pending-commits.ts).
+ * to commit runs on the result of that commit (pending-commits.ts). Where that is not possible, as
+ * on etcd, those that met a conflict on the same key take turns.
  *
  * A body that only reads needs no commit, because all its reads are at one revision.
  */
@@ -26,7 +27,9 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
+import { isPromise } from '../checks/promises.js'
 import { checkClient, checkFunction, checkOptionalFunction } from '../checks/values.js'
+import { FailureReporter } from '../failure-reporter.js'
 import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
 import { runOperation } from '../operation.js'
 import {
@@ -37,6 +40,7 @@ import {
   type TransactionSpec,
 } from '../retry/confirmed-commits.js'
 import { pause } from '../retry/pause.js'
+import { Turn } from '../turn.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
 import { type Prefetch, type ReadBase, ReadSet } from './read-set.js'
@@ -69,7 +73,7 @@ export interface StmOptions extends WaitOptions {
   readonly markPrefix?: string | false
   /**
    * Called after each attempt that met a conflict, for example for metrics. If it throws, `stm`
-   * rejects with the same error.
+   * rejects with the same error. A promise that it returns is not awaited; a rejection is logged.
    */
   readonly onConflict?: (attempt: number) => void
 }
@@ -145,7 +149,11 @@ type PositionedResult = CommitResult & { readonly position: number }
 
 type AttemptOutcome<T> =
   | { readonly done: true; readonly value: T }
-  | { readonly done: false; readonly prefetch: Prefetch | undefined }
+  | {
+      readonly done: false
+      readonly prefetch: Prefetch | undefined
+      readonly changed?: string | undefined
+    }
 
 /** Runs the attempts of one transaction. */
 class TransactionRunner<T> {
@@ -157,6 +165,7 @@ class TransactionRunner<T> {
   readonly #opsMax: number
   readonly #markPrefix: string | false | undefined
   readonly #onConflict: ((attempt: number) => void) | undefined
+  readonly #turn: Turn
   /** Reads of the current attempt while its body runs. */
   #bodyReads: ReadSet | undefined
   #conflictCount = 0
@@ -175,6 +184,7 @@ class TransactionRunner<T> {
     this.#opsMax = options.opsMax ?? OPS_MAX
     this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
+    this.#turn = new Turn(client)
   }
 
   /**
@@ -189,17 +199,34 @@ class TransactionRunner<T> {
   }
 
   async run(): Promise<T> {
+    try {
+      return await this.#runAttempts()
+    } finally {
+      this.#turn.end()
+    }
+  }
+
+  async #runAttempts(): Promise<T> {
     let prefetch: Prefetch | undefined
     for (let attempt = 1; ; attempt++) {
       const outcome = await this.#runAttempt(prefetch)
       if (outcome.done) return outcome.value
-      this.#conflictCount = attempt
-      this.#onConflict?.(attempt)
+      this.#reportConflict(attempt)
       if (attempt >= this.#attemptsMax) throw new ConflictError('The transaction', attempt)
       const isFresh = prefetch === undefined
       prefetch = isFresh ? outcome.prefetch : undefined
       if (prefetch === undefined) await this.#backOff(attempt)
+      const hasWaited = await this.#turn.take(`stm ${outcome.changed}`, this.#waiting.signal)
+      if (hasWaited) prefetch = undefined
     }
+  }
+
+  #reportConflict(attempt: number): void {
+    this.#conflictCount = attempt
+    const result: unknown = this.#onConflict?.(attempt)
+    if (!isPromise(result)) return
+    const reporter = new FailureReporter(this.#client, "A transaction's onConflict()")
+    result.then(undefined, (error) => reporter.reportSingleFailure(error))
   }
 
   /**
@@ -229,9 +256,12 @@ class TransactionRunner<T> {
         }
         const committing = this.#commit(reads, writes)
         endTurn?.()
+        // The next transaction can build on this commit, and need not wait for its response.
+        if (this.#conflictCount > 0 && reads.isOvertaken) this.#turn.end()
         const { succeeded, responses, revision, position } = await committing
         if (succeeded) return { done: true, value: run.value as T }
-        return { done: false, prefetch: reads.createPrefetch(responses, revision, position) }
+        const found = reads.createPrefetch(responses, revision, position)
+        return { done: false, prefetch: found, changed: reads.findChanged(found) }
       }
     } finally {
       endTurn?.()
