@@ -9,6 +9,7 @@ import {
   Registry,
   RunCoordinator,
 } from '../../../../recipes/index.js'
+import { findSpellings } from '../../../../recipes/registry/find-spellings.js'
 import type { Scenarios } from './scenario.js'
 
 const INSTANCE = { name: 'service', address: '127.0.0.1', port: 8080 }
@@ -68,6 +69,14 @@ export const SERVICE_SCENARIOS: Scenarios = {
     await new Registry(root, name).register(INSTANCE)
     await up
     expect(service.pick().hostPort).toBe('127.0.0.1:8080')
+  },
+  async 'registry: find a name with capitals or non-ASCII letters through a URL'({
+    user,
+    root,
+    name,
+  }) {
+    await new Registry(root, name).register({ ...INSTANCE, name: 'Bücher' })
+    expect(await findSpellings(new Registry(user, name), 'bücher', 5_000)).toEqual(['Bücher'])
   },
   async 'cron: run and manage jobs'({ user, name }) {
     const cron = new Cron(user, 'group', { prefix: name })
