@@ -12,6 +12,7 @@ import {
   LeaderSelector,
   Partitioner,
   PersistentNode,
+  Registry,
   stm,
   Topic,
   WorkerIds,
@@ -133,7 +134,7 @@ test.each<[string, () => unknown]>([
     async () => new PersistentNode(client, 'n', 1, { codec }),
     () => stm(client, (tx) => tx.withCodec(codec).put('s', 1)),
   ])
-    expect((await sim.failure(call())).message).toMatch(/encode\(\) must return a string/)
+    expect((await sim.failure(call())).message).toMatch(/codec must return a string/)
   expect(await sim.keys()).toEqual([])
 })
 
@@ -160,6 +161,60 @@ test.each([true, false])('an async takeOver that resolves with %p decides', asyn
   const node = new PersistentNode(client, 'a', 1, { takeOver: async () => answer })
   await rejection(node.start({ timeoutMs: 1_000 }))
   expect(node.present).toBe(answer)
+})
+
+describe.each<[string, () => unknown]>([
+  ['throws', () => JSON.parse('mistake')],
+  ['rejects', () => Promise.reject(new Error('mistake'))],
+])('a listener that %s is logged, and the next one runs', (_, fail) => {
+  /** Adds the listeners, and causes their event. */
+  const CAUSES: Readonly<Record<string, (next: () => void) => unknown>> = {
+    Config: async (next) => {
+      await new Config(client, 'a', { default: 0 }).on('change', fail).on('change', next).ready()
+      await client.kv.put('a', '1')
+    },
+    GroupMembership: (next) =>
+      new GroupMembership(client, 'a', { memberId: 'x' })
+        .on('present', fail)
+        .on('present', next)
+        .join(1),
+    LeaderSelector: (next) =>
+      new LeaderSelector(client, 'a')
+        .on('elected', fail)
+        .on('elected', next)
+        .start(() => {}),
+    Partitioner: async (next) => {
+      const group = new GroupMembership(client, 'a', { memberId: 'x' })
+      await new Partitioner(group).on('moved', fail).on('moved', next).ready()
+      await group.join(1)
+    },
+    PersistentNode: (next) =>
+      new PersistentNode(client, 'a', 1).on('present', fail).on('present', next).start(),
+    Service: (next) => {
+      const registry = new Registry(client, 'a')
+      registry.service('s').on('up', fail).on('up', next)
+      return registry.register({ name: 's', address: 'h', port: 1 })
+    },
+  }
+
+  test.each(Object.entries(CAUSES))('%s', async (_, cause) => {
+    await sim.settle(new Promise<void>((resolve) => void cause(resolve)))
+    await sim.run(100)
+    expect(warnings).toEqual([expect.stringMatching(/^A listener of .* failed: .*mistake/)])
+  })
+})
+
+test('a partitioner reports a move to a listener that was added after earlier changes', async () => {
+  const partitioner = await createPartitioner(() => 1)
+  const join = (memberId: string) =>
+    sim.settle(new GroupMembership(client, 'g', { memberId }).join(1))
+  await join('y')
+  await sim.run(100)
+  let moves = 0
+  partitioner.on('moved', () => moves++)
+  await join('z')
+  await sim.run(100)
+  expect([moves, partitioner.ownersOf('k', 5).length]).toEqual([1, 3])
 })
 
 test('an update whose callback hangs times out, and does not block other updates', async () => {

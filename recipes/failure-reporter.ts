@@ -156,6 +156,19 @@ export function createFailureReporter(
   return new FailureReporter(client, label, { onFailure: hasListener, onRecovered: hasListener })
 }
 
+/**
+ * Returns a function that logs what the event listeners of a recipe throw or reject with.
+ *
+ * @param label completes "A listener of …", such as "the group 'a'".
+ */
+export function logListenerErrors(client: Keyspace, label: string): (thrown: unknown) => void {
+  let reporter: FailureReporter | undefined
+  return (thrown) => {
+    reporter ??= new FailureReporter(client, `A listener of ${label}`)
+    reporter.reportSingleFailure(thrown)
+  }
+}
+
 const connectionReporters = new WeakMap<Keyspace, FailureReporter>()
 
 /** Returns the reporter for outages, which all recipes on a client share. */

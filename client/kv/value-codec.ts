@@ -146,7 +146,9 @@ export function encodeValue<T>(codec: Pick<ValueCodec<unknown, T>, 'encode'>, va
     const encoded = codec.encode(value)
     if (typeof encoded === 'string' || encoded instanceof Uint8Array) return encoded
     Promise.resolve(encoded).catch(() => {})
-    throw new Error(`encode() must return a string or a Uint8Array, not ${describeValue(encoded)}.`)
+    throw new Error(
+      `the codec must return a string or a Uint8Array, not ${describeValue(encoded)}.`,
+    )
   } catch (cause) {
     if (needsNoWrapping(cause)) throw cause
     const reason = messageOf(cause)

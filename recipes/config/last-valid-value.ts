@@ -1,8 +1,13 @@
 /** Base class of configurations. Keeps the last valid value of a cache. */
 
 import { type Cache, type CacheWait, ConclaveError, type Keyspace } from '../../client/index.js'
-import { type Listener, TypedEvents } from '../../client/internal.js'
-import { createFailureReporter, type FailureReporter, type Recovered } from '../failure-reporter.js'
+import { type Known, type Listener, TypedEvents } from '../../client/internal.js'
+import {
+  createFailureReporter,
+  type FailureReporter,
+  logListenerErrors,
+  type Recovered,
+} from '../failure-reporter.js'
 
 /** Events that a configuration emits. */
 export interface ConfigEvents<T> {
@@ -40,6 +45,15 @@ export interface ValidValue<T> {
   readonly isDefault: boolean
 }
 
+const EVENTS: Known<keyof ConfigEvents<unknown>> = {
+  change: true,
+  invalid: true,
+  stale: true,
+  recovered: true,
+  fresh: true,
+  error: true,
+}
+
 /**
  * Decodes a cache after each change and keeps the last valid result.
  *
@@ -48,14 +62,7 @@ export interface ValidValue<T> {
  */
 export abstract class LastValidValue<T> implements AsyncDisposable {
   readonly client: Keyspace
-  readonly #events = new TypedEvents<ConfigEvents<T>>({
-    change: true,
-    invalid: true,
-    stale: true,
-    recovered: true,
-    fresh: true,
-    error: true,
-  })
+  readonly #events: TypedEvents<ConfigEvents<T>>
   readonly #cache: Cache
   readonly #failureReporter: FailureReporter
   readonly #invalidValueReporter: FailureReporter
@@ -83,6 +90,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     fallback: ValidValue<T> | undefined,
   ) {
     this.client = client
+    this.#events = new TypedEvents(EVENTS, logListenerErrors(client, 'a configuration'))
     this.#cache = cache
     this.#read = read
     this.#lastValid = fallback

@@ -12,7 +12,12 @@ import {
 } from '../../client/internal.js'
 import { checkBoolean, checkBytes, checkFunction } from '../checks/values.js'
 import { LostError, rethrowUnlessLost } from '../errors.js'
-import { type FailureListener, FailureReporter, type Recovered } from '../failure-reporter.js'
+import {
+  type FailureListener,
+  FailureReporter,
+  logListenerErrors,
+  type Recovered,
+} from '../failure-reporter.js'
 import { onAbort } from '../retry/abort.js'
 import { applyJitter, pause } from '../retry/pause.js'
 import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
@@ -76,6 +81,13 @@ const STOP_TIMEOUT_MS = 5_000
 const BACK_OFF_MS_MIN = 100
 const BACK_OFF_MS_MAX = 10_000
 
+const EVENTS: Known<keyof LeaderSelectorEvents> = {
+  elected: true,
+  lost: true,
+  error: true,
+  recovered: true,
+}
+
 /**
  * Runs a callback whenever this process is the leader of an {@link Election}, until {@link close}.
  *
@@ -108,12 +120,7 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #stopTimeoutMs: number
   readonly #backoffMinMs: number
   readonly #backoffMaxMs: number
-  readonly #events = new TypedEvents<LeaderSelectorEvents>({
-    elected: true,
-    lost: true,
-    error: true,
-    recovered: true,
-  })
+  readonly #events: TypedEvents<LeaderSelectorEvents>
   readonly #failureReporter: FailureReporter
   readonly #closeController = new AbortController()
   #running: Promise<void> | undefined
@@ -140,6 +147,10 @@ export class LeaderSelector implements AsyncDisposable {
       this.#listener,
     )
     this.name = name
+    this.#events = new TypedEvents(
+      EVENTS,
+      logListenerErrors(client, `the leader selector '${name}'`),
+    )
     this.#options = options
     this.#stopTimeoutMs = checkPositiveFinite(
       options.stopTimeoutMs ?? STOP_TIMEOUT_MS,

@@ -17,7 +17,7 @@ import { checkOptionNames, type Known, type Listener, TypedEvents } from '../../
 import { checkName, checkSegment } from '../checks/names.js'
 import { checkBoolean, checkClient, checkCodec } from '../checks/values.js'
 import { NotHeldError } from '../errors.js'
-import { type FailureListener, FailureReporter } from '../failure-reporter.js'
+import { type FailureListener, FailureReporter, logListenerErrors } from '../failure-reporter.js'
 import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import {
   resolveSessionSource,
@@ -52,6 +52,16 @@ const OPTION_NAMES: Known<keyof GroupOptions<unknown>> = {
 
 const READ_NAMES: Known<keyof ConsistentRead> = { consistent: true, signal: true, timeoutMs: true }
 
+const EVENTS: Known<keyof GroupEvents<unknown>> = {
+  join: true,
+  leave: true,
+  update: true,
+  present: true,
+  absent: true,
+  error: true,
+  recovered: true,
+}
+
 /**
  * A group of processes that see each other join, leave and change their payloads.
  *
@@ -83,15 +93,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
   readonly client: Keyspace
   readonly name: string
   readonly memberId: string | undefined
-  readonly #events = new TypedEvents<GroupEvents<T>>({
-    join: true,
-    leave: true,
-    update: true,
-    present: true,
-    absent: true,
-    error: true,
-    recovered: true,
-  })
+  readonly #events: TypedEvents<GroupEvents<T>>
   readonly #codec: ValueCodec<T>
   readonly #prefix: string
   readonly #sessions: SessionSource
@@ -123,6 +125,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
     const { sessions, ownsSessions } = resolveSessionSource(client, options)
     this.client = client
     this.name = name
+    this.#events = new TypedEvents(EVENTS, logListenerErrors(client, `the group '${name}'`))
     this.memberId = memberId
     this.#codec = codec
     this.#prefix = `${name}/`

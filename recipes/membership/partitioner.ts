@@ -13,7 +13,11 @@ import {
 import { checkSynchronous } from '../checks/promises.js'
 import { checkFunction, checkInternalCall } from '../checks/values.js'
 import { hasCode } from '../errors.js'
-import { createFailureReporter, type FailureReporter } from '../failure-reporter.js'
+import {
+  createFailureReporter,
+  type FailureReporter,
+  logListenerErrors,
+} from '../failure-reporter.js'
 import type { GroupMember } from './group-member.js'
 import type { GroupMembership } from './group-membership.js'
 import { RendezvousOrder } from './rendezvous-order.js'
@@ -66,6 +70,8 @@ export interface PartitionerEvents {
   readonly error: Error
 }
 
+const EVENTS: Known<keyof PartitionerEvents> = { moved: true, error: true }
+
 /**
  * Assigns every key to a member of a group, without communication.
  *
@@ -90,7 +96,7 @@ export interface PartitionerEvents {
 export class Partitioner<T = unknown> implements AsyncDisposable {
   readonly group: GroupMembership<T>
   readonly #weightOf: (member: GroupMember<T>) => number
-  readonly #events = new TypedEvents<PartitionerEvents>({ moved: true, error: true })
+  readonly #events: TypedEvents<PartitionerEvents>
   readonly #failureReporter: FailureReporter
   #order: RendezvousOrder | undefined
   /** Whether the order was dropped after a change that no listener was waiting for. */
@@ -108,6 +114,10 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
     const { weightOf = () => 1 } = options
     checkFunction(weightOf, 'weightOf')
     this.group = group
+    this.#events = new TypedEvents(
+      EVENTS,
+      logListenerErrors(group.client, `a partitioner of '${group.name}'`),
+    )
     const label = `Computing a weight in '${group.name}'`
     this.#failureReporter = createFailureReporter(group.client, label, () =>
       this.#events.has('error'),

@@ -14,13 +14,14 @@ import {
   describeValue,
   encodeValue,
   invalidArgument,
+  type Known,
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkClient, checkCodec, checkFunction } from '../checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../errors.js'
-import { type FailureListener, FailureReporter } from '../failure-reporter.js'
+import { type FailureListener, FailureReporter, logListenerErrors } from '../failure-reporter.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { Waiters } from '../locks/waiters.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
@@ -33,6 +34,13 @@ import {
   type PersistentNodeEvents,
   type PersistentNodeOptions,
 } from './persistent-node-options.js'
+
+const EVENTS: Known<keyof PersistentNodeEvents> = {
+  present: true,
+  absent: true,
+  error: true,
+  recovered: true,
+}
 
 /**
  * Keeps a key with the latest value in the store, from {@link start} to {@link close}.
@@ -60,12 +68,7 @@ import {
 export class PersistentNode<T = unknown> implements AsyncDisposable {
   readonly client: Keyspace
   readonly key: string
-  readonly #events = new TypedEvents<PersistentNodeEvents>({
-    present: true,
-    absent: true,
-    error: true,
-    recovered: true,
-  })
+  readonly #events: TypedEvents<PersistentNodeEvents>
   readonly #sessions: SessionSource
   readonly #ownsSessions: boolean
   readonly #isPersistent: boolean
@@ -109,6 +112,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     checkCodec(codec, ['encode'])
     this.client = client
     this.key = key
+    this.#events = new TypedEvents(EVENTS, logListenerErrors(client, `the key ${key}`))
     this.#codec = codec
     this.#bytes = this.#encode(value)
     this.#value = value

@@ -24,7 +24,11 @@ import {
 import { checkInteger, checkNotNegative } from '../checks/numbers.js'
 import { createPromiseError, discardPromise } from '../checks/promises.js'
 import { checkOptionalFunction } from '../checks/values.js'
-import { createFailureReporter, type FailureReporter } from '../failure-reporter.js'
+import {
+  createFailureReporter,
+  type FailureReporter,
+  logListenerErrors,
+} from '../failure-reporter.js'
 import type { WaitOptions } from '../locks/wait-context.js'
 import { applyJitter } from '../retry/pause.js'
 import { Balancer } from './balancer.js'
@@ -50,7 +54,7 @@ export class ServiceView {
   readonly name: string
   readonly knownInstances: KnownInstances
   readonly balancer: Balancer
-  readonly events = new TypedEvents<ServiceEvents>(SERVICE_EVENTS)
+  readonly events: TypedEvents<ServiceEvents>
   /** Called when the view closes. */
   readonly closeListeners = new Set<() => void>()
   readonly #prefix: string
@@ -82,6 +86,10 @@ export class ServiceView {
     checkInteger(instancesMax, 'instancesMax', 1)
     this.name = name
     this.client = client
+    this.events = new TypedEvents(
+      SERVICE_EVENTS,
+      logListenerErrors(client, `the service '${name}'`),
+    )
     this.#prefix = prefix
     this.#keysMax = instancesMax
     this.#accepts = options.accepts ?? (() => true)
