@@ -57,6 +57,11 @@ export interface OpenRunRecord extends LaneId {
   readonly attempt: number
   /** Number of attempts whose node was lost. */
   readonly losses: number
+  /**
+   * When the schedule of a tick was put. If the job has another schedule before the handler is
+   * first called, the tick does not run. Absent if the job asks for ticks to be buffered.
+   */
+  readonly scheduleSetMs?: number | undefined
   /** Passed to the handler instead of the job's data. */
   readonly data?: unknown
   /** Node that runs it. */

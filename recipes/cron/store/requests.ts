@@ -12,6 +12,14 @@ const RETRY_MS = 100
  */
 const OPS_MAX = 50
 
+/**
+ * Returns the upper bound on a node's requests of one kind in flight. Their responses may all
+ * arrive in one turn of the event loop, and each costs several times more without the pipeline.
+ */
+export function getPendingMax({ guarantees }: Keyspace): number {
+  return guarantees.transport === 'pipeline' ? 48 : 16
+}
+
 /** Returns only the options for a request, from an object that may have others too. */
 export function toRequestOptions(options: RequestOptions): RequestOptions {
   const { signal, timeoutMs, metadata, requireLeader } = options

@@ -63,6 +63,17 @@ test.each<[Partial<CronJob>, number[]]>([
   expect(sim.ticks('beat').map((tick) => tick - first)).toEqual(ticks)
 })
 
+test('a waiting job that is postponed runs only at its new time', async () => {
+  const a = await sim.startNode('a', { long: 3_000, work: 0 }, { concurrency: 1 })
+  await sim.put(a, { name: 'long', runInMs: 0 })
+  await sim.put(a, { name: 'work', runInMs: 500 })
+  await sim.run(1_000)
+  const runAtMs = Math.floor(sim.wallMs) + 5_000
+  await sim.put(a, { name: 'work', runAtMs })
+  await sim.run(7_000)
+  expect(sim.ticks('work')).toEqual([runAtMs / 1_000])
+})
+
 test('a run can replace the one that fills the node', async () => {
   const a = await sim.startNode('a', { work: 60_000 }, { concurrency: 1 })
   await sim.put(a, { name: 'work', schedule: '* * * * * *', overlap: 'terminateOther' })

@@ -95,7 +95,9 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
     .filter(({ value }) => value.phase === 'waiting' && (!paused || isManual(value)))
     .sort((a, b) => a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run))
   for (const open of waiting) {
-    const { dueMs, overlap, attempt, cause } = open.value
+    const { dueMs, overlap, attempt, cause, scheduleSetMs } = open.value
+    const isOutdated = scheduleSetMs !== undefined && scheduleSetMs !== view.job.value.times?.atMs
+    if (isOutdated && attempt === 1) return createEndStep(view, open)
     // First attempts are due at once, regardless of the clock of the client that requested them.
     if (attempt > 1 && dueMs > wallMs) return dueMs
     if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
@@ -176,6 +178,7 @@ function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunR
     dueMs: wallMs,
     attempt: 1,
     losses: 0,
+    scheduleSetMs: job.value.overlap?.startsWith('buffer') ? undefined : job.value.times?.atMs,
   }
 }
 

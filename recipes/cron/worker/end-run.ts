@@ -96,7 +96,7 @@ function createRetry(
   const attemptsMax = retry === undefined ? 1 : (retry.attempts ?? FOREVER)
   // Closing a node is not a failure of the run, so the same attempt starts again.
   if (outcome === 'aborted' && (recover === 'rerun' || attemptsMax > 1))
-    return { ...toWaitingRun(open), dueMs: endedMs }
+    return { ...toWaitingRun(open), dueMs: endedMs, scheduleSetMs: undefined }
   const failures = open.attempt - open.losses
   if (retry === undefined || failures >= attemptsMax) return undefined
   if (outcome !== 'failure' && outcome !== 'timeout') return undefined

@@ -25,7 +25,7 @@ export interface CronEvents {
   readonly finished: RunRecord
   /** An attempt failed, or `close()` aborted it. The run starts again, perhaps on another node. */
   readonly retried: { readonly record: RunRecord; readonly retryAtMs: number }
-  /** This node skipped a tick, a triggered or a chained run, because of an earlier run. */
+  /** This node skipped a run, because of an earlier run or because its schedule has changed. */
   readonly skipped: { readonly job: string; readonly lane: string; readonly scheduledMs: number }
   /** This node found ticks that no node ran in time, or a single tick that was due in a pause. */
   readonly missed: {

@@ -14,6 +14,7 @@ import { computeCountedUpToMs } from '../store/job-times.js'
 import { laneName } from '../store/keys.js'
 import type { IndexedJob } from '../store/live-index.js'
 import { type Assignment, canRun } from '../store/placement.js'
+import { getPendingMax } from '../store/requests.js'
 import { commitStep } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
 import { decide, decideWhileFull } from './decide.js'
@@ -45,8 +46,6 @@ export interface Cycle {
   readonly isClaiming: boolean
 }
 
-/** Upper bound on steps in flight. Their responses may all arrive in one turn of the event loop. */
-const STEPS_MAX = 48
 /** Delays before the next attempt after a rejected or failed step, in milliseconds. */
 const REJECTED_RETRY_MS = 200
 const FAILED_RETRY_MS = 1_000
@@ -89,7 +88,7 @@ export class JobProcessor {
 
   /** Whether another step can be written now. */
   get canWrite(): boolean {
-    return this.pendingSteps < STEPS_MAX
+    return this.pendingSteps < getPendingMax(this.#context.client)
   }
 
   /** Whether the node has room for another run. */

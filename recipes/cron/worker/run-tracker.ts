@@ -5,13 +5,12 @@ import type { Session } from '../../session/session.js'
 import type { LaneId } from '../store/keys.js'
 import type { LaneRecords } from '../store/live-index.js'
 import type { OpenRunRecord } from '../store/records.js'
+import { getPendingMax } from '../store/requests.js'
 import type { ClaimContext } from './claim-context.js'
 import { endRun, releaseRun } from './end-run.js'
 import { Run, type RunDependencies } from './run.js'
 import { TaskQueue } from './task-queue.js'
 
-/** Upper bound on requests in flight that record the end or the progress of runs. */
-const WRITES_MAX = 48
 /** When all runs are aborted, this many are aborted at once, and the others in slices. */
 const IMMEDIATE_ABORTS_MAX = 100
 
@@ -34,7 +33,7 @@ export class RunTracker {
     this.#deps = {
       context,
       calls: new TaskQueue(clock),
-      writes: new TaskQueue(clock, WRITES_MAX),
+      writes: new TaskQueue(clock, () => getPendingMax(context.client)),
       onReturn: (run) => this.#end(run),
     }
   }

@@ -10,15 +10,15 @@ export type Task = () => Promise<void> | void
 /** A queue of tasks. */
 export class TaskQueue {
   readonly #clock: Clock
-  readonly #pendingMax: number
+  readonly #getPendingMax: () => number
   readonly #tasks = new Fifo<Task>()
   #pending = 0
   #isScheduled = false
 
-  /** @param pendingMax upper bound on pending tasks. Default: none. */
-  constructor(clock: Clock, pendingMax = Number.POSITIVE_INFINITY) {
+  /** @param getPendingMax returns the upper bound on pending tasks. Default: none. */
+  constructor(clock: Clock, getPendingMax = () => Number.POSITIVE_INFINITY) {
     this.#clock = clock
-    this.#pendingMax = pendingMax
+    this.#getPendingMax = getPendingMax
   }
 
   /** Adds a task. It starts at the end of this turn of the event loop, or later. */
@@ -28,7 +28,7 @@ export class TaskQueue {
   }
 
   get #canStart(): boolean {
-    return this.#tasks.length > 0 && this.#pending < this.#pendingMax
+    return this.#tasks.length > 0 && this.#pending < this.#getPendingMax()
   }
 
   #schedule(): void {

@@ -20,6 +20,7 @@ test.each<Partial<CronJob>>([{ recover: 'rerun' }, { retry: { attemptsMax: 2 } }
       await sim.until('the run', () => sim.calls.length === i)
       await sim.settle(cron.close({ drainMs: 100 }))
     }
+    await sim.put(sim.createNode('admin-2'), { name: 'work', schedule: '@yearly', ...options })
     const last = await sim.startNode('new', { work: 0 })
     await sim.run(1_500)
     expect(sim.calls.map(({ attempt }) => attempt)).toEqual(Array(13).fill(1))
