@@ -285,6 +285,20 @@ describe('a lease under renewal', () => {
     expect(lost).toEqual([])
   })
 
+  test('with a short TTL can be kept on a slow link, once the client has seen the delay', async () => {
+    const { client, clock, members } = createFakeMembers(3)
+    for (const member of members)
+      member.onKeepAlive = ({ ID }, stream) => clock.after(700, () => stream.send({ ID, TTL: 2 }))
+    const losses: number[] = []
+    for (let id = 1n; id <= 4n; id++) {
+      const { lost, listener } = record()
+      client.lease.keepAlive({ id, ttlSeconds: 2, grantedAtMs: clock.now() - 700 }, listener)
+      await clock.run(5_000)
+      losses.push(lost.length)
+    }
+    expect(losses.slice(1)).toEqual([0, 0, 0])
+  })
+
   test('is renewed on another member when the stream breaks', async () => {
     const { client, clock, members } = createFakeMembers(2)
     for (const member of members) acceptRenewals(member)

@@ -59,6 +59,9 @@ export interface LeaseTiming {
 /** The first endpoint has at most this time to respond, in milliseconds. */
 const RENEWAL_TIMEOUT_MS_MAX = 2_000
 
+/** After this many streams in a row without a response, the cluster counts as slow. */
+const SILENT_STREAMS_MAX = 2
+
 /** Maximum number of pending requests per lease. Additional renewals share the latest request. */
 const PENDING_REQUESTS_MAX = 64
 
@@ -88,6 +91,9 @@ interface RenewalRequest {
  * So three endpoints are tried within a TTL. A client with a single endpoint waits TTL / 3 (at most
  * 4 s) for a response, and then opens another stream. A response with a TTL of 0 means that the
  * lease does not exist (`lease-not-found`).
+ *
+ * On a slow link, changing endpoints would discard every response. An endpoint therefore has at least
+ * twice the time of the last response, up to TTL / 2 or 2 s.
  */
 export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse> {
   readonly #connection: Connection
@@ -96,6 +102,9 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
   /** For each lease, the pending requests on the current stream, oldest first. */
   readonly #pendingRequests = new Map<bigint, RenewalRequest[]>()
   #sentCount = 0
+  #lastResponseMs = 0
+  /** Streams that were abandoned since the last response. */
+  #silentStreams = 0
   #unregister: (() => void) | undefined
 
   constructor(connection: Connection) {
@@ -168,8 +177,15 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     return this.#connection.endpoints.all.length > 1
   }
 
+  /** Time that a response may well take, in milliseconds. Used by {@link Renewal}. */
+  get slowResponseMs(): number {
+    if (this.#silentStreams >= SILENT_STREAMS_MAX) return RENEWAL_TIMEOUT_MS_MAX
+    return Math.min(2 * this.#lastResponseMs, RENEWAL_TIMEOUT_MS_MAX)
+  }
+
   /** Reopens a stream that does not respond. Used by {@link Renewal}. */
   restartStream(): void {
+    this.#silentStreams++
     for (const renewal of this.#allRenewals()) renewal.countTimeout()
     this.#stream.restart('keep-alives get no response')
   }
@@ -184,7 +200,10 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     const pending = this.#pendingRequests.get(ID)
     const oldest = pending?.shift()
     if (pending?.length === 0) this.#pendingRequests.delete(ID)
-    for (const renewal of oldest?.renewals ?? []) renewal.handleResponse(TTL)
+    if (oldest === undefined) return
+    this.#silentStreams = 0
+    this.#lastResponseMs = this.#connection.clock.now() - oldest.sentAtMs
+    for (const renewal of oldest.renewals) renewal.handleResponse(TTL)
   }
 
   isEndpointFault({ code }: RpcError): boolean {
@@ -363,8 +382,10 @@ class Renewal implements KeepAlive {
   /** Time limit for a response from the current endpoint, in milliseconds. */
   get #renewalTimeoutMs(): number {
     const ttlMs = this.#ttlMs ?? Number.POSITIVE_INFINITY
-    if (!this.#hub.hasOtherEndpoint) return Math.min(ttlMs / 3, 2 * RENEWAL_TIMEOUT_MS_MAX)
-    return Math.min(ttlMs / 6, RENEWAL_TIMEOUT_MS_MAX) * 2 ** Math.max(0, this.#timeoutCount - 1)
+    const usualMs = this.#hub.hasOtherEndpoint
+      ? Math.min(ttlMs / 6, RENEWAL_TIMEOUT_MS_MAX) * 2 ** Math.max(0, this.#timeoutCount - 1)
+      : Math.min(ttlMs / 3, 2 * RENEWAL_TIMEOUT_MS_MAX)
+    return Math.max(usualMs, Math.min(ttlMs / 2, this.#hub.slowResponseMs))
   }
 
   #onTimer(): void {
