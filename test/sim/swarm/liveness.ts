@@ -202,7 +202,10 @@ export class LivenessCheck {
       behind = this.#workloads.findLaggingWatchers(revision)
       return behind.length === 0
     }
-    if (await this.#runUntil(level, simulation.clock.now() + WATCHERS_MS)) return
+    // With a tiny budget for uncommitted entries, the leader drops most forwarded writes, as under
+    // overload. A client's backlog then drains slowly, and the reads of its caches wait behind it.
+    const backlogMs = this.#plan.tuning.uncommittedBytesMax === undefined ? 0 : SETTLING_MS
+    if (await this.#runUntil(level, simulation.clock.now() + WATCHERS_MS + backlogMs)) return
     throw this.#createError(`watchers to reach revision ${revision}: ${behind.join()}`)
   }
 
