@@ -32,6 +32,9 @@ export const MATERIAL_KINDS = [
   'items given out',
   'items acked',
   'cron runs',
+  'rate limiters used',
+  'names finished',
+  'untroubled handler calls',
   'accesses by users',
   'calls denied',
   'TLS handshakes',
@@ -59,7 +62,7 @@ export function countMaterial(
   operations: readonly Operation[],
   material: Material,
 ): MaterialCounts {
-  const { watchTraces, clientWatches, leases, locks, queues } = material
+  const { watchTraces, clientWatches, leases, locks, queues, applications } = material
   const answered = operations.filter(({ answer }) => answer?.kind === 'ok')
   const calls = (...kinds: Operation['call']['kind'][]) =>
     answered.filter(({ call }) => kinds.includes(call.kind)).length
@@ -99,6 +102,9 @@ export function countMaterial(
     'items given out': queues.deliveries.length,
     'items acked': queues.deliveries.filter(({ ack }) => ack === 'done').length,
     'cron runs': material.cronCalls.length,
+    'rate limiters used': applications.permits.size,
+    'names finished': applications.finishedNames.length,
+    'untroubled handler calls': applications.hadTrouble ? 0 : applications.handlerCalls.length,
   }
 }
 

@@ -1,6 +1,7 @@
 /** Passes the records of a completed run to all checkers, and returns the first violation. */
 
 import { checkAccesses } from '../../check/access-rules.js'
+import { checkApplications } from '../../check/application-rules.js'
 import { checkDoubleBarriers } from '../../check/check-double-barriers.js'
 import { type ClockBounds, checkLossNotifications } from '../../check/check-loss-notifications.js'
 import { checkRevisions } from '../../check/check-revisions.js'
@@ -94,6 +95,7 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
     // Jobs named `once-<n>` run a single time. The workload may move that time back.
     () => checkCron(material.cronCalls, { overlaps: !isSteady(evidence.plan), reorders: /^once/ }),
     () => checkCronTimes(material.cronCalls, readCronPuts(storeHistory.events, CRON_GROUP)),
+    () => checkApplications(material.applications, storeHistory.events),
   ]
   for (const check of checks) {
     const [first] = check()

@@ -1,6 +1,7 @@
 /** What the workloads record for the checkers. */
 
 import type { AccessRecord } from '../../check/access-rules.js'
+import { ApplicationMaterial } from '../../check/application-rules.js'
 import type { ClientWatchRecord } from '../../check/client-watch.js'
 import type { CronCall } from '../../check/cron-rules.js'
 import type { DoubleBarrierRecord } from '../../check/double-barrier-record.js'
@@ -65,6 +66,7 @@ export class Material {
   readonly groups = { stays: [] as GroupMemberRecord[], views: [] as GroupObserverRecord[] }
   /** Calls to cron handlers. */
   readonly cronCalls: CronCall[] = []
+  readonly applications = new ApplicationMaterial()
   /** Successful calls and watch events of users with few permissions. */
   readonly accesses: AccessRecord[] = []
   /** Violations found by the workloads themselves, such as a response without a request. */

@@ -5,12 +5,15 @@ import { bursts } from './bursts.js'
 import { clientWatch } from './client-watch.js'
 import { compaction } from './compaction.js'
 import { cron } from './cron.js'
+import { crowds } from './crowds.js'
+import { deploys } from './deploys.js'
 import { doubleBarrier } from './double-barrier.js'
 import { election } from './election.js'
 import { groups } from './groups.js'
 import { leaderSelector } from './leader-selector.js'
 import { lease } from './lease.js'
 import { mutex } from './mutex.js'
+import { names } from './names.js'
 import { queue } from './queue.js'
 import { rawSessions } from './raw-sessions.js'
 import { registers } from './registers.js'
@@ -41,6 +44,9 @@ export const WORKLOADS = {
   rwlock,
   semaphore,
   cron,
+  crowds,
+  names,
+  deploys,
 } satisfies Record<string, WorkloadRow>
 
 /** Name of a workload. */

@@ -92,6 +92,24 @@ describe('the workload', () => {
     expect(reads(({ revision }) => revision > 0)).toBeGreaterThan(3)
   })
 
+  test('"crowds" uses up rate limiters and shares locks', async () => {
+    const { applications, locks } = (await work(plan(['crowds']))).workloads.material
+    expect(Math.max(...applications.permits.values())).toBeGreaterThan(20)
+    expect(new Set(locks.grants.map(({ recipe }) => recipe)).size).toBe(2)
+  })
+
+  test('"names" finishes with many names', async () => {
+    const { applications } = (await work(plan(['names']))).workloads.material
+    expect(applications.finishedNames.length).toBeGreaterThan(100)
+  })
+
+  test('"deploys" restarts services whose handlers throw and hang', async () => {
+    const { applications, cronCalls } = (await work(plan(['deploys']), 30_000)).workloads.material
+    expect(applications.hadTrouble).toBe(false)
+    expect(applications.handlerCalls.filter(({ hasThrown }) => hasThrown).length).toBeGreaterThan(5)
+    expect(cronCalls.length).toBeGreaterThan(10)
+  })
+
   test('"append" grows lists of unique elements', async () => {
     const bed = await work(plan(['append'], { stepsPerSecond: 40 }))
     const lists = liveKvs(bed).map(({ value }) => latin1(value).split(','))

@@ -4,6 +4,7 @@ import { Command } from '../../../client/wire/generated/command.js'
 import { ConfigChange, type Entry, EntryType } from '../../../client/wire/generated/raft.js'
 import type { MemberObserver } from '../../../server/member/observer.js'
 import type { AppliedEntry } from '../../../server/state/applied.js'
+import { checkApplications } from '../../check/application-rules.js'
 import { checkDoubleBarriers } from '../../check/check-double-barriers.js'
 import { checkRevisions } from '../../check/check-revisions.js'
 import { checkClientWatch, toWatchTrace } from '../../check/client-watch.js'
@@ -114,6 +115,7 @@ export class WorkBed {
       }),
       ...checkLocks(locks, operations, { events: storeHistory.events, log: committed }),
       ...checkDoubleBarriers(material.visits, { events: storeHistory.events, log: committed }),
+      ...checkApplications(material.applications, storeHistory.events),
       ...checkGroups(material.groups, storeHistory),
     ]
   }

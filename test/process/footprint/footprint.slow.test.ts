@@ -1,0 +1,90 @@
+/**
+ * No recipe leaves keys or memory behind, and none gets more expensive per call with more callers.
+ * The member has its own process, so the heap and the processor time are those of the client.
+ */
+
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
+import { type Client, connect, type Keyspace } from '../../../client/index.js'
+import { ProcessCluster } from '../process-cluster.js'
+import { type RecipeUse, USES } from './uses.js'
+
+const NAMES = 300
+const CONCURRENCY = 50
+/** Less than any recipe object takes, and more than compiled code and resized tables add. */
+const BYTES_PER_NAME_MAX = 150
+const [FEW_CALLERS, MANY_CALLERS] = [40, 400]
+
+setFlagsFromString('--expose-gc')
+const collectGarbage = runInNewContext('gc') as () => void
+
+let cluster: ProcessCluster
+let client: Client
+let serial = 0
+
+beforeAll(async () => {
+  // Optimized code is on the heap too, and keeps growing for thousands of names.
+  setFlagsFromString('--no-opt')
+  cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
+})
+beforeEach(() => {
+  client = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
+})
+afterEach(() => client.close())
+afterAll(() => {
+  setFlagsFromString('--opt')
+  return cluster.stop()
+})
+
+/** Uses new names. Returns by how many bytes per name the heap has grown. */
+async function useNames(keys: Keyspace, use: RecipeUse): Promise<number> {
+  const measure = async () => {
+    await client.kv.get('pending responses')
+    collectGarbage()
+    return process.memoryUsage().heapUsed
+  }
+  const before = await measure()
+  const last = serial + NAMES
+  const work = async () => {
+    while (serial < last) await use.once(keys, `name-${serial++}`)
+  }
+  await Promise.all(Array.from({ length: CONCURRENCY }, work))
+  return ((await measure()) - before) / NAMES
+}
+
+/** Returns the requests and the microseconds of processor time per caller. */
+async function measureCallers(call: () => Promise<unknown>, callers: number) {
+  const countRequests = () =>
+    Object.values(client.metrics().calls).reduce((sum, { succeeded }) => sum + succeeded, 0)
+  const [requests, cpu] = [countRequests(), process.cpuUsage()]
+  await Promise.all(Array.from({ length: callers }, call))
+  const { user } = process.cpuUsage(cpu)
+  return { requests: (countRequests() - requests) / callers, cpuUs: user / callers }
+}
+
+describe.each(Object.entries(USES))('%s', (recipe, use) => {
+  test('leaves no key and no memory for names that are gone', async () => {
+    const keys = client.namespace(`${recipe}/`)
+    // A leak grows in every round; compiled code and tables grow in some.
+    let leastBytes = Number.POSITIVE_INFINITY
+    for (let round = 0; round < 8 && leastBytes >= BYTES_PER_NAME_MAX; round++)
+      leastBytes = Math.min(leastBytes, await useNames(keys, use))
+    expect(leastBytes).toBeLessThan(BYTES_PER_NAME_MAX)
+    const left = (await keys.kv.getAll({ prefix: '' })).kvs
+      .filter(({ keyString, lease }) => !(lease !== 0n && use.expiring?.test(keyString)))
+      .filter(({ keyString }) => !use.stored?.test(keyString))
+    expect(left.slice(0, 5).map(({ keyString }) => keyString)).toEqual([])
+  })
+
+  if (use.share === undefined) return
+  test('costs no more per call with ten times the callers', async () => {
+    const measure = (callers: number) =>
+      measureCallers(use.share!(client, `shared-${serial++}`), callers)
+    const few = await measure(FEW_CALLERS)
+    const many = await measure(MANY_CALLERS)
+    expect(many.requests).toBeLessThanOrEqual(1.5 * few.requests + 0.5)
+    // The first round also compiles the code, so only growth with the callers fails this.
+    expect(many.cpuUs).toBeLessThan(3 * few.cpuUs + 200)
+  })
+})
