@@ -84,6 +84,8 @@ export class NodeRegistration {
     this.#isStale = true
     this.#putting ??= this.#put().finally(() => {
       this.#putting = undefined
+      // A call can arrive after the last check of the loop, and before this callback.
+      if (this.#isStale && !this.#controller.signal.aborted) return this.put()
     })
     return this.#putting
   }
