@@ -56,6 +56,7 @@ export class KeyOwnership {
     this.key = localLock.key
     this.#label = label
     this.fencingToken = fencingToken
+    localLock.setConfirmed(true)
     this.#removeLossListener = this.session.onLost((error) => this.lose(error.reason, error))
     this.#timer = this.session.client.clock.after(WATCH_AFTER_MS, () => void this.#watchKey())
   }
@@ -121,6 +122,7 @@ export class KeyOwnership {
     if (--this.#handleCount > 0) return
     this.#end('released')
     this.#localLock.stopSharing()
+    this.#localLock.setConfirmed(false)
     await waitWithCloseTimeout(this.session.client, this.#delete())
   }
 

@@ -38,8 +38,10 @@ export class LocalLock {
   #sharedOwnership: { readonly held: KeyOwnership; readonly shareAs: string } | undefined
   #isWatchingForStrayKey = false
   #isSweeping = false
-  /** Whether the lock is held only to delete a stray key. */
-  #isLockedBySweep = false
+  /** Whether the cluster has confirmed that the current caller holds the key or waits for it. */
+  #isConfirmed = false
+  /** Callers of {@link isBusy} that wait for the current caller's response. */
+  #observers: Set<(isBusy: boolean) => void> | undefined
 
   /** @param onUnused called when the lock is free and no caller is waiting for it. */
   constructor(session: Session, key: string, onUnused: () => void) {
@@ -53,9 +55,34 @@ export class LocalLock {
     return this.#isLocked
   }
 
-  /** Whether a caller holds the key or waits for it. */
-  get isInUse(): boolean {
-    return this.#isLocked && !(this.#isLockedBySweep && this.#queue.length === 0)
+  /**
+   * While {@link isLocked}: whether the key is held or contended. If the current caller still waits
+   * for the cluster, which may be down, this waits too. After `false`, get the lock from its session
+   * again and check `isLocked`.
+   *
+   * @throws the error that ended the wait.
+   */
+  async isBusy(waiting: WaitContext): Promise<boolean> {
+    if (this.#isConfirmed) return true
+    let observer = (_isBusy: boolean) => {}
+    const answer = new Promise<boolean>((resolve) => {
+      observer = resolve
+    })
+    this.#observers ??= new Set()
+    this.#observers.add(observer)
+    return waiting.race(answer, 0).finally(() => this.#observers?.delete(observer))
+  }
+
+  /** Records whether the current caller's key is in the queue on the server, and is to stay there. */
+  setConfirmed(isConfirmed: boolean): void {
+    this.#isConfirmed = isConfirmed
+    if (isConfirmed) this.notifyObservers(true)
+  }
+
+  /** Answers the waiting calls of {@link isBusy}. */
+  notifyObservers(isBusy: boolean): void {
+    for (const observer of this.#observers ?? []) observer(isBusy)
+    this.#observers = undefined
   }
 
   /**
@@ -138,10 +165,12 @@ export class LocalLock {
   /** Passes the lock to the next caller. */
   release(): void {
     this.#sharedOwnership = undefined
+    this.#isConfirmed = false
     const next = this.#queue.shift()
     if (next !== undefined) next.resolve(undefined)
     else {
       this.#isLocked = false
+      this.notifyObservers(false)
       this.discardIfUnused()
     }
   }
@@ -200,7 +229,6 @@ export class LocalLock {
       return false
     }
     this.#isSweeping = false
-    this.#isLockedBySweep = true
     try {
       await deleteLeftoverKey(this.session, this.key)
       return true
@@ -208,7 +236,6 @@ export class LocalLock {
       this.#isSweeping = true
       return false
     } finally {
-      this.#isLockedBySweep = false
       this.release()
     }
   }

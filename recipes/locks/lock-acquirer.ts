@@ -55,8 +55,8 @@ export class LockAcquirer {
     options: WaitOptions,
   ): Promise<KeyOwnership | undefined> {
     return this.#runWithLocalLock(this.#withClientTimeout(options), async (localLock, waiting) => {
-      const shared = localLock.acquireShared(request.shareAs)
-      if (shared !== undefined || localLock.isInUse) return shared
+      for (; localLock.isLocked; localLock = this.#getLocalLock(localLock.session))
+        if (await localLock.isBusy(waiting)) return localLock.acquireShared(request.shareAs)
       await localLock.acquire(waiting)
       return new LockAttempt(policy, localLock, waiting, this.#label, request, freeConditions).run()
     })

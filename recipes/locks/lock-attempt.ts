@@ -174,7 +174,8 @@ export class LockAttempt {
       const own = result.responses[0]
       const kv = own?.type === 'get' ? own.kvs[0] : undefined
       if (kv === undefined) {
-        if (policy.handleRefusedJoin === undefined) return undefined
+        if (policy.handleRefusedJoin === undefined)
+          return void this.#localLock.notifyObservers(true)
         await policy.handleRefusedJoin(this.#waiting)
         continue
       }
@@ -194,6 +195,7 @@ export class LockAttempt {
   #toPosition(results: readonly OpResult[], token: number, revision: number): QueuePosition {
     const blockers = this.#policy.findBlockers(results, token)
     this.#waiting.setObstacle(blockers?.reason)
+    if (blockers !== undefined) this.#localLock.setConfirmed(true)
     return { blockers, revision }
   }
 
@@ -253,6 +255,7 @@ export class LockAttempt {
 
   /** Deletes the key. */
   async #withdraw(): Promise<void> {
+    this.#localLock.setConfirmed(false)
     if (this.#token === undefined || !this.#session.alive) return
     try {
       await deleteKey(this.#session, this.#localLock.key, this.#token)

@@ -49,13 +49,12 @@ export class MultiLockAttempt {
     this.#owner = owner
   }
 
-  /** Returns the ownership of each mutex, in the given order. Undefined if a mutex is not free. */
+  /**
+   * Returns the ownership of each mutex, in the given order. Undefined if a mutex is not free. The
+   * local locks must be free.
+   */
   async run(): Promise<KeyOwnership[] | undefined> {
     const localLocks = this.#mutexes.map(({ localLock }) => localLock)
-    if (localLocks.some((localLock) => localLock.isInUse)) {
-      for (const localLock of localLocks) localLock.discardIfUnused()
-      return undefined
-    }
     const pendingLocks = localLocks.map((localLock) => localLock.acquire(undefined))
     let all: KeyOwnership[] | undefined
     try {

@@ -165,6 +165,11 @@ export class MultiLock {
       localLock: session.getLocalLock(session.keyUnder(queue.name)),
       label: `The lock '${queue.name}'`,
     }))
+    const used = mutexes.find(({ localLock }) => localLock.isLocked)
+    if (used !== undefined) {
+      for (const { localLock } of mutexes) localLock.discardIfUnused()
+      return (await used.localLock.isBusy(waiting)) ? undefined : this.#tryLockAll(session, waiting)
+    }
     const parts = await new MultiLockAttempt(session, mutexes, waiting, this.owner).run()
     return parts && new MultiLockHeld(this.names, parts, this.#label)
   }

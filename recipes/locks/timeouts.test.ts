@@ -221,3 +221,22 @@ test.each<[string, (client: Client) => Promise<unknown>]>([
   expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'unavailable' })
   expect(error.message).toContain(`after ${worker.client.timeoutMs} ms`)
 })
+
+test.each<[string, (client: Client) => Promise<unknown>]>([
+  ['Mutex', (client) => new Mutex(client, 'a').tryAcquire({ timeoutMs: 500 })],
+  ['MultiLock', (client) => new MultiLock(client, ['a', 'b']).tryAcquire({ timeoutMs: 500 })],
+])('%s.tryAcquire does not call a lock busy behind an unanswered request', async (_name, call) => {
+  const worker = sim.worker('a')
+  await sim.settle(new Mutex(worker.client, 'a').using(() => {}))
+  sim.cut(worker)
+  for (let i = 0; i < 3; i++)
+    expect(await sim.failure(call(worker.client))).toMatchObject({ timeoutReason: 'unavailable' })
+})
+
+test('concurrent tries on a lock that another client holds share one request', async () => {
+  await sim.settle(new Mutex(sim.worker('holder').client, 'a').acquire())
+  const worker = sim.worker('a')
+  const tries = Array.from({ length: 200 }, () => new Mutex(worker.client, 'a').tryAcquire())
+  expect(new Set(await sim.settle(Promise.all(tries)))).toEqual(new Set([undefined]))
+  expect(worker.calls.get('Txn')).toBe(1)
+})
