@@ -234,6 +234,15 @@ describe('a change of the rate', () => {
     expect(await countGranted(other, 15)).toBe(10)
   })
 
+  test('by setLimit keeps the burst option, and a higher burst applies to new objects', async () => {
+    const options = { limit: 100, intervalMs: 60_000, burst: 5 }
+    const create = () => new RateLimiter(worker.client, 'r', options)
+    await sim.settle(create().setLimit({ limit: 50, intervalMs: 60_000 }))
+    expect(await sim.settle(create().available())).toBe(5)
+    await sim.settle(create().setLimit({ ...options, burst: 20 }))
+    expect(await sim.settle(create().tryAcquire({ permits: 10 }))).toBe(true)
+  })
+
   test('by setLimit reaches a call that is waiting', async () => {
     const slow = new RateLimiter(sim.worker('b').client, 'r', { limit: 1, intervalMs: 3_600_000 })
     await countGranted(slow, 1)

@@ -79,6 +79,7 @@ export class RateLimiter {
   readonly #label: string
   readonly #bucket: TokenBucket
   readonly #blockSize: number
+  readonly #burstOption: number | undefined
   readonly #requests: RequestQueue<number, void>
   /** Tokens that were taken from the bucket but not granted yet. Invariant: not negative. */
   #spareTokens = 0
@@ -110,6 +111,7 @@ export class RateLimiter {
     this.#label = `The rate limiter '${name}'`
     this.#bucket = new TokenBucket(client, `${name}/bucket`, this.#label, rate)
     this.#blockSize = blockSize
+    this.#burstOption = options.burst
     this.#requests = new RequestQueue(client, this.#label, {
       sizeMax: waitersMax,
       label: this.#permitLabel,
@@ -141,6 +143,7 @@ export class RateLimiter {
    */
   async acquire(options: AcquireOptions = {}): Promise<void> {
     const { permits, wait } = this.#readOptions(options)
+    if (permits > this.burst) await this.#checkBurst(permits, wait)
     const granted = this.#requests.enqueue(permits, wait)
     if (!this.#isServing) void this.#serve()
     return granted
@@ -162,6 +165,7 @@ export class RateLimiter {
    */
   async take(options: AcquireOptions = {}): Promise<RateLimitResult> {
     const { permits, wait } = this.#readOptions(options)
+    if (permits > this.burst) await this.#checkBurst(permits, wait)
     const info = { label: this.#permitLabel }
     return runOperation(this.client, info, withClientTimeout(this.client, wait), (waiting) =>
       waiting.race(this.#take(permits, waiting), 0),
@@ -175,14 +179,14 @@ export class RateLimiter {
 
   /**
    * Changes the rate for all processes, whatever their options, until {@link reset}. Permits that
-   * have been used stay used.
+   * have been used stay used. Without a `burst`, this object's option applies if it has one.
    *
    * @throws {ConclaveError} `invalid-argument`, `outcome-unknown`, `deadline-exceeded`, ….
    */
   async setLimit(rate: RateLimit, options: WaitOptions = {}): Promise<void> {
     checkObject(rate, 'rate', '{ limit: 100, intervalMs: 60_000 }')
     checkOptionNames(rate, RATE_NAMES)
-    const override = resolveRate(rate)
+    const override = resolveRate({ burst: this.#burstOption, ...rate })
     const info = { label: this.#label }
     await runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
       this.#bucket.setOverride(override, waiting),
@@ -201,8 +205,14 @@ export class RateLimiter {
   #readOptions(options: AcquireOptions): { permits: number; wait: WaitOptions } {
     checkOptionNames(options, ACQUIRE_NAMES)
     const { permits = 1, ...wait } = options
-    checkInteger(permits, 'permits', 1, this.burst)
+    checkInteger(permits, 'permits', 1)
     return { permits, wait }
+  }
+
+  /** Refuses more permits than the burst, unless the bucket shows that it has been raised. */
+  async #checkBurst(permits: number, { signal }: WaitOptions): Promise<void> {
+    await this.#bucket.count({ signal }).catch(() => {})
+    checkInteger(permits, 'permits', 1, this.burst)
   }
 
   async #take(permits: number, waiting: WaitContext): Promise<RateLimitResult> {

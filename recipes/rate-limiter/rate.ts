@@ -13,11 +13,11 @@ export interface RateLimit {
    * Capacity of the bucket: the number of permits that can be granted at once after an idle period.
    * At least 1. Default: `limit`, or 1 if `limit` is less.
    */
-  readonly burst?: number
+  readonly burst?: number | undefined
 }
 
 /** A {@link RateLimit} with its default. */
-export type Rate = Required<RateLimit>
+export type Rate = RateLimit & { readonly burst: number }
 
 /**
  * Value of the key, as JSON. Its own rate is that of the process that created it. Later processes
