@@ -30,12 +30,13 @@ import {
   generateOwner,
   REQUEST_NAMES,
 } from '../session/options.js'
+import { runInOrder } from './store/call-order.js'
 import { checkJobName, checkTags, toPlainJob } from './store/check-job.js'
 import { readHistory } from './store/history.js'
 import type { CronJob, NodeTags } from './store/job.js'
 import type { JobInfo } from './store/job-info.js'
 import { JobStore } from './store/job-store.js'
-import { CronKeys } from './store/keys.js'
+import { CronKeys, WHOLE_GROUP } from './store/keys.js'
 import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js'
 import {
   CRON_NAMES,
@@ -87,6 +88,8 @@ const STAND_IN_MS = 2_000
 const DRAIN_MS = 10_000
 const HISTORY_LIMIT = 20
 const HANDLERS_MAX = 10_000
+const DELAY_IGNORED =
+  'A job with runInMs does not run again once it has started or was missed. To run it again, put it with removeWhenDone or with a new runAtMs.'
 
 const EVENTS = {
   started: true,
@@ -155,7 +158,7 @@ export class Cron implements AsyncDisposable {
     this.group = group
     this.node = node ?? generateOwner(client)
     this.#options = options
-    this.#jobStore = new JobStore(client, this.#keys)
+    this.#jobStore = new JobStore(client, this.#keys, this.node)
     const listeners = new FailureReporter(client, `A listener of the cron group '${group}'`)
     this.#events = new TypedEvents(EVENTS, (error) => listeners.reportSingleFailure(error))
     this.#reporter = new CronReporter(client, group, this.#events)
@@ -203,9 +206,9 @@ export class Cron implements AsyncDisposable {
   /**
    * Stores a job, replacing the one with the same name. Ticks that have run do not run again. If
    * the schedule has changed, only ticks after this call run. Every node can put the same job when
-   * it starts.
+   * it starts. If one client changes a job with concurrent calls, the last call wins.
    *
-   * @returns false if an identical job was already stored.
+   * @returns false if nothing changed.
    * @throws {ConclaveError} `invalid-argument`, `conflict`, `unavailable`, ….
    */
   async put(job: CronJob, options: RequestOptions = {}): Promise<boolean> {
@@ -219,9 +222,12 @@ export class Cron implements AsyncDisposable {
    */
   async remove(name: string, options: RequestOptions = {}): Promise<boolean> {
     checkOptionNames(options, REQUEST_NAMES)
-    const wasThere = await this.#jobStore.remove(name, options)
-    this.#ownJobs.forget(name)
-    return wasThere
+    checkJobName(name)
+    return runInOrder(this.client, this.#keys.job(name), 'exclusive', options, async (left) => {
+      const wasThere = await this.#jobStore.remove(name, left)
+      this.#ownJobs.forget(name)
+      return wasThere
+    })
   }
 
   /**
@@ -235,6 +241,8 @@ export class Cron implements AsyncDisposable {
   /**
    * Pauses the whole group unless `options.job` is set. Returns false if there is no such job.
    *
+   * @throws {ConclaveError} `invalid-argument`: there is no `options.job`, and the note is the name
+   *   of a job.
    * @deprecated Use `pause({ job, note })`.
    */
   pause(note: string, options?: PauseOptions): Promise<boolean>
@@ -253,6 +261,8 @@ export class Cron implements AsyncDisposable {
   /**
    * Resumes the whole group unless `options.job` is set. Returns false if there is no such job.
    *
+   * @throws {ConclaveError} `invalid-argument`: there is no `options.job`, and the note is the name
+   *   of a job.
    * @deprecated Use `resume({ job, note })`.
    */
   resume(note: string, options?: PauseOptions): Promise<boolean>
@@ -270,7 +280,9 @@ export class Cron implements AsyncDisposable {
   async trigger(name: string, options: TriggerOptions = {}): Promise<string> {
     checkJobName(name)
     checkOptionNames(options, TRIGGER_NAMES)
-    return triggerRun(this.client, this.#keys, name, options)
+    return runInOrder(this.client, this.#keys.job(name), 'shared', options, (left) =>
+      triggerRun(this.client, this.#keys, name, left),
+    )
   }
 
   /**
@@ -289,7 +301,9 @@ export class Cron implements AsyncDisposable {
   ): Promise<number> {
     checkJobName(name)
     checkOptionNames(options, TRIGGER_NAMES)
-    return backfillRuns(this.client, this.#keys, name, { fromMs, toMs }, options)
+    return runInOrder(this.client, this.#keys.job(name), 'shared', options, (left) =>
+      backfillRuns(this.client, this.#keys, name, { fromMs, toMs }, left),
+    )
   }
 
   /** Returns all jobs in the group with their state, sorted by name. */
@@ -352,7 +366,7 @@ export class Cron implements AsyncDisposable {
    * Stops the node: it claims no more ticks, waits up to `drainMs` for its handlers to return,
    * aborts the signals of those still running, and revokes its lease. Other nodes take over
    * immediately. If the cluster does not respond, the call resolves after 6 s, plus the time that
-   * handlers take. Idempotent.
+   * handlers take. Idempotent. A handler must not await it, because the two would wait for each other.
    *
    * @throws {ConclaveError} `invalid-argument`; the server's error if it rejects the revocation of
    *   the lease.
@@ -388,10 +402,13 @@ export class Cron implements AsyncDisposable {
 
   async #put(given: CronJob, onlyNew: boolean, options: RequestOptions): Promise<boolean> {
     const { job, warnings } = toPlainJob(given)
-    const { isWritten, revision } = await this.#jobStore.put(job, onlyNew, options)
-    this.#ownJobs.add(job.name, revision)
-    for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
-    return isWritten
+    return runInOrder(this.client, this.#keys.job(job.name), 'exclusive', options, async (left) => {
+      const { isWritten, revision, isDelayIgnored } = await this.#jobStore.put(job, onlyNew, left)
+      this.#ownJobs.add(job.name, revision)
+      for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
+      if (isDelayIgnored) this.#reporter.warnOnce(DELAY_IGNORED, `Job '${job.name}'`)
+      return isWritten
+    })
   }
 
   async #writePause(
@@ -409,21 +426,36 @@ export class Cron implements AsyncDisposable {
     if (options.job !== undefined) checkJobName(options.job, 'job')
     if (options.note !== undefined) checkString(options.note, 'note')
     if (options.by !== undefined) checkString(options.by, 'by')
-    const isPaused = method === 'pause'
-    if (!isDeprecatedForm) return writePause(this.client, this.#keys, isPaused, options)
-    if (options.job === undefined)
-      await checkNoteIsNotJobName(this.client, this.#keys, method, options.note ?? '', options)
+    const { job } = options
+    const key = this.#keys.job(job ?? WHOLE_GROUP)
     try {
-      await writePause(this.client, this.#keys, isPaused, options)
-      if (options.job === undefined && typeof note === 'string')
-        this.#reporter.warnOnce(
-          `A string is the note, not the name of a job, so the call ${method}d the whole group. Call ${method}({ job }) for one job, or ${method}({ note }) for the group.`,
-          `${method}('${note}')`,
-        )
-      return true
+      const wasGroupPaused = await runInOrder(
+        this.client,
+        key,
+        'exclusive',
+        options,
+        async (left) => {
+          if (isDeprecatedForm && job === undefined)
+            await checkNoteIsNotJobName(this.client, this.#keys, method, left.note ?? '', left)
+          return writePause(this.client, this.#keys, method === 'pause', left)
+        },
+      )
+      if (method === 'resume' && job !== undefined && wasGroupPaused)
+        this.#reporter.reportStillPaused(job)
     } catch (error) {
-      if (hasCode(error, 'not-found')) return false
+      if (isDeprecatedForm && hasCode(error, 'not-found')) return false
       throw error
     }
+    if (job === undefined && 'job' in options)
+      this.#reporter.warnOnce(
+        `The call names no job, so it ${method}d the whole group. Pass the name of a job, or leave out the option job to ${method} the group.`,
+        `${method}({ job: undefined })`,
+      )
+    else if (job === undefined && typeof note === 'string')
+      this.#reporter.warnOnce(
+        `A string is the note, not the name of a job, so the call ${method}d the whole group. Call ${method}({ job }) for one job, or ${method}({ note }) for the group.`,
+        `${method}('${note}')`,
+      )
+    return isDeprecatedForm ? true : undefined
   }
 }

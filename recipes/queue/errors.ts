@@ -18,7 +18,7 @@ export class QueueFullError extends ConclaveError {
 
 /**
  * A failure that another attempt cannot resolve. If a handler throws it, the item becomes a dead
- * letter at once.
+ * letter at once, or the cron run fails without retries.
  *
  * @example
  * new Queue<string>(client, 'mails').consume(({ value }) => {

@@ -13,7 +13,7 @@ export interface StoredJob {
  * Creates the record of a job.
  *
  * @param job a result of `toPlainJob`.
- * @param stored the current record, if there is one.
+ * @param stored the current record. Without it, the times of the job start anew.
  */
 export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob): JobRecord {
   const { runInMs, times: _times, sinceMs: _sinceMs, ...rest } = job as CronJob & Partial<JobRecord>
@@ -27,7 +27,8 @@ export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob
   if (before === undefined || !hasSameDueTicks(before, record, wallMs)) {
     // If `runAtMs` has passed, the job is due immediately.
     const sinceMs = Math.min(wallMs, runAtMs === undefined ? wallMs : runAtMs - 1)
-    const times = { atMs: wallMs, ...(runInMs !== undefined && { isDelay: true as const }) }
+    const delay = runInMs !== undefined && { isDelay: true as const, delayMs: runInMs }
+    const times = { atMs: wallMs, ...delay }
     return { ...record, sinceMs, times }
   }
   const { sinceMs, times } = before

@@ -105,8 +105,10 @@ describe.each(['before', 'after'])('if the cluster goes down %s the first respon
       machines.map(({ name }) => name),
     )
     const startMs = sim.now
-    const { code } = await sim.failure(call(cron))
-    expect(code).toMatch(/unavailable|deadline-exceeded|outcome-unknown/)
+    // The later calls wait for the first one, within their own limits.
+    const calls = [1, 2, 3].map(() => call(cron).catch((error) => error.code))
+    for (const code of await sim.settle(Promise.all(calls)))
+      expect(code).toMatch(/unavailable|deadline-exceeded|outcome-unknown/)
     expect(sim.now - startMs).toBeLessThan(1.5 * TIMEOUT_MS)
     await sim.settle(cron.close())
     client.close()

@@ -1,6 +1,7 @@
 /** Stores, removes and lists the jobs in a group. Needs no session. */
 
 import {
+  type Compare,
   ConclaveError,
   compare,
   type Keyspace,
@@ -10,11 +11,12 @@ import {
 } from '../../../client/index.js'
 import { invalidArgument } from '../../../client/internal.js'
 import { checkInteger } from '../../checks/numbers.js'
-import { checkJobName, checkJobZone } from './check-job.js'
+import { hasCode } from '../../errors.js'
+import { checkJobZone } from './check-job.js'
 import { type CronJob, jobCodec } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
 import { createJobRecord } from './job-record.js'
-import { computeCountedUpToMs } from './job-times.js'
+import { computeCountedUpToMs, hasOtherDelay } from './job-times.js'
 import type { CronKeys } from './keys.js'
 import { readGroup, readJob } from './read-group.js'
 import { retryUnknownOutcome, toRequestOptions } from './requests.js'
@@ -26,6 +28,19 @@ export interface PutResult {
   readonly isWritten: boolean
   /** A revision at which the job existed. */
   readonly revision: number
+  /** Whether the caller probably expects `runInMs` to run the job again, which it does not. */
+  readonly isDelayIgnored?: boolean
+}
+
+/** State of the only tick of a stored job with `runAtMs`. */
+interface SingleTickState {
+  /** Revision of the job's record. */
+  readonly modRevision: number
+  /** Whether the tick has started, or was missed or skipped. */
+  readonly isHandled: boolean
+  readonly isRunningHere: boolean
+  /** Conditions that hold until a node handles the tick. Empty if one has. */
+  readonly guards: Compare[]
 }
 
 const CONFLICTS_MAX = 10
@@ -34,14 +49,18 @@ const CONFLICTS_MAX = 10
 export class JobStore {
   readonly #client: Keyspace
   readonly #keys: CronKeys
+  readonly #node: string
 
-  constructor(client: Keyspace, keys: CronKeys) {
+  constructor(client: Keyspace, keys: CronKeys, node: string) {
+    this.#node = node
     this.#client = client
     this.#keys = keys
   }
 
   /**
-   * Stores a job. Writes nothing if an identical job is already stored.
+   * Stores a job. Writes nothing if an identical job is already stored, unless it has
+   * `removeWhenDone` and its run has started: then the put counts as a new job, as it would after
+   * the removal.
    *
    * @param job a result of `toPlainJob`.
    * @param onlyNew whether to leave an existing job unchanged.
@@ -52,6 +71,7 @@ export class JobStore {
     if (job.after !== undefined) await this.#checkChain(job, options)
     const key = this.#keys.job(job.name)
     let written: string | undefined
+    let firstRevision: number | undefined
     return retryUnknownOutcome(client, options, async (request) => {
       for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
         const kv = await client.kv.get(key, request)
@@ -62,15 +82,28 @@ export class JobStore {
         const stored = kv === null ? undefined : { value: kv.decode(jobCodec), modRevision }
         // A program that puts a job with an abbreviation at every start must still start.
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
-        const text = JSON.stringify(createJobRecord(job, nowMs, stored))
-        if (kv?.text() === text) return { isWritten: false, revision: modRevision }
-        written = text
+        const record = createJobRecord(job, nowMs, stored)
+        const text = JSON.stringify(record)
+        const isSame = kv?.text() === text
+        const keepsTime = record.runAtMs !== undefined && record.runAtMs === stored?.value.runAtMs
+        const tick = keepsTime ? await this.#readSingleTick(job.name, request) : undefined
+        if (keepsTime && tick?.modRevision !== modRevision) continue
+        // Nodes that start together may each compute their own delay. One of them sets the time.
+        firstRevision ??= modRevision
+        const isOvertaken = isSame && modRevision !== firstRevision
+        const isMoved = keepsTime && !isOvertaken && hasOtherDelay(job, stored!.value)
+        const removesWhenDone = job.removeWhenDone || stored?.value.removeWhenDone
+        const isNew = tick?.isHandled ? removesWhenDone : isMoved
+        const isDelaySpent = tick?.isHandled && !isNew && job.runInMs !== undefined
+        const isDelayIgnored = isDelaySpent === true && (isMoved || !isSame || tick.isRunningHere)
+        if (isSame && !isNew) return { isWritten: false, revision: modRevision, isDelayIgnored }
+        written = isNew ? JSON.stringify(createJobRecord(job, nowMs)) : text
         const { succeeded, revision } = await client
           .txn()
-          .if(compare(key).modRevision('=', modRevision))
-          .then(op.put(key, text))
+          .if(compare(key).modRevision('=', modRevision), ...(tick?.guards ?? []))
+          .then(op.put(key, written))
           .commit(request)
-        if (succeeded) return { isWritten: true, revision }
+        if (succeeded) return { isWritten: true, revision, isDelayIgnored }
         written = undefined
       }
       throw new ConclaveError(
@@ -86,7 +119,6 @@ export class JobStore {
    * @returns whether the job existed.
    */
   async remove(name: string, options: RequestOptions): Promise<boolean> {
-    checkJobName(name)
     return retryUnknownOutcome(this.#client, options, async (request, isRetry) => {
       const { succeeded } = await this.#client
         .txn()
@@ -122,6 +154,36 @@ export class JobStore {
     const state = index.findLane(id)?.state
     const countedMs = computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs })
     return listUpcomingTicks(job.ticks, Math.max(countedMs, this.#client.clock.wall()), count)
+  }
+
+  /** Returns undefined if the job has been removed. */
+  async #readSingleTick(
+    name: string,
+    options: RequestOptions,
+  ): Promise<SingleTickState | undefined> {
+    const counters = this.#keys.statesOf(name)
+    const ranges = [...counters, ...this.#keys.openRunsOf(name)]
+    const read = await readJob(this.#client, this.#keys, name, options, ranges).catch((error) => {
+      if (!hasCode(error, 'not-found')) throw error
+    })
+    if (read === undefined) return undefined
+    const { job, index } = read
+    const { runAtMs = 0, sinceMs, times } = job.value
+    let [isHandled, isRunningHere, revision] = [false, false, 0]
+    for (const { state, openRuns } of index.lanesOf(name)) {
+      const runs = [...openRuns.values()].map(({ value }) => value)
+      // A tick that waits for its first attempt is dropped if the job gets another time.
+      const isWaiting = runs.some(
+        ({ phase, attempt, scheduleSetMs = -1 }) =>
+          phase === 'waiting' && attempt === 1 && scheduleSetMs === times?.atMs,
+      )
+      isHandled ||= !isWaiting && computeCountedUpToMs({ job, state, floorMs: sinceMs }) >= runAtMs
+      isRunningHere ||= runs.some(({ node }) => node === this.#node)
+      revision = Math.max(revision, state?.modRevision ?? 0)
+    }
+    const guards = counters.map((range) => compare(range).modRevision('<', revision + 1))
+    const { modRevision } = job
+    return { modRevision, isHandled, isRunningHere, guards: isHandled ? [] : guards }
   }
 
   /**

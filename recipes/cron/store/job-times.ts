@@ -31,6 +31,12 @@ export function computeRunAtMs(
   return (isDelay ? before?.runAtMs : undefined) ?? wallMs + runInMs
 }
 
+/** Whether a job has a `runInMs` other than the one that set the time of its stored record. */
+export function hasOtherDelay({ runInMs }: CronJob, { runAtMs, times }: JobRecord): boolean {
+  if (runInMs === undefined || times?.isDelay !== true) return false
+  return runInMs !== (times.delayMs ?? runAtMs! - times.atMs)
+}
+
 /**
  * Whether a job has the same due ticks before and after a put. A change to its bounds matters only
  * if it affects ticks between the last schedule change and now.

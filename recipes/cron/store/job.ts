@@ -84,13 +84,15 @@ export interface CronJob {
   /** When to run once, in milliseconds since 1970. */
   readonly runAtMs?: number
   /**
-   * Delay from the first put to the single run, in milliseconds. Later puts do not change the time,
-   * even after the run. To set a new time, remove the job first.
+   * Delay from the put to the single run, in milliseconds. Until the run starts, a put with the
+   * same delay keeps the time, and another delay moves it. Afterwards, a put runs the job again
+   * only with `removeWhenDone`.
    */
   readonly runInMs?: number
   /**
    * Whether to remove a job with `runAtMs` or `runInMs` once it has run. A job that did not succeed
-   * stays until its history expires. Default: false.
+   * stays until its history expires. A put after the run has started runs the job again. Default:
+   * false.
    */
   readonly removeWhenDone?: boolean
   readonly after?: JobAfter
@@ -161,8 +163,10 @@ export interface ScheduleChange {
    * contain its own revision.
    */
   readonly revision?: number
-  /** Whether the job was put with `runInMs`, which later puts do not change. */
+  /** Whether the job was put with `runInMs`. */
   readonly isDelay?: true
+  /** The value of `runInMs`. Version 0.1 does not write it. */
+  readonly delayMs?: number
 }
 
 /** A job as stored. */

@@ -72,6 +72,28 @@ test('pause(text) says once that it paused the whole group', async () => {
   expect(sim.logged).toEqual([expect.stringMatching(/pause\('invoice'\).*paused the whole group/)])
 })
 
+test.each(['pause', 'resume'] as const)('%s({ job: undefined }) warns once', async (method) => {
+  const cron = sim.createUnheardCron('admin')
+  const options: object = { job: undefined }
+  await sim.settle(cron.pause())
+  for (const _ of [1, 2]) await sim.settle(cron[method](options))
+  expect(await pausedJobs()).toHaveLength(method === 'pause' ? 2 : 0)
+  expect(sim.logged).toEqual([expect.stringMatching(`job: undefined.*${method}d the whole group`)])
+})
+
+test.each([false, true])(
+  'resume({ job }) says that the group is paused (job: %s)',
+  async (both) => {
+    const cron = sim.createUnheardCron('admin')
+    await sim.settle(cron.resume({ job: 'reports' }))
+    await sim.settle(cron.pause())
+    if (both) await sim.settle(cron.pause({ job: 'invoices' }))
+    await sim.settle(cron.resume({ job: 'invoices' }))
+    expect(await pausedJobs()).toEqual(['invoices', 'reports'])
+    expect(sim.logged).toEqual([expect.stringMatching(/'invoices' stays paused.*resume\(\)/)])
+  },
+)
+
 describe.each([
   ['group', {}],
   ['job', { job: 'reminder' }],

@@ -35,6 +35,7 @@ const CONFLICTS_MAX = 10
  * Resuming does not delete the record. A node that starts a run checks that the record's mod
  * revision has not changed. Deleting the record would reset it to 0, which could hide a change.
  *
+ * @returns whether the group was paused before the call.
  * @throws {ConclaveError} `not-found`: there is no such job; `conflict`.
  */
 export function writePause(
@@ -42,7 +43,7 @@ export function writePause(
   keys: CronKeys,
   paused: boolean,
   { job, note = '', by = '', ...options }: PauseOptions,
-): Promise<void> {
+): Promise<boolean> {
   const key = keys.pause(job ?? WHOLE_GROUP)
   const guards = job === undefined ? [] : [compare(keys.job(job)).exists()]
   return retryUnknownOutcome(client, options, async (request) => {
@@ -50,20 +51,21 @@ export function writePause(
       const read = await client
         .txn()
         .if(...guards)
-        .then(op.get(key))
+        .then(op.get(key), op.get(keys.pause(WHOLE_GROUP)))
         .commit(request)
       if (!read.succeeded) throw createNoJobError(job!)
       const [kv] = read.responses[0].kvs
       const before = kv?.decode(pauseCodec)
+      const isGroupPaused = read.responses[1].kvs[0]?.decode(pauseCodec).paused === true
       // A second pause replaces the note, unless it was written at the same time as this one.
-      if ((before?.paused ?? false) === paused && (!paused || conflicts > 0)) return
+      if ((before?.paused ?? false) === paused && (!paused || conflicts > 0)) return isGroupPaused
       const record = createPauseRecord({ paused, note, by, atMs: client.clock.wall() }, before)
       const { succeeded } = await client
         .txn()
         .if(...guards, compare(key).modRevision('=', kv?.modRevision ?? 0))
         .then(op.put(key, JSON.stringify(record)))
         .commit(request)
-      if (succeeded) return
+      if (succeeded) return isGroupPaused
     }
     throw new ConclaveError(
       'conflict',

@@ -32,6 +32,15 @@ test('disposing of a node closes it, and it starts no more runs', async () => {
   expect((await sim.failure(node.cron.start())).code).toBe('closed')
 })
 
+test('a handler can call close() if it does not await it, and its run succeeds', async () => {
+  const closed = new Promise((resolve) =>
+    node.cron.handle('last', () => resolve(node.cron.close())),
+  )
+  await sim.put(node, { name: 'last', runInMs: 0 })
+  await sim.settle(closed)
+  expect(await sim.settle(node.cron.history('last'))).toMatchObject([{ outcome: 'success' }])
+})
+
 test('closing the client leaves no timers behind', async () => {
   node.worker.client.close()
   await sim.run(100)

@@ -107,6 +107,12 @@ export class CronReporter {
     this.#reportJobProblem('chain-too-wide', job, text)
   }
 
+  /** Reports that a job was resumed while its group is paused. */
+  reportStillPaused(job: string): void {
+    const text = `The job '${job}' stays paused, because the whole group is paused. Call resume() without a job to resume the group.`
+    this.#logProblem('job-still-paused', job, text)
+  }
+
   /** Reports by how much this node's clock differs from most others; 0 once they agree again. */
   reportClockSkew(node: string, byMs: number): void {
     this.events.emit('clockSkew', { node, byMs })

@@ -9,6 +9,7 @@
 
 import { compare, type Op, op } from '../../../client/index.js'
 import { isOutcomeUnknown } from '../../errors.js'
+import { isUnrecoverable } from '../../queue/errors.js'
 import { pause } from '../../retry/pause.js'
 import { backOffMs, DEFAULTS, type JobRecord } from '../store/job.js'
 import { createPauseRecord } from '../store/pause-record.js'
@@ -90,7 +91,7 @@ async function commitEnd(
 function createRetry(
   { retry, recover }: JobRecord,
   open: OpenRunRecord,
-  { outcome, endedMs, error }: RunRecord,
+  { outcome, endedMs, error, failure }: RunRecord,
   random: number,
 ): OpenRunRecord | undefined {
   const attemptsMax = retry === undefined ? 1 : (retry.attempts ?? FOREVER)
@@ -100,6 +101,7 @@ function createRetry(
   const failures = open.attempt - open.losses
   if (retry === undefined || failures >= attemptsMax) return undefined
   if (outcome !== 'failure' && outcome !== 'timeout') return undefined
+  if (isUnrecoverable(failure)) return undefined
   const dueMs = endedMs + Math.round(backOffMs(retry, failures + 1) * (0.5 + random / 2))
   const next = { ...toWaitingRun(open), attempt: open.attempt + 1, dueMs }
   return { ...next, ...(error !== undefined && { error }) }

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { CronSimulation } from '../../../test/sim/cron-simulation.js'
-import type { CronJob, JobHandler, RunRecord } from '../../index.js'
+import { type CronJob, type JobHandler, type RunRecord, UnrecoverableError } from '../../index.js'
 import { ODD_THROWN_VALUES } from '../../thrown-values.test.fixture.js'
 
 let sim: CronSimulation
@@ -36,6 +36,13 @@ describe('a handler', () => {
     expect(history).toMatchObject([failed, failed])
     expect(JSON.stringify(history[0]).length).toBeLessThan(8_000)
     expect(sim.logged).toEqual([expect.stringMatching(/retried/), expect.stringMatching(/failed/)])
+  })
+
+  test('that throws an UnrecoverableError is not retried', async () => {
+    const job = { runsMax: 1, retry: { attemptsMax: 3 } }
+    const history = await runJob(() => Promise.reject(new UnrecoverableError('no account')), job)
+    expect(history).toMatchObject([{ outcome: 'failure', attempt: 1 }])
+    expect(sim.logged).toEqual([expect.not.stringContaining('retried')])
   })
 
   test('that fails leaves its message, code, causes and stack', async () => {

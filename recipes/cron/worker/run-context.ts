@@ -38,5 +38,5 @@ export interface RunContext {
   log(line: string): void
 }
 
-/** Runs a job. If it throws, the run has failed. */
+/** Runs a job. If it throws, the run has failed. An `UnrecoverableError` prevents retries. */
 export type JobHandler = (context: RunContext) => unknown
