@@ -11,6 +11,7 @@ import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
 import type { WaitContext } from '../locks/wait-context.js'
 import { onAbort } from '../retry/abort.js'
 import { pause } from '../retry/pause.js'
+import { SortedList } from '../sorted-list.js'
 import { QueueFullError } from './errors.js'
 import { createDoubtError } from './guarded.js'
 import {
@@ -28,7 +29,6 @@ import type { NewItem } from './new-item.js'
 import { QueueRoom } from './queue-room.js'
 import { createNonce } from './records.js'
 import { noteResponse } from './run-requests.js'
-import { SortedList } from './sorted-list.js'
 
 const RETRY_MS = 50
 /** Upper bound on the values of several calls in one transaction, in bytes. */

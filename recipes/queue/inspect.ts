@@ -3,10 +3,12 @@
 import { type Keyspace, type KeyValue, op, type RequestOptions } from '../../client/index.js'
 import { stringifiable } from '../../client/internal.js'
 import type { Failure } from '../failure-record.js'
+import { SortedList } from '../sorted-list.js'
 import { countAttempts } from './attempts.js'
 import { toDeadLetter } from './dead-letters.js'
 import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import { parseId, type QueueKeys } from './keys.js'
+import { compareItems, type ItemPosition } from './known-item.js'
 import {
   getFirstKeyValue,
   type ItemRecord,
@@ -15,7 +17,6 @@ import {
   parseDeadRecord,
   parseItemRecord,
 } from './records.js'
-import { compareItems, type ItemPosition, SortedList } from './sorted-list.js'
 
 /** An item that no consumer has claimed. */
 export interface WaitingItem {

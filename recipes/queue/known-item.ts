@@ -5,6 +5,7 @@
  * order. An update is ignored if a newer revision is already known.
  */
 
+import { compareStrings } from '../sorted-list.js'
 import type { ClaimRecord, ItemRecord } from './records.js'
 
 /** A claim on an item. */
@@ -76,4 +77,22 @@ export class KnownItem {
     this.isOutdated = false
     return true
   }
+}
+
+/** Fields that determine the position of an item. */
+export interface ItemPosition {
+  readonly id: string
+  readonly priority: number
+  readonly createRevision: number
+  readonly place: number
+}
+
+/** Compares by priority, highest first, then by create revision, so clocks do not matter. */
+export function compareItems(a: ItemPosition, b: ItemPosition): number {
+  return (
+    b.priority - a.priority ||
+    a.createRevision - b.createRevision ||
+    a.place - b.place ||
+    compareStrings(a.id, b.id)
+  )
 }

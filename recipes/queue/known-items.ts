@@ -12,15 +12,15 @@
  */
 
 import type { Clock, KeyValue, WatchEvent } from '../../client/index.js'
+import { SortedList } from '../sorted-list.js'
 import type { QueueKeys } from './keys.js'
-import { KnownItem } from './known-item.js'
+import { compareItems, KnownItem } from './known-item.js'
 import {
   type ItemRecord,
   parseClaimRecord,
   parseConsumerRecord,
   parseItemRecord,
 } from './records.js'
-import { compareItems, SortedList } from './sorted-list.js'
 
 /** Upper bound on the delayed items that become ready in one turn of the event loop. */
 const DUE_ITEMS_MAX = 1_000

@@ -8,7 +8,7 @@ import { type Client, connect } from '../../client/index.js'
 import { runInBatches } from '../../test/bench/driver.js'
 import { ProcessCluster } from '../../test/process/process-cluster.js'
 import { type ItemHandler, Queue, UnrecoverableError } from '../index.js'
-import { SortedList } from './sorted-list.js'
+import { SortedList } from '../sorted-list.js'
 
 let cluster: ProcessCluster
 let client: Client

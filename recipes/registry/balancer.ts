@@ -19,6 +19,7 @@ import {
   type Known,
 } from '../../client/internal.js'
 import { checkBoolean } from '../checks/values.js'
+import { compareStrings, SortedList } from '../sorted-list.js'
 import { BalancerTarget } from './balancer-target.js'
 import {
   Ejection,
@@ -30,7 +31,6 @@ import { hasSameAddress, type Instance } from './instance.js'
 import { Picked, type PickListener } from './picked.js'
 import { createPolicy, type PickPolicy, type Policy } from './policies.js'
 import { Pool } from './pool.js'
-import { SortedList } from './sorted-list.js'
 
 /** How instances are picked. */
 export interface BalancerOptions {
@@ -74,7 +74,9 @@ export class Balancer {
   /** Targets that are ejected, or on trial after an ejection. */
   readonly #ejected = new Set<BalancerTarget>()
   /** Ejected targets that are not available yet. The first one to return is first. */
-  readonly #returning = new SortedList<BalancerTarget, number>(({ returnsAtMs }) => returnsAtMs!)
+  readonly #returning = new SortedList<BalancerTarget>(
+    (a, b) => a.returnsAtMs! - b.returnsAtMs! || compareStrings(a.instance.id, b.instance.id),
+  )
   readonly #pickListener: PickListener
 
   /**

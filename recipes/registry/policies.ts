@@ -86,7 +86,7 @@ class Cursor {
     const target =
       this.#lastId === undefined
         ? targets.at(Math.floor(random.next() * targets.size))!
-        : (targets.after(this.#lastId) ?? targets.at(0)!)
+        : (targets.find(({ instance }) => instance.id > this.#lastId!) ?? targets.at(0)!)
     this.#lastId = target.instance.id
     return target
   }

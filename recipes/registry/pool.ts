@@ -1,10 +1,10 @@
 /** The targets that a load-balancing policy picks from, sorted by id and grouped by weight. */
 
+import { compareStrings, findFirst, SortedList } from '../sorted-list.js'
 import type { BalancerTarget } from './balancer-target.js'
-import { findFirst, SortedList } from './sorted-list.js'
 
 /** Targets sorted by id. */
-export type TargetList = SortedList<BalancerTarget, string>
+export type TargetList = SortedList<BalancerTarget>
 
 /** Targets of equal weight. */
 export interface WeightGroup {
@@ -52,5 +52,5 @@ export class Pool {
 }
 
 function createTargetList(): TargetList {
-  return new SortedList(({ instance }) => instance.id)
+  return new SortedList((a, b) => compareStrings(a.instance.id, b.instance.id))
 }

@@ -1,7 +1,7 @@
 /** A sorted list behaves like a sorted array, across many chunks. */
 
 import { expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
+import { SeededRandom } from '../test/model/random.js'
 import { SortedList } from './sorted-list.js'
 
 test.each([1, 2, 3])('stays sorted while it grows and shrinks (seed %i)', (seed) => {
@@ -21,5 +21,8 @@ test.each([1, 2, 3])('stays sorted while it grows and shrinks (seed %i)', (seed)
     }
     const sorted = [...model].sort((a, b) => a - b)
     expect([[...list], list.toArray(), list.first]).toEqual([sorted, sorted, sorted[0]])
+    expect([list.size, ...sorted.map((_, i) => list.at(i))]).toEqual([sorted.length, ...sorted])
+    const next = sorted.map((value) => list.find((other) => other > value))
+    expect(next).toEqual(sorted.map((_, i) => sorted[i + 1]))
   }
 })
