@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { Agent, type Dispatcher, fetch, request } from 'undici'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
@@ -59,6 +59,15 @@ function dispatcherFor(options: RegistryDispatcherOptions = {}): Dispatcher {
   const dispatcher = registryDispatcher(registry, options)
   closers.push(() => dispatcher.close())
   return dispatcher
+}
+
+let nowMs: number
+
+/** Keeps the time that requests take independent of the load of the machine. */
+function stopClock(): void {
+  nowMs = store.clock.now()
+  const now = jest.spyOn(store.clock, 'now').mockImplementation(() => nowMs)
+  closers.push(() => now.mockRestore())
 }
 
 const ECHO_URL = 'http://echo.conclave/'
@@ -204,6 +213,7 @@ describe('a request to a service', () => {
   })
 
   test('that is aborted does not count against the instance', async () => {
+    stopClock()
     let abort = new AbortController()
     let aborted = 0
     await serve('a', () => {
@@ -270,6 +280,8 @@ const CALLERS: [string, Get][] = [
 ]
 
 describe.each(CALLERS)('%s', (_, get) => {
+  beforeEach(stopClock)
+
   const createTimeout = () =>
     new DOMException('The operation was aborted due to timeout', 'TimeoutError')
 
@@ -312,6 +324,14 @@ describe.each(CALLERS)('%s', (_, get) => {
       expect(await countHung(() => reason)).toBe(10)
     },
   )
+
+  test('ejects an instance if the caller keeps aborting after a long wait', async () => {
+    const hung = await countHung(() => {
+      nowMs += 150
+    })
+    // A request before the first response of the other instance does not count.
+    expect([5, 6]).toContain(hung)
+  })
 
   test('ejects no instance if the time was up before the request', async () => {
     await serve('a')

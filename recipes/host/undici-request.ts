@@ -12,7 +12,7 @@ import type { Dispatcher } from 'undici'
 import { ConclaveError } from '../../client/index.js'
 import { readProperty, toError } from '../../client/internal.js'
 import type { Instance } from '../registry/instance.js'
-import { isTimeout, type Picked } from '../registry/picked.js'
+import { CANCELLATION, isTimeout, type Picked } from '../registry/picked.js'
 import type { Service } from '../registry/service.js'
 import type { HttpServices, RequestedName } from './http-services.js'
 
@@ -157,6 +157,7 @@ export class RegistryRequest implements Handler {
     if (!controller?.aborted && !isCallerError(error)) this.#picked?.done(toError(error))
     else if (isWaiting && isTimeout(reason)) this.#picked?.done('timeout')
     else if (this.#status > 0) this.#reportStatus()
+    else if (isWaiting) this.#picked?.done(CANCELLATION)
     else this.#picked?.[Symbol.dispose]()
   }
 

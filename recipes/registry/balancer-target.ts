@@ -15,6 +15,10 @@ export class BalancerTarget {
   readonly hash: Hash64
   /** Number of requests that have not finished. */
   pendingRequests = 0
+  /** Position of its last response in the balancer's `ResponseHistory`; 0 before the first. */
+  lastResponseNumber = 0
+  /** Number of cancelled requests that have counted as failures since that response. */
+  unansweredCount = 0
   /** Result of the health checks. */
   isHealthy = true
   /** The pool of available targets that contains this one; undefined if it is not available. */

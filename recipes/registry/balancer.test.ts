@@ -308,6 +308,46 @@ describe('ejection', () => {
     expect(from.ejected).toEqual(ejected)
   })
 
+  describe('after requests that the caller cancels', () => {
+    /** Sends a request to an instance, and ends it after `ms`. */
+    async function send(from: Balancer, id: string, ms: number, error?: Error) {
+      const exclude = [id === 'a' ? 'b' : 'a']
+      const picked = from.pick({ exclude })
+      await clock.advance(ms)
+      picked.done(error)
+    }
+    const abort = named('AbortError')
+
+    test.each([
+      ['much later than the other instance responds', 150, 5, ['a']],
+      ['at once', 20, 1, []],
+      ['about when the other instance responds', 150, 100, []],
+    ])('%s', async (_, abortMs, responseMs, ejected) => {
+      const from = two()
+      for (let i = 0; i < 3; i++) {
+        await send(from, 'b', responseMs)
+        await send(from, 'a', abortMs, abort)
+      }
+      expect(from.ejected).toEqual(ejected)
+    })
+
+    test('on all instances, as with long polling', async () => {
+      const from = two()
+      await send(from, 'b', 5)
+      for (const id of 'abababababab') await send(from, id, 1_000, abort)
+      expect(from.ejected).toEqual([])
+    })
+
+    test('all at once, while the instance responded to others', async () => {
+      const from = two()
+      const cancelling = Array.from({ length: 9 }, () => from.pick({ exclude: ['b'] }))
+      for (const id of 'abbbbbb') await send(from, id, 5)
+      await clock.advance(1_000)
+      for (const picked of cancelling) picked.done(abort)
+      expect(from.ejected).toEqual([])
+    })
+  })
+
   test('can be disabled', () => {
     const from = balancer([instance('a'), instance('b')], { ejection: false })
     fail(from, 'a', 50)
@@ -374,5 +414,11 @@ test('picks come from the best group, whatever the order of changes', () => {
       },
     ),
     { seed: 1 },
+  )
+})
+
+test('the error for metadata names the value that is not a string', () => {
+  expect(() => instance('a', { metadata: { zone: 'a', n: 1 as never } })).toThrow(
+    "metadata['n'] must be a string, not 1.",
   )
 })

@@ -31,6 +31,7 @@ import { hasSameAddress, type Instance } from './instance.js'
 import { Picked, type PickListener } from './picked.js'
 import { createPolicy, type PickPolicy, type Policy } from './policies.js'
 import { Pool } from './pool.js'
+import { ResponseHistory } from './response-history.js'
 
 /** How instances are picked. */
 export interface BalancerOptions {
@@ -93,6 +94,7 @@ export class Balancer {
     this.#pickDraining = pickDraining
     this.#pickListener = {
       clock: deps.clock,
+      responses: new ResponseHistory(),
       onTargetChange: (target) => {
         if (target.ejection.isEjected || this.#ejected.has(target)) this.#regroup(target)
       },

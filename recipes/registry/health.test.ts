@@ -1,5 +1,6 @@
 /** Active health checks. */
 
+import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
@@ -31,6 +32,9 @@ describe('a check', () => {
     ['resolves with false', async () => false, 'returned false'],
     ['returns a failed Response', async () => new Response('', { status: 503 }), 'status 503'],
     ['returns ok: false', () => ({ ok: false }), 'ok: false'],
+    ['returns an error', () => new Error('db down'), 'db down'],
+    ["returns undici's response", () => ({ statusCode: 500, headers: {} }), 'status 500'],
+    ["returns axios's response", () => ({ status: 404, headers: {} }), 'status 404'],
     ['hangs', () => new Promise(() => {}), 'within 500 ms'],
     [
       'rejects',
@@ -48,15 +52,28 @@ describe('a check', () => {
     expect(warnings).toEqual([expect.stringContaining(reason)])
   })
 
-  test.each([[undefined], [null], [true], [0], [[]], [new Response('')]])(
-    'succeeds if it returns %p',
-    async (result) => {
-      const registration = await register('a')
-      checkOwn(registration, async () => result, RULES)
-      await sim.run(10_000)
-      expect([registration.instance.status, warnings]).toEqual(['up', []])
-    },
-  )
+  test.each([
+    [undefined],
+    [null],
+    [true],
+    [0],
+    [[]],
+    [new Response('')],
+    [{ statusCode: 302, headers: {} }],
+    [{ status: 500 }],
+  ])('succeeds if it returns %p', async (result) => {
+    const registration = await register('a')
+    checkOwn(registration, async () => result, RULES)
+    await sim.run(10_000)
+    expect([registration.instance.status, warnings]).toEqual(['up', []])
+  })
+})
+
+test('the unread body of a response is closed', async () => {
+  const body = new Readable()
+  checkOwn(await register('a'), () => ({ statusCode: 200, headers: {}, body }), RULES)
+  await sim.run(2_000)
+  expect(body.destroyed).toBe(true)
 })
 
 describe('checkOwn', () => {

@@ -10,11 +10,13 @@
  * signal is aborted. The reason why an instance became unhealthy is logged.
  */
 
+import { Readable } from 'node:stream'
 import type { Keyspace, Timer } from '../../client/index.js'
 import {
   checkOptionNames,
   describeValue,
   invalidArgument,
+  isError,
   type Known,
   readProperty,
 } from '../../client/internal.js'
@@ -29,7 +31,8 @@ import type { Service } from './service.js'
 
 /**
  * Checks an instance. The check fails if it throws, rejects, exceeds its time limit, or returns
- * `false` or an object with `ok: false`, such as the `Response` of a failed request.
+ * `false`, an error, an object with `ok: false`, or an HTTP response with a status of 400 or more.
+ * Any other result, including `null` and 0, is a success.
  */
 export type Check = (instance: Instance, signal: AbortSignal) => Promise<unknown>
 
@@ -274,10 +277,17 @@ class HealthChecker implements Checking {
 /** Returns why the result of a check means that it failed; undefined if it does not. */
 function findProblem(result: unknown): string | undefined {
   if (result === false) return 'the check returned false'
-  const [ok, status, body] = ['ok', 'status', 'body'].map((name) => readProperty(result, name))
-  // The unread body of a Response would keep its connection open.
+  if (isError(result)) return `the check returned ${formatFailure(recordFailure(result))}`
+  const [ok, headers, body] = ['ok', 'headers', 'body'].map((name) => readProperty(result, name))
+  const code = readProperty(result, 'statusCode')
+  const status = code ?? readProperty(result, 'status')
+  // A row from a database may have a field `status` too.
+  const isResponse = typeof status === 'number' && (code !== undefined || headers !== undefined)
+  // The unread body of a response would keep its connection open.
+  const stream = body ?? result
   if (body instanceof ReadableStream) body.cancel().catch(() => {})
-  if (ok !== false) return undefined
+  else if (isResponse && stream instanceof Readable) stream.on('error', () => {}).destroy()
+  if (ok !== false && !(ok === undefined && isResponse && status >= 400)) return undefined
   return `the check returned ${typeof status === 'number' ? `the status ${status}` : 'ok: false'}`
 }
 

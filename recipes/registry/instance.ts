@@ -8,7 +8,7 @@ import {
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
-import { checkObject } from '../checks/values.js'
+import { checkObject, checkString } from '../checks/values.js'
 import { parseAddress } from './address.js'
 
 /**
@@ -143,10 +143,9 @@ function checkValues({ status, weight, metadata }: InstanceChange): void {
     throw invalidArgument(
       `weight must be a number from 0 to ${WEIGHT_MAX}, not ${describeValue(weight)}.`,
     )
-  if (metadata !== undefined && !isMetadata(metadata))
-    throw invalidArgument(
-      `metadata must be an object whose values are strings, not ${describeValue(metadata)}.`,
-    )
+  if (metadata === undefined) return
+  checkObject(metadata, 'metadata', "{ zone: 'a' }")
+  for (const [name, value] of Object.entries(metadata)) checkString(value, `metadata['${name}']`)
 }
 
 export function isStatus(value: unknown): value is InstanceStatus {

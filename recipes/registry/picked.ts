@@ -5,15 +5,20 @@ import { messageOf, readProperty } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import { BalancerTarget } from './balancer-target.js'
 import { hostPort, type Instance } from './instance.js'
+import type { ResponseHistory } from './response-history.js'
 
 /** Receives the results of requests to picked instances. */
 export interface PickListener {
   readonly clock: Clock
+  readonly responses: ResponseHistory
   /** Called when the target may have been ejected or readmitted. */
   onTargetChange(target: BalancerTarget): void
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
+
+/** Passed to {@link Picked.done} for a request that its caller has cancelled for any reason. */
+export const CANCELLATION = { code: 'cancelled' } as const
 
 /** gRPC's status `CANCELLED`. */
 const GRPC_CANCELLED = 1
@@ -28,6 +33,7 @@ export class Picked implements Disposable {
   readonly #listener: PickListener
   readonly #epoch: number
   readonly #startedAtMs: number
+  readonly #responseCountAtStart: number
   #hasEnded = false
 
   /** @internal */
@@ -37,6 +43,7 @@ export class Picked implements Disposable {
     this.#target = target
     this.#listener = listener
     this.#startedAtMs = listener.clock.now()
+    this.#responseCountAtStart = listener.responses.count
     this.#epoch = target.ejection.recordStart(this.#startedAtMs)
     target.pendingRequests++
     listener.onTargetChange(target)
@@ -51,16 +58,24 @@ export class Picked implements Disposable {
    * Reports that the request has finished. Later calls have no effect.
    *
    * @param error the failure, if the instance caused it. A status such as 404 is not a failure. An
-   *   error that says that the caller cancelled the request is ignored, but a timeout counts.
+   *   error that says that the caller cancelled the request counts only if it is a timeout, or if
+   *   the instance has been silent for much longer than others take to respond.
    */
   done(error?: unknown): void {
-    if (isCancellation(error)) this[Symbol.dispose]()
-    if (!this.#end()) return
-    const { clock, canEject } = this.#listener
+    if (this.#hasEnded) return
+    const { clock, responses, canEject } = this.#listener
     const nowMs = clock.now()
+    const elapsedMs = nowMs - this.#startedAtMs
+    if (
+      isCancellation(error) &&
+      !responses.recordCancellation(this.#target, elapsedMs, this.#responseCountAtStart)
+    )
+      this[Symbol.dispose]()
+    if (!this.#end()) return
     const { latency, ejection } = this.#target
     const hasFailed = error !== undefined && error !== null
-    latency.record(nowMs - this.#startedAtMs, nowMs, hasFailed)
+    latency.record(elapsedMs, nowMs, hasFailed)
+    if (!hasFailed) responses.recordResponse(this.#target, elapsedMs)
     if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
     else ejection.recordSuccess(this.#epoch, nowMs)
     this.#listener.onTargetChange(this.#target)

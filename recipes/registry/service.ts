@@ -7,7 +7,7 @@ import { checkBoolean, checkFunction, checkInternalCall } from '../checks/values
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import type { Instance } from './instance.js'
-import { isTimeout, type Picked } from './picked.js'
+import { CANCELLATION, isTimeout, type Picked } from './picked.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
@@ -112,7 +112,7 @@ export class Service implements AsyncDisposable {
 
   /**
    * Picks an instance and calls `work` with it. An error thrown by `work` counts as a failure of
-   * the instance, unless the caller cancelled the work for a reason other than a timeout.
+   * the instance, unless the caller cancelled the work; see {@link Picked.done}.
    * `timeoutMs`, by default the client's, limits the wait for the instances to load.
    */
   async using<T>(
@@ -129,7 +129,7 @@ export class Service implements AsyncDisposable {
       picked.done()
       return result
     } catch (error) {
-      if (signal?.aborted && !isTimeout(signal.reason)) picked[Symbol.dispose]()
+      if (signal?.aborted && !isTimeout(signal.reason)) picked.done(CANCELLATION)
       else picked.done(toError(error))
       throw error
     }
