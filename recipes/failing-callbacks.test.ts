@@ -286,3 +286,10 @@ test('a worker id whose quarantine cannot start does not block the next one', as
   expect((await sim.failure(ids.acquire({ timeoutMs: 500 }))).code).toBe('deadline-exceeded')
   expect((await sim.settle(ids.acquire({ timeoutMs: 1_000 }))).id).toBe(1)
 })
+
+test('an async decode of a configuration that rejects is logged', async () => {
+  await createConfig({ encode: String, decode: () => Promise.reject(new Error('no')) as never })
+  await sim.settle(client.kv.put('a', '1'))
+  await sim.run(100)
+  expect(warnings).toEqual([expect.stringContaining('cannot decode')])
+})

@@ -139,6 +139,19 @@ describe('typed values', () => {
   })
 })
 
+test('an async decode gives a promise, which rejects like a read if it is awaited', async () => {
+  const decode = async (value: Uint8Array) => json<number>().decode(value)
+  await client.kv.put('async/a', '1')
+  await client.kv.put('async/b', '{')
+  await client.kv.put('async/never awaited', '{')
+  const { kvs } = await client.kv.withCodec({ encode: String, decode }).getAll('async/')
+  expect(await kvs[0]!.value).toBe(1)
+  await expect(kvs[1]!.value).rejects.toMatchObject({
+    code: 'invalid-value',
+    message: expect.stringContaining('async/b'),
+  })
+})
+
 describe('a schema', () => {
   test('is checked when it is passed in', () => {
     expect(() => json({} as never)).toThrow(expect.objectContaining({ code: 'invalid-argument' }))

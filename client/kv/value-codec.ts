@@ -1,5 +1,6 @@
 /** Codecs that convert values to and from bytes. */
 
+import { types } from 'node:util'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import { messageOf } from '../thrown-value.js'
@@ -16,6 +17,8 @@ export interface ValueCodec<Out, In = Out> {
   /** @throws any error if the value cannot be encoded. In that case, nothing is sent. */
   encode(value: In): Bytes
   /**
+   * If it is async, the decoded value is a promise, which the program must await.
+   *
    * @throws any error if the bytes are not a valid value. In that case, the read fails with
    *   `invalid-value`.
    */
@@ -111,7 +114,7 @@ export function json(schema?: StandardSchema): ValueCodec<unknown> {
 }
 
 /**
- * Decodes the value of a key.
+ * Decodes the value of a key. If the codec returns a promise, that rejects with the same errors.
  *
  * @throws {ConclaveError} `invalid-value`.
  */
@@ -123,15 +126,22 @@ export function decodeValue<T>(
   if (typeof codec?.decode !== 'function')
     throw invalidArgument(`The codec must have the function decode, not ${describeValue(codec)}.`)
   try {
-    return codec.decode(value)
+    const decoded = codec.decode(value)
+    if (!types.isPromise(decoded)) return decoded
+    const promise = decoded.catch((cause) => Promise.reject(createDecodeError(cause, key)))
+    // Lists and caches also decode values that the program never awaits.
+    promise.catch(() => {})
+    return promise as T
   } catch (cause) {
-    if (needsNoWrapping(cause)) throw cause
-    const reason = messageOf(cause)
-    const { message } = createError('invalid-value')
-    throw new ConclaveError('invalid-value', `${message} (key ${describeKey(key)}: ${reason})`, {
-      cause,
-    })
+    throw createDecodeError(cause, key)
   }
+}
+
+function createDecodeError(cause: unknown, key: Uint8Array): unknown {
+  if (needsNoWrapping(cause)) return cause
+  const { message } = createError('invalid-value')
+  const text = `${message} (key ${describeKey(key)}: ${messageOf(cause)})`
+  return new ConclaveError('invalid-value', text, { cause })
 }
 
 /**

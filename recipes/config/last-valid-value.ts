@@ -1,7 +1,8 @@
 /** Base class of configurations. Keeps the last valid value of a cache. */
 
 import { type Cache, type CacheWait, ConclaveError, type Keyspace } from '../../client/index.js'
-import { type Known, type Listener, TypedEvents } from '../../client/internal.js'
+import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
+import { isPromise } from '../checks/promises.js'
 import {
   createFailureReporter,
   type FailureReporter,
@@ -210,6 +211,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
       return
     }
     const { value } = this.#lastValid
+    if (isPromise(value)) value.then(undefined, (error) => this.client.log?.warn(messageOf(error)))
     if (isFirst && previous === undefined) return
     if (isFirst && this.#lastValid.isDefault) return
     this.#events.emit('change', { value, previous: previous?.value, revision })
