@@ -47,7 +47,8 @@ export function recordFailure(thrown: unknown): Failure {
  * `TypeError: fetch failed; caused by Error: connect ECONNREFUSED 127.0.0.1:80`.
  */
 export function formatFailure(failure: Failure): string {
-  const causes = (failure.causes ?? []).map((cause) => `; caused by ${formatCause(cause)}`).join('')
+  const texts = (failure.causes ?? []).map(formatCause).filter((text) => text !== failure.message)
+  const causes = texts.map((text) => `; caused by ${text}`).join('')
   // A long message leaves at least half of the room to its causes.
   const headCharsMax = TEXT_CHARS_MAX - Math.min(causes.length, TEXT_CHARS_MAX / 2)
   return truncate(truncate(formatCause(failure), headCharsMax) + causes, TEXT_CHARS_MAX)

@@ -155,6 +155,7 @@ function callsOn(
     'Queue.get': (o) => queue.get('a', o),
     'Queue.remove': (o) => queue.remove('a', o),
     'Queue.replace': (o) => queue.replace('a', 'b', o),
+    'Queue.upsert': (o) => queue.upsert('a', 'b', o),
     'Queue.changeDelay': (o) => queue.changeDelay('a', 1, o),
     'Queue.purge': (o) => queue.purge(o),
     'Queue.pause': (o) => queue.pause(o),

@@ -41,9 +41,13 @@ export function checkClient(client: Keyspace): void {
  */
 export function checkCodec(codec: unknown, methods: readonly ('encode' | 'decode')[]): void {
   const functions = Object(codec) as Readonly<Record<string, unknown>>
-  if (methods.every((method) => typeof functions[method] === 'function')) return
+  const missing = methods.find((method) => typeof functions[method] !== 'function')
+  if (missing === undefined) return
+  const lack = functions === codec ? ` without ${missing}()` : ''
   const needed = methods.map((method) => `${method}()`).join(' and ')
-  throw invalidArgument(`codec must be an object with ${needed}, not ${describeValue(codec)}.`)
+  throw invalidArgument(
+    `codec must be an object with ${needed}, such as json(), not ${describeValue(codec)}${lack}.`,
+  )
 }
 
 /** Like {@link checkFunction}, but for an option that may be omitted. */

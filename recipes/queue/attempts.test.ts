@@ -123,6 +123,18 @@ describe('an orderly close spends no attempt', () => {
     }
   })
 
+  test('but is logged if it interrupts a handler, and names an item that it keeps interrupting', async () => {
+    await sim.settle(observer.queue.enqueue('x', { id: 'x' }))
+    for (let deploy = 0; deploy < 3; deploy++) {
+      const { queue } = sim.createUser(`v${deploy}`)
+      queue.consume(() => queue.close({ drainMs: 100 }))
+      await sim.run(1_000)
+    }
+    const cause = expect.stringMatching(/within drainMs \(100 ms\).*awaits close\(\)/)
+    const repeated = expect.stringMatching(/^The item x .* 3 times/)
+    expect(sim.warnings).toEqual([cause, cause, cause, repeated])
+  })
+
   test('of an item whose claim is in flight', async () => {
     const { queue, worker } = sim.createUser('a')
     queue.consume(hang)

@@ -90,14 +90,56 @@ test.each<[string, () => unknown]>([
   expect([code, message]).toEqual(['invalid-argument', expect.stringContaining('codec')])
 })
 
-test('a handler gets the promise that a codec returns, even if it rejects while prefetched', async () => {
-  const decode = () => Promise.reject(new Error('no schema')) as unknown as string
-  const user = sim.createUser('a', { attemptsMax: 1, codec: { ...json<string>(), decode } })
-  await sim.enqueue(user, 'x', 'y')
-  user.queue.consume(({ value }) => value, { prefetch: 1 })
-  await sim.run(1_000)
-  const letters = await sim.settle(user.queue.dead.list())
-  expect(letters.map(({ error }) => error)).toEqual(['Error: no schema', 'Error: no schema'])
+describe('an async decode', () => {
+  const decode = async (bytes: Uint8Array) => {
+    const value = json<string>().decode(bytes)
+    if (value === 'hangs') await new Promise(() => {})
+    return value === 'bad' ? raise(new Error('no schema')) : value
+  }
+  const codec = { ...json<string>(), decode } as unknown as ValueCodec<string>
+
+  test('starts the handler only once it has resolved', async () => {
+    const user = sim.createUser('a', { attemptsMax: 1, codec })
+    await sim.enqueue(user, 'hangs', 'bad', 'good')
+    const values: unknown[] = []
+    user.queue.consume(({ value }) => values.push(value), { prefetch: 2, handlerTimeoutMs: 500 })
+    await sim.run(2_000)
+    expect(values).toEqual([expect.any(Promise)])
+    expect(await values[0]).toBe('good')
+    const codes = (await sim.settle(user.queue.dead.list())).map(({ failure }) => failure.code)
+    expect(codes.sort()).toEqual(['deadline-exceeded', 'invalid-value'])
+  })
+
+  test('that rejects leaves the item to a consumer that can decode it', async () => {
+    const [a, b] = [sim.createUser('a', { attemptsMax: 1, codec }), sim.createUser('b')]
+    const values: string[] = []
+    for (const { queue } of [a, b]) queue.consume(({ value }) => values.push(value))
+    await sim.run(500)
+    await sim.enqueue(a, 'bad', 'bad', 'bad', 'bad')
+    await sim.run(2_000)
+    expect(values).toEqual(['bad', 'bad', 'bad', 'bad'])
+  })
+
+  test('that rejects after receive() is logged', async () => {
+    const user = sim.createUser('a', { codec })
+    await sim.enqueue(user, 'bad')
+    await expect((await sim.receive(user)).value).rejects.toMatchObject({ code: 'invalid-value' })
+    expect(sim.warnings).toEqual([expect.stringMatching(/^The codec .*no schema/)])
+  })
+})
+
+test.each([
+  [undefined, 'The handler threw undefined.'],
+  [1, '1'],
+])('a handler that throws %p leaves a plain reason', async (thrown, reason) => {
+  const user = sim.createUser('a', { attemptsMax: 1 })
+  await expectProgress(user, () => raise(thrown))
+  expect(await sim.settle(user.queue.dead.list())).toMatchObject([{ error: reason }])
+  expect(sim.warnings).toContain(`A handler for 'q' failed: ${reason}`)
+})
+
+test('the error for a codec names the method that it lacks', () => {
+  expect(() => sim.createUser('a', { codec: JSON as never })).toThrow(/without encode\(\)/)
 })
 
 test('an item is settled even if its handler does not await an ack that is rejected', async () => {

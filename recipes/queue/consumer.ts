@@ -88,6 +88,8 @@ const RETRIED_ERROR_CODES: ReadonlySet<string> = new Set<ErrorCode>([
 
 /** How long running handlers may take by default when the consumer closes, in milliseconds. */
 const DRAIN_MS = 10_000
+/** An item is logged once closes have interrupted it this often. */
+const LOGGED_CLOSE_COUNT_MIN = 3
 /** Bounds on the delay before a rejected request is retried, in milliseconds. */
 const RETRY_MS_MIN = 200
 const RETRY_MS_MAX = 10_000
@@ -114,6 +116,7 @@ export class Consumer<T> implements AsyncDisposable {
    */
   readonly ended: Promise<unknown>
   readonly #client: Keyspace
+  readonly #name: string
   readonly #claimer: ItemClaimer<T>
   readonly #handler: ItemHandler<T>
   readonly #concurrency: number
@@ -171,6 +174,7 @@ export class Consumer<T> implements AsyncDisposable {
     this.#claimedMax = concurrency + prefetch
     this.#timeoutMs = handlerTimeoutMs
     this.#client = client
+    this.#name = name
     this.#claimer = claimer
     this.#handler = handler
     const listener: FailureListener = {
@@ -222,6 +226,8 @@ export class Consumer<T> implements AsyncDisposable {
    * `drainMs`, their signals abort and their items are returned without counting the attempt. If
    * the cluster does not respond, it resolves 3 s after the last handler has ended. Idempotent.
    *
+   * A handler must not await this call: they would wait for each other, and the item would run again.
+   *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
    * @throws {ConclaveError} `invalid-argument`.
    */
@@ -237,9 +243,7 @@ export class Consumer<T> implements AsyncDisposable {
   async #close(drainMs: number): Promise<void> {
     this.#removeAbortListener()
     this.#closing.abort()
-    const timer = this.#client.clock.after(drainMs, () => {
-      for (const attempt of this.#attempts) attempt.interrupt()
-    })
+    const timer = this.#client.clock.after(drainMs, () => this.#interruptHandlers(drainMs))
     await this.ended
     await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
     timer.cancel()
@@ -247,6 +251,25 @@ export class Consumer<T> implements AsyncDisposable {
     await waitWithCloseTimeout(this.#client, settling)
     this.#gate.slots -= this.#concurrency
     this.#claimer.consumers.delete(this.#hooks)
+  }
+
+  #interruptHandlers(drainMs: number): void {
+    const { log } = this.#client
+    const queue = this.#name
+    const claims = [...this.#attempts].map(({ delivery }) => delivery.claim)
+    const held = claims.filter(({ state }) => state === 'held')
+    for (const attempt of this.#attempts) attempt.interrupt()
+    if (held.length > 0)
+      log?.warn(
+        `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within drainMs (${drainMs} ms). Their items will run again. Raise drainMs, and check that no handler awaits close(), which waits for that handler.`,
+        { queue },
+      )
+    for (const { id, closeCount } of held)
+      if (closeCount >= LOGGED_CLOSE_COUNT_MIN)
+        log?.warn(
+          `The item ${id} in the queue '${queue}' has been interrupted by close() ${closeCount} times, and may never finish. These attempts do not count towards attemptsMax.`,
+          { queue, id },
+        )
   }
 
   get #sharingMode(): 'shared' | 'alone' {
@@ -368,6 +391,7 @@ export class Consumer<T> implements AsyncDisposable {
     void attempt.start(this.#handler)
     const failure = await attempt.outcome
     this.#attempts.delete(attempt)
+    if (attempt.isValueRejected) return this.#claimer.rejectValue(claim, failure?.error)
     // A request of the handler to settle the item may still fail.
     if (claim.state === 'settled') await claim.waitForSettling()
     if (claim.state === 'settled') {
@@ -388,8 +412,9 @@ export class Consumer<T> implements AsyncDisposable {
     }
     if (claim.isInterrupted) return claim.release()
     const { error } = failure
-    const dead = await item.nack({ reason: error })
-    this.#failures.reportSingleFailure(error)
+    const reason = error === undefined ? 'The handler threw undefined.' : error
+    const dead = await item.nack({ reason })
+    this.#failures.reportSingleFailure(reason)
     this.#events.emit('failed', { item, error, dead })
   }
 

@@ -16,7 +16,7 @@ import {
 import { checkOptionNames, type Known } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
-import { checkInternalCall } from '../checks/values.js'
+import { checkInternalCall, checkObject } from '../checks/values.js'
 import { isOutcomeUnknown } from '../errors.js'
 import type { Failure } from '../failure-record.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../locks/wait-context.js'
@@ -25,7 +25,7 @@ import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import { changeAll, toRangeAfter } from './key-batches.js'
 import { parseId, QueueKeys } from './keys.js'
 import { type DeadRecord, encodeRecord, getFirstKeyValue, parseDeadRecord } from './records.js'
-import { runRequests } from './run-requests.js'
+import { runInOrder, runRequests } from './run-requests.js'
 
 /** An item whose last attempt failed. */
 export interface DeadLetter<T> {
@@ -95,7 +95,8 @@ export class DeadLetters<T> {
   }
 
   /** Returns the number of dead letters. */
-  count(options: RequestOptions = {}): Promise<number> {
+  async count(options: RequestOptions = {}): Promise<number> {
+    checkObject(options, 'The options of queue.dead.count()', '{ timeoutMs: 5000 }')
     return this.#client.kv.count(this.#keys.dead, options)
   }
 
@@ -166,11 +167,13 @@ export class DeadLetters<T> {
     checkSegment(id, 'id')
     const key = this.#keys.deadItem(id)
     const info = { label: `the removal of the dead letter '${key}'` }
-    return runRequests(this.#client, info, options, async (waiting) => {
-      const { signal } = waiting
-      const kv = await retryRequest(waiting, () => this.#client.kv.get(key, { signal }))
-      return kv !== null && (await this.#remove([kv], waiting, removal)) > 0
-    })
+    return runRequests(this.#client, info, options, (waiting) =>
+      runInOrder(waiting, this.#keys.item(id), async () => {
+        const { signal } = waiting
+        const kv = await retryRequest(waiting, () => this.#client.kv.get(key, { signal }))
+        return kv !== null && (await this.#remove([kv], waiting, removal)) > 0
+      }),
+    )
   }
 
   async #removeAll(options: WaitOptions, removal: Removal): Promise<number> {

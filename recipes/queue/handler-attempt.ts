@@ -5,6 +5,7 @@
  */
 
 import { setMaxListeners } from 'node:events'
+import { types } from 'node:util'
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import type { ItemHandler } from './item.js'
 import type { Delivery } from './item-claimer.js'
@@ -13,13 +14,15 @@ import type { Delivery } from './item-claimer.js'
 export class HandlerAttempt<T> {
   /** Resolves when the attempt has ended, with what the handler threw if it failed. */
   readonly outcome: Promise<{ readonly error: unknown } | undefined>
-  readonly #delivery: Delivery<T>
+  readonly delivery: Delivery<T>
+  /** Whether the attempt has failed because an async codec rejected the value. */
+  isValueRejected = false
   readonly #controller = new AbortController()
   #end: (outcome: { readonly error: unknown } | undefined) => void = () => {}
 
   /** @param timeoutMs time limit of the attempt, in milliseconds; may be infinite. */
   constructor(client: Keyspace, delivery: Delivery<T>, timeoutMs: number) {
-    this.#delivery = delivery
+    this.delivery = delivery
     // The handler may pass the signal to any number of calls.
     setMaxListeners(0, this.#controller.signal)
     const onTimeout = () =>
@@ -40,10 +43,19 @@ export class HandlerAttempt<T> {
     })
   }
 
-  /** Calls the handler. Never rejects. */
+  /** Calls the handler, after an async codec has decoded the value. Never rejects. */
   async start(handler: ItemHandler<T>): Promise<void> {
+    const { item } = this.delivery
+    const { signal } = this.#controller
     try {
-      await handler(this.#delivery.item, this.#controller.signal)
+      if (types.isPromise(item.value)) {
+        await item.value.catch((error) => {
+          this.isValueRejected = !signal.aborted
+          throw error
+        })
+        signal.throwIfAborted()
+      }
+      await handler(item, signal)
       this.#end(undefined)
     } catch (error) {
       this.#end({ error })
@@ -52,7 +64,7 @@ export class HandlerAttempt<T> {
 
   /** Ends the attempt because the consumer closes. It does not count as failed. */
   interrupt(): void {
-    this.#delivery.claim.isInterrupted = true
+    this.delivery.claim.isInterrupted = true
     this.#abort(
       new ConclaveError('cancelled', 'The consumer was closed before the handler returned.'),
     )

@@ -137,10 +137,14 @@ export class HeldClaims {
   #refund(session: Session, id: string, from: ItemRecord, to: ItemRecord, unclaims: boolean): void {
     const client = this.#client
     const key = this.#keys.item(id)
+    const claim = this.#keys.claim(id)
+    // An upsert changes the record, and writes the claim again.
+    const isReplaced = [compare(claim).lease('=', session.id), compare(claim).version('>', 1)]
     const txn = client
       .txn()
       .if(compare(key).value('=', encodeRecord(from)))
-      .then(op.put(key, encodeRecord(to)), ...(unclaims ? [op.delete(this.#keys.claim(id))] : []))
+      .then(op.put(key, encodeRecord(to)), ...(unclaims ? [op.delete(claim)] : []))
+      .else(...(unclaims ? [op.txn({ compare: isReplaced, success: [op.delete(claim)] })] : []))
     const allowRevocation = delayRevocation(client, session.id)
     const run = async () => {
       const backOff = new BackOff(client, session.signal)

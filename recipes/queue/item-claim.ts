@@ -5,6 +5,9 @@
  * One transaction settles it, on the condition that the claim key is unchanged. The transaction is
  * retried until the cluster responds. If a retry finds no claim key while the session is alive, an
  * earlier request was applied, because only this session deletes its claims.
+ *
+ * `Queue.upsert` writes the key of a claim again when it replaces the item. Settling then only
+ * deletes the claim, and leaves the new item in the queue.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -20,6 +23,7 @@ import {
   createDeadRecord,
   type DeadRecord,
   encodeRecord,
+  getFirstKeyValue,
   type ItemRecord,
 } from './records.js'
 import { createDelay } from './retry-rule.js'
@@ -53,6 +57,8 @@ export class ItemClaim {
   #attempt: PlannedAttempt
   #state: 'held' | 'settled' | 'lost' = 'held'
   #settling: Promise<void> | undefined
+  /** Whether a write has found that `Queue.upsert` has replaced the item. */
+  #isReplaced = false
 
   constructor(
     session: Session,
@@ -75,6 +81,11 @@ export class ItemClaim {
   /** The stored record. Its `attempts` include the current one. */
   get record(): ItemRecord {
     return this.#attempt.record
+  }
+
+  /** Number of the item's attempts that a close has interrupted, including this one. */
+  get closeCount(): number {
+    return (this.record.closeCount ?? 0) + (this.isInterrupted ? 1 : 0)
   }
 
   /** Aborts when the item is lost. */
@@ -124,13 +135,22 @@ export class ItemClaim {
   /** Removes the item from the queue. */
   ack(also: readonly Op[] = []): Promise<void> {
     const keys = this.#keys
-    return this.#settle([op.delete(keys.item(this.id)), op.delete(keys.value(this.id)), ...also])
+    return this.#settle(
+      [op.delete(keys.item(this.id)), op.delete(keys.value(this.id))],
+      false,
+      also,
+    )
   }
 
   /** Returns the item to the queue without counting the attempt. */
   release(delayMs = 0, changes?: Partial<ItemRecord>): Promise<void> {
     const delay = createDelay(this.session.client, delayMs)
-    const record = { ...toUncountedRecord(this.#attempt), ...delay, ...changes }
+    const record = {
+      ...toUncountedRecord(this.#attempt),
+      ...delay,
+      ...changes,
+      ...(this.isInterrupted && { closeCount: this.closeCount }),
+    }
     return this.#settle([op.put(this.#keys.item(this.id), encodeRecord(record))])
   }
 
@@ -139,13 +159,14 @@ export class ItemClaim {
     return this.#settle([op.put(this.#keys.item(this.id), encodeRecord(record))], true)
   }
 
-  /** Turns the item into a dead letter. */
-  async moveToDeadLetters(failure: Failure): Promise<void> {
+  /** Turns the item into a dead letter. Returns false if it has been replaced. */
+  async moveToDeadLetters(failure: Failure): Promise<boolean> {
     const keys = this.#keys
     const record = createDeadRecord(this.session.client, this.record, failure)
     const put = op.put(keys.deadItem(this.id), encodeRecord(record))
     await this.#settle([op.delete(keys.item(this.id)), put], true)
-    this.#listener.onDead(record)
+    if (!this.#isReplaced) this.#listener.onDead(record)
+    return !this.#isReplaced
   }
 
   #checkHeld(): void {
@@ -154,11 +175,11 @@ export class ItemClaim {
     if (state === 'settled') throw new NotHeldError(this.#description)
   }
 
-  #settle(ops: readonly Op[], hasFailed = false): Promise<void> {
+  #settle(ops: readonly Op[], hasFailed = false, also: readonly Op[] = []): Promise<void> {
     this.#checkHeld()
     this.#state = 'settled'
     const { session } = this
-    this.#settling = this.#commit([op.delete(this.#keys.claim(this.id)), ...ops]).then(
+    this.#settling = this.#commit(ops, [op.delete(this.#keys.claim(this.id)), ...also]).then(
       (outcome) => {
         const isDone = outcome === 'done' || (outcome === 'perhaps' && session.alive)
         this.#listener.onEnd(!isDone && !hasFailed)
@@ -175,11 +196,23 @@ export class ItemClaim {
     return this.#settling
   }
 
-  #commit(ops: readonly Op[]) {
-    const { session } = this
+  /** @param itemOps operations that are omitted if the item has been replaced. */
+  #commit(itemOps: readonly Op[], otherOps: readonly Op[] = []) {
+    const { session, token } = this
+    const key = this.#keys.claim(this.id)
     const commit = async () => {
+      if (!this.#isReplaced) {
+        const { succeeded, responses } = await session.client
+          .txn()
+          .if(compare(key).modRevision('=', token))
+          .then(...otherOps, ...itemOps)
+          .else(op.get(key))
+          .commit(limitToSession(session))
+        if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
+        this.#isReplaced = true
+      }
       const txn = session.client.txn().if(...this.guard())
-      return (await txn.then(...ops).commit(limitToSession(session))).succeeded
+      return (await txn.then(...otherOps).commit(limitToSession(session))).succeeded
     }
     return commitGuarded(session.client, () => !session.alive, commit, session.signal)
   }

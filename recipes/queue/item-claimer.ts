@@ -12,6 +12,7 @@
  * session.
  */
 
+import { types } from 'node:util'
 import type { Keyspace, Timer } from '../../client/index.js'
 import { isTransient } from '../errors.js'
 import { recordFailure } from '../failure-record.js'
@@ -32,7 +33,7 @@ import { moveExhaustedItem } from './exhausted-item.js'
 import { HeldClaims } from './held-claims.js'
 import { QueueItem } from './item.js'
 import { ItemClaim } from './item-claim.js'
-import { type Decoder, decodeItemValue, tryDecodeItemValue } from './item-value.js'
+import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import { KnownItems } from './known-items.js'
@@ -156,6 +157,11 @@ export class ItemClaimer<T> {
   /** Returns an item without counting the attempt, in the background. */
   release(claim: ItemClaim, delayMs = 0): void {
     this.#claims.settleInBackground(claim, () => claim.release(delayMs))
+  }
+
+  /** Settles an item that the codec has rejected, in the background. */
+  rejectValue(claim: ItemClaim, reason: unknown): void {
+    this.#claims.settleInBackground(claim, () => this.#settleRejectedValue(claim, reason))
   }
 
   /** Resolves when the items that no caller has taken are back in the queue. Never rejects. */
@@ -348,10 +354,12 @@ export class ItemClaimer<T> {
       return void this.#claims.settleInBackground(claim, () => claim.moveToDeadLetters(failure))
     }
     try {
-      const item = new QueueItem(claim, decodeItemValue(this.#codec, kv), this.#rule)
+      const item = new QueueItem(claim, kv.decode(this.#codec), this.#rule)
       delivery = { item, claim, consumer: undefined }
+      if (types.isPromise(item.value))
+        item.value.catch((error) => this.#codecReporter.reportSingleFailure(error))
     } catch (error) {
-      this.#claims.settleInBackground(claim, () => this.#rejectValue(claim, error))
+      this.rejectValue(claim, error)
       this.#codecReporter.reportSingleFailure(error)
     }
     return delivery
@@ -361,7 +369,7 @@ export class ItemClaimer<T> {
    * Settles an item that the codec rejects. Another version of the program may be able to decode
    * it, so the attempt counts only once every consumer has tried.
    */
-  #rejectValue(claim: ItemClaim, reason: unknown): Promise<unknown> {
+  #settleRejectedValue(claim: ItemClaim, reason: unknown): Promise<unknown> {
     const { rejectedBy: earlier } = claim.record
     const rejectedBy = [...(Array.isArray(earlier) ? earlier : []), claim.session.id.toString(16)]
     if (rejectedBy.length < REJECTIONS_MAX && this.#knownItems.hasConsumerBesides(rejectedBy))

@@ -1,10 +1,11 @@
 /** Reading, changing and removing items by id; pausing and purging a queue; long delays. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { op } from '../../client/index.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { QueueSimulation, type QueueUser } from '../../test/sim/queue-simulation.js'
-import type { Queue } from '../index.js'
+import { Queue, type QueueItem } from '../index.js'
 import { pause } from '../retry/pause.js'
 
 let sim: QueueSimulation
@@ -113,6 +114,110 @@ describe('a change by id', () => {
     expect(values).toEqual(['sooner', 'later'])
   })
 })
+
+describe('concurrent calls for one id', () => {
+  test.each<[string, (queue: Queue<string>, i: number) => Promise<unknown>, object | undefined]>([
+    ['replace', (one, i) => one.replace('x', `${i}`), { value: '99' }],
+    ['upsert', (one, i) => one.upsert('x', `${i}`), { value: '99' }],
+    ['changeDelay', (one, i) => one.changeDelay('x', (99 - i) * YEAR_MS), { state: 'ready' }],
+    ['remove', (one) => one.remove('x'), undefined],
+  ])('to %s cost two requests each, and the last one wins', async (_name, call, expected) => {
+    await enqueue('x', { delayMs: 60_000 })
+    const { client, calls, injectFault } = user.worker
+    const before = calls.get('Txn')!
+    const sent = injectFault('Txn', 'held')
+    const all = Array.from({ length: 100 }, (_, i) => call(new Queue(client, 'q'), i))
+    const deliver = await sim.settle(sent)
+    await sim.run(1_500)
+    await deliver()
+    await sim.settle(Promise.all(all))
+    expect(calls.get('Txn')! - before).toBeLessThanOrEqual(200)
+    expect(await get('x')).toEqual(expected && expect.objectContaining({ ...expected }))
+  })
+
+  test('to requeue and to change a dead letter apply in order', async () => {
+    await enqueue('x')
+    await sim.settle((await sim.receive(user)).nack({ retry: false }))
+    const { dead } = queue
+    const all = [dead.requeue('x'), dead.purge('x'), queue.replace('x', 'new'), dead.requeue('x')]
+    expect(await sim.settle(Promise.all(all))).toEqual([true, false, true, false])
+  })
+
+  test('can time out while they wait, and then change nothing', async () => {
+    await enqueue('x')
+    const sent = user.worker.injectFault('Txn', 'held')
+    const first = queue.replace('x', 'first')
+    const { code } = await sim.failure(queue.replace('x', 'second', { timeoutMs: 100 }))
+    await (await sent)()
+    await sim.settle(first)
+    await sim.run(500)
+    expect([code, (await get('x'))?.value]).toEqual(['deadline-exceeded', 'first'])
+  })
+})
+
+describe('upsert', () => {
+  const upsert = (value: string, delayMs = 0) => sim.settle(queue.upsert('x', value, { delayMs }))
+
+  test('debounces, also right after the item is done', async () => {
+    const values = consume()
+    for (const burst of ['abc', 'de']) {
+      for (const value of burst) await upsert(value, 500)
+      await sim.run(1_000)
+    }
+    expect([values, await sim.leftovers()]).toEqual([['c', 'e'], []])
+  })
+
+  test.each<[string, (item: QueueItem<string>) => Promise<unknown>]>([
+    ['ack', (item) => item.ack()],
+    ['nack', (item) => item.nack()],
+    ['release', (item) => item.release()],
+    ['a last nack', async (item) => expect(await item.nack({ retry: false })).toBe(false)],
+  ])('of a claimed item delivers the last value after %s', async (_name, settle) => {
+    await upsert('old')
+    const item = await sim.receive(user)
+    const values = consume()
+    for (const value of ['new', 'newest']) await upsert(value, 5_000)
+    await sim.run(2_000)
+    expect(item.held).toBe(true)
+    void user.worker.injectFault('Txn', 'answerLost')
+    await sim.settle(settle(item))
+    await sim.run(2_000)
+    expect(values).toEqual([])
+    await sim.run(1_500)
+    expect([values, await sim.leftovers(), sim.warnings]).toEqual([['newest'], [], []])
+  })
+
+  test('of a claimed item keeps the result of its ack, and survives a crash', async () => {
+    const worker = sim.createUser('worker', { attemptsMax: 1 })
+    await upsert('a')
+    const item = await sim.receive(worker)
+    await upsert('b')
+    await sim.settle(item.ack({ also: [op.put('result', 'a')] }))
+    expect((await sim.receive(worker)).value).toBe('b')
+    await upsert('c')
+    sim.kill(worker.worker)
+    expect(await sim.receive(user)).toMatchObject({ value: 'c', attempt: 1 })
+    expect(await sim.keys()).toContain('result')
+  })
+
+  test('replaces a dead letter, and respects lengthMax', async () => {
+    queue = sim.createUser('bounded', { lengthMax: 1 }).queue
+    await upsert('a')
+    await sim.settle((await sim.receive(user)).nack({ retry: false }))
+    for (const value of ['b', 'c']) await upsert(value)
+    expect(await get('x')).toMatchObject({ state: 'ready', value: 'c', attempts: 0 })
+    expect(await sim.settle(queue.dead.count())).toBe(0)
+    expect((await sim.failure(queue.upsert('y', 'y'))).code).toBe('queue-full')
+  })
+})
+
+test.each(['pause', 'resume', 'isPaused', 'length', 'inspect', 'participants'] as const)(
+  'the error for %s(true) names that call',
+  async (name) => {
+    const { message } = await sim.failure(queue[name](true as never))
+    expect(message).toContain(`The options of queue.${name}() must be an object`)
+  },
+)
 
 test('release can delay an item without counting the attempt', async () => {
   await enqueue('x')

@@ -2,8 +2,8 @@
  * Changes and removes items by their ids.
  *
  * A change reads the item's keys, and then writes on the condition that they are unchanged and that
- * the item is not claimed. It also puts a receipt, which shows after a lost response that the
- * change was applied. If the database is full, it does without, so that items can still be removed.
+ * the claim is too. It also puts a receipt, which shows after a lost response that the change was
+ * applied. If the database is full, it does without, so that items can still be removed.
  */
 
 import {
@@ -16,10 +16,13 @@ import {
 } from '../../client/index.js'
 import { hasCode, isOutcomeUnknown } from '../errors.js'
 import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
+import { findLostAttempt } from './attempts.js'
 import { createDoubtError, retryRequest } from './guarded.js'
 import { changeAll } from './key-batches.js'
 import { parseId, type QueueKeys } from './keys.js'
 import type { MarkerLease } from './marker-lease.js'
+import type { NewItem } from './new-item.js'
+import type { Producer } from './producer.js'
 import {
   createNonce,
   encodeRecord,
@@ -28,7 +31,7 @@ import {
   parseItemRecord,
 } from './records.js'
 import { createDelay } from './retry-rule.js'
-import { runRequests } from './run-requests.js'
+import { runInOrder, runRequests } from './run-requests.js'
 
 /** What to change about a waiting item. Fields that are undefined stay as they are. */
 export interface ItemChanges {
@@ -49,7 +52,7 @@ interface StoredItem {
 /** Returns the operations that change an item, or undefined to leave it as it is. */
 type Change = (stored: StoredItem, lease: Lease | undefined) => Op[] | undefined
 
-/** Changes the items of one queue that no consumer has claimed. */
+/** Changes the items of one queue. */
 export class ItemEditor {
   readonly #client: Keyspace
   readonly #keys: QueueKeys
@@ -64,11 +67,27 @@ export class ItemEditor {
   /** Changes a ready or delayed item. Returns false if there is none. */
   update(id: string, changes: ItemChanges, options: WaitOptions): Promise<boolean> {
     const keys = this.#keys
-    return this.#changeOne(id, options, ({ item }) => {
+    return this.#changeOne(id, options, ({ item, claim }) => {
       const record = item && parseItemRecord(item)
-      if (record === undefined) return undefined
+      if (record === undefined || claim !== undefined) return undefined
       const put = op.put(keys.item(id), encodeRecord(this.#applyChanges(record, changes)))
       return changes.value ? [put, op.put(keys.value(id), changes.value.encoded)] : [put]
+    })
+  }
+
+  /** Overwrites the item with this id, whatever its state, or else enqueues it. */
+  upsert(item: NewItem, producer: Producer, options: WaitOptions): Promise<void> {
+    return this.#runInOrder(item.id, options, async (waiting) => {
+      const change = (one: Change) => this.#change([item.id], waiting, one)
+      while ((await change((stored) => this.#createOverwrite(stored, item))) === 0) {
+        await change((stored, lease) =>
+          !stored.item && (stored.seen || stored.dead)
+            ? this.#createRemoval(stored, lease)
+            : undefined,
+        )
+        const [enqueued] = await producer.enqueueWithin([item], waiting, false)
+        if (!enqueued!.duplicate) return
+      }
     })
   }
 
@@ -105,8 +124,26 @@ export class ItemEditor {
     }
   }
 
+  /**
+   * A claim is written again, which tells its consumer to leave the item in the queue; see
+   * item-claim.ts. A consumer of version 0.1 would delete the item, so it loses its claim.
+   */
+  #createOverwrite({ id, item, claim }: StoredItem, { record, value }: NewItem): Op[] | undefined {
+    if (item === undefined && claim === undefined) return undefined
+    const keys = this.#keys
+    const old = item && parseItemRecord(item)
+    const encoded = encodeRecord({ ...record, place: old?.place ?? 0 })
+    const ops = [op.put(keys.item(id), encoded), op.put(keys.value(id), value)]
+    if (claim === undefined) return ops
+    const keepsClaim =
+      claim.version > 1 || (old !== undefined && findLostAttempt(old) !== undefined)
+    const touch = op.put(claim.key, '', { ignoreValue: true, ignoreLease: true })
+    return [...ops, keepsClaim ? touch : op.delete(claim.key)]
+  }
+
   /** The marker is replaced with a receipt, so that the id can be enqueued again at once. */
-  #createRemoval({ id, seen }: StoredItem, lease: Lease | undefined): Op[] {
+  #createRemoval({ id, claim, seen }: StoredItem, lease: Lease | undefined): Op[] | undefined {
+    if (claim !== undefined) return undefined
     const keys = this.#keys
     const ops = [keys.item(id), keys.deadItem(id), keys.value(id)].map((key) => op.delete(key))
     if (seen === undefined || lease === undefined) return ops
@@ -114,9 +151,20 @@ export class ItemEditor {
   }
 
   async #changeOne(id: string, options: WaitOptions, change: Change): Promise<boolean> {
+    return (
+      (await this.#runInOrder(id, options, (waiting) => this.#change([id], waiting, change))) > 0
+    )
+  }
+
+  #runInOrder<T>(
+    id: string,
+    options: WaitOptions,
+    run: (waiting: WaitContext) => Promise<T>,
+  ): Promise<T> {
     const info = { label: `the change of the item ${id} in the queue '${this.#keys.name}'` }
-    const run = (waiting: WaitContext) => this.#change([id], waiting, change)
-    return (await runRequests(this.#client, info, options, run)) > 0
+    return runRequests(this.#client, info, options, (waiting) =>
+      runInOrder(waiting, this.#keys.item(id), () => run(waiting)),
+    )
   }
 
   /** Changes up to 100 items, each on its own. Returns how many it has changed. */
@@ -126,13 +174,13 @@ export class ItemEditor {
     const changePending = async () => {
       const { stored, receiptCount } = await this.#read(pending, nonce, waiting)
       count += receiptCount
-      pending = stored.filter(({ claim }) => claim === undefined).map(({ id }) => id)
+      pending = stored.filter((one) => change(one, undefined) !== undefined).map(({ id }) => id)
       if (pending.length === 0) return
       const lease = isFull
         ? undefined
         : await waiting.race(this.#markerLease.get(2 * pending.length), 0)
       const planned = stored.flatMap((one) => {
-        const ops = one.claim === undefined ? change(one, lease) : undefined
+        const ops = change(one, lease)
         return ops === undefined ? [] : [{ id: one.id, op: this.#guard(one, ops, nonce, lease) }]
       })
       pending = planned.map(({ id }) => id)
@@ -178,7 +226,7 @@ export class ItemEditor {
   }
 
   #guard(
-    { id, item, dead }: StoredItem,
+    { id, item, claim, dead, seen }: StoredItem,
     ops: readonly Op[],
     nonce: string,
     lease: Lease | undefined,
@@ -188,7 +236,9 @@ export class ItemEditor {
       compare: [
         compare(keys.item(id)).modRevision('=', item?.modRevision ?? 0),
         compare(keys.deadItem(id)).modRevision('=', dead?.modRevision ?? 0),
-        compare(keys.claim(id)).missing(),
+        compare(keys.claim(id)).modRevision('=', claim?.modRevision ?? 0),
+        // Without an item, the conditions above can hold again after another item with this id.
+        ...(item ? [] : [compare(keys.seen(id)).modRevision('=', seen?.modRevision ?? 0)]),
       ],
       success: lease ? [...ops, op.put(keys.receipt(id, nonce), '', { lease })] : ops,
     })

@@ -25,17 +25,10 @@ export function encodeItemValue<In>(codec: Pick<ValueCodec<unknown, In>, 'encode
   throw new ConclaveError('request-too-large', text)
 }
 
-/** Decodes a value. A promise is passed on as it is. @throws {ConclaveError} `invalid-value`. */
-export function decodeItemValue<T>(codec: Decoder<T>, kv: KeyValue): T {
-  const value = kv.decode(codec)
-  ignoreRejection(value)
-  return value
-}
-
 /** Decodes a value. Returns undefined if it was deleted or the codec rejects it. */
 export function tryDecodeItemValue<T>(codec: Decoder<T>, kv: KeyValue | undefined): T | undefined {
   try {
-    return kv && decodeItemValue(codec, kv)
+    return kv?.decode(codec)
   } catch {
     return undefined
   }

@@ -189,11 +189,15 @@ export class KnownItems {
 
   /**
    * Returns the delay until an item is ready. If its claim was deleted but its record was not
-   * written, the worker has lost its lease, and the backoff applies.
+   * written, the worker has lost its lease, and the backoff applies, unless an upsert has replaced
+   * the item during the claim.
    */
-  #delayMs({ record }: KnownItem, { isRecordPut, isClaimDeleted }: ItemChange): number {
+  #delayMs(entry: KnownItem, { isRecordPut, isClaimDeleted }: ItemChange): number {
+    const { record } = entry
     if (isRecordPut) return record?.delayMs ?? 0
-    return isClaimDeleted && record !== undefined ? this.#backoffMs(record.attempts) : 0
+    if (!isClaimDeleted || record === undefined) return 0
+    const isReplaced = record.attempts === 0 && record.interruptions === undefined
+    return isReplaced ? this.#remainingDelayMs(entry) : this.#backoffMs(record.attempts)
   }
 
   #remainingDelayMs({ record }: KnownItem): number {

@@ -60,21 +60,30 @@ export class Producer {
       getObstacle: () => (waitsForRoom && bounded?.shared.isFull ? 'the queue is full' : undefined),
     }
     const run = waitsForRoom && bounded !== undefined ? runOperation : runRequests
-    return run(this.#client, info, options, async (waiting) => {
-      const results: Enqueued[] = []
-      for (const batch of splitIntoBatches(items, this.#itemsMax)) {
-        const sent = await (bounded?.shared.enqueue(batch, waiting, waitsForRoom) ??
-          this.#enqueueBatch(batch, waiting))
-        // Batches omit an item whose id has occurred before.
-        for (const result of sent) {
-          while (items[results.length]!.id !== result.id)
-            results.push({ id: items[results.length]!.id, duplicate: true })
-          results.push(result)
-        }
+    return run(this.#client, info, options, (waiting) =>
+      this.enqueueWithin(items, waiting, waitsForRoom),
+    )
+  }
+
+  /** Like {@link enqueue}, as part of an operation that has its own time limit. */
+  async enqueueWithin(
+    items: readonly NewItem[],
+    waiting: WaitContext,
+    waitsForRoom: boolean,
+  ): Promise<Enqueued[]> {
+    const results: Enqueued[] = []
+    for (const batch of splitIntoBatches(items, this.#itemsMax)) {
+      const sent = await (this.#bounded?.shared.enqueue(batch, waiting, waitsForRoom) ??
+        this.#enqueueBatch(batch, waiting))
+      // Batches omit an item whose id has occurred before.
+      for (const result of sent) {
+        while (items[results.length]!.id !== result.id)
+          results.push({ id: items[results.length]!.id, duplicate: true })
+        results.push(result)
       }
-      for (const { id } of items.slice(results.length)) results.push({ id, duplicate: true })
-      return results
-    })
+    }
+    for (const { id } of items.slice(results.length)) results.push({ id, duplicate: true })
+    return results
   }
 
   async #enqueueBatch(items: readonly NewItem[], waiting: WaitContext): Promise<Enqueued[]> {

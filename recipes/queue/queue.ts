@@ -21,7 +21,7 @@ import {
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
-import { checkClient, checkCodec, checkList } from '../checks/values.js'
+import { checkClient, checkCodec, checkList, checkObject } from '../checks/values.js'
 import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import {
   checkSessionOptions,
@@ -191,7 +191,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   /**
    * Enqueues an item, exactly once even if requests are retried.
    *
-   * @returns its id, even if an item with that id already exists.
+   * @returns its id, even if the item was dropped as a duplicate; see {@link upsert}.
    * @throws {QueueFullError} if the queue has `lengthMax` items.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
    *   `outcome-unknown`: the cluster did not respond in time, and the item may have been enqueued
@@ -275,6 +275,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   /** Returns an item or dead letter with its state and value; undefined if there is none. */
   async get(id: string, options: RequestOptions = {}): Promise<ItemReport<Out> | undefined> {
     checkSegment(id, 'id')
+    checkRequest(options, 'get')
     return readItem(this.client, this.#keys, this.#codec, id, options)
   }
 
@@ -304,6 +305,27 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     if (delayMs !== undefined) checkDelay(delayMs)
     const changes = { value: encodeItemValue(this.#codec, value), priority, delayMs }
     return this.#editor.update(id, changes, wait)
+  }
+
+  /**
+   * Enqueues an item, or replaces the one with this id, which then starts again with no attempts.
+   * It also replaces a dead letter, and ignores `dedupSeconds`. If a consumer has claimed the item,
+   * its handler continues, and the new value is delivered afterwards. With `delayMs`, this debounces.
+   *
+   * @param options `priority` and `delayMs` default to 0, as in {@link enqueue}.
+   * @throws the same errors as {@link enqueue}.
+   */
+  async upsert(
+    id: string,
+    value: In,
+    options: Omit<ItemOptions, 'id'> & WaitOptions = {},
+  ): Promise<void> {
+    checkSegment(id, 'id')
+    checkOptionNames(options, REPLACE_NAMES)
+    this.#checkOpen()
+    const { signal, timeoutMs, ...rest } = options
+    const item = createNewItem(this.client, this.#codec, { ...rest, id, value })
+    await this.#editor.upsert(item, this.#producer, { signal, timeoutMs })
   }
 
   /**
@@ -337,6 +359,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    * Consumers of versions without this method continue; a warning names them.
    */
   async pause(options: RequestOptions = {}): Promise<void> {
+    checkRequest(options, 'pause')
     const { paused, consumers } = this.#keys
     const txn = this.client.txn().then(op.put(paused, ''), op.get(consumers))
     const [, listed] = (await txn.commit(options)).responses
@@ -351,33 +374,38 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
 
   /** Ends a pause. Does nothing if the queue is not paused. */
   async resume(options: RequestOptions = {}): Promise<void> {
+    checkRequest(options, 'resume')
     await this.client.kv.delete(this.#keys.paused, options)
   }
 
   /** Returns whether the queue is paused. */
   async isPaused(options: RequestOptions = {}): Promise<boolean> {
+    checkRequest(options, 'isPaused')
     return (await this.client.kv.get(this.#keys.paused, options)) !== null
   }
 
   /** Returns the number of ready, delayed and claimed items. */
-  length(options: RequestOptions = {}): Promise<number> {
+  async length(options: RequestOptions = {}): Promise<number> {
+    checkRequest(options, 'length')
     return this.client.kv.count(this.#keys.items, options)
   }
 
   /** Returns all items without their values, and all consumers. */
-  inspect(options: RequestOptions = {}): Promise<QueueReport> {
+  async inspect(options: RequestOptions = {}): Promise<QueueReport> {
+    checkRequest(options, 'inspect')
     return inspectQueue(this.client, this.#keys, options)
   }
 
   /** Returns all consumers. */
-  participants(options: RequestOptions = {}): Promise<readonly QueueParticipant[]> {
+  async participants(options: RequestOptions = {}): Promise<readonly QueueParticipant[]> {
+    checkRequest(options, 'participants')
     return listParticipants(this.client, this.#keys, options)
   }
 
   /**
    * Closes this object's consumers and session. Running handlers can use the queue until they have
    * ended. Items that are still claimed then become ready again, and their attempts do not count.
-   * Idempotent.
+   * A handler must not await this call, which waits for the handler. Idempotent.
    *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
    * @throws {ConclaveError} `invalid-argument`.
@@ -413,4 +441,9 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     this.#claimer ??= new ItemClaimer(this.client, this.#keys, this.#codec, this.#rule, session)
     return this.#claimer
   }
+}
+
+/** Checks options that are passed on to the client, whose error would name its own method. */
+function checkRequest(options: RequestOptions, method: string): void {
+  checkObject(options, `The options of queue.${method}()`, '{ timeoutMs: 5000 }')
 }

@@ -26,6 +26,8 @@ export interface ItemRecord {
   readonly lastClaim?: LastClaim | undefined
   /** Number of attempts that were not counted because their worker had lost its session. */
   readonly interruptions?: number
+  /** Number of attempts that were not counted because their consumer was closed first. */
+  readonly closeCount?: number
   /** Lease ids, in hex, of the consumers whose codec rejected the value in this attempt. */
   readonly rejectedBy?: readonly string[] | undefined
 }

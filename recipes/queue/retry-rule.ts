@@ -77,10 +77,8 @@ export class RetryRule {
   async fail(claim: ItemClaim, { reason, delayMs, retry }: NackOptions): Promise<boolean> {
     const { attempts } = claim.record
     const failure = recordFailure(reason)
-    if (attempts >= this.attemptsMax || !(retry ?? !isUnrecoverable(reason))) {
-      await claim.moveToDeadLetters(failure)
-      return true
-    }
+    if (attempts >= this.attemptsMax || !(retry ?? !isUnrecoverable(reason)))
+      return claim.moveToDeadLetters(failure)
     await claim.returnToQueue({
       ...toReturnedRecord(claim.record),
       error: formatFailure(failure),

@@ -1,8 +1,10 @@
-/** The time limit for calls on a queue that wait only for the cluster. */
+/** The time limit and the order of calls on a queue that wait only for the cluster. */
 
 import type { Keyspace } from '../../client/index.js'
 import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
 import { type OperationInfo, runOperation } from '../operation.js'
+import { onAbort } from '../retry/abort.js'
+import { SharedBatches } from '../shared-batches.js'
 
 /** When each client last got a response to such a call, on its monotonic clock. */
 const respondedAtMs = new WeakMap<Keyspace, number>()
@@ -37,5 +39,29 @@ export function runRequests<T>(
     } finally {
       timer.cancel()
     }
+  })
+}
+
+const changesByItem = new SharedBatches<() => Promise<void>, void>(async (changes) => {
+  for (const change of changes) await change()
+})
+
+/**
+ * Calls `run` once the client's earlier calls for the same item have ended, so that they do not
+ * conflict and the last one wins. Unlike a `Turn`, this keeps the order however long a call takes.
+ *
+ * @throws the error that ended the wait, if it ends first.
+ */
+export function runInOrder<T>(
+  waiting: WaitContext,
+  itemKey: string,
+  run: () => Promise<T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const removeListener = onAbort(waiting.signal, () => reject(waiting.endError))
+    void changesByItem.add(waiting.client, itemKey, async () => {
+      removeListener()
+      if (!waiting.hasEnded) await run().then(resolve, reject)
+    })
   })
 }

@@ -124,6 +124,15 @@ describeReleased('queues of the released version and this one', () => {
     }
   })
 
+  test('an upsert takes its item away from an old consumer', async () => {
+    const [old, queue] = [await open('old', 'upserted'), await open('new', 'upserted')]
+    await queue.upsert('x', 'first')
+    const item = await old.receive()
+    await queue.upsert('x', 'second')
+    await expect(item.ack()).rejects.toMatchObject({ name: 'LostError' })
+    expect((await old.receive()).value).toBe('second')
+  })
+
   test('old consumers ignore a pause, and a warning names them', async () => {
     const [old, queue] = [await open('old', 'paused'), await open('new', 'paused')]
     const waiting = old.receive()
