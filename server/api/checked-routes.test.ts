@@ -38,6 +38,7 @@ class TestBed {
       assertReadable: () => {
         if (this.unreadable !== undefined) throw this.unreadable
       },
+      onOutOfService: () => () => {},
       onStop: (run: () => void) => {
         this.onStop.add(run)
         return () => this.onStop.delete(run)
