@@ -20,7 +20,7 @@ const BYTES_PER_CREDIT = 16 * 1024
 export const FrameScore = {
   /** Other control frames, acknowledgements, empty DATA frames, and frames of unknown types. */
   CHEAP: 1,
-  /** SETTINGS and CONTINUATION frames, and resets of calls that had no response yet. */
+  /** SETTINGS and CONTINUATION frames, and resets of young calls without a response. */
   EXPENSIVE: 10,
 } as const
 

@@ -35,6 +35,8 @@ export interface CallConnection {
  * only one object.
  */
 export abstract class Call implements CallContext {
+  /** When the headers arrived, in monotonic milliseconds. */
+  readonly startedAtMs = performance.now()
   /** Number of bytes that the client still accepts on this stream. */
   sendWindow: number
   /** Received bytes for which the client has not been given new flow-control credit yet. */

@@ -34,6 +34,10 @@ const BYTES_PER_WASTE = 160
 /** A new call counts as waste if the one that was opened this many calls earlier has no data yet. */
 const CALLS_AHEAD_MAX = 1_000
 const CALL_AHEAD_WASTE = 4
+/** The reset of a call that is this old can slow its connection down, but not close it. */
+const WAITED_MS = 100
+/** The reset of a call that is this old does not count: {@link CALLS_MAX} limits their rate. */
+const WAITED_LONG_MS = 1_000
 
 /** Options for {@link ConnectionCalls}. */
 export interface ConnectionCallsOptions {
@@ -201,7 +205,10 @@ export class ConnectionCalls implements CallConnection {
     // etcd's client resets its streams after it has read the response, so only resets before the
     // response are suspicious.
     const isSuspicious = call !== undefined && !call.hasSentHeaders && !call.isEnding
-    this.#connection.meter.add(isSuspicious ? FrameScore.EXPENSIVE : FrameScore.CHEAP)
+    const score = isSuspicious ? FrameScore.EXPENSIVE : FrameScore.CHEAP
+    const ageMs = call === undefined ? 0 : performance.now() - call.startedAtMs
+    if (ageMs < WAITED_MS) this.#connection.meter.add(score)
+    else if (ageMs < WAITED_LONG_MS) this.#recordWaste(score, 0)
     if (call === undefined) return
     if (call.isEnding) this.#close(call, undefined)
     else this.#cancel(call, cancelled())
@@ -337,6 +344,8 @@ export class ConnectionCalls implements CallConnection {
 
   #expire(call: Call): void {
     call.abort()
+    // The client's timer expires too, and it resets the stream.
+    if (performance.now() - call.startedAtMs >= WAITED_MS) this.#connection.meter.recordResponse()
     const error = deadlineExceeded()
     if (call.outcome === undefined) this.finish(call, error)
     else {

@@ -203,6 +203,25 @@ test('counts handlers that still run after their calls were reset', async () => 
   expect((await client.receive(isRefused)).stream).toBe(stream)
 })
 
+test.each([
+  ['a second', 1_000],
+  ['a moment', 100],
+])('keeps a connection whose client cancels calls that have waited %s', async (_what, waitedMs) => {
+  const waiting = unary(KV.range, () => new Promise<never>(() => {}))
+  const client = (await listen([echo, waiting])).connect()
+  const streams = Array.from({ length: 3_000 }, (_, i) => 2 * i + 1)
+  client.send(...streams.map((id) => request(id, KV.range.path, EMPTY)))
+  client.send(request(6_001, KV.put.path, EMPTY))
+  await client.response(6_001)
+  const now = performance.now.bind(performance)
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + waitedMs)
+  cleanups.push(() => clock.mockRestore())
+  client.send(...streams.map((id) => frame(FrameType.RST_STREAM, 0, id, uint32(ErrorCode.CANCEL))))
+  client.send(request(6_003, KV.put.path, EMPTY))
+  expect(await statusOf(client, 6_003)).toBe(0)
+  expect(client.frames.filter(({ type }) => type === FrameType.GOAWAY)).toEqual([])
+})
+
 test('announces a lower limit of open calls, and refuses calls beyond it', async () => {
   const client = (await listen([echo], { limits: { maxConcurrentStreams: 2 } })).connect()
   const settings = await client.receive(({ type }) => type === FrameType.SETTINGS)
