@@ -6,6 +6,7 @@
  * If a port is already in use, the start fails before any data is written.
  */
 
+import type { Clock } from '../client/host/clock.js'
 import { type Logger, toLog } from '../client/host/log.js'
 import type { Transport } from '../client/host/transport.js'
 import { InProcessTransport } from '../client/host/transport-inprocess.js'
@@ -16,6 +17,7 @@ import type { Application } from './host/application.js'
 import type { Host } from './host/host.js'
 import { createNodeHost } from './host/host-node.js'
 import type { InProcessNetwork } from './host/network-inprocess.js'
+import { describeStart } from './host/start-log.js'
 import { resolveTlsConfig } from './host/tls/config.js'
 import { warnAboutExposure } from './host/tls/exposure.js'
 import { loadMemberTls, type MemberTls } from './host/tls/member-tls.js'
@@ -92,7 +94,7 @@ export interface Server extends AsyncDisposable {
    * once its ports and data directory have been released.
    */
   readonly failed: Promise<Error>
-  /** Rejects new calls and waits up to 2 s for the calls in progress. Idempotent. */
+  /** Tells clients to send no more calls, and waits up to 2 s for those in progress. Idempotent. */
   drain(): Promise<void>
   /** Drains clients, transfers leadership and closes the data. Idempotent. */
   stop(): Promise<void>
@@ -162,6 +164,7 @@ export async function startMember(
   const onDirectoryLocked = async (): Promise<void> => {
     tls = await loadMemberTls(host, config, tlsConfig)
     await listeners.listen(tls)
+    host.log.info('starting an etcd server', describeStart(config, tlsConfig, storage))
     await beforeOpen?.()
   }
   let member: Member | undefined
@@ -244,6 +247,7 @@ class FatalErrorHandler {
 
 class RunningServer implements Server {
   readonly transport: Transport
+  readonly #clock: Clock
   readonly #member: Member
   readonly #fatalErrorHandler: FatalErrorHandler
   readonly #listeners: MemberListeners
@@ -258,6 +262,7 @@ class RunningServer implements Server {
     fatalErrorHandler: FatalErrorHandler,
     listeners: MemberListeners,
   ) {
+    this.#clock = host.clock
     this.#member = member
     this.#fatalErrorHandler = fatalErrorHandler
     this.#listeners = listeners
@@ -279,6 +284,10 @@ class RunningServer implements Server {
       )
     })
     void fatalErrorHandler.failed.then(() => this.stop()).catch(() => {})
+    void Promise.all([member.ready(), member.published]).then(() => {
+      if (this.#draining === undefined)
+        member.log.info('ready to serve client requests', { urls: this.clientUrls })
+    })
   }
 
   get failed(): Promise<Error> {
@@ -340,10 +349,15 @@ class RunningServer implements Server {
   /** Waits for unary calls to finish. Streams stay open until the member stops. */
   async #drain(): Promise<void> {
     const graceMs = this.#fatalErrorHandler.reason === undefined ? STOP_GRACE_MS : 0
+    const untilMs = this.#clock.now() + graceMs
+    const { clientSide } = this.#listeners
+    this.#member.log.info('closing etcd server')
     this.#clientListenersClosed = Promise.all(
-      this.#listeners.clientSide.map((listening) => listening.close(graceMs)),
+      clientSide.map((listening) => listening.close(graceMs)),
     )
-    await this.#member.drain(graceMs)
+    // A client keeps sending requests until it has learned that the listener is closing.
+    if (graceMs > 0) await Promise.all(clientSide.map((each) => each.waitForLastRequests?.()))
+    await this.#member.drain(untilMs - this.#clock.now())
   }
 
   async #stop(): Promise<void> {
@@ -353,5 +367,6 @@ class RunningServer implements Server {
     } finally {
       await Promise.all([this.#clientListenersClosed, this.#peerListenersClosed])
     }
+    this.#member.log.info('closed etcd server')
   }
 }

@@ -20,6 +20,8 @@ class TestBed {
   leader = 1n
   leaderlessSinceMs: number | undefined
   unreadable: RpcError | undefined
+  /** Resolves when the member stops waiting for a leader. */
+  election = Promise.resolve()
   /** Number of streams that reached their handler. */
   servedCount = 0
 
@@ -37,6 +39,10 @@ class TestBed {
       machine: { auth: { isEnabled: false, revision: 1 } },
       assertReadable: () => {
         if (this.unreadable !== undefined) throw this.unreadable
+      },
+      waitForElection: async () => {
+        await this.election
+        if (this.leader === 0n) throw etcdErrors.noLeader.error()
       },
       onOutOfService: () => () => {},
       onStop: (run: () => void) => {
@@ -106,11 +112,28 @@ describe('a call', () => {
 })
 
 describe('a stream', () => {
-  test('that requires a leader fails immediately without one', async () => {
+  test('that requires a leader fails without one, and leaves nothing behind', async () => {
     const testBed = new TestBed()
     testBed.leader = 0n
     const { outcome } = await afterDelivery(testBed, testBed.open(NEEDS_LEADER))
     expect([outcome, testBed.servedCount]).toEqual([etcdErrors.noLeader.text, 0])
+    expect([testBed.clock.timerCount, testBed.onStop.size]).toEqual([0, 0])
+  })
+
+  test('that requires a leader waits for an election, and so does a call', async () => {
+    const testBed = new TestBed()
+    testBed.leader = 0n
+    testBed.election = new Promise((resolve) =>
+      testBed.clock.after(100, () => {
+        testBed.leader = 2n
+        resolve()
+      }),
+    )
+    const call = testBed.call(NEEDS_LEADER)
+    const opened = await afterDelivery(testBed, testBed.open(NEEDS_LEADER))
+    expect(testBed.servedCount).toBe(0)
+    await testBed.clock.run(200)
+    expect([await call, opened.outcome, testBed.servedCount]).toEqual(['1', null, 1])
   })
 
   test('that requires a leader ends after three election timeouts without one', async () => {

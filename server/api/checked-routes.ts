@@ -1,9 +1,9 @@
 /**
  * Routes that check the member's state and the caller's permissions before they call a handler.
  *
- * Calls and streams with the metadata `hasleader: true` fail immediately if the member does not
- * know a leader. Such a stream also fails if the member later has no leader for three election
- * timeouts. etcd does the same (`v3rpc/interceptor.go`).
+ * Calls and streams with the metadata `hasleader: true` fail if the member has had no leader for an
+ * election timeout, the time that etcd needs to notice a loss. Until then they wait for the election.
+ * As in etcd, such a stream also fails if the member later has no leader for three election timeouts.
  */
 
 import type { Clock, Timer } from '../../client/host/clock.js'
@@ -45,7 +45,7 @@ export function createCheckedUnaryRoute<Request, Response>(
     try {
       member.assertReadable()
       assertSupportedOnLearner(member, method.path, request)
-      if (requiresLeader(context) && member.raft.leader === 0n) throw etcdErrors.noLeader.error()
+      if (requiresLeader(context) && member.raft.leader === 0n) await member.waitForElection()
       const { authentication } = member
       const permit = authentication.isEnabled ? await authorize(request, context) : undefined
       const response = await handler(request, context)
@@ -79,7 +79,6 @@ export function createCheckedStreamRoute<Request, Response>(
     try {
       member.assertReadable()
       assertSupportedOnLearner(member, method.path)
-      if (needsLeader && member.raft.leader === 0n) throw etcdErrors.noLeader.error()
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       stream.fail(error)
@@ -100,11 +99,20 @@ export function createCheckedStreamRoute<Request, Response>(
       for (const each of releases) each()
     }
     const served = withCloseCallback(stream, release)
-    if (effects === undefined) handler(served, context)
+    const isWaiting = needsLeader && member.raft.leader === 0n
+    const admit = async () => {
+      if (isWaiting) await member.waitForElection()
+      if (effects !== undefined) await authorizeRead(member, context, effects)
+    }
+    if (effects === undefined && !isWaiting) handler(served, context)
     else
-      authorizeRead(member, context, effects).then(
+      admit().then(
         () => handler(served, context),
-        (error) => fail(toRpcError(error)),
+        (error) => {
+          // Without a handler, nothing reports that the stream has closed.
+          release()
+          fail(toRpcError(error))
+        },
       )
   })
 }

@@ -30,13 +30,14 @@ export function createTerminationSignal(): AbortSignal {
 
 /**
  * Creates an AbortSignal for SIGTERM, SIGINT and SIGHUP. A second signal ends the process
- * immediately with exit code 1. SIGHUP is ignored if the process was started with `nohup`.
+ * immediately with exit code 1. SIGHUP is ignored if the process was started with `nohup`. The
+ * message of the reason is the name of the signal.
  */
 export function createShutdownSignal(): AbortSignal {
   const controller = new AbortController()
-  const onSignal = (): void => {
+  const onSignal = (name: NodeJS.Signals): void => {
     if (controller.signal.aborted) process.exit(1)
-    controller.abort()
+    controller.abort(new Error(name))
   }
   process.on('SIGTERM', onSignal)
   process.on('SIGINT', onSignal)

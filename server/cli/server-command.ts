@@ -39,10 +39,13 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
   // Until the server has started, a signal ends the process immediately: it may be waiting for
   // another process to release the data directory, and exiting is as safe as a crash.
   const exit = () => process.exit(0)
-  shutdown.addEventListener('abort', exit)
   try {
     const log = openLog(command)
     for (const warning of warnings) log.warn(warning)
+    shutdown.addEventListener('abort', () =>
+      log.info('received signal; shutting down', { signal: (shutdown.reason as Error).message }),
+    )
+    shutdown.addEventListener('abort', exit)
     const server = await startServer({ ...options, storage, log, lockWaitMs: Infinity })
     shutdown.removeEventListener('abort', exit)
     return await runUntilStopped(server, shutdown)

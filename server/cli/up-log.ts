@@ -20,7 +20,7 @@ export function createUpLog(output: Writable): ProcessLog {
 /** Formats a JSON log record. Other lines, such as stack traces, stay as they are. */
 function formatRecord(line: string): string {
   try {
-    const { time, level, msg, ...fields } = JSON.parse(line)
+    const { time, ts, level, msg, ...fields } = JSON.parse(line)
     if (![time, level, msg].every((value) => typeof value === 'string')) return line
     const message = /\p{Cc}/u.test(msg) ? JSON.stringify(msg) : msg
     const pairs = Object.entries(fields).map(([key, value]) => `${key}=${formatValue(value)}`)

@@ -204,6 +204,11 @@ export class Peers {
     return problems
   }
 
+  /** Returns why the connection to a member has failed; undefined if it has not. */
+  findFailure(id: bigint): string | undefined {
+    return this.#entries.get(id)?.link.failure
+  }
+
   /** Ids of the other members. */
   get ids(): bigint[] {
     return [...this.#entries.keys()]

@@ -87,6 +87,11 @@ export interface ListeningServer {
    * after `graceMs`.
    */
   close(graceMs: number): Promise<void>
+  /**
+   * After {@link close}: resolves when the requests that clients had already sent have arrived, at
+   * the latest after a second. Absent if requests are never in transit.
+   */
+  waitForLastRequests?(): Promise<void>
 }
 
 /** Opens listeners. */

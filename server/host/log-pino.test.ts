@@ -24,10 +24,11 @@ test('lines are appended to all outputs synchronously', async () => {
   createLog('info', { outputs }).info('first', { n: 1 })
   createLog('warn', { outputs }).info('not this one')
   createLog('warn', { outputs }).child({ name: 'm1' }).error('second')
+  const times = { time: expect.any(String), ts: expect.any(String) }
   for (const output of outputs)
     expect((await linesOf(output)).map((line) => JSON.parse(line))).toEqual([
-      { level: 'info', time: expect.any(String), msg: 'first', n: 1 },
-      { level: 'error', time: expect.any(String), msg: 'second', name: 'm1' },
+      { level: 'info', ...times, msg: 'first', n: 1 },
+      { level: 'error', ...times, msg: 'second', name: 'm1' },
     ])
 })
 

@@ -32,7 +32,7 @@ export function createLog(level: LogLevel = 'info', options: LogOptions = {}): A
   const pinoOptions = {
     level: toPinoLevel(level),
     base: null,
-    timestamp: pino.stdTimeFunctions.isoTime,
+    timestamp: formatTime,
     formatters: { level: (label: string) => ({ level: label }) },
   }
   const streams = outputs.map((output) => {
@@ -41,6 +41,12 @@ export function createLog(level: LogLevel = 'info', options: LogOptions = {}): A
   })
   const [first] = streams
   return toLog(pino(pinoOptions, streams.length === 1 ? first!.stream : multistream(streams)))
+}
+
+/** Writes the time as pino's `time` and as etcd's `ts`. */
+function formatTime(): string {
+  const time = new Date().toISOString()
+  return `,"time":"${time}","ts":"${time}"`
 }
 
 const DESCRIPTORS: ReadonlyMap<string, number> = new Map([
@@ -59,7 +65,7 @@ function open(output: string, rotation: LogRotation | undefined): DestinationStr
 function formatAsColumns(stream: DestinationStream): DestinationStream {
   return {
     write: (line) => {
-      const { time, level, msg, ...fields } = JSON.parse(line) as Record<string, unknown>
+      const { time, ts, level, msg, ...fields } = JSON.parse(line) as Record<string, unknown>
       const columns = [time, level, msg]
       if (Object.keys(fields).length > 0) columns.push(JSON.stringify(fields))
       stream.write(`${columns.join('\t')}\n`)

@@ -23,6 +23,11 @@ export class AttributePublisher {
   readonly #options: AttributePublisherOptions
   #state: 'due' | 'inProgress' | 'done' | 'stopped' = 'due'
   #retryTimer: Timer | undefined
+  #resolvePublished: () => void = () => {}
+  /** Resolves when the member list has the name and client URLs. Stays pending after a stop. */
+  readonly published = new Promise<void>((resolve) => {
+    this.#resolvePublished = resolve
+  })
 
   constructor(options: AttributePublisherOptions) {
     this.#options = options
@@ -37,6 +42,7 @@ export class AttributePublisher {
     const known = members().get(selfId)
     if (known?.name === name && known.clientUrls.join() === advertiseClientUrls.join()) {
       this.#state = 'done'
+      this.#resolvePublished()
       return
     }
     this.#state = 'inProgress'
@@ -55,7 +61,7 @@ export class AttributePublisher {
   #settle(state: 'due' | 'done'): void {
     if (this.#state !== 'inProgress') return
     this.#state = state
-    if (state === 'due')
-      this.#retryTimer = this.#options.clock.after(RETRY_MS, () => this.onLeaderKnown())
+    if (state === 'done') this.#resolvePublished()
+    else this.#retryTimer = this.#options.clock.after(RETRY_MS, () => this.onLeaderKnown())
   }
 }

@@ -22,6 +22,7 @@ import { AttributePublisher } from './attribute-publisher.js'
 import { Authentication } from './authentication.js'
 import { AutoCompaction } from './auto-compaction.js'
 import type { BootResult } from './boot.js'
+import { EventLog } from './event-log.js'
 import { HistoryUse } from './history-use.js'
 import { InFlightCalls } from './in-flight-calls.js'
 import { JwtTokens } from './jwt-tokens.js'
@@ -71,6 +72,7 @@ export class MemberComponents {
   readonly peers: Peers
   readonly mismatchWarnings: ClusterMismatchWarnings
   readonly leaderAbsenceWarning: LeaderAbsenceWarning
+  readonly eventLog: EventLog
   /** Replaces a leader whose process has ended. */
   readonly leaderFailover: LeaderFailover
   /** Tracks the leader, and revokes expired leases while this member is the leader. */
@@ -155,6 +157,7 @@ export class MemberComponents {
       hasLeader: () => this.leaderTracker.leaderlessSinceMs === undefined,
       peerProblems: () => this.peers.findProblems(),
     })
+    this.eventLog = new EventLog({ log, peers: this.peers, machine: () => this.machine })
     this.leaderFailover = new LeaderFailover({
       clock,
       random: host.random,

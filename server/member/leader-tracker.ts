@@ -6,6 +6,7 @@
 import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import type { RpcError } from '../../client/wire/status.js'
+import type { Peers } from '../cluster/peers.js'
 import type { RaftStatus } from '../raft/raft.js'
 import type { Lessor } from '../state/lessor.js'
 import { LeaderHistory } from './leader-history.js'
@@ -34,6 +35,8 @@ export class LeaderTracker {
   /** Term of the running lease duty; 0 if it is not running. */
   #dutyTerm = 0
   #waiters: (() => void)[] = []
+  /** Shared by all callers of {@link waitForElection}. */
+  #election: Promise<void> | undefined
   #isStopped = false
 
   constructor(options: LeaderTrackerOptions) {
@@ -57,6 +60,26 @@ export class LeaderTracker {
   waitForLeader(): Promise<void> {
     if (this.#isStopped || this.#history.leader !== 0n) return Promise.resolve()
     return new Promise((resolve) => this.#waiters.push(resolve))
+  }
+
+  /**
+   * Resolves when the next leader is known, at the latest an election timeout after the last one was
+   * lost, or after a stop.
+   */
+  waitForElection(): Promise<void> {
+    const { clock, electionTimeoutMs } = this.#options
+    const leftMs = (this.leaderlessSinceMs ?? clock.now()) + electionTimeoutMs - clock.now()
+    if (this.#isStopped || leftMs <= 0) return Promise.resolve()
+    this.#election ??= new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel()
+        this.#election = undefined
+        resolve()
+      }
+      const timer = clock.after(leftMs, end)
+      this.#waiters.push(end)
+    })
+    return this.#election
   }
 
   /** Reads the leader from Raft. Returns whether there is one. */
@@ -104,14 +127,19 @@ export class LeaderTracker {
   }
 }
 
-/** Chooses the voter that takes over from this leader: the active voter with the longest log. */
-export function chooseSuccessor({ id, progress }: RaftStatus): bigint | undefined {
-  let best: bigint | undefined
-  let bestMatch = 0
-  for (const [peer, { match, isLearner, recentActive }] of progress) {
-    if (peer === id || isLearner || !recentActive || match <= bestMatch) continue
-    best = peer
-    bestMatch = match
-  }
-  return best
+/**
+ * Chooses the voter that takes over from this leader: the active voter with the longest log. Raft
+ * forgets once per election timeout which voters are active; until one responds, a connection counts.
+ */
+export function chooseSuccessor(
+  { id, progress }: RaftStatus,
+  peers: Pick<Peers, 'activeSinceMs'>,
+): bigint | undefined {
+  const connected = [...progress]
+    .filter(([peer, { isLearner, match }]) => peer !== id && !isLearner && match > 0)
+    .filter(([peer]) => peers.activeSinceMs(peer) !== undefined)
+  connected.sort(
+    ([, a], [, b]) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match,
+  )
+  return connected[0]?.[0]
 }

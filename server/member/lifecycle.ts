@@ -64,6 +64,7 @@ export class Lifecycle {
       this.#components.raft.tick()
       this.#components.monitor.onTick(this.#components.raft.status)
       this.#components.leaderAbsenceWarning.check()
+      this.#components.eventLog.onTick()
     })
   }
 
@@ -90,8 +91,8 @@ export class Lifecycle {
 
   /** Transfers leadership to the voter with the longest log. Gives up after an election timeout. */
   async #transferLeadership(): Promise<void> {
-    const { raft, log, reconfiguration } = this.#components
-    const to = this.#components.isLeader ? chooseSuccessor(raft.status) : undefined
+    const { raft, log, peers, reconfiguration } = this.#components
+    const to = this.#components.isLeader ? chooseSuccessor(raft.status, peers) : undefined
     if (to === undefined) return
     log.info('handing over leadership', { to: to.toString(16) })
     await reconfiguration.transfer.start(to, () => !this.#components.isLeader)

@@ -101,13 +101,13 @@ export class MemberState {
     await this.#machine.store.compactionDone
     await backend.commit()
     const startedAtMs = clock.now()
-    log.info('defragmenting the database', { ...database.sizes() })
+    log.info('defragmenting', { ...database.sizes() })
     await database.defragment().catch((error: Error) => {
       log.warn('could not defragment the database', { error: error.message })
       throw error
     })
     const tookMs = Math.round(clock.now() - startedAtMs)
-    log.info('defragmented the database', { ...database.sizes(), tookMs })
+    log.info('finished defragmenting directory', { ...database.sizes(), tookMs })
   }
 
   /** Hashes all tables. Rejects if the state is closed or replaced meanwhile. */

@@ -231,6 +231,23 @@ export class Member {
       await new Promise<void>((resolve) => clock.after(limits.STATE_POLL_INTERVAL_MS, resolve))
   }
 
+  /** Resolves when the member list has this member's name and client URLs; never after a stop. */
+  get published(): Promise<void> {
+    return this.#components.publisher.published
+  }
+
+  /**
+   * Waits for the election that follows the loss of a leader, for at most an election timeout after
+   * the loss.
+   *
+   * @throws noLeader if this member then has no leader.
+   */
+  async waitForElection(): Promise<void> {
+    await this.#components.leaderTracker.waitForElection()
+    this.assertReadable()
+    if (this.raft.leader === 0n) throw etcdErrors.noLeader.error()
+  }
+
   /** Resolves when everything applied before the call is durable in the database. */
   async commit(): Promise<void> {
     try {

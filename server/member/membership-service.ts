@@ -199,11 +199,11 @@ export class MembershipService {
    * @throws {RpcError} `unhealthy`: no other member took over.
    */
   async #transferLeadershipFrom(id: bigint): Promise<void> {
-    const { raft, selfId, transfer, members } = this.#options
+    const { raft, selfId, transfer, members, peers } = this.#options
     const status = raft()
     if (status.leader !== id) return
     const isVoter = members().get(selfId)?.isLearner === false
-    const successor = id === selfId ? chooseSuccessor(status) : isVoter ? selfId : undefined
+    const successor = id === selfId ? chooseSuccessor(status, peers) : isVoter ? selfId : undefined
     if (successor === undefined) return
     const isDone = await transfer.start(successor, (leader) => leader !== id && leader !== 0n)
     if (!isDone) throw etcdErrors.unhealthy.error()

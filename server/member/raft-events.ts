@@ -46,7 +46,10 @@ export class MemberRaftEvents implements RaftEvents {
       : yield* machine.applySteps(entry)
     monitor.onApplied(entry, startedAtMs)
     deps.observer?.applied?.(entry, applied)
-    if (isChange) reconfiguration.onApplied()
+    if (isChange) {
+      this.#components.eventLog.onMembersChanged()
+      reconfiguration.onApplied()
+    }
     logCompactor.onApplied(entry.index, entry.data.length)
     leaderTracker.onApplied(entry.term)
     proposals.onApplied(entry.term)
@@ -102,6 +105,7 @@ export class MemberRaftEvents implements RaftEvents {
     this.#components.authentication.onApplied()
     deps.observer?.installed?.(metadata.index)
     logCompactor.reset(metadata.index)
+    this.#components.eventLog.onMembersChanged()
     reconfiguration.onStateOpened()
     this.#components.proposals.onSnapshotInstalled(metadata.term)
     await snapshots.onInstalled()

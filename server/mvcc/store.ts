@@ -203,6 +203,11 @@ export class Store {
     state.compaction.schedule(revision)
   }
 
+  /** Compact revision of the last finished compaction; -1 if there was none. */
+  get finishedCompactRevision(): number {
+    return this.#state.compaction.finishedRevision
+  }
+
   /** Resolves when all scheduled compactions have finished, or the store is closed. */
   get compactionDone(): Promise<void> {
     return this.#state.compaction.done

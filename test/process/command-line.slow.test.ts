@@ -58,7 +58,8 @@ describe('`conclave server` rejects', () => {
     const dataDir = `--data-dir=${join(directory, 'never')}`
     const { code, stderr } = await run(['server', dataDir, ...flags])
     expect(stderr).toMatch(message)
-    expect(stderr.trim().split('\n')).toHaveLength(1)
+    const lines = stderr.trim().split('\n')
+    expect(lines.filter((line) => !line.includes('starting an etcd server'))).toHaveLength(1)
     expect(code).not.toBe(0)
   })
 

@@ -75,6 +75,7 @@ export class ConnectionSet {
       limits: options.limits,
       log,
       scheduler: new FlushScheduler(),
+      abuseWarning: new RepeatedWarning(log, 'closed a connection that exceeded a limit of HTTP/2'),
     }
     this.#limiter = new ConnectionLimiter(filesKept, log, connectionsMax)
     this.#http = options.http
@@ -161,6 +162,11 @@ export class ConnectionSet {
     await closed
     clearTimeout(cut)
     for (const interval of this.#checks) clearInterval(interval)
+  }
+
+  /** After {@link close}: resolves when no connection accepts calls any more. */
+  async waitForLastRequests(): Promise<void> {
+    await Promise.all([...this.#http2Connections()].map((each) => each.waitForLastRequest()))
   }
 
   *#http2Connections(): Iterable<Connection> {

@@ -6,6 +6,7 @@
  */
 
 import type { Socket } from 'node:net'
+import type { RepeatedWarning } from '../repeated-warning.js'
 import { AbuseMeter, FrameScore } from './abuse-meter.js'
 import {
   CALLS_MAX,
@@ -40,6 +41,8 @@ import type { ResponseReader } from './slow-readers.js'
 /** Options that all connections of a listener share. */
 export interface ConnectionOptions extends ConnectionCallsOptions {
   readonly scheduler: FlushScheduler
+  /** Reports connections that are closed with `ENHANCE_YOUR_CALM`. */
+  readonly abuseWarning?: RepeatedWarning
 }
 
 /** Number of unread response bytes from which a client must make progress. */
@@ -86,6 +89,7 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
   #sentBytesAtCheck = 0
   #stalledChecks = 0
   #peer: string | undefined
+  #onLastRequest: (() => void) | undefined
 
   /** @param socket a socket that has delivered the client's preface. */
   constructor(socket: Socket, options: ConnectionOptions) {
@@ -123,6 +127,7 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
     socket.on('close', () => {
       this.#keepAlive.stop()
       calls.onConnectionClosed()
+      this.#onLastRequest?.()
     })
   }
 
@@ -161,6 +166,14 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
     this.#sendGoAway(STREAM_ID_MAX, ErrorCode.NO_ERROR, '')
     this.writer.writeFrame(FrameType.PING, 0, 0, SHUTDOWN_PING)
     setTimeout(() => this.#stopAccepting(), CLOSE_TIMEOUT_MS).unref()
+  }
+
+  /** After {@link close}: resolves when the connection accepts no more calls. Call it once. */
+  waitForLastRequest(): Promise<void> {
+    if (!this.#calls.isAccepting || this.#socket.destroyed) return Promise.resolve()
+    return new Promise((resolve) => {
+      this.#onLastRequest = resolve
+    })
   }
 
   /** Disconnects a client that does not read its responses. */
@@ -205,6 +218,7 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
   #stopAccepting(): void {
     if (!this.#calls.isAccepting) return
     this.#calls.stopAccepting()
+    this.#onLastRequest?.()
     this.#sendGoAway(this.#calls.lastStreamId, ErrorCode.NO_ERROR, '')
     if (this.#calls.isIdle) this.#end()
   }
@@ -221,6 +235,8 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
     if (isClientError) log.debug('closing a connection', { peer: this.peer, reason: error.message })
     else log.error('closing a connection after an unexpected error', { peer: this.peer, error })
     const code = isClientError ? error.code : ErrorCode.INTERNAL_ERROR
+    if (code === ErrorCode.ENHANCE_YOUR_CALM)
+      this.#options.abuseWarning?.report({ peer: this.peer, reason: (error as Error).message })
     this.#sendGoAway(this.#calls.lastStreamId, code, isClientError ? error.message : '')
     this.#end()
     const timer = setTimeout(() => this.#socket.destroy(), CLOSE_TIMEOUT_MS).unref()

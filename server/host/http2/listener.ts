@@ -65,6 +65,7 @@ export class Http2Listener implements Listener {
         const closed = new Promise<void>((resolve) => server.close(() => resolve()))
         return connections.close(graceMs, closed)
       },
+      waitForLastRequests: () => connections.waitForLastRequests(),
     }
   }
 }
