@@ -1,9 +1,10 @@
-/** The rolling upgrade from the released version and the way back, as docs/upgrade.md has them. */
+/** The rolling upgrade from the released versions and the way back, as docs/upgrade.md has them. */
 
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
+import { enableUsers, ROOT, USER } from '../member/enable-users.js'
 import { CheckedLoad } from '../process/checked-load.js'
 import {
   OUR_COMMAND,
@@ -13,29 +14,36 @@ import {
   waitFor,
 } from '../process/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
+import { storedKeys } from './stored-keys.js'
 
 jest.setTimeout(240_000)
 
 /** A member that misses 20 writes needs a snapshot. */
 const FLAGS = ['--snapshot-count=10', '--snapshot-catchup-entries=5', '--log-level=info']
 
-describeReleased('the released version and this one', () => {
-  let build: ReleasedBuild
+describeReleased('a released version and this one', () => {
+  let builds: Record<keyof typeof RELEASES, ReleasedBuild>
+  /** The first release. */
   let released: ServerProgram
   let cluster: ProcessCluster
   let client: Client
   let load: CheckedLoad | undefined
 
   beforeAll(async () => {
-    build = await buildRelease(RELEASES.format1)
-    released = build.server
+    builds = {
+      format1: await buildRelease(RELEASES.format1),
+      format2: await buildRelease(RELEASES.format2),
+    }
+    released = builds.format1.server
   })
   afterEach(async () => {
     client?.close()
     await load?.close()
     await cluster?.stop()
   })
-  afterAll(() => build?.remove())
+  afterAll(() => {
+    for (const build of Object.values(builds ?? {})) build.remove()
+  })
 
   async function start(size: number, server: ServerProgram, flags: string[] = []): Promise<void> {
     cluster = await ProcessCluster.start(size, { server, flags })
@@ -55,20 +63,65 @@ describeReleased('the released version and this one', () => {
     await load!.waitForWrites()
   }
 
-  test('replace each other one member at a time, under load', async () => {
-    await start(3, released, FLAGS)
-    load = new CheckedLoad(cluster.endpoints)
-    await load.waitForWrites()
-    for (const server of [OUR_COMMAND, released]) {
-      // The leader is last, so that each version sends entries and snapshots to the other.
-      const leader = await cluster.leader()
-      const [first, second] = cluster.members.filter((member) => member !== leader)
-      await restart(first!, server, 'SIGTERM')
-      await restart(second!, server, 'SIGKILL')
-      await restart(leader, server, 'SIGTERM')
-    }
-    expect(await load.check(cluster.members)).toEqual([])
-  })
+  test.each(['format1', 'format2'] as const)(
+    '%s: replace each other one member at a time, under load',
+    async (format) => {
+      const released = builds[format].server
+      await start(3, released, FLAGS)
+      load = new CheckedLoad(cluster.endpoints)
+      await load.waitForWrites()
+      for (const server of [OUR_COMMAND, released]) {
+        // The leader is last, so that each version sends entries and snapshots to the other.
+        const leader = await cluster.leader()
+        const [first, second] = cluster.members.filter((member) => member !== leader)
+        await restart(first!, server, 'SIGTERM')
+        await restart(second!, server, 'SIGKILL')
+        await restart(leader, server, 'SIGTERM')
+      }
+      expect(await load.check(cluster.members)).toEqual([])
+    },
+  )
+
+  test.each(['SIGTERM', 'SIGKILL'] as const)(
+    'format2: a directory with users opens whole after %s',
+    async (signal) => {
+      await start(1, builds.format2.server, ['--bcrypt-cost=4'])
+      const lease = await client.lease.grant(3_600)
+      await client.kv.put('app/leased', 'v', { lease: lease.id })
+      await client.kv.put('secret', 'compacted')
+      const { revision } = await client.kv.put('secret', 'old')
+      await client.kv.compact(revision)
+      await client.kv.put('secret', 'new')
+      await Promise.all(Array.from({ length: 2_000 }, (_, i) => client.kv.put(`app/${i}`, `${i}`)))
+      await client.kv.delete('app/7')
+      await enableUsers({ endpoints: cluster.endpoints })
+      const login = (auth: typeof ROOT) => {
+        client.close()
+        client = connect({ endpoints: cluster.endpoints, env: {}, timeoutMs: 30_000, auth })
+      }
+      const read = async () => {
+        login(ROOT)
+        return {
+          keys: await storedKeys(client),
+          hash: (await client.maintenance.hashKv()).hash,
+          old: (await client.kv.get('secret', { revision }))?.text(),
+          leases: await client.lease.list(),
+          auth: await client.auth.status(),
+          user: await client.auth.users.get(USER.username),
+          role: await client.auth.roles.get(USER.username),
+        }
+      }
+      const written = await read()
+      expect(written.keys).toHaveLength(2_001)
+
+      await cluster.members[0]!.end(signal)
+      cluster.members[0]!.start({ server: OUR_COMMAND })
+      expect(await read()).toEqual(written)
+      login(USER)
+      await client.kv.put('app/new', 'v')
+      await expect(client.kv.get('secret')).rejects.toMatchObject({ code: 'permission-denied' })
+    },
+  )
 
   test('apply each write of a pipeline once, and a downgrade, in a mixed cluster', async () => {
     await start(2, released)
