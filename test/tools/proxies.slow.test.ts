@@ -20,6 +20,7 @@ async function startProxy(kind: string, endpoints: string, ...flags: string[]) {
   )
   await waitFor('the proxy', () => /ready to proxy|^Error/m.test(proxy.output.stderr))
   expect(proxy.output.stderr).toContain('ready to proxy')
+  if (kind === 'grpc-proxy') expect(proxy.output.stderr).toContain('started gRPC proxy')
   return { ...proxy, url: /"address":"(.+?)"/.exec(proxy.output.stderr)![1]! }
 }
 

@@ -60,6 +60,8 @@ export const startGrpcProxy: StartProxy<GrpcProxyFlags> = async (flags, log, onS
         syncEndpoints(upstream, address, isTlsOnly),
       ),
     )
+  // Test harnesses for etcd wait for this line.
+  log.info('started gRPC proxy', { address })
   return address
 }
 
