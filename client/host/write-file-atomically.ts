@@ -4,8 +4,9 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { type FileHandle, open, rename, rm } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { removeFileIfExists, renameFile, syncDirectory, syncFile } from './file-system.js'
 
 /** Only the owner can access the file, since a database may contain secrets. */
 const MODE = 0o600
@@ -27,13 +28,13 @@ export async function writeFileAtomically(
   try {
     try {
       for await (const chunk of joinChunks(chunks)) await writeAll(file, chunk)
-      await file.sync()
+      await syncFile(file)
     } finally {
       await file.close()
     }
-    await rename(unfinished, path)
+    await renameFile(unfinished, path)
   } catch (error) {
-    await rm(unfinished, { force: true })
+    await removeFileIfExists(unfinished)
     throw error
   }
   await syncDirectory(dirname(path))
@@ -55,15 +56,4 @@ async function* joinChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Ui
 async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.length; )
     done += (await file.write(bytes, done, bytes.length - done)).bytesWritten
-}
-
-/** Syncs a directory, except on Windows, which cannot open one. */
-async function syncDirectory(path: string): Promise<void> {
-  if (process.platform === 'win32') return
-  const directory = await open(path, 'r')
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
-  }
 }

@@ -2,24 +2,34 @@
  * Checks that a file is a complete LMDB database. LMDB reads through a memory map, so a damaged
  * file would crash the process.
  *
- * 1. The first two pages are meta pages: a page header of 24 bytes with the flag `META`, then
- *    `MDB_meta` with magic, version, page size, last page and transaction (64-bit layout of mdb.c).
+ * 1. The first two pages are meta pages: a page header with the flag `META`, then
+ *    `MDB_meta` with magic, version, page size, last page and transaction (see mdb.c).
  *    The meta page with the later transaction is the current one.
  * 2. A file that includes the last page of that transaction is complete.
  * 3. A shorter file may still be intact, since LMDB does not write pages that were allocated and
  *    freed in the same commit. It is damaged if one of the B-trees refers to a missing page.
  */
 
-import { type FileHandle, open } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
 import { ConclaveError } from '../../client/errors.js'
+import { withFile } from '../../client/host/file-system.js'
+import { IS_32_BIT } from './database-lmdb-map.js'
 
-const HEADER_BYTES = 24
-const META_BYTES = 168
+/** Size of page numbers, transaction ids and pointers. */
+const WORD_BYTES = IS_32_BIT ? 4 : 8
+/** A page header has two words, then padding, flags, and the bounds of the free space. */
+const FLAGS_AT = 2 * WORD_BYTES + 2
+const HEADER_BYTES = FLAGS_AT + 6
+/** Size of `MDB_db`, which describes a B-tree and ends with its root page. */
+const TREE_BYTES = 8 + 5 * WORD_BYTES
+/** Offset of the two B-trees of a meta page. The last page and the transaction follow them. */
+const TREES_AT = HEADER_BYTES + 8 + 2 * WORD_BYTES
+const META_BYTES = TREES_AT + 2 * TREE_BYTES + 2 * WORD_BYTES + 8
 const MAGIC = 0xbeefc0de
 const VERSION = 2
 const PAGE_FLAGS = { branch: 0x01, leaf: 0x02, meta: 0x08 }
 const NODE_FLAGS = { big: 0x01, table: 0x02 }
-const NO_PAGE = 2n ** 64n - 1n
+const NO_PAGE = 2n ** BigInt(8 * WORD_BYTES) - 1n
 const DEPTH_MAX = 64
 
 /** The file is not a complete LMDB database. */
@@ -38,18 +48,19 @@ export class DatabaseDamaged extends ConclaveError {
   }
 }
 
-/** Checks a file without changing it. @throws {DatabaseDamaged} */
-export async function checkDatabase(path: string): Promise<void> {
-  const file = await open(path, 'r')
-  try {
-    const detail = await findDamage(file)
-    if (detail) throw new DatabaseDamaged(path, detail)
-  } finally {
-    await file.close()
-  }
+/**
+ * Checks a file without changing it. Returns its size in bytes up to its last page.
+ *
+ * @throws {DatabaseDamaged}
+ */
+export async function checkDatabase(path: string): Promise<number> {
+  const result = await withFile(path, 'r', measure)
+  if (typeof result === 'string') throw new DatabaseDamaged(path, result)
+  return result
 }
 
-async function findDamage(file: FileHandle): Promise<string | undefined> {
+/** Returns the size of the database, or a description of the damage. */
+async function measure(file: FileHandle): Promise<number | string> {
   const first = parseMetaPage(await read(file, 0, META_BYTES))
   if (typeof first === 'string') return `its first page ${first}`
   const { pageBytes } = first
@@ -61,12 +72,12 @@ async function findDamage(file: FileHandle): Promise<string | undefined> {
   if (meta.pageBytes !== pageBytes) return 'its first two pages have different page sizes'
   const { size } = await file.stat()
   const needed = (meta.lastPage + 1n) * BigInt(pageBytes)
-  if (BigInt(size) >= needed) return undefined
+  if (BigInt(size) >= needed) return Number(needed)
   const pages = { file, pageBytes, count: BigInt(Math.floor(size / pageBytes)) }
   for (const root of meta.roots)
     if (!(await isTreeComplete(pages, root, 0)))
       return `it has only ${size} of ${needed} bytes, and missing pages are in use`
-  return undefined
+  return Number(needed)
 }
 
 interface MetaPage {
@@ -79,15 +90,18 @@ interface MetaPage {
 /** Parses a meta page. Returns a description of the damage if it is invalid. */
 function parseMetaPage(page: Buffer): MetaPage | string {
   if (page.length < META_BYTES) return 'is truncated'
-  if ((page.readUInt16LE(18) & PAGE_FLAGS.meta) === 0 || page.readUInt32LE(HEADER_BYTES) !== MAGIC)
+  if (
+    (page.readUInt16LE(FLAGS_AT) & PAGE_FLAGS.meta) === 0 ||
+    page.readUInt32LE(HEADER_BYTES) !== MAGIC
+  )
     return 'does not belong to an LMDB database'
-  const version = page.readUInt32LE(28) & 0xffff
+  const version = page.readUInt32LE(HEADER_BYTES + 4) & 0xffff
   if (version !== VERSION) return `has format ${version} instead of ${VERSION}`
   return {
-    pageBytes: page.readUInt32LE(48),
-    roots: [page.readBigUInt64LE(88), page.readBigUInt64LE(136)],
-    lastPage: page.readBigUInt64LE(144),
-    transaction: page.readBigUInt64LE(152),
+    pageBytes: page.readUInt32LE(TREES_AT),
+    roots: [readRoot(page, TREES_AT), readRoot(page, TREES_AT + TREE_BYTES)],
+    lastPage: readWord(page, TREES_AT + 2 * TREE_BYTES),
+    transaction: readWord(page, TREES_AT + 2 * TREE_BYTES + WORD_BYTES),
   }
 }
 
@@ -103,30 +117,38 @@ async function isTreeComplete(pages: Pages, number: bigint, depth: number): Prom
   if (number === NO_PAGE) return true
   if (number >= pages.count || depth > DEPTH_MAX) return false
   const page = await read(pages.file, Number(number) * pages.pageBytes, pages.pageBytes)
-  const flags = page.readUInt16LE(18)
+  const flags = page.readUInt16LE(FLAGS_AT)
   if ((flags & (PAGE_FLAGS.branch | PAGE_FLAGS.leaf)) === 0) return false
-  const nodes = (page.readUInt16LE(20) - HEADER_BYTES) >> 1
+  const nodes = (page.readUInt16LE(FLAGS_AT + 2) - HEADER_BYTES) >> 1
   for (let i = 0; i < nodes; i++) {
     const at = findNodeOffset(page, i)
     if (at < 0) return false
     if (flags & PAGE_FLAGS.branch) {
       const low = page.readUInt32LE(at)
-      const child = BigInt(low) | (BigInt(page.readUInt16LE(at + 4)) << 32n)
+      const child = BigInt(low) | (BigInt(IS_32_BIT ? 0 : page.readUInt16LE(at + 4)) << 32n)
       if (!(await isTreeComplete(pages, child, depth + 1))) return false
       continue
     }
     const data = at + 8 + page.readUInt16LE(at + 6)
     const kind = page.readUInt16LE(at + 4)
     if (kind & NODE_FLAGS.big) {
-      if (data + 24 > page.length) return false
-      const end = page.readBigUInt64LE(data) + page.readBigUInt64LE(data + 16)
+      if (data + 3 * WORD_BYTES > page.length) return false
+      const end = readWord(page, data) + readWord(page, data + 2 * WORD_BYTES)
       if (end > pages.count) return false
     } else if (kind & NODE_FLAGS.table) {
-      if (data + 48 > page.length) return false
-      if (!(await isTreeComplete(pages, page.readBigUInt64LE(data + 40), depth + 1))) return false
+      if (data + TREE_BYTES > page.length) return false
+      if (!(await isTreeComplete(pages, readRoot(page, data), depth + 1))) return false
     }
   }
   return true
+}
+
+function readWord(page: Buffer, at: number): bigint {
+  return IS_32_BIT ? BigInt(page.readUInt32LE(at)) : page.readBigUInt64LE(at)
+}
+
+function readRoot(page: Buffer, treeAt: number): bigint {
+  return readWord(page, treeAt + TREE_BYTES - WORD_BYTES)
 }
 
 /** Returns the offset of node `i`, or -1 if it is outside the page. */

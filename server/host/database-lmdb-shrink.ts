@@ -4,6 +4,7 @@
  */
 
 import type { FileHandle } from 'node:fs/promises'
+import { syncFile } from '../../client/host/file-system.js'
 
 const STEP_BYTES = 16 * 2 ** 20
 
@@ -16,6 +17,6 @@ export async function shrinkUnlinkedFile(file: FileHandle): Promise<void> {
   if (nlink > 0) return
   for (let bytes = size - STEP_BYTES; bytes >= KEPT_BYTES; bytes -= STEP_BYTES) {
     await file.truncate(bytes)
-    await file.sync()
+    await syncFile(file)
   }
 }

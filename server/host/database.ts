@@ -61,11 +61,17 @@ export interface Databases {
    * Undefined if history only takes up disk space.
    */
   readonly historyBytesMax?: number
-  /** Opens a database and creates it if it does not exist. */
-  open(path: string, tables: readonly string[]): Promise<Database>
+  /**
+   * Opens a database and creates it if it does not exist.
+   *
+   * @param replaces path of the open database that this new one is going to replace. Until then, it
+   *   may be lost when it is closed.
+   */
+  open(path: string, tables: readonly string[], replaces?: string): Promise<Database>
   /**
    * Renames a database durably, replacing the one at `to`. Both must be closed, or both open and
-   * without pending writes. An open database that is replaced can be read until it is closed.
+   * without pending writes; `from` must then have been opened to replace `to`. An open database
+   * that is replaced can be read until it is closed.
    */
   replace(from: string, to: string): Promise<void>
   /** Deletes a closed database if it exists. */

@@ -9,9 +9,10 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { open, readdir, readFile, unlink, writeFile } from 'node:fs/promises'
+import { open, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
+import { removeFileIfExists } from '../../client/host/file-system.js'
 import type { Release } from './disk.js'
 import { DiskError } from './disk-error.js'
 
@@ -34,7 +35,8 @@ interface ProcessIdentity {
  * Locks the directory.
  *
  * @param hasKernelLock whether this process holds the kernel lock. An existing ticket with the same
- *   name then belongs to a process in another pid namespace, and is overwritten.
+ *   name then belongs to a process in another pid namespace, and is overwritten. A ticket then
+ *   counts only if the start time of its process can be verified, because pids are reused.
  * @throws {DiskError} `ELOCKED`: another living process has a ticket.
  */
 export async function takeTicket(directory: string, hasKernelLock: boolean): Promise<Release> {
@@ -48,13 +50,13 @@ export async function takeTicket(directory: string, hasKernelLock: boolean): Pro
     throw error
   }
   try {
-    await waitForOtherProcesses(directory, ownTicket)
+    await waitForOtherProcesses(directory, ownTicket, hasKernelLock)
     await writeFile(path, HELD)
   } catch (error) {
-    await remove(path)
+    await removeFileIfExists(path)
     throw error
   }
-  return () => remove(path)
+  return () => removeFileIfExists(path)
 }
 
 /**
@@ -63,9 +65,13 @@ export async function takeTicket(directory: string, hasKernelLock: boolean): Pro
  * Of several processes that start together, the one whose ticket sorts first waits for the others
  * to give up.
  */
-async function waitForOtherProcesses(directory: string, ownTicket: string): Promise<void> {
+async function waitForOtherProcesses(
+  directory: string,
+  ownTicket: string,
+  hasKernelLock: boolean,
+): Promise<void> {
   for (let polls = 0; ; polls++) {
-    const others = await listLivingTickets(directory, ownTicket)
+    const others = await listLivingTickets(directory, ownTicket, hasKernelLock)
     if (others.length === 0) return
     for (const other of others) {
       const hasPriority = other < ownTicket || polls >= POLLS_MAX
@@ -77,13 +83,18 @@ async function waitForOtherProcesses(directory: string, ownTicket: string): Prom
 }
 
 /** Lists the tickets of other living processes, and deletes those of dead ones. */
-async function listLivingTickets(directory: string, ownTicket: string): Promise<string[]> {
+async function listLivingTickets(
+  directory: string,
+  ownTicket: string,
+  hasKernelLock: boolean,
+): Promise<string[]> {
   const living: string[] = []
   for (const name of await readdir(directory)) {
     const holder = parseTicketName(name)
     if (holder === undefined || name === ownTicket) continue
-    if (isAlive(holder)) living.push(name)
-    else await remove(join(directory, name))
+    const state = findState(holder)
+    if (state === 'dead') await removeFileIfExists(join(directory, name))
+    else if (state === 'alive' || !hasKernelLock) living.push(name)
   }
   return living
 }
@@ -110,17 +121,18 @@ function readOwnIdentity(): ProcessIdentity {
   return { pid: process.pid, start }
 }
 
-function isAlive({ pid, start }: ProcessIdentity): boolean {
+/** Returns `unknown` if a process has the pid, but its start time cannot be read. */
+function findState({ pid, start }: ProcessIdentity): 'alive' | 'dead' | 'unknown' {
   const boot = readBootId()
-  if (boot !== undefined && !start.startsWith(boot)) return false
+  if (boot !== undefined && !start.startsWith(boot)) return 'dead'
   const found = readProcess(pid)
-  if (found !== undefined) return found.running && found.start === start
-  if (pid === process.pid) return readOwnIdentity().start === start
+  if (found !== undefined) return found.running && found.start === start ? 'alive' : 'dead'
+  if (pid === process.pid) return readOwnIdentity().start === start ? 'alive' : 'dead'
   try {
     process.kill(pid, 0)
-    return true
+    return 'unknown'
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
+    return (error as NodeJS.ErrnoException).code === 'EPERM' ? 'unknown' : 'dead'
   }
 }
 
@@ -155,13 +167,5 @@ async function readText(path: string): Promise<string> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
     throw error
-  }
-}
-
-async function remove(path: string): Promise<void> {
-  try {
-    await unlink(path)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
   }
 }

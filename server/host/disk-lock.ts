@@ -6,9 +6,11 @@
  * lock. It is the only lock on platforms and file systems without kernel locks.
  */
 
+import { constants } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { removeFileIfExists } from '../../client/host/file-system.js'
 import type { Log } from '../../client/host/log.js'
 import type { Release } from './disk.js'
 import { DiskError } from './disk-error.js'
@@ -22,14 +24,19 @@ import { tryLockFile } from './file-lock.js'
  * @throws {DiskError} `ELOCKED`: another server is using the directory.
  */
 export async function lockDirectory(directory: string, log: Log): Promise<Release> {
-  const file = await open(join(directory, 'LOCK'), 'a+', 0o600)
+  // Windows cannot truncate a file that is open for appending.
+  const file = await open(join(directory, 'LOCK'), constants.O_RDWR | constants.O_CREAT, 0o600)
   let removeTicket: Release | undefined
   const release: Release = async () => {
-    await removeTicket?.()
-    await file.close()
+    try {
+      await removeTicket?.()
+    } finally {
+      await file.close()
+    }
   }
   try {
     const lockError = await lockFile(file, directory)
+    if (lockError === undefined) await removeTicketOfLastHolder(file, directory)
     removeTicket = await takeTicket(directory, lockError === undefined)
     if (lockError !== undefined) {
       log.warn(
@@ -37,7 +44,7 @@ export async function lockDirectory(directory: string, log: Log): Promise<Releas
         { directory, error: lockError.message },
       )
     } else if (await isDatabaseOpen(directory)) {
-      throw createLockedError(directory, 'a process in another container')
+      throw createLockedError(directory, 'a process in another container or of an older version')
     } else {
       await writeHolder(file)
     }
@@ -67,7 +74,7 @@ async function lockFile(file: FileHandle, directory: string): Promise<Error | un
 
 /**
  * Whether a process has the member's database open, which LMDB marks with a shared lock on the
- * first byte of its lock file. Detects an older server in another container.
+ * first byte of its lock file. Detects an older server whose ticket cannot be verified.
  */
 async function isDatabaseOpen(directory: string): Promise<boolean> {
   let file: FileHandle
@@ -78,7 +85,7 @@ async function isDatabaseOpen(directory: string): Promise<boolean> {
     throw error
   }
   try {
-    return !tryLockFile(file.fd, 1)
+    return !tryLockFile(file.fd)
   } finally {
     await file.close()
   }
@@ -91,14 +98,28 @@ async function isDatabaseOpen(directory: string): Promise<boolean> {
 async function writeHolder(file: FileHandle): Promise<void> {
   try {
     await file.truncate()
-    await file.write(`${createTicketName()}\n${hostname()}\n`)
+    await file.write(`${createTicketName()}\n${hostname()}\n`, 0)
   } catch {}
 }
 
-async function readLockedError(file: FileHandle, directory: string): Promise<DiskError> {
+/**
+ * Removes the ticket of the server that had the kernel lock before. Its process may still be alive,
+ * if it ran in a worker thread, or if the directory is a copy.
+ */
+async function removeTicketOfLastHolder(file: FileHandle, directory: string): Promise<void> {
+  const { ticket } = await readHolder(file)
+  if (parseTicketName(ticket) !== undefined) await removeFileIfExists(join(directory, ticket))
+}
+
+async function readHolder(file: FileHandle): Promise<{ ticket: string; host: string }> {
   const bytes = Buffer.alloc(1024)
   const { bytesRead } = await file.read(bytes, 0, bytes.length, 0)
   const [ticket = '', host = ''] = bytes.toString('utf8', 0, bytesRead).split('\n')
+  return { ticket, host }
+}
+
+async function readLockedError(file: FileHandle, directory: string): Promise<DiskError> {
+  const { ticket, host } = await readHolder(file)
   const pid = parseTicketName(ticket)?.pid
   const holder =
     ticket === createTicketName()

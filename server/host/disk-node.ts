@@ -1,7 +1,8 @@
 /** The machine's file system. Creates directories with mode 0700 and files with mode 0600. */
 
 import * as fs from 'node:fs'
-import { mkdir, readdir, rename, stat, unlink } from 'node:fs/promises'
+import { mkdir, readdir, stat } from 'node:fs/promises'
+import { removeFile, renameFile, syncDirectory } from '../../client/host/file-system.js'
 import { type Log, silentLog } from '../../client/host/log.js'
 import type { Disk, File, OpenMode, Release } from './disk.js'
 import { DiskError } from './disk-error.js'
@@ -10,7 +11,7 @@ import { lockDirectory } from './disk-lock.js'
 /** Maximum number of buffers in a `writev` call (IOV_MAX on Linux and macOS). */
 const BUFFERS_MAX = 1024
 
-/** Whether a write with O_DSYNC also flushes the drive's cache. */
+/** Whether a write with O_DSYNC also flushes the drive's cache. Elsewhere, only a sync does. */
 const HAS_DURABLE_WRITES = process.platform === 'linux'
 
 const FLAGS: Readonly<Record<OpenMode, number>> = {
@@ -131,11 +132,11 @@ export class NodeDisk implements Disk {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await rename(from, to)
+    await renameFile(from, to)
   }
 
   async remove(path: string): Promise<void> {
-    await unlink(path)
+    await removeFile(path)
   }
 
   async list(directory: string): Promise<string[]> {
@@ -146,13 +147,8 @@ export class NodeDisk implements Disk {
     await mkdir(directory, { recursive: true, mode: 0o700 })
   }
 
-  async syncDirectory(directory: string): Promise<void> {
-    const fd = await toPromise<number>((done) => fs.open(directory, fs.constants.O_RDONLY, done))
-    try {
-      await toPromise<void>((done) => fs.fsync(fd, done))
-    } finally {
-      await toPromise<void>((done) => fs.close(fd, done))
-    }
+  syncDirectory(directory: string): Promise<void> {
+    return syncDirectory(directory)
   }
 
   async readMode(path: string): Promise<number | undefined> {

@@ -8,8 +8,8 @@ import { createRequire } from 'node:module'
 /** The native part of `fs-native-extensions`. */
 interface Binding {
   /**
-   * Locks a part of a file; length 0 means up to its end. Throws EAGAIN if another descriptor has a
-   * lock.
+   * Locks a part of a file; length 0 means up to its end. Throws EAGAIN, or EBUSY on Windows, if
+   * another descriptor has a lock.
    */
   tryLock(fd: number, offset: number, length: number, exclusive: boolean): void
 }
@@ -17,20 +17,26 @@ interface Binding {
 let binding: Binding | undefined
 
 /**
+ * Offset and length of the lock. macOS locks only whole files. On Windows, other processes cannot
+ * read locked bytes, so the lock is on a byte beyond the end of the file.
+ */
+const [OFFSET, LENGTH] = process.platform === 'win32' ? [2 ** 30, 1] : [0, 0]
+
+/**
  * Tries to lock an open file. Closing the descriptor releases the lock.
  *
- * @param bytes number of bytes to lock, from the start of the file. Default 0: the whole file.
  * @returns false if another descriptor has a lock, in this process or another.
  * @throws {Error} if the file system does not support locks, or there is no native module for this
  *   platform.
  */
-export function tryLockFile(fd: number, bytes = 0): boolean {
+export function tryLockFile(fd: number): boolean {
   binding ??= loadBinding()
   try {
-    binding.tryLock(fd, 0, bytes, true)
+    binding.tryLock(fd, OFFSET, LENGTH, true)
     return true
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return false
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'EAGAIN' || code === 'EBUSY') return false
     throw error
   }
 }
@@ -40,6 +46,8 @@ export function tryLockFile(fd: number, bytes = 0): boolean {
  * though the one for glibc works there.
  */
 function loadBinding(): Binding {
+  // The module calls a function of libuv that Deno lacks, which would end the process.
+  if ('deno' in process.versions) throw new Error('fs-native-extensions does not work on Deno')
   const platform = `${process.platform}-${process.arch}`
   const path = `fs-native-extensions/prebuilds/${platform}/fs-native-extensions.node`
   // A CommonJS bundle has no import.meta.url.

@@ -37,9 +37,10 @@ export class DefragmentationError extends ConclaveError {
   constructor(path: string, usedBytes: number, cause: unknown) {
     const { code, message } = Object(cause) as { code?: unknown; message?: unknown }
     const isDiskFull = code === 'ENOSPC' || code === 'EDQUOT'
-    const remedy = isDiskFull
-      ? `Try again when the disk has ${Math.ceil((usedBytes + FREE_BYTES_MIN) / 2 ** 20)} MiB free.`
-      : 'Check the disk, then try again.'
+    let remedy = 'Check the disk, then try again.'
+    if (isDiskFull)
+      remedy = `Try again when the disk has ${Math.ceil((usedBytes + FREE_BYTES_MIN) / 2 ** 20)} MiB free.`
+    if (code === 'ENOMEM') remedy = 'Restart the member with a higher limit, then try again.'
     super(
       'internal',
       `Could not defragment ${path}: ${message ?? cause}. No data is lost. ${remedy}`,
@@ -157,7 +158,7 @@ export class DefragmentableDatabase implements Database {
     const source = this.#current
     await this.#assertCanCopy()
     await databases.remove(toCopyPath(path))
-    const target = await databases.open(toCopyPath(path), TABLES)
+    const target = await databases.open(toCopyPath(path), TABLES, path)
     try {
       await this.#copyAndSwitchTo(target)
     } catch (error) {

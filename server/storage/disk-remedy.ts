@@ -3,6 +3,7 @@
 const REMEDIES: Readonly<Record<string, string>> = {
   ENOSPC: 'The disk is full: free space on it, then restart this member.',
   EDQUOT: 'The disk quota is used up: raise it, then restart this member.',
+  ENOMEM: 'Then restart this member.',
   EROFS: 'The file system is read-only, often after a disk error: check the disk.',
   EIO: 'The disk reported an error: check the disk, and replace this member if the disk is broken.',
 }

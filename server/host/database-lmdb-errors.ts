@@ -1,0 +1,51 @@
+/** Gives the errors of LMDB the system's error codes, such as ENOSPC. */
+
+import { statfsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { getSystemErrorName } from 'node:util'
+
+/**
+ * A disk with fewer free bytes than this counts as full: a commit that fails for lack of space may
+ * leave a few blocks unused.
+ */
+const FREE_BYTES_MIN = 2 ** 16
+
+/** On Windows, LMDB reports the numbers of `GetLastError`. */
+const WINDOWS_CODES: Readonly<Record<number, string>> = {
+  5: 'EPERM',
+  8: 'ENOMEM',
+  19: 'EROFS',
+  32: 'EBUSY',
+  39: 'ENOSPC',
+  112: 'ENOSPC',
+  1295: 'EDQUOT',
+}
+
+/** Converts an error of LMDB, which often reports a full disk as an I/O error. */
+export function toSystemError(path: string, cause: unknown): NodeJS.ErrnoException {
+  const { code: errno, message } = Object(cause) as { code?: unknown; message?: unknown }
+  const named = getCode(errno)
+  const code = named !== 'EDQUOT' && isFull(dirname(path)) ? 'ENOSPC' : named
+  const text = code === 'ENOSPC' ? 'no space left on device' : String(message ?? cause)
+  return Object.assign(new Error(code ? `${code}: ${text}` : text, { cause }), { code, path })
+}
+
+/** Waits for the cause of a failed commit, which `lmdb` reports as a rejected promise. */
+export async function readCommitError(error: unknown): Promise<unknown> {
+  const { commitError } = error as { commitError?: Promise<never> }
+  return commitError ? commitError.catch((cause) => cause) : error
+}
+
+function getCode(errno: unknown): string | undefined {
+  if (typeof errno !== 'number' || errno <= 0) return undefined
+  return process.platform === 'win32' ? WINDOWS_CODES[errno] : getSystemErrorName(-errno)
+}
+
+function isFull(directory: string): boolean {
+  try {
+    const { bavail, blocks, bsize } = statfsSync(directory)
+    return blocks > 0 && bavail * bsize < FREE_BYTES_MIN
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Fits the memory map of an LMDB file into the address space of the process.
+ *
+ * LMDB maps a file again when it outgrows its map, and crashes if that fails. So where address
+ * space is scarce, the map is as large as possible from the start, and never grows.
+ */
+
+import { readFileSync } from 'node:fs'
+import { getHeapStatistics } from 'node:v8'
+import type { DatabaseWrite } from './database.js'
+
+const MIB = 2 ** 20
+
+/** Room for writes that a map has at least, and address space that it leaves at least. */
+const MARGIN_BYTES = 64 * MIB
+
+/** The part of a 32-bit address space that the kernel leaves to a process. */
+const ADDRESS_SPACE_32_BYTES = 3 * 2 ** 30
+
+/** Whether pointers, and the page numbers in LMDB's files, have 32 bits. */
+export const IS_32_BIT = process.arch === 'arm' || process.arch === 'ia32'
+
+/** The memory map of a file. */
+export interface MemoryMap {
+  readonly bytes: number
+  readonly canGrow: boolean
+  /** Whether LMDB maps only the chunks that it reads. The file must be `bytes` long meanwhile. */
+  readonly isChunked?: boolean
+}
+
+/** What {@link planMaps} has to know. Sizes in bytes. */
+export interface MapRequest {
+  /** Size of the file up to its last page. */
+  readonly dataBytes: number
+  /** Size of the map if address space is plentiful. */
+  readonly wantedBytes: number
+  /** Whether the file is going to replace an open one, so that it needs no room for a copy. */
+  readonly isReplacement: boolean
+}
+
+/** Returns the maps to try, largest first: the free address space may be in several pieces. */
+export function planMaps({ dataBytes, wantedBytes, isReplacement }: MapRequest): MemoryMap[] {
+  const { limitBytes, usedBytes } = readAddressSpace()
+  const freeBytes = limitBytes - usedBytes
+  const bytesMin = dataBytes + MARGIN_BYTES
+  if (bytesMin + MARGIN_BYTES > freeBytes) return []
+  const spareBytes = freeBytes - Math.min(getHeapStatistics().heap_size_limit, freeBytes / 3)
+  const shareBytes = Math.min(wantedBytes, isReplacement ? spareBytes : spareBytes / 2)
+  const maps = Number.isFinite(limitBytes) ? [] : [{ bytes: wantedBytes, canGrow: true }]
+  let bytes = Math.max(shareBytes, Math.min(2 * dataBytes, spareBytes))
+  for (; bytes > bytesMin; bytes /= 2)
+    maps.push({ bytes: Math.floor(bytes / MIB) * MIB, canGrow: false })
+  return [...maps, { bytes: Math.ceil(bytesMin / MIB) * MIB, canGrow: false }]
+}
+
+/** Returns an upper bound on the bytes by which a batch extends a file of `fileBytes`. */
+export function estimateGrowth(
+  batch: readonly DatabaseWrite[],
+  fileBytes: number,
+  pageBytes: number,
+): number {
+  let recordBytes = 0
+  for (const { key, value } of batch) recordBytes += 16 + key.length + (value?.length ?? 0)
+  // A write copies a path of the tree, but no page is copied twice.
+  const copiedBytes = Math.min(fileBytes, 8 * pageBytes * batch.length)
+  // Pages may be half empty, and the list of free pages grows with the file.
+  return 3 * recordBytes + copiedBytes + fileBytes / 128 + 64 * pageBytes
+}
+
+/** Creates the error for a database that needs a map of more than `bytes`. */
+export function createAddressSpaceError(path: string, bytes: number): Error {
+  const { limitBytes } = readAddressSpace()
+  const limit = Number.isFinite(limitBytes) ? ` (limit: ${Math.floor(limitBytes / MIB)} MiB)` : ''
+  const remedy = IS_32_BIT
+    ? 'Use a 64-bit build of Node'
+    : 'Raise the limit on address space (ulimit -v, or LimitAS= in systemd)'
+  const message = `ENOMEM: too little address space${limit} to map more than ${Math.ceil(bytes / MIB)} MiB of ${path}. ${remedy}`
+  return Object.assign(new Error(message), { code: 'ENOMEM', path })
+}
+
+/** Reads the limit and its use. Only Linux has both in /proc; elsewhere there is no limit. */
+function readAddressSpace(): { limitBytes: number; usedBytes: number } {
+  const limit = readNumber('/proc/self/limits', /^Max address space\s+(\d+)/m) ?? Infinity
+  return {
+    limitBytes: Math.min(limit, IS_32_BIT ? ADDRESS_SPACE_32_BYTES : Infinity),
+    usedBytes: 1024 * (readNumber('/proc/self/status', /^VmSize:\s+(\d+)/m) ?? 0),
+  }
+}
+
+function readNumber(path: string, pattern: RegExp): number | undefined {
+  try {
+    const [, digits] = pattern.exec(readFileSync(path, 'latin1')) ?? []
+    return digits === undefined ? undefined : Number(digits)
+  } catch {
+    return undefined
+  }
+}
