@@ -1,12 +1,15 @@
 /** Runs the command that a user passes to `conclave lock` or `conclave watch`. */
 
-import { spawn } from 'node:child_process'
+import { type ChildProcess, execFile } from 'node:child_process'
+import { join } from 'node:path'
+import spawn from 'cross-spawn'
 import { CliError, ExitCode } from './cli-error.js'
 
 /**
- * Runs a command that inherits the standard streams. Resolves with its exit code.
+ * Runs a command that inherits the standard streams. Resolves with its exit code. On Windows, it may
+ * be a batch file, as `npm` is.
  *
- * @param signal sends SIGTERM to the command when it aborts.
+ * @param signal sends SIGTERM to the command when it aborts. On Windows, kills it.
  * @throws {CliError} if the command cannot be started or is killed by a signal.
  */
 export function runChild(
@@ -17,7 +20,7 @@ export function runChild(
   const [program = '', ...args] = command
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...env } })
-    const onAbort = () => child.kill('SIGTERM')
+    const onAbort = () => terminate(child)
     const removeListener = () => signal?.removeEventListener('abort', onAbort)
     signal?.addEventListener('abort', onAbort, { once: true })
     child.once('error', (error: NodeJS.ErrnoException) => {
@@ -32,6 +35,13 @@ export function runChild(
       else resolve(code)
     })
   })
+}
+
+function terminate(child: ChildProcess): void {
+  if (process.platform !== 'win32') return void child.kill('SIGTERM')
+  // Killing only the interpreter of a batch file would leave its programs running.
+  const taskkill = join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', 'taskkill.exe')
+  execFile(taskkill, ['/pid', String(child.pid), '/t', '/f'], () => child.kill())
 }
 
 /** Go's names for signals. */

@@ -4,6 +4,12 @@ import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 
 /**
+ * Environment variable that makes the end of standard input a request to shut down. On Windows, a
+ * parent has no other way to ask: all signals that it can send kill the process.
+ */
+export const STOP_AT_END_OF_INPUT = 'CONCLAVE_STOP_AT_END_OF_INPUT'
+
+/**
  * Creates an AbortSignal for SIGINT and SIGTERM. A second signal ends the process immediately.
  *
  * @param until once it aborts, the first signal ends the process again.
@@ -30,8 +36,9 @@ export function createTerminationSignal(): AbortSignal {
 
 /**
  * Creates an AbortSignal for SIGTERM, SIGINT and SIGHUP. A second signal ends the process
- * immediately with exit code 1. SIGHUP is ignored if the process was started with `nohup`. The
- * message of the reason is the name of the signal.
+ * immediately with exit code 1. SIGHUP is ignored if the process was started with `nohup`. Also
+ * aborts for Ctrl-Break on Windows, and as {@link STOP_AT_END_OF_INPUT} describes. The message of
+ * the reason is the name of the signal, or `end of input`.
  */
 export function createShutdownSignal(): AbortSignal {
   const controller = new AbortController()
@@ -42,6 +49,11 @@ export function createShutdownSignal(): AbortSignal {
   process.on('SIGTERM', onSignal)
   process.on('SIGINT', onSignal)
   process.on('SIGHUP', isHangupIgnored() ? () => {} : onSignal)
+  if (process.platform === 'win32') process.on('SIGBREAK', onSignal)
+  if (process.env[STOP_AT_END_OF_INPUT] === '1') {
+    const stop = () => controller.abort(new Error('end of input'))
+    process.stdin.on('end', stop).on('error', stop).resume()
+  }
   return controller.signal
 }
 

@@ -10,7 +10,7 @@ import type { ProcOptions } from './proc-options.js'
 import { parseProcfile } from './procfile.js'
 import { findReadyUrl } from './readiness.js'
 import { type ResolvedCommand, resolveCommand } from './resolve-command.js'
-import { SHELL } from './watchdog.js'
+import { SHELL } from './shell.js'
 
 const PORT_STEP = 100
 /** Makes the shell wait for its command after a signal, so that the command keeps its parent. */

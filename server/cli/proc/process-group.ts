@@ -1,11 +1,12 @@
 /** One run of a program, with all processes that it starts. */
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
+import { STOP_AT_END_OF_INPUT } from '../interruption.js'
 import { forwardLines } from './output-lines.js'
-import { SHELL, Watchdog } from './watchdog.js'
+import { hasShell, SHELL } from './shell.js'
+import { Watchdog } from './watchdog.js'
 
 /** A program to run. */
 export interface Program {
@@ -48,7 +49,13 @@ export function describeExit({ status }: ProcessExit): string {
   return typeof status === 'number' ? `exit code ${status}` : status
 }
 
-/** Starts a program in its own process group, which does not receive the terminal's Ctrl-C. */
+/**
+ * Starts a program in its own process group, or on Windows with its own hidden console, so that it
+ * does not receive the terminal's Ctrl-C.
+ *
+ * Without a shell, the program must be `conclave server`. It stops when its input ends, which takes
+ * the place of the watchdog, and of signals on Windows.
+ */
 export class ProcessGroup {
   /** Resolves when the whole group has ended and its output has been read. */
   readonly ended: Promise<ProcessExit>
@@ -59,18 +66,23 @@ export class ProcessGroup {
   #wasKilled = false
 
   constructor({ argv, env, cwd }: Program, { stopTimeoutMs, output, onLine }: ProcessGroupOptions) {
-    // `conclave up` also runs on systems without a shell.
-    const hasShell = existsSync(SHELL)
-    const [file, ...args] = hasShell ? [...LAUNCHER, ...argv] : argv
+    const usesShell = hasShell()
+    const [file, ...args] = usesShell ? [...LAUNCHER, ...argv] : argv
     const onError = (error: Error) => {
       onLine(`cannot start: ${error.message}`)
       this.kill()
     }
     this.#stopTimeoutMs = stopTimeoutMs
-    this.#child = spawn(file!, args, { env, cwd, detached: HAS_GROUPS }).on('error', onError)
-    if (hasShell && this.id !== undefined)
+    this.#child = spawn(file!, args, {
+      env: usesShell ? env : { ...(env ?? process.env), [STOP_AT_END_OF_INPUT]: '1' },
+      cwd,
+      detached: HAS_GROUPS,
+      windowsHide: true,
+    }).on('error', onError)
+    if (usesShell && this.id !== undefined)
       this.#watchdog = new Watchdog(this.id, stopTimeoutMs, onError)
-    this.#child.stdin?.on('error', () => {}).end('\n')
+    this.#child.stdin?.on('error', () => {})
+    if (usesShell) this.#child.stdin?.end('\n')
     for (const stream of [this.#child.stdout, this.#child.stderr])
       if (stream) forwardLines(stream, output, onLine)
     this.ended = this.#waitForEnd()
@@ -84,7 +96,8 @@ export class ProcessGroup {
   /** Sends a signal to the group, and SIGKILL after the timeout. Later calls do nothing. */
   stop(signal: NodeJS.Signals): void {
     if (this.#killTimer !== undefined) return
-    this.#signal(signal)
+    if (HAS_GROUPS) this.#signal(signal)
+    else this.#child.stdin?.end()
     this.#watchdog?.skipSignal()
     this.#killTimer = setTimeout(() => this.kill(), this.#stopTimeoutMs)
   }

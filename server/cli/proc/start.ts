@@ -1,6 +1,5 @@
 /** `conclave proc start`: runs the processes of a Procfile in the foreground. */
 
-import { existsSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import type { Terminal } from '../cli-context.js'
@@ -11,7 +10,7 @@ import { createProcLog } from './proc-log.js'
 import type { ProcOptions } from './proc-options.js'
 import type { ProcessExit } from './process-group.js'
 import { type EXIT_POLICIES, ProcessManager } from './process-manager.js'
-import { SHELL } from './watchdog.js'
+import { hasShell, SHELL } from './shell.js'
 
 /** Runs the named processes, or all if there are no names. Resolves with the exit code. */
 export async function startProcesses(
@@ -19,7 +18,7 @@ export async function startProcesses(
   options: ProcOptions,
   { stdout, stderr, env }: Terminal,
 ): Promise<number> {
-  if (!existsSync(SHELL)) throw procError(`a Procfile needs ${SHELL}. On Windows, use WSL.`)
+  if (!hasShell()) throw procError(`a Procfile needs ${SHELL}. On Windows, use WSL.`)
   const specs = await loadProcesses(options, env)
   const missing = new Set(specs.flatMap(({ missingEtcd }) => missingEtcd ?? []))
   if (missing.size > 0)

@@ -6,9 +6,7 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
-
-/** Path of the POSIX shell. */
-export const SHELL = '/bin/sh'
+import { SHELL } from './shell.js'
 
 const SCRIPT = `
 trap '' HUP INT TERM
