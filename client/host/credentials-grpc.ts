@@ -9,11 +9,10 @@
 import './bundled-require.js'
 
 import type { Socket } from 'node:net'
-import { type ConnectionOptions, connect, createSecureContext, type TLSSocket } from 'node:tls'
+import type { TLSSocket } from 'node:tls'
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js'
 import { ConnectingSockets } from './connecting-sockets.js'
-import { secureContextOptions } from './environment-node.js'
-import { createTlsConnectOptions } from './tls-connect-options.js'
+import { connectTls, createTlsTarget, type TlsTarget } from './tls-connect.js'
 import type { TlsOptions } from './transport.js'
 
 /** Credentials for a channel without TLS. */
@@ -53,9 +52,9 @@ export class PlainCredentials extends ChannelCredentials {
 
 /** Credentials for a channel with TLS. */
 export class TlsCredentials extends ChannelCredentials {
-  /** Options of the connections, if they have a client certificate. */
-  readonly mutualTls: ConnectionOptions | undefined
-  readonly #options: ConnectionOptions
+  /** Settings of the connections, if they have a client certificate. */
+  readonly mutualTls: TlsTarget | undefined
+  readonly #target: TlsTarget
   readonly #port: number
 
   /**
@@ -66,9 +65,8 @@ export class TlsCredentials extends ChannelCredentials {
   constructor(tls: TlsOptions, host: string, port: number) {
     super()
     this.#port = port
-    const context = createSecureContext(secureContextOptions(tls))
-    this.#options = createTlsConnectOptions(context, tls, host)
-    this.mutualTls = tls.cert === undefined ? undefined : this.#options
+    this.#target = createTlsTarget(tls, host)
+    this.mutualTls = tls.cert === undefined ? undefined : this.#target
   }
 
   override _isSecure(): boolean {
@@ -109,12 +107,11 @@ export class TlsCredentials extends ChannelCredentials {
     handshakes: Set<TLSSocket>,
   ): Promise<experimental.SecureConnectResult> {
     return new Promise((resolve, reject) => {
-      const secured = connect({ ...this.#options, socket })
-      handshakes.add(secured)
-      secured.once('secureConnect', () => {
+      const secured = connectTls(socket, this.#target, () => {
         handshakes.delete(secured)
         resolve({ socket: secured, secure: true })
       })
+      handshakes.add(secured)
       // Not `once`: a later error without a listener would be thrown.
       secured.on('error', (error) => {
         handshakes.delete(secured)

@@ -18,10 +18,9 @@ export function readFile(path: string): Uint8Array {
   return readFileSync(path)
 }
 
-/** Converts TLS options to the form that Node expects. */
-export function secureContextOptions({ ca, cert, key }: TlsOptions): SecureContextOptions {
+/** Converts the own certificate and its key to the form that Node expects. */
+export function secureContextOptions({ cert, key }: TlsOptions): SecureContextOptions {
   return {
-    ...(ca !== undefined && { ca: toPem(ca) }),
     ...(cert !== undefined && { cert: toPem(cert) }),
     ...(key !== undefined && { key: toPem(key) }),
   }
@@ -29,7 +28,7 @@ export function secureContextOptions({ ca, cert, key }: TlsOptions): SecureConte
 
 /** Checks that the certificates and the key are valid. @throws {Error} with OpenSSL's message. */
 export function checkTls(tls: TlsOptions): void {
-  // createSecureContext ignores an invalid CA, and then trusts no server.
+  // Connections ignore an invalid CA, and then trust no server.
   if (tls.ca !== undefined) new X509Certificate(toPem(tls.ca))
   createSecureContext(secureContextOptions(tls))
 }

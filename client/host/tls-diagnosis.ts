@@ -4,7 +4,8 @@
  */
 
 import { connect as connectTcp, type Socket } from 'node:net'
-import { type ConnectionOptions, connect as connectTls } from 'node:tls'
+import { connect as connectUnverified } from 'node:tls'
+import { connectTls, type TlsTarget } from './tls-connect.js'
 
 /** Time limit for the diagnosis, in milliseconds. */
 const DIAGNOSIS_TIMEOUT_MS = 1_000
@@ -48,18 +49,18 @@ export async function diagnoseTls(target: string, secure: boolean): Promise<stri
  */
 export async function diagnoseClientCertificate(
   target: string,
-  options: ConnectionOptions,
+  tls: TlsTarget,
 ): Promise<string | undefined> {
   // A server that is shutting down can pass the first check, but not the second.
-  return (await closesAfterHandshake(target, options)) && (await requiresCertificate(target))
+  return (await closesAfterHandshake(target, tls)) && (await requiresCertificate(target))
     ? 'the server closed the connection after it received the client certificate, which may be expired, revoked or not trusted; see the log of the server'
     : undefined
 }
 
-function closesAfterHandshake(target: string, options: ConnectionOptions): Promise<boolean> {
+function closesAfterHandshake(target: string, tls: TlsTarget): Promise<boolean> {
   return probeServer((done) => {
     let isSecure = false
-    const socket = connectTls({ ...options, socket: connectTcp(parseTarget(target)) }, () => {
+    const socket = connectTls(connectTcp(parseTarget(target)), tls, () => {
       isSecure = true
       socket.write(HTTP2_PREFACE)
     })
@@ -77,7 +78,7 @@ function requiresCertificate(target: string): Promise<boolean> {
 function connectAnonymously(target: string, onError: (isAlert: boolean) => void): Socket {
   // No data is sent on this connection, so the server's certificate does not matter.
   const options = { ...parseTarget(target), rejectUnauthorized: false, ALPNProtocols: ['h2'] }
-  return connectTls(options).on('error', (error) => onError(/alert/i.test(error.message)))
+  return connectUnverified(options).on('error', (error) => onError(/alert/i.test(error.message)))
 }
 
 function speaksTls(target: string): Promise<boolean> {

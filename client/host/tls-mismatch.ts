@@ -1,7 +1,7 @@
 /** Replaces grpc-js's connection errors with plain reasons, such as a TLS mismatch. */
 
-import type { ConnectionOptions } from 'node:tls'
 import { RpcError, Status } from '../wire/status.js'
+import type { TlsTarget } from './tls-connect.js'
 import { diagnoseClientCertificate, diagnoseTls } from './tls-diagnosis.js'
 import { createTlsFailure, findTlsReason, mayBeTlsMismatch, simplifyReason } from './tls-failure.js'
 
@@ -13,7 +13,7 @@ export class TlsMismatch {
    * Cleared once a call has reached the server. A proxy that has lost its members also closes
    * connections after the handshake, and that must not end watches and leases.
    */
-  #mutualTls: ConnectionOptions | undefined
+  #mutualTls: TlsTarget | undefined
   /** Diagnosis in progress, shared by all calls that fail in the meantime. */
   #pendingDiagnosis: Promise<string | undefined> | undefined
   /** For each failure that waits for a diagnosis, a function that reports it without one. */
@@ -21,9 +21,9 @@ export class TlsMismatch {
 
   /**
    * @param secure whether the channel uses TLS.
-   * @param mutualTls options of the channel's connections, if they have a client certificate.
+   * @param mutualTls settings of the channel's connections, if they have a client certificate.
    */
-  constructor(target: string, secure: boolean, mutualTls?: ConnectionOptions) {
+  constructor(target: string, secure: boolean, mutualTls?: TlsTarget) {
     this.#mutualTls = mutualTls
     this.#target = target
     this.#isSecure = secure

@@ -1,9 +1,9 @@
 /** Interface for listening on an address. */
 
-import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
-import type { SecureContext } from 'node:tls'
 import type { ServiceTable } from '../../client/host/service.js'
+import type { TlsContext } from '../../client/host/tls-context.js'
+import type { VerifiedCertificate } from '../../client/host/tls-verify.js'
 import type { HttpHandler } from './http.js'
 
 /** A server's certificate and the authorities that it trusts, in PEM format. */
@@ -19,10 +19,10 @@ export interface ServerCertificate {
 /** TLS settings of a listener. */
 export interface ListenTlsOptions {
   /**
-   * The certificate, or a context that contains it. A function is called for each connection, so
-   * that a renewed certificate takes effect without a restart.
+   * The certificate, or a function that returns a context with it for each connection, so that
+   * a renewed certificate takes effect without a restart.
    */
-  readonly certificate: ServerCertificate | SecureContext | (() => SecureContext)
+  readonly certificate: ServerCertificate | (() => TlsContext)
   /**
    * Whether clients must present a certificate of an authority that the server trusts. Default:
    * whether `clientCa` is set.
@@ -33,7 +33,7 @@ export interface ListenTlsOptions {
    * the `commonName` of the connection's calls. If it rejects, the connection is closed.
    */
   readonly verifyClient?: (
-    certificate: X509Certificate,
+    certificate: VerifiedCertificate,
     socket: Socket,
   ) => Promise<string | undefined>
 }

@@ -112,7 +112,7 @@ describeWithTools.each(selectServerPrograms())(
 
     test('a certificate for another host is rejected, unless that name is configured', async () => {
       const ca = certificates.ca.cert
-      expect(await rejection(other, { tls: { ca } })).toMatch(/altnames/)
+      expect(await rejection(other, { tls: { ca } })).toMatch(/valid for DNS:other.example/)
       await client(other, { tls: { ca, serverName: 'other.example' } }).kv.get('k')
     })
 

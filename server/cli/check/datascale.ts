@@ -2,9 +2,9 @@
 
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
-import { get as getWithTls } from 'node:https'
+import { connect } from 'node:net'
 import { parseAddress } from '../../../client/host/address-grpc.js'
-import { secureContextOptions } from '../../../client/host/environment-node.js'
+import { connectTls, createTlsTarget } from '../../../client/host/tls-connect.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
 import { readTlsOptions } from '../create-client.js'
@@ -50,13 +50,15 @@ async function readMemory(context: CliContext, when: 'before' | 'after'): Promis
 
 async function fetchMetrics({ options }: CliContext, endpoint: string): Promise<string> {
   const { target, secure, name, host, port } = parseAddress(endpoint)
-  const tls = readTlsOptions(options) ?? {}
-  const request = (secure ? getWithTls : get)({
-    ...(target.startsWith('unix:') ? { socketPath: name } : { host, port }),
+  const tls = secure && createTlsTarget(readTlsOptions(options) ?? {}, host)
+  const request = get({
+    host,
+    port,
     path: '/metrics',
-    ...secureContextOptions(tls),
-    rejectUnauthorized: !tls.insecureSkipVerify,
-    agent: false,
+    createConnection() {
+      const socket = connect(target.startsWith('unix:') ? { path: name } : { host, port })
+      return tls ? connectTls(socket, { ...tls, protocols: ['http/1.1'] }) : socket
+    },
     signal: AbortSignal.timeout(Math.ceil(options.commandTimeout)),
   })
   // Later errors also end the response.

@@ -1,10 +1,8 @@
 /** Opens sockets to servers: plain TCP, TLS and Unix sockets. */
 
 import { connect as connectTcp, type Socket, type TcpNetConnectOpts } from 'node:net'
-import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls'
 import type { GrpcAddress } from '../../../client/host/address-grpc.js'
-import { secureContextOptions } from '../../../client/host/environment-node.js'
-import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
+import { connectTls, createTlsTarget, type TlsTarget } from '../../../client/host/tls-connect.js'
 import type { TlsOptions } from '../../../client/host/transport.js'
 import type { TlsConnector } from '../tls/member-tls.js'
 
@@ -12,7 +10,7 @@ import type { TlsConnector } from '../tls/member-tls.js'
 export class ClientSockets {
   readonly #address: { readonly path: string } | TcpNetConnectOpts
   /** Undefined for connections without TLS. */
-  readonly #getTlsOptions: (() => ConnectionOptions) | undefined
+  readonly #getTarget: (() => TlsTarget) | undefined
 
   /** @throws {Error} if the certificates or the key are not valid. */
   constructor(
@@ -22,20 +20,17 @@ export class ClientSockets {
     this.#address = target.startsWith('unix:') ? { path: name } : { host, port, noDelay: true }
     if (!secure) return
     if (typeof tls === 'function') {
-      this.#getTlsOptions = () => tls(host)
+      this.#getTarget = () => tls(host)
       return
     }
-    const context = createSecureContext(secureContextOptions(tls))
-    this.#getTlsOptions = () => createTlsConnectOptions(context, tls, host)
+    const tlsTarget = createTlsTarget(tls, host)
+    this.#getTarget = () => tlsTarget
   }
 
   /** Starts to connect. Data that is written in the meantime is sent afterwards. */
   open(): Socket {
     const socket = connectTcp(this.#address)
-    if (this.#getTlsOptions === undefined) return socket
-    const secured = connectTls({ ...this.#getTlsOptions(), socket })
-    socket.on('error', (error) => secured.destroy(error))
-    return secured
+    return this.#getTarget === undefined ? socket : connectTls(socket, this.#getTarget())
   }
 }
 

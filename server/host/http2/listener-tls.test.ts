@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { connect as connectTcp, type Socket } from 'node:net'
-import { connect as connectTls, type SecureContext } from 'node:tls'
+import { connect as connectTls } from 'node:tls'
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals'
 import { type Log, type LogFields, silentLog } from '../../../client/host/log.js'
 import { unary } from '../../../client/host/service.js'
@@ -103,9 +103,9 @@ describeWithOpenssl('a listener with TLS (needs openssl)', () => {
   })
 
   test('uses a renewed certificate for new connections', async () => {
-    let context: SecureContext = createTlsContext(certificates.other)
+    let context = createTlsContext(certificates.other)
     const { url } = await listen({ tls: { certificate: () => context } })
-    await expect(put(url)).rejects.toThrow(/altnames/)
+    await expect(put(url)).rejects.toThrow(/valid for DNS:other.example, not 127/)
     context = createTlsContext(certificates.server)
     expect(await put(url)).toBe(100_000)
   })

@@ -1,8 +1,10 @@
 /** The TLS side of a listener: its certificate, and the handshakes of its clients. */
 
 import type { Socket } from 'node:net'
-import { createServer, type SecureContext, type Server, type TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
 import type { Log } from '../../../client/host/log.js'
+import type { TlsContext } from '../../../client/host/tls-context.js'
+import { verifyCertificate } from '../../../client/host/tls-verify.js'
 import type { ListenTlsOptions } from '../listener.js'
 import { RepeatedWarning } from '../repeated-warning.js'
 import { createTlsContext } from '../tls/context.js'
@@ -16,14 +18,25 @@ const HANDSHAKES_PER_ADDRESS_MAX = 1_000
 /** Number of reasons for failed handshakes that are logged separately. The rest share a warning. */
 const REASONS_MAX = 100
 
+/** Called after a successful handshake and verification, with the TCP connection as well. */
+type OnSecure = (socket: TLSSocket, tcpSocket: Socket, commonName: string | undefined) => void
+
+/** The parts of a socket that Node's own TLS server uses, and that have no public equivalent. */
+interface ServerSocket extends TLSSocket {
+  readonly ssl: { verifyError(): Error | null }
+  /** Makes the socket emit the errors that occur after the handshake. */
+  _releaseControl(): void
+}
+
 /**
  * Turns TCP connections into TLS connections. The caller closes those whose handshake takes too
  * long.
  */
 export class TlsAcceptor {
-  /** Never listens itself, but is given the connections of another server. */
-  readonly #server: Server
-  readonly #getContext: () => SecureContext
+  readonly #getContext: () => TlsContext
+  readonly #requiresCertificate: boolean
+  readonly #verifyClient: ListenTlsOptions['verifyClient']
+  readonly #onSecure: OnSecure
   readonly #log: Log
   /** One warning for each reason, so that a frequent failure does not hide another. */
   readonly #failures = new Map<string, RepeatedWarning>()
@@ -31,47 +44,23 @@ export class TlsAcceptor {
   readonly #handshakes = new Map<Socket, string>()
   readonly #handshakesByAddress = new Map<string, number>()
 
-  /**
-   * @param onSecure called after each successful handshake, with the TCP connection as well.
-   * @throws {TypeError} if the certificate or the key is not valid.
-   */
+  /** @throws {TypeError} if the certificate or the key is not valid. */
   constructor(
     { certificate, requireClientCertificate, verifyClient }: ListenTlsOptions,
     log: Log,
-    onSecure: (socket: TLSSocket, tcpSocket: Socket, commonName: string | undefined) => void,
+    onSecure: OnSecure,
   ) {
     let hasClientCa = false
     if (typeof certificate === 'function') this.#getContext = certificate
-    else if ('context' in certificate) this.#getContext = () => certificate
     else {
       const context = createTlsContext(certificate)
       hasClientCa = certificate.clientCa !== undefined
       this.#getContext = () => context
     }
-    const requestCert = requireClientCertificate ?? hasClientCa
+    this.#requiresCertificate = requireClientCertificate ?? hasClientCa
+    this.#verifyClient = verifyClient
+    this.#onSecure = onSecure
     this.#log = log
-    this.#server = createServer({
-      ALPNProtocols: ALPN_PROTOCOLS,
-      requestCert,
-      rejectUnauthorized: true,
-    })
-    this.#server.on('secureConnection', (socket) => {
-      socket.disableRenegotiation()
-      const tcpSocket = getTcpSocket(socket)
-      const verify = async () =>
-        requestCert ? verifyClient?.(socket.getPeerX509Certificate()!, socket) : undefined
-      socket.on('error', () => socket.destroy())
-      verify().then(
-        (commonName) => {
-          this.#endHandshake(tcpSocket)
-          if (!socket.destroyed) onSecure(socket, tcpSocket, commonName)
-        },
-        (error: Error) => this.#reject(socket, error.message),
-      )
-    })
-    this.#server.on('tlsClientError', (error, socket) => {
-      this.#reject(socket, String(socket.authorizationError ?? error.message))
-    })
   }
 
   /** Starts the handshake on a TCP connection. */
@@ -79,16 +68,55 @@ export class TlsAcceptor {
     const address = socket.remoteAddress ?? 'unix'
     const count = this.#handshakesByAddress.get(address) ?? 0
     if (count >= HANDSHAKES_PER_ADDRESS_MAX) {
-      this.#reject(socket, `the address already has ${count} unfinished handshakes`)
+      this.#report(`the address already has ${count} unfinished handshakes`, address)
+      socket.destroy()
       return
     }
     this.#handshakes.set(socket, address)
     this.#handshakesByAddress.set(address, count + 1)
     socket.once('close', () => this.#endHandshake(socket))
-    // `createServer` accepts only certificates, and uses contexts only for clients that send a host
-    // name. This is the field in which it keeps the context for all others.
-    Object.assign(this.#server, { _sharedCreds: this.#getContext() })
-    this.#server.emit('connection', socket)
+    this.#handshake(socket).then(
+      ({ secured, commonName }) => {
+        this.#endHandshake(socket)
+        if (!secured.destroyed) this.#onSecure(secured, socket, commonName)
+      },
+      (error: Error) => this.#report(error.message, address),
+    )
+  }
+
+  /** Nothing reads from the TLS socket before this resolves. */
+  async #handshake(socket: Socket) {
+    const context = this.#getContext()
+    // Node's TLS server would close the connection whenever OpenSSL's verification fails. On a bare
+    // socket, `rejectUnauthorized` only sends an alert to clients without a certificate.
+    const secured = new TLSSocket(socket, {
+      isServer: true,
+      secureContext: context.secureContext,
+      ALPNProtocols: ALPN_PROTOCOLS,
+      requestCert: this.#requiresCertificate,
+      rejectUnauthorized: true,
+    }) as ServerSocket
+    try {
+      await new Promise((resolve, reject) => {
+        secured.once('secure', () => {
+          secured._releaseControl()
+          secured.disableRenegotiation()
+          resolve(undefined)
+        })
+        secured.once('close', () => reject(socket.errored ?? new Error('socket hang up')))
+        secured.on('error', (error) => {
+          reject(error)
+          secured.destroy()
+        })
+      })
+      if (!this.#requiresCertificate) return { secured, commonName: undefined }
+      const isTrustedByNode = secured.ssl.verifyError() === null
+      const certificate = verifyCertificate(secured, context, 'clientAuth', isTrustedByNode)
+      return { secured, commonName: await this.#verifyClient?.(certificate, secured) }
+    } catch (error) {
+      secured.destroy()
+      throw error
+    }
   }
 
   #endHandshake(socket: Socket): void {
@@ -100,17 +128,11 @@ export class TlsAcceptor {
     else this.#handshakesByAddress.set(address, count)
   }
 
-  #reject(socket: Socket, reason: string): void {
+  #report(reason: string, peer: string): void {
     const key = this.#failures.has(reason) || this.#failures.size < REASONS_MAX ? reason : ''
     const warning =
       this.#failures.get(key) ?? new RepeatedWarning(this.#log, 'a TLS handshake failed')
     this.#failures.set(key, warning)
-    // A TLS socket that Node has closed no longer knows its address.
-    warning.report({ peer: getTcpSocket(socket).remoteAddress, reason })
-    socket.destroy()
+    warning.report({ peer, reason })
   }
-}
-
-function getTcpSocket(socket: Socket): Socket {
-  return (socket as Socket & { _parent: Socket | null })._parent ?? socket
 }

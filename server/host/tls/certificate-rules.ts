@@ -1,11 +1,12 @@
 /** Checks a trusted certificate against the allowed names and the revocation list. */
 
-import type { X509Certificate } from 'node:crypto'
-import { isIP } from 'node:net'
+import type { VerifiedCertificate } from '../../../client/host/tls-verify.js'
+import type { Certificate } from '../../../client/host/x509/certificate.js'
+import { coversHost } from '../../../client/host/x509/names.js'
 import type { TlsSideConfig } from './config.js'
 import { cacheUntilChanged } from './file-cache.js'
 import { readTlsFile } from './files.js'
-import { normalizeSerial, parseRevokedSerials } from './revocation-list.js'
+import { parseRevokedSerials } from './revocation-list.js'
 
 /** The rules for the certificates of either clients or peers. */
 export class CertificateRules {
@@ -26,34 +27,20 @@ export class CertificateRules {
    *
    * @throws {Error} if it is not allowed or is revoked, or the revocation list is unreadable.
    */
-  check(certificate: X509Certificate): void {
+  check({ chain, commonName = '', listSent }: VerifiedCertificate): void {
     const { allowedCommonNames: names, allowedHosts: hosts } = this.#config
     const failure = 'client certificate authentication failed'
-    if (names.length > 0 && !names.some((name) => name === readCommonName(certificate)))
+    if (names.length > 0 && !names.includes(commonName))
       throw new Error(
-        `${failure}: the common name ${JSON.stringify(readCommonName(certificate) ?? '')} is not one of ${names.join(', ')}`,
+        `${failure}: the common name ${JSON.stringify(commonName)} is not one of ${names.join(', ')}`,
       )
-    if (hosts.length > 0 && !hosts.some((host) => isValidForHost(certificate, host)))
+    if (hosts.length > 0 && !hosts.some((host) => coversHost(chain[0].names, host)))
       throw new Error(`${failure}: the certificate is not valid for any of ${hosts.join(', ')}`)
     const revoked = this.#getRevokedSerials?.()
-    if (revoked === undefined) return
-    for (let each: X509Certificate | undefined = certificate; each; each = each.issuerCertificate) {
-      const serial = normalizeSerial(each.serialNumber)
-      if (revoked.has(serial)) throw new Error(`certificate serial ${serial} revoked`)
-    }
+    const isRevoked = ({ serial }: Certificate) => revoked?.has(serial)
+    if (!chain.some(isRevoked)) return
+    // As in etcd, an authority that was not sent does not count: its serial may be that of a leaf.
+    const found = isRevoked(chain[0]) ? chain[0] : listSent().find(isRevoked)
+    if (found !== undefined) throw new Error(`certificate serial ${found.serial} revoked`)
   }
-}
-
-/** Returns the common name (CN) of a certificate. Of several, the last one counts, as in etcd. */
-export function readCommonName(certificate: X509Certificate): string | undefined {
-  return [certificate.toLegacyObject().subject?.CN].flat().at(-1) || undefined
-}
-
-/** Whether the subject alternative names of a certificate cover a host name or an address. */
-export function isValidForHost(certificate: X509Certificate, host: string): boolean {
-  if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined
-  const name = host.replace(/\.$/, '')
-  // OpenSSL would match a leading dot with every subdomain.
-  if (name === '' || name.startsWith('.')) return false
-  return certificate.checkHost(name, { subject: 'never', partialWildcards: false }) !== undefined
 }

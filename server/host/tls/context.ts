@@ -1,8 +1,9 @@
 /** Builds every TLS context of a member: for its listeners, and for its connections to peers. */
 
 import { constants } from 'node:crypto'
-import { createSecureContext, type SecureContext, type SecureVersion } from 'node:tls'
+import type { SecureVersion } from 'node:tls'
 import { toBuffer } from '../../../client/host/stream-grpc.js'
+import { createVerifyingContext, type TlsContext } from '../../../client/host/tls-context.js'
 import type { ServerCertificate } from '../listener.js'
 import { toOpensslCiphers } from './cipher-suites.js'
 
@@ -22,23 +23,21 @@ export interface TlsProtocol {
 export function createTlsContext(
   { cert, key, clientCa }: Partial<ServerCertificate>,
   protocol?: TlsProtocol,
-): SecureContext {
+): TlsContext {
   const toPem = (pem?: string | Uint8Array) => (typeof pem === 'object' ? toBuffer(pem) : pem)
   try {
-    return createSecureContext({
+    const options = {
       cert: toPem(cert),
       key: toPem(key),
-      ca: toPem(clientCa),
-      minVersion: 'TLSv1.2',
+      minVersion: 'TLSv1.2' as const,
       ciphers: toOpensslCiphers([]),
       ...protocol,
       honorCipherOrder: true,
-      // As in etcd, an intermediate authority can be trusted without its root.
-      allowPartialTrustChain: clientCa !== undefined,
       // A resumed session would skip the verification of a certificate that has since expired.
       secureOptions: constants.SSL_OP_NO_TICKET,
       sessionIdContext: 'conclave',
-    })
+    }
+    return createVerifyingContext(options, clientCa)
   } catch (error) {
     const reason = (error as Error).message
     throw new TypeError(`cannot use the TLS certificate: ${reason}`, { cause: error })

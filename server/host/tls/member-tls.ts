@@ -1,23 +1,22 @@
 /** Loads the certificates of a member, for its listeners and for its connections to peers. */
 
-import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
-import type { ConnectionOptions, SecureContext } from 'node:tls'
 import { parseAddress } from '../../../client/host/address-grpc.js'
-import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
+import type { TlsTarget } from '../../../client/host/tls-connect.js'
+import type { TlsContext } from '../../../client/host/tls-context.js'
 import type { MemberConfig } from '../../config.js'
 import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../urls.js'
 import type { Host } from '../host.js'
 import type { ListenTlsOptions } from '../listener.js'
-import { CertificateRules, isValidForHost, readCommonName } from './certificate-rules.js'
+import { CertificateRules } from './certificate-rules.js'
 import type { TlsConfig, TlsSide } from './config.js'
 import { createTlsContext } from './context.js'
 import { readKeyPair } from './files.js'
 import { checkPeerAddress } from './peer-address.js'
 import { createReloadingContext } from './reloading-context.js'
 
-/** Returns the TLS options for a new connection to a host. */
-export type TlsConnector = (host: string) => ConnectionOptions
+/** Returns the TLS settings for a new connection to a host. */
+export type TlsConnector = (host: string) => TlsTarget
 
 /** The loaded TLS settings of a member. */
 export interface MemberTls {
@@ -51,13 +50,15 @@ export async function loadMemberTls(
       requireClientCertificate: requiresCertificate,
       async verifyClient(certificate, socket) {
         rules.check(certificate)
-        if (config.checksPeerAddress) await checkPeerAddress(certificate, socket)
+        if (config.checksPeerAddress) await checkPeerAddress(certificate.chain[0], socket)
         return undefined
       },
     },
     peerConnector: (name) => ({
-      ...createTlsConnectOptions(getOutgoingContext(), { insecureSkipVerify: isSelfSigned }, name),
-      checkServerIdentity: (_, { raw }) => findPeerError(new X509Certificate(raw), name, rules),
+      context: getOutgoingContext(),
+      name,
+      insecureSkipVerify: isSelfSigned,
+      check: (certificate) => rules.check(certificate),
     }),
   }
 }
@@ -81,7 +82,7 @@ export async function loadClientTls(
     requireClientCertificate: requiresCertificate,
     async verifyClient(certificate) {
       rules.check(certificate)
-      return config.isCommonNameUser ? readCommonName(certificate) : undefined
+      return config.isCommonNameUser ? certificate.commonName : undefined
     },
   }
 }
@@ -91,7 +92,7 @@ async function loadContext(
   { log, isVolatile }: TlsHost,
   member: TlsOwner,
   config: TlsConfig,
-): Promise<() => SecureContext> {
+): Promise<() => TlsContext> {
   const { protocol, selfSignedYears } = config
   const { isSelfSigned, keyPair, ca } = config[side]
   if (!isSelfSigned) return createReloadingContext(keyPair, ca, protocol, log)
@@ -112,21 +113,4 @@ async function loadContext(
   const files = { cert: toFile('cert.pem'), key: toFile('key.pem') }
   await ensureSelfSignedFiles(files, hosts, selfSignedYears)
   return createReloadingContext(files, undefined, protocol, log)
-}
-
-/** Returns why the member must not send to a peer with this certificate, if there is a reason. */
-function findPeerError(
-  certificate: X509Certificate,
-  host: string,
-  rules: CertificateRules,
-): Error | undefined {
-  try {
-    rules.check(certificate)
-    if (isValidForHost(certificate, host)) return undefined
-    return new Error(
-      `the peer's certificate is valid for ${certificate.subjectAltName ?? 'no host'}, not ${host}`,
-    )
-  } catch (error) {
-    return error as Error
-  }
 }

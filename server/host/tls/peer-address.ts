@@ -1,50 +1,72 @@
 /** Checks that a peer connects from an address that its certificate names. */
 
-import type { X509Certificate } from 'node:crypto'
-import { lookup, lookupService } from 'node:dns/promises'
+import { lookup, lookupService, Resolver } from 'node:dns/promises'
+import { readFile } from 'node:fs/promises'
+import type { Certificate } from '../../../client/host/x509/certificate.js'
+import { coversHost, describeHosts } from '../../../client/host/x509/names.js'
+
+const HOSTS_FILE =
+  process.platform === 'win32'
+    ? `${process.env['SystemRoot']}\\System32\\drivers\\etc\\hosts`
+    : '/etc/hosts'
+/** Time for each name server. A handshake must end within ten seconds. */
+const REVERSE_TIMEOUT_MS = 1_000
 
 /** Resolves host names and addresses. Both methods reject if there is no result. */
 export interface PeerResolver {
   addressesOf(name: string): Promise<string[]>
-  nameOf(address: string): Promise<string>
+  namesOf(address: string): Promise<string[]>
 }
 
 const systemResolver: PeerResolver = {
   addressesOf: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
-  nameOf: async (address) => (await lookupService(address, 0)).hostname,
+  // The system's reverse lookup returns only the first of several names.
+  async namesOf(address) {
+    const listed = findHostNames(await readFile(HOSTS_FILE, 'utf8').catch(() => ''), address)
+    if (listed.length > 0) return listed
+    const results = await Promise.allSettled([
+      lookupService(address, 0).then(({ hostname }) => [hostname]),
+      new Resolver({ timeout: REVERSE_TIMEOUT_MS, tries: 1 }).reverse(address),
+    ])
+    return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+  },
+}
+
+/** Returns all names that the text of a hosts file gives to an address. */
+export function findHostNames(hostsFile: string, address: string): string[] {
+  return hostsFile.split('\n').flatMap((line) => {
+    const [first = '', ...names] = line.replace(/#.*/, '').trim().split(/\s+/)
+    return first.toLowerCase() === address ? names : []
+  })
 }
 
 /**
- * Accepts a certificate that contains the address, its host name, or a name that resolves to it.
+ * Accepts a certificate that contains the address, one of its host names, or a name that resolves to it.
  * Like etcd, also accepts a certificate without any addresses and host names.
  *
  * @param socket the peer's connection. Lookups stop when it is destroyed. Unix sockets always pass.
  * @throws {Error} if the certificate does not match.
  */
 export async function checkPeerAddress(
-  certificate: X509Certificate,
+  { names }: Certificate,
   socket: { readonly remoteAddress?: string | undefined; readonly destroyed: boolean },
   resolver = systemResolver,
 ): Promise<void> {
   // Removes the IPv6 prefix of an IPv4 address, and the zone of an IPv6 address.
   const address = socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)|%.*$/g, '')
-  // Node escapes commas within an entry.
-  const entries = (certificate.subjectAltName ?? '')
-    .split(', ')
-    .filter((entry) => /^(DNS|IP Address):/.test(entry))
-  if (address === undefined || entries.length === 0 || certificate.checkIP(address)) return
-  const names = entries.flatMap((entry) => /^DNS:(.+)/.exec(entry)?.[1]?.toLowerCase() ?? [])
-  if (names.length > 0) {
-    const host = (await resolver.nameOf(address).catch(() => '')).toLowerCase()
-    if (names.some((name) => (isWildcard(name) ? host.endsWith(name.slice(1)) : name === host)))
+  const { hosts = [], addresses = [] } = names ?? {}
+  if (address === undefined || hosts.length + addresses.length === 0) return
+  if (coversHost(names, address)) return
+  const found = hosts.length > 0 ? await resolver.namesOf(address).catch(() => []) : []
+  for (const host of found.map((each) => each.toLowerCase().replace(/\.$/, '')))
+    if (hosts.some((name) => (isWildcard(name) ? host.endsWith(name.slice(1)) : name === host)))
       return
-  }
-  for (const name of names.filter((each) => !isWildcard(each))) {
+  for (const name of hosts.filter((each) => !isWildcard(each))) {
     if (socket.destroyed) break
     if ((await resolver.addressesOf(name).catch((): string[] => [])).includes(address)) return
   }
   throw new Error(
-    `the peer connects from ${address}, but its certificate is valid for ${entries.join(', ')}: add the address to the certificate`,
+    `the peer connects from ${address}, but its certificate is valid for ${describeHosts(names)}: add the address to the certificate`,
   )
 }
 

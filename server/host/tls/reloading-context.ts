@@ -1,7 +1,7 @@
 /** A TLS context that follows its files. */
 
-import type { SecureContext } from 'node:tls'
 import type { Log } from '../../../client/host/log.js'
+import type { TlsContext } from '../../../client/host/tls-context.js'
 import { ConfigError } from '../../config.js'
 import { RepeatedWarning } from '../repeated-warning.js'
 import { createTlsContext, type TlsProtocol } from './context.js'
@@ -25,7 +25,7 @@ export function createReloadingContext(
   ca: TlsFile | undefined,
   protocol: TlsProtocol,
   log: Log,
-): () => SecureContext {
+): () => TlsContext {
   const files = [keyPairFiles?.cert, keyPairFiles?.key, ca].filter((file) => file !== undefined)
   const paths = files.map(({ path }) => path).join(', ')
   const load = cacheUntilChanged(files, () => {

@@ -2,10 +2,10 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { connect as connectTls, type SecureContext } from 'node:tls'
 import { type GrpcAddress, parseAddress } from '../../../client/host/address-grpc.js'
 import type { Log } from '../../../client/host/log.js'
-import { createTlsConnectOptions } from '../../../client/host/tls-connect-options.js'
+import { connectTls } from '../../../client/host/tls-connect.js'
+import type { TlsContext } from '../../../client/host/tls-context.js'
 import { describeSocketError } from '../../host/http2/client-socket.js'
 import { RepeatedWarning } from '../../host/repeated-warning.js'
 import { reachesListener } from './own-address.js'
@@ -25,7 +25,7 @@ export interface TcpGatewayOptions {
   readonly retryDelayMs: number
   readonly connectTimeoutMs: number
   /** If set, an endpoint must show a certificate of these authorities before each connection. */
-  readonly getAuthorities: (() => SecureContext) | undefined
+  readonly getAuthorities: (() => TlsContext) | undefined
   readonly log: Log
 }
 
@@ -110,10 +110,9 @@ export class TcpGateway {
     const authorities = this.#options.getAuthorities?.()
     if (authorities === undefined) return
     const socket = this.#track(connect(toSocketAddress({ ...address, host: ip })))
-    const probe = this.#track(
-      connectTls({ ...createTlsConnectOptions(authorities, {}, address.host), socket }),
-    )
-    await this.#waitFor(probe, 'secureConnect')
+    const target = { context: authorities, name: address.host }
+    const probe: Socket = this.#track(connectTls(socket, target, () => probe.emit('verified')))
+    await this.#waitFor(probe, 'verified')
     probe.resume().destroySoon()
   }
 

@@ -33,7 +33,7 @@ describeTls('client URLs with TLS', (certificates) => {
   test('refuse an expired certificate, and log the reason', async () => {
     const { url, waitForWarning } = await startMember(mutual)
     expect(await canWrite(open(url, expired))).toBe(false)
-    await waitForWarning(/127\.0\.0\.1.*CERT_HAS_EXPIRED/)
+    await waitForWarning(/127\.0\.0\.1.*has expired/)
     expect(await canWrite(open(url, client))).toBe(true)
   })
 

@@ -3,8 +3,13 @@
 import { X509Certificate } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
+import { parseCertificate } from '../../../client/host/x509/certificate.js'
 import { findFreePorts } from '../../../server/host/free-port.js'
-import { checkPeerAddress, type PeerResolver } from '../../../server/host/tls/peer-address.js'
+import {
+  checkPeerAddress,
+  findHostNames,
+  type PeerResolver,
+} from '../../../server/host/tls/peer-address.js'
 import { type ServerOptions, startCluster, startServer } from '../../../server/index.js'
 import type { Certificate } from '../certificates.js'
 import {
@@ -127,13 +132,22 @@ describeTls('peer URLs with TLS', (certificates) => {
   ])('match %s against the address %s: %s', async (hosts, remoteAddress, isAccepted) => {
     const unknown = () => Promise.reject(new Error('not found'))
     const resolver: PeerResolver = {
-      nameOf: async (address) => (address === '10.0.0.1' ? 'm1.cluster.test' : unknown()),
+      namesOf: async (address) =>
+        address === '10.0.0.1' ? ['box', 'm1.cluster.test.'] : unknown(),
       addressesOf: async (name) => (name === 'm2.test' ? ['10.0.0.3', '10.0.0.2'] : unknown()),
     }
-    const certificate = new X509Certificate(certificates.issue('matched', hosts).cert)
+    const certificate = parseCertificate(
+      new X509Certificate(certificates.issue('matched', hosts).cert).raw,
+    )
     const result = checkPeerAddress(certificate, { remoteAddress, destroyed: false }, resolver)
     if (isAccepted) await expect(result).resolves.toBeUndefined()
     else await expect(result).rejects.toThrow(`connects from ${remoteAddress}`)
+  })
+
+  test('know every name that the hosts file gives to an address', () => {
+    const file =
+      '# 10.0.0.1 old\n10.0.0.1\tbox m1.test # m9.test\r\n10.0.0.10 m2.test\n 10.0.0.1 m3.test'
+    expect(findHostNames(file, '10.0.0.1')).toEqual(['box', 'm1.test', 'm3.test'])
   })
 
   test('work on Unix sockets', async () => {

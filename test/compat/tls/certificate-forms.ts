@@ -1,0 +1,272 @@
+/** Certificates on which Go and OpenSSL disagree, or that break one of their common rules. */
+
+import { execFileSync } from 'node:child_process'
+import { createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Certificate } from '../certificates.js'
+
+/** A certificate and its key, in PEM format. */
+interface Issued {
+  readonly cert: string
+  readonly key: string
+}
+
+interface IssueOptions {
+  /** Default: the certificate signs itself. */
+  readonly by?: Issued
+  /** In the syntax of openssl. They replace the usual ones; an empty value removes one. */
+  readonly extensions?: Readonly<Record<string, string>>
+  readonly key?: string
+  readonly flags?: readonly string[]
+}
+
+interface Issuer {
+  authority(name: string, options?: IssueOptions): Issued
+  leaf(options: IssueOptions): Issued
+}
+
+/** Returns the content of the CA file, and the certificates that the holder sends. */
+type Form = (issuer: Issuer) => [trusted: Issued[], sent: Issued[]]
+
+const EXPIRED = ['-days', '-1']
+const NO_KEY_IDS = { subjectKeyIdentifier: 'none', authorityKeyIdentifier: 'none' }
+const USUAL_LEAF = {
+  subjectAltName: 'IP:127.0.0.1,DNS:localhost',
+  extendedKeyUsage: 'serverAuth,clientAuth',
+}
+const toPem = ({ privateKey }: { privateKey: KeyObject }) =>
+  privateKey.export({ type: 'pkcs8', format: 'pem' }) as string
+const createEcKey = (namedCurve = 'P-256') => toPem(generateKeyPairSync('ec', { namedCurve }))
+const RSA_KEYS = [1, 2].map(() => toPem(generateKeyPairSync('rsa', { modulusLength: 2048 })))
+
+/** A root, an intermediate authority that the holder sends, and a leaf. */
+function chainOf(options: {
+  root?: IssueOptions
+  middle?: IssueOptions
+  leaf?: IssueOptions
+}): Form {
+  return ({ authority, leaf }) => {
+    const root = authority('root', options.root)
+    const middle = authority('middle', { by: root, ...options.middle })
+    return [[root], [leaf({ by: middle, ...options.leaf }), middle]]
+  }
+}
+
+const withLeaf = (extensions: Record<string, string>) => chainOf({ leaf: { extensions } })
+const withMiddle = (extensions: Record<string, string>, ofLeaf = {}) =>
+  chainOf({ middle: { extensions }, leaf: { extensions: ofLeaf } })
+const constrained = (limits: string, names = '') =>
+  withMiddle(
+    { nameConstraints: `critical,${limits}` },
+    { subjectAltName: USUAL_LEAF.subjectAltName + names },
+  )
+const REQUIRED_POLICY = {
+  certificatePolicies: '1.2.3.4',
+  policyConstraints: 'critical,requireExplicitPolicy:0',
+}
+
+/** Forms that Go accepts. */
+export const ACCEPTED: Readonly<Record<string, Form>> = {
+  'a key usage for encipherment only': chainOf({
+    leaf: { key: RSA_KEYS[0]!, extensions: { keyUsage: 'keyEncipherment,dataEncipherment' } },
+  }),
+  'any extended key usage': withLeaf({ extendedKeyUsage: 'anyExtendedKeyUsage' }),
+  'a Netscape type for mail': withLeaf({ nsCertType: 'email' }),
+  'a trusted intermediate without its root': ({ authority, leaf }) => {
+    const middle = authority('middle', { by: authority('root') })
+    return [[middle], [leaf({ by: middle })]]
+  },
+  'a trusted leaf': ({ authority, leaf }) => {
+    const own = leaf({ by: authority('root') })
+    return [[own], [own]]
+  },
+  'the second of two roots with one name': ({ authority, leaf }) => {
+    const [old, next] = [1, 2].map(() => authority('root', { extensions: NO_KEY_IDS }))
+    return [[old!, next!], [leaf({ by: next!, extensions: NO_KEY_IDS })]]
+  },
+  'the second of two intermediates with one name': ({ authority, leaf }) => {
+    const by = authority('root')
+    const [old, next] = [1, 2].map(() => authority('middle', { by, extensions: NO_KEY_IDS }))
+    return [[by], [leaf({ by: next!, extensions: NO_KEY_IDS }), old!, next!]]
+  },
+  'an expired intermediate before its renewal': ({ authority, leaf }) => {
+    const by = authority('root')
+    const old = authority('middle', { by, flags: EXPIRED })
+    return [[by], [leaf({ by: old }), old, authority('middle', { by, key: old.key })]]
+  },
+  'a root that was renewed with another key id': ({ authority, leaf }) => {
+    const old = authority('root', { extensions: { subjectKeyIdentifier: '0102' } })
+    return [[authority('root', { key: old.key })], [leaf({ by: old })]]
+  },
+  'roots that have signed each other': ({ authority, leaf }) => {
+    const [a, b] = [authority('a'), authority('b')]
+    const crossed = [authority('a', { by: b, key: a.key }), authority('b', { by: a, key: b.key })]
+    return [crossed, [leaf({ by: a })]]
+  },
+  'intermediates out of order': ({ authority, leaf }) => {
+    const root = authority('root')
+    const upper = authority('upper', { by: root })
+    const lower = authority('lower', { by: upper })
+    return [[root], [leaf({ by: lower }), authority('unrelated'), upper, lower]]
+  },
+  'RSA-PSS and Ed25519': chainOf({
+    root: { key: RSA_KEYS[1]! },
+    middle: {
+      key: toPem(generateKeyPairSync('ed25519')),
+      flags: ['-sigopt', 'rsa_padding_mode:pss', '-sigopt', 'rsa_pss_saltlen:digest'],
+    },
+  }),
+  'a root that signs itself with SHA-1': chainOf({ root: { flags: ['-sha1'] } }),
+  'permitted names': constrained(
+    'permitted;DNS:localhost,permitted;DNS:.a.test,permitted;IP:127.0.0.0/255.0.0.0,permitted;URI:a.test,permitted;email:a.test',
+    ',DNS:*.a.test,URI:spiffe://b.a.test/c,email:me@b.a.test',
+  ),
+  'a required policy, mapped': withMiddle(
+    { ...REQUIRED_POLICY, policyMappings: '1.2.3.4:1.2.3.5' },
+    { certificatePolicies: '1.2.3.5' },
+  ),
+}
+
+/** Forms that Go refuses, with our reason. */
+export const REFUSED: Readonly<Record<string, readonly [RegExp, Form]>> = {
+  'a purpose for mail only': [/key usage/, withLeaf({ extendedKeyUsage: 'emailProtection' })],
+  'an issuer for mail only': [/key usage/, withMiddle({ extendedKeyUsage: 'emailProtection' })],
+  'an issuer that is a leaf': [/may not sign/, withMiddle({ basicConstraints: 'CA:FALSE' })],
+  'an issuer without keyCertSign': [/may not sign/, withMiddle({ keyUsage: 'digitalSignature' })],
+  'a root without basic constraints': [
+    /may not sign/,
+    chainOf({ root: { extensions: { basicConstraints: '', keyUsage: 'keyCertSign' } } }),
+  ],
+  'a trusted leaf as the issuer': [
+    /may not sign|unknown authority/,
+    ({ authority, leaf }) => {
+      const own = leaf({ by: authority('root') })
+      return [[own], [leaf({ by: own }), own]]
+    },
+  ],
+  'too long a path': [
+    /only 0 intermediate/,
+    chainOf({ root: { extensions: { basicConstraints: 'CA:TRUE,pathlen:0' } } }),
+  ],
+  'an expired root': [/expired/, chainOf({ root: { flags: EXPIRED } })],
+  'an expired intermediate': [/expired/, chainOf({ middle: { flags: EXPIRED } })],
+  'a signature with SHA-1': [/SHA-1/, chainOf({ leaf: { flags: ['-sha1'] } })],
+  'an issuer on another curve': [/key/, chainOf({ middle: { key: createEcKey('secp256k1') } })],
+  'a negative serial number': [/negative/, chainOf({ leaf: { flags: ['-set_serial', '-5'] } })],
+  'an unknown critical extension': [/1\.2\.3\.4/, withLeaf({ '1.2.3.4': 'critical,DER:0500' })],
+  'a host that is not permitted': [/"localhost"/, constrained('permitted;DNS:host')],
+  'an excluded address': [/"127.0.0.1"/, constrained('excluded;IP:127.0.0.0/255.0.0.0')],
+  'a wildcard over an excluded host': [
+    /"\*/,
+    constrained('excluded;DNS:b.a.test', ',DNS:*.a.test'),
+  ],
+  'a URI that is not permitted': [
+    /spiffe/,
+    constrained('permitted;URI:a.test', ',URI:spiffe://b.test'),
+  ],
+  'an excluded mailbox': [/me@/, constrained('excluded;email:me@a.test', ',email:me@A.test')],
+  'another than the required policy': [
+    /policy/,
+    withMiddle(REQUIRED_POLICY, { certificatePolicies: '1.2.3.5' }),
+  ],
+}
+
+/** The files of a form. */
+export interface FormFiles {
+  readonly ca: Certificate
+  readonly own: Certificate
+}
+
+/** Creates the files of forms in a directory. */
+export class FormWriter {
+  readonly #openssl: string
+  readonly #directory: string
+  #count = 0
+
+  constructor(openssl: string, directory: string) {
+    this.#openssl = openssl
+    this.#directory = directory
+  }
+
+  /** Creates the certificates of a form. */
+  write(
+    form: Form,
+    { leafFlags = [] as string[], authorityFlags = [] as string[] } = {},
+  ): FormFiles {
+    const [trusted, sent] = form({
+      authority: (name, options = {}) =>
+        this.#issue(name, { basicConstraints: 'critical,CA:TRUE' }, options, authorityFlags),
+      leaf: (options) => this.#issue('leaf', USUAL_LEAF, options, leafFlags),
+    })
+    const toFiles = (list: Issued[]) =>
+      this.#save(list.map(({ cert }) => cert).join(''), list[0]!.key)
+    return { ca: toFiles(trusted), own: toFiles(sent) }
+  }
+
+  /** Creates the variants of a form that must be refused, with our reason. */
+  writeInvalid(form: Form): (readonly [string, RegExp, FormFiles])[] {
+    const { ca, own } = this.write(form)
+    const leaf = new X509Certificate(own.cert)
+    const altered = Buffer.from(leaf.raw)
+    altered[altered.length - 8]! ^= 1
+    const text = `${own.cert}`.replace(`${leaf}`, `${new X509Certificate(altered)}`)
+    const oldAuthorities = this.write(form, { authorityFlags: EXPIRED })
+    const isOwnAuthority = `${ca.cert}` === `${own.cert}`
+    // OpenSSL itself may end a handshake in which it has seen a wrong signature.
+    const forged = /unknown authority|ASN1_item_verify/
+    return [
+      ['from other authorities', forged, { ca, own: this.#forge(form, ca) }],
+      ['altered', forged, { ca, own: this.#save(text, `${own.key}`) }],
+      ['expired', /has expired/, this.write(form, { leafFlags: EXPIRED })],
+      ...(isOwnAuthority ? [] : [['authority expired', /has expired/, oldAuthorities] as const]),
+    ]
+  }
+
+  /** The holder sends its own authorities, which have the trusted names, and the trusted ones. */
+  #forge(form: Form, trusted: Certificate): Certificate {
+    const { ca, own } = this.write((issuer) =>
+      form({
+        ...issuer,
+        authority: (name, { key, ...options } = {}) =>
+          issuer.authority(name, {
+            ...options,
+            ...(key && { key: key === RSA_KEYS[1] ? RSA_KEYS[0]! : key }),
+          }),
+      }),
+    )
+    return this.#save(`${own.cert}${ca.cert}${trusted.cert}`, `${own.key}`)
+  }
+
+  #issue(name: string, usual: object, options: IssueOptions, moreFlags: string[]): Issued {
+    const { by, key = createEcKey(), flags = [] } = options
+    const lines = Object.entries({ ...usual, ...options.extensions })
+      .filter(([, value]) => value !== '')
+      .map(([extension, value]) => `${extension}=${value}\n`)
+    const publicKey = createPublicKey(key).export({ type: 'spki', format: 'pem' })
+    const own = this.#save(lines.join(''), `${key}${publicKey}`)
+    const issuer = by && this.#save(by.cert, by.key)
+    const signer = issuer
+      ? ['-force_pubkey', own.keyFile, '-CA', issuer.certFile, '-CAkey', issuer.keyFile]
+      : ['-key', own.keyFile]
+    const args = ['x509', '-new', '-subj', `/CN=${name}`, '-extfile', own.certFile, ...signer]
+    const cert = execFileSync(this.#openssl, [...args, ...flags, ...moreFlags], { stdio: 'pipe' })
+    return { cert: cert.toString(), key }
+  }
+
+  #save(cert: string, key: string): Certificate {
+    const path = join(this.#directory, `form-${this.#count++}`)
+    const [certFile, keyFile] = [`${path}.pem`, `${path}.key`]
+    writeFileSync(certFile, cert)
+    writeFileSync(keyFile, key)
+    return { certFile, keyFile, cert: Buffer.from(cert), key: Buffer.from(key) }
+  }
+}
+
+/** Returns a form whose leaf has these subject alternative names, and the common name `leaf`. */
+export function withNames(subjectAltName: string): Form {
+  return ({ authority, leaf }) => {
+    const by = authority('root')
+    return [[by], [leaf({ by, extensions: { subjectAltName } })]]
+  }
+}
