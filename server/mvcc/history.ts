@@ -3,7 +3,7 @@
 import type { DatabaseReader } from '../host/database.js'
 import { decodeRecord, KV_TABLE, readRecordKey } from './kv-record.js'
 import { isTombstone, mainOf, revisionKey } from './revision.js'
-import type { Change } from './store-backend.js'
+import { type Change, EVENTS_KEPT_MAX } from './store-backend.js'
 import {
   createDeletedKv,
   createStoreEvent,
@@ -41,13 +41,34 @@ export function readHistory(
       events = []
       changes.push({ revision, events })
     }
-    events.push(
-      isTombstone(key)
-        ? createStoreEvent('delete', createDeletedKv(readRecordKey(record), main), previous)
-        : createStoreEvent('put', decodeRecord(record), previous),
-    )
+    if (events.length === EVENTS_KEPT_MAX) {
+      changes[changes.length - 1] = { revision, events: readLazily(backend, revision, previous) }
+      return { changes, next: revision + 1 }
+    }
+    events.push(toEvent(key, record, previous))
     count++
     bytes += record.length
   }
   return { changes, next: to + 1 }
+}
+
+/** Returns the events of one revision, which are read from the backend during each iteration. */
+function readLazily(
+  backend: DatabaseReader,
+  revision: number,
+  previous: PreviousVersionReader,
+): Iterable<StoreEvent> {
+  const range = { from: revisionKey(revision, 0), to: revisionKey(revision + 1, 0) }
+  return {
+    *[Symbol.iterator]() {
+      for (const [key, record] of backend.entries(KV_TABLE, range))
+        yield toEvent(key, record, previous)
+    },
+  }
+}
+
+function toEvent(key: string, record: Uint8Array, previous: PreviousVersionReader): StoreEvent {
+  return isTombstone(key)
+    ? createStoreEvent('delete', createDeletedKv(readRecordKey(record), mainOf(key)), previous)
+    : createStoreEvent('put', decodeRecord(record), previous)
 }

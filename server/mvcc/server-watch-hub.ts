@@ -18,7 +18,13 @@ import {
 import type { ServerWatcher } from './server-watcher.js'
 import type { Store } from './store.js'
 import type { Change } from './store-backend.js'
-import { type EncodedWatchEvent, ResponseEncoder, SharedEvent } from './watch-response.js'
+import type { StoreEvent } from './stored-kv.js'
+import {
+  appendEvent,
+  type EncodedWatchEvent,
+  ResponseEncoder,
+  SharedEvent,
+} from './watch-response.js'
 import { type CatchUpLimits, type HistorySource, WatcherCatchUp } from './watcher-catch-up.js'
 import { WatcherIndex } from './watcher-index.js'
 
@@ -237,16 +243,20 @@ export class ServerWatchHub {
     this.#revision = revision
   }
 
-  #publish({ revision, events }: Change): void {
+  #publish(change: Change): void {
+    const { revision } = change
     if (revision !== this.#revision + 1)
       throw new Error(`Revision ${revision} was published directly after ${this.#revision}`)
     this.#revision = revision
-    if (events.length === 1) this.#publishOne(new SharedEvent(events[0]!), events[0]!.kv.key)
+    if (this.#live.size === 0) return
+    const { events } = change
+    if (Array.isArray(events) && events.length === 1) this.#publishOne(events[0])
     else this.#publishMany(events)
   }
 
-  #publishOne(shared: SharedEvent, key: string): void {
-    for (const watcher of this.#live.find(key)) {
+  #publishOne(source: StoreEvent): void {
+    const shared = new SharedEvent(source)
+    for (const watcher of this.#live.find(source.kv.key)) {
       if (watcher.next > this.#revision) continue
       const event = watcher.filterEvent(shared)
       if (event !== undefined) this.#deliver(watcher, [event])
@@ -267,7 +277,7 @@ export class ServerWatchHub {
         if (event === undefined) continue
         const batch = batches.get(watcher)
         if (batch === undefined) batches.set(watcher, [event])
-        else batch.push(event)
+        else appendEvent(batch, event)
       }
     }
     for (const [watcher, batch] of batches) this.#deliver(watcher, batch)

@@ -24,6 +24,7 @@ import {
   eventBytes,
   type ResponseEncoder,
   splitIntoFragments,
+  toEventMessages,
 } from './watch-response.js'
 
 /** Receives the responses of a stream. */
@@ -232,7 +233,7 @@ export class ServerWatchStream {
     if (this.#waiting.size > 0) return false
     if (this.#queueLength >= this.#responsesMax || this.#queueBytes >= queueBytesMax) return false
     watcher.isIdle = false
-    this.#deps.onDelivered(events.length)
+    this.#deps.onDelivered(events.reduce((sum, { count }) => sum + count, 0))
     // As in etcd, the header has the current revision even for past events.
     const headerRevision = Math.max(revision, this.#deps.revision)
     const runs = watcher.fragment ? splitIntoFragments(events, fragmentBytes) : [events]
@@ -314,7 +315,7 @@ export class ServerWatchStream {
     if (events.length === 0) this.#isBlocked = !sink.send({ ...head, header })
     else if (sink.sendBytes)
       this.#isBlocked = !sink.sendBytes(this.#deps.encoder.encode(header, head, events))
-    else this.#isBlocked = !sink.send({ ...head, header, events: events.map(({ event }) => event) })
+    else this.#isBlocked = !sink.send({ ...head, header, events: toEventMessages(events) })
   }
 
   #flush(): void {

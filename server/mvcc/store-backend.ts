@@ -13,8 +13,15 @@ export interface StoreBackend extends DatabaseReader {
   delete(table: string, key: string): void
 }
 
+/**
+ * Maximum number of events of one revision that are kept as objects. A revision may delete all
+ * keys, and an event needs more heap than its key.
+ */
+export const EVENTS_KEPT_MAX = 4096
+
 /** The events of one revision. */
 export interface Change {
   readonly revision: number
-  readonly events: readonly StoreEvent[]
+  /** Read them in the same turn. An array, unless there are more than {@link EVENTS_KEPT_MAX}. */
+  readonly events: Iterable<StoreEvent>
 }

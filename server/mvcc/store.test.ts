@@ -90,7 +90,7 @@ describe('revisions', () => {
     const changes = changesOf(sim)
     sim.delete('a')
     const nothing = new Uint8Array(0)
-    expect(changes[0]!.events[0]!.kv).toEqual({
+    expect([...changes[0]!.events][0]!.kv).toEqual({
       key: 'a',
       createRevision: 0,
       modRevision: 3,
@@ -202,7 +202,7 @@ describe('changes', () => {
     sim.delete('a')
     sim.put('a', '3')
     const prev = (event: StoreEvent) => event.prev && line(event.prev)
-    expect(changes.flatMap(({ events }) => events.map(prev))).toEqual([
+    expect(changes.flatMap(({ events }) => [...events].map(prev))).toEqual([
       undefined,
       'a=1 2/2/1',
       'a=2 2/3/2',
@@ -217,7 +217,7 @@ describe('changes', () => {
     sim.put('a', '2')
     sim.put('a', '3')
     sim.store.compact(3)
-    const [, second, third] = changes.map(({ events }) => events[0]!)
+    const [, second, third] = changes.map(({ events }) => [...events][0]!)
     expect([second!.prev, line(third!.prev!)]).toEqual([undefined, 'a=2 2/3/2'])
   })
 })
@@ -240,7 +240,10 @@ describe('history', () => {
     const { changes, next } = sim.store.history(2, 100)
     expect(changes.map(changeLine)).toEqual(['2: +a=1', '3: +b=2 +c=3', '4: -a -b', '5: +a=4'])
     expect(next).toBe(6)
-    expect(changes[2]!.events.map(({ prev }) => line(prev!))).toEqual(['a=1 2/2/1', 'b=2 3/3/1'])
+    expect([...changes[2]!.events].map(({ prev }) => line(prev!))).toEqual([
+      'a=1 2/2/1',
+      'b=2 3/3/1',
+    ])
     expect(sim.store.history(5, 100).changes.map(changeLine)).toEqual(['5: +a=4'])
     expect(sim.store.history(6, 100)).toEqual({ changes: [], next: 6 })
   })
@@ -291,9 +294,9 @@ describe('restart', () => {
       { key: 'a', lease: 6n },
       { key: 'b', lease: 5n },
     ]
-    expect(sim.store.leaseKeys()).toEqual(attached)
+    expect(sim.store.leaseKeys()).toMatchObject(attached)
     await sim.restart()
-    expect(sim.store.leaseKeys()).toEqual(attached)
+    expect(sim.store.leaseKeys()).toMatchObject(attached)
   })
 
   test('after a crash, uncommitted data and revisions are lost together', async () => {

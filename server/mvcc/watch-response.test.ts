@@ -20,8 +20,8 @@ describe('SharedEvent', () => {
   test('is encoded once with and once without the previous value, or only once if there is none', () => {
     const update = event('a')
     expect(update.toWatchEvent(true)).toBe(update.toWatchEvent(true))
-    expect(update.toWatchEvent(true).event.prevKv?.modRevision).toBe(2)
-    expect(update.toWatchEvent(false).event.prevKv).toBeUndefined()
+    expect(update.toWatchEvent(true).event!.prevKv?.modRevision).toBe(2)
+    expect(update.toWatchEvent(false).event!.prevKv).toBeUndefined()
     const create = new SharedEvent({ type: 'put', kv: kv('a', 2), prev: undefined })
     expect(create.toWatchEvent(true)).toBe(create.toWatchEvent(false))
   })
@@ -40,7 +40,7 @@ describe('ResponseEncoder', () => {
       const head = { watchId: 4, fragment: true }
       const bytes = encoder.encode(header, head, forms)
       const whole = WatchResponse.create({ header, ...head })
-      const encoded = WatchResponse.encode({ ...whole, events: forms.map((form) => form.event) })
+      const encoded = WatchResponse.encode({ ...whole, events: forms.map((form) => form.event!) })
       expect(Buffer.compare(bytes, encoded.finish())).toBe(0)
     }
     const decoded = WatchResponse.decode(encoder.encode({}, {}, forms))

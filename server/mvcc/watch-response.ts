@@ -9,11 +9,15 @@
 import { encodeBytes, type Init, Writer } from '../../client/wire/codec.js'
 import { Event, EventType } from '../../client/wire/generated/kv.js'
 import { type ResponseHeader, WatchResponse } from '../../client/wire/generated/rpc.js'
+import { EVENTS_KEPT_MAX } from './store-backend.js'
 import { type StoreEvent, toWire } from './stored-kv.js'
 
-/** An element of `WatchResponse.events`, as a message and encoded. */
+/** An element of `WatchResponse.events`, or several that {@link appendEvent} has packed. */
 export interface EncodedWatchEvent {
-  readonly event: Event
+  /** The message; undefined if the events are packed. */
+  readonly event: Event | undefined
+  /** Number of events. */
+  readonly count: number
   /** Tag, length and message. */
   readonly encoded: Uint8Array
 }
@@ -23,6 +27,12 @@ const EVENTS_TAG = (11 << 3) | 2
 
 /** Upper bound on the size of a response without its events. */
 export const RESPONSE_OVERHEAD_BYTES = 64
+
+/** Number of events that are packed at a time. */
+const PACKED_EVENTS = 128
+
+/** Upper bound on the size of packed events, which stay in one fragment. */
+const PACKED_BYTES_MAX = 256 * 1024
 
 /** An event in the forms that watchers can request. Each one is encoded on first use. */
 export class SharedEvent {
@@ -62,7 +72,22 @@ export class SharedEvent {
 function encodeWatchEvent(event: Event): EncodedWatchEvent {
   const writer = Writer.create()
   Event.encode(event, writer.uint32(EVENTS_TAG).fork()).ldelim()
-  return { event, encoded: writer.finish() }
+  return { event, count: 1, encoded: writer.finish() }
+}
+
+/** Adds an event to a list. In a long list, it packs events into buffers, outside the heap. */
+export function appendEvent(events: EncodedWatchEvent[], event: EncodedWatchEvent): void {
+  const start = events.push(event) - PACKED_EVENTS
+  if (start < EVENTS_KEPT_MAX || events[start]!.event === undefined) return
+  for (const run of splitIntoFragments(events.splice(start), PACKED_BYTES_MAX)) {
+    const encoded = Buffer.concat(run.map((one) => one.encoded))
+    events.push({ event: undefined, count: run.length, encoded })
+  }
+}
+
+/** Returns the messages of events, packed or not. */
+export function toEventMessages(events: readonly EncodedWatchEvent[]): Event[] {
+  return events.flatMap(({ event, encoded }) => event ?? WatchResponse.decode(encoded).events)
 }
 
 /** Total size of the encoded events in bytes. */

@@ -14,7 +14,7 @@ import type { Clock } from '../../client/host/clock.js'
 import type { ServerWatcher } from './server-watcher.js'
 import type { Store } from './store.js'
 import type { Change } from './store-backend.js'
-import { type EncodedWatchEvent, SharedEvent } from './watch-response.js'
+import { appendEvent, type EncodedWatchEvent, SharedEvent } from './watch-response.js'
 import { WatcherIndex } from './watcher-index.js'
 
 /** Limits on the work in one turn. */
@@ -183,7 +183,7 @@ function appendToBatch(
     batch = { events: [], firstRevision: revision, bytes: 0 }
     batches.set(watcher, batch)
   }
-  batch.events.push(event)
+  appendEvent(batch.events, event)
   batch.bytes += event.encoded.length
   return batch.bytes
 }

@@ -12,7 +12,7 @@ import { encodeRecord, encodeTombstone, KV_TABLE } from './kv-record.js'
 import { revisionKey, tombstoneKey } from './revision.js'
 import type { SliceScheduler } from './slices.js'
 import { runAtOnce, type Steps } from './steps.js'
-import type { Change, StoreBackend } from './store-backend.js'
+import { type Change, EVENTS_KEPT_MAX, type StoreBackend } from './store-backend.js'
 import {
   createDeletedKv,
   createStoreEvent,
@@ -38,23 +38,26 @@ export interface TransactionScope {
 /** Called for each key before it is deleted. `prev` returns its last version. */
 export type DeleteListener = (prev: () => StoredKv, entry: KeyEntry) => void
 
-/** A change that creates its deletion events on first access. */
+/** A change that creates its deletion events on access; one at a time if there are many. */
 class TransactionChange implements Change {
-  #events: readonly StoreEvent[] | undefined
-
   constructor(
     readonly revision: number,
     readonly changes: readonly (StoreEvent | string)[],
     readonly previous: PreviousVersionReader,
   ) {}
 
-  get events(): readonly StoreEvent[] {
-    this.#events ??= this.changes.map((change) =>
-      typeof change === 'string'
-        ? createStoreEvent('delete', createDeletedKv(change, this.revision), this.previous)
-        : change,
-    )
-    return this.#events
+  get events(): Iterable<StoreEvent> {
+    if (this.changes.length > EVENTS_KEPT_MAX) return this.#iterate()
+    return this.changes.map((change) => this.#toEvent(change))
+  }
+
+  *#iterate(): Iterable<StoreEvent> {
+    for (const change of this.changes) yield this.#toEvent(change)
+  }
+
+  #toEvent(change: StoreEvent | string): StoreEvent {
+    if (typeof change !== 'string') return change
+    return createStoreEvent('delete', createDeletedKv(change, this.revision), this.previous)
   }
 }
 
@@ -116,7 +119,8 @@ export class WriteTransaction {
     const sub = this.#changes.length
     const entry = reader.index.put(before, key, main, sub, lease)
     const { createRevision, version } = entry
-    const kv = { key, createRevision, modRevision: main, version, value, lease }
+    // The entry's string, so that a lease does not keep a second copy of the key.
+    const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease }
     reader.valueBytesMax = Math.max(reader.valueBytesMax, value.length)
     backend.put(KV_TABLE, revisionKey(main, sub), encodeRecord(kv))
     this.#changes.push(createStoreEvent('put', kv, this.#scope.previous))

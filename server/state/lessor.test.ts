@@ -73,7 +73,7 @@ describe('attached keys', () => {
     bed.ok({ put: put('z', '') })
     const changes: { revision: number; keys: string[] }[] = []
     bed.machine.store.onChange(({ revision, events }) =>
-      changes.push({ revision, keys: events.map(({ kv }) => kv.key) }),
+      changes.push({ revision, keys: [...events].map(({ kv }) => kv.key) }),
     )
     const { header } = bed.ok<PutResponse>({ leaseRevoke: { ID: 1n } })
     expect(header?.revision).toBe(6)

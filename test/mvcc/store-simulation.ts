@@ -29,7 +29,7 @@ export function line(kv: StoredKv): string {
 
 /** Formats a change: `5: +a=1 -b`. */
 export function changeLine({ revision, events }: Change): string {
-  const signs = events.map(({ type, kv }) =>
+  const signs = [...events].map(({ type, kv }) =>
     type === 'put' ? `+${kv.key}=${read(kv.value)}` : `-${kv.key}`,
   )
   return `${revision}: ${signs.join(' ')}`

@@ -70,7 +70,7 @@ export async function describeData({ store, lessor, auth }: StateMachine): Promi
   const data = {
     hash: await store.hash(0),
     keys: store.keyCount,
-    history: history.changes.map(({ revision, events }) => [revision, events.length]),
+    history: history.changes.map(({ revision, events }) => [revision, [...events].length]),
     leases: [...lessor.records()].map(({ ID, ttlSeconds }) => [ID, ttlSeconds, lessor.keys(ID)]),
     auth: [auth.isEnabled, auth.revision, auth.roles()],
     users: auth.users().map((user) => ({ ...user, revision: 0 })),
