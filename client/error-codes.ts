@@ -74,6 +74,7 @@ export const ADVICE = {
   // Servers.
   CONFIG_INVALID: 'The configuration is not valid. Correct the option.',
   BOOT_REFUSED: 'The data directory does not match the configuration, or is damaged.',
+  HEAP_TOO_SMALL: 'The keys and leases do not fit into the heap.',
   MEMBER_REMOVED: 'The member has been removed from its cluster.',
   WAL_FAILED: 'Could not write the write-ahead log. Repair the disk and restart the member.',
   WAL_DAMAGED: 'The write-ahead log is damaged. Replace the member.',

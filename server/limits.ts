@@ -33,6 +33,9 @@ export const TXN_OPS_MAX = 128
 /** Default for `--quota-backend-bytes`, as in etcd: 2 GiB. */
 export const QUOTA_BYTES_DEFAULT = 2048 * MiB
 
+/** Maximum size in bytes of the cache of recently read values. */
+export const VALUE_CACHE_BYTES_MAX = 32 * MiB
+
 /** History younger than this, in milliseconds, is kept even if the database needs space. */
 export const HISTORY_KEPT_MS = 300_000
 

@@ -5,7 +5,10 @@
  * A server does not load the client commands, to save memory.
  */
 
+import { resizeHeap } from '../host/heap-node.js'
 import { limitYoungGeneration } from '../host/young-generation.js'
+
+if (process.argv[2] === 'server') resizeHeap()
 
 // Closing the reading end of a pipe, as `| head` does, is not an error.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

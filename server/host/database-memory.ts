@@ -38,14 +38,14 @@ export interface MemoryDatabasesOptions {
  */
 export class MemoryDatabases implements Databases {
   readonly historyBytesMax: number
+  readonly recordHeapBytes: number
   readonly #schedule: (commit: () => void) => void
-  readonly #recordOverheadBytes: number
   readonly #stored = new Map<string, StoredDatabase>()
   readonly #open = new Map<string, MemoryDatabase>()
 
   constructor(options: MemoryDatabasesOptions = {}) {
     this.#schedule = options.schedule ?? queueMicrotask
-    this.#recordOverheadBytes = options.recordOverheadBytes ?? 0
+    this.recordHeapBytes = options.recordOverheadBytes ?? 0
     this.historyBytesMax = options.historyBytesMax ?? Number.POSITIVE_INFINITY
   }
 
@@ -61,7 +61,7 @@ export class MemoryDatabases implements Databases {
     const onClosed = () => {
       for (const [at, open] of this.#open) if (open === database) this.#open.delete(at)
     }
-    const database = new MemoryDatabase(stored, this.#recordOverheadBytes, this.#schedule, onClosed)
+    const database = new MemoryDatabase(stored, this.recordHeapBytes, this.#schedule, onClosed)
     this.#open.set(path, database)
     return database
   }

@@ -61,6 +61,8 @@ export interface Databases {
    * Undefined if history only takes up disk space.
    */
   readonly historyBytesMax?: number
+  /** Bytes that each record takes up on the JavaScript heap. Default 0. */
+  readonly recordHeapBytes?: number
   /**
    * Opens a database and creates it if it does not exist.
    *

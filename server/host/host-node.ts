@@ -6,6 +6,7 @@ import { nodeRandom } from '../../client/host/random-node.js'
 import { MemoryDatabases } from './database-memory.js'
 import { MemoryDisk } from './disk-memory.js'
 import { NodeDisk } from './disk-node.js'
+import { getNodeHeap } from './heap-node.js'
 import type { Host } from './host.js'
 import { nodeHostNames } from './host-names-node.js'
 import { Http2Transport } from './http2/client-transport.js'
@@ -53,6 +54,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
           historyBytesMax: MEMORY_HISTORY_BYTES_MAX,
         }),
     isVolatile: !onDisk,
+    heap: getNodeHeap(),
     transport: network ?? new Http2Transport(options.tlsConnector, log),
     listener: network ?? new Http2Listener({ log }),
     log,

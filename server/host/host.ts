@@ -8,6 +8,7 @@ import type { Application } from './application.js'
 import type { AuditFile } from './audit-file.js'
 import type { Databases } from './database.js'
 import type { Disk } from './disk.js'
+import type { Heap } from './heap.js'
 import type { HostNames } from './host-names.js'
 import type { LoadJwtKeys } from './jwt.js'
 import type { Listener } from './listener.js'
@@ -22,6 +23,8 @@ export interface Host {
   readonly databases: Databases
   /** Whether a member loses its data when the process ends. Default false. */
   readonly isVolatile?: boolean
+  /** If omitted, the heap does not limit a member's data. */
+  readonly heap?: Heap | undefined
   readonly transport: Transport
   readonly listener: Listener
   readonly log: Log

@@ -14,6 +14,12 @@ import { installSnapshot } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
 import type { Tuning } from '../tuning.js'
 
+/** Heap bytes of a write that the database has not committed yet. */
+const WRITE_HEAP_BYTES = 256
+
+/** Heap that these writes may take up, as a share of the heap quota. */
+const WRITES_SHARE = 1 / 4
+
 /** Dependencies that are needed each time the state is opened. */
 interface MemberStateDependencies {
   readonly host: Host
@@ -70,7 +76,18 @@ export class MemberState {
    * the database yet.
    */
   get hasRoom(): boolean {
-    return this.#backend.uncommittedBytes <= this.#deps.tuning.backendUncommittedBytesMax
+    const { uncommittedBytes, uncommittedWrites } = this.#backend
+    const { backendUncommittedBytesMax, backendCommitWritesMax } = this.#deps.tuning
+    const heapWritesMax = (WRITES_SHARE * this.#machine.heapQuota.bytesMax) / WRITE_HEAP_BYTES
+    return (
+      uncommittedBytes <= backendUncommittedBytesMax &&
+      uncommittedWrites <= Math.max(heapWritesMax, backendCommitWritesMax)
+    )
+  }
+
+  /** Whether the database is writing a batch. */
+  get isCommitting(): boolean {
+    return this.#backend.isCommitting
   }
 
   /** The last applied entry, durable or not. */
@@ -128,6 +145,8 @@ export class MemberState {
 
   async #install(path: string): Promise<void> {
     await this.#close()
+    // The heap has no room for both states.
+    this.#machine.release()
     const { host, directory } = this.#deps
     await installSnapshot({
       disk: host.disk,
@@ -198,11 +217,14 @@ async function openBackendAndMachine({
     onFatal,
   })
   const quotaBytes = config.quotaBackendBytes
+  let machine: StateMachine | undefined
   try {
-    const machine = await StateMachine.open({
+    machine = await StateMachine.open({
       backend,
       clock,
       quotaBytes,
+      heap: host.heap,
+      recordHeapBytes: host.databases.recordHeapBytes,
       application: host.application,
       snapshotCount: config.snapshotCount,
       leaseCheckpointIntervalMs: tuning.leaseCheckpointIntervalMs,
@@ -215,6 +237,7 @@ async function openBackendAndMachine({
     await backend.commit()
     return { database, backend, machine }
   } catch (error) {
+    machine?.close()
     await backend.abandon()
     throw error
   }

@@ -264,8 +264,9 @@ export class RaftDriver {
   #applySlice(): void {
     if (this.#isInstalling || this.#queue.length === 0) return
     // Wait, because too many applied writes are not committed to the database yet. An entry that
-    // has been started must still be completed, because its writes are committed together.
-    if (!this.#queue.hasPartialEntry && !this.#options.booted.state.hasRoom) {
+    // has been started waits only for a running commit: some of its writes are committed at its end.
+    const { hasRoom, isCommitting } = this.#options.booted.state
+    if (!hasRoom && (isCommitting || !this.#queue.hasPartialEntry)) {
       this.#continueLater(APPLY_RETRY_MS)
       return
     }

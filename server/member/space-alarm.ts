@@ -1,4 +1,4 @@
-/** Raises the NOSPACE alarm when the database has reached its quota. */
+/** Raises the NOSPACE alarm when the database or the heap has reached its quota. */
 
 import type { Log } from '../../client/host/log.js'
 import type { Init } from '../../client/wire/codec.js'
@@ -40,12 +40,12 @@ export class SpaceAlarm {
   }
 
   /**
-   * Checks that the quota has room for a command. Raises the alarm if not.
+   * Checks that the quotas have room for a command. Raises the alarm if not.
    *
    * @throws {RpcError} `noSpace`
    */
   assertRoomFor(command: CostlyRequest): void {
-    if (this.#options.machine().quota.available(command)) return
+    if (this.#options.machine().hasRoomFor(command)) return
     this.raise()
     throw etcdErrors.noSpace.error()
   }
@@ -56,9 +56,18 @@ export class SpaceAlarm {
     if (this.#isRaising || machine().alarms.isActive(AlarmType.NOSPACE)) return
     this.#isRaising = true
     this.#wasRaisedHere = true
-    log.warn('the database has reached its quota, refusing writes until there is space', {
-      quotaBytes: machine().quota.bytesMax,
-    })
+    const { isMemoryFull, quota, heapQuota, store, lessor } = machine()
+    if (isMemoryFull)
+      log.warn('keys and leases fill the memory, refusing writes until there is space', {
+        heapQuotaBytes: heapQuota.bytesMax,
+        keys: store.keyCount,
+        leases: lessor.size,
+        remedy: 'delete keys, revoke leases, or restart the members with a larger heap',
+      })
+    else
+      log.warn('the database has reached its quota, refusing writes until there is space', {
+        quotaBytes: quota.bytesMax,
+      })
     const onSettled = (): void => {
       this.#isRaising = false
     }

@@ -1,6 +1,6 @@
 /**
- * Keeps the database below its quota: the leader compacts old history before a member's database is
- * full, and disarms NOSPACE alarms when there is room again.
+ * Keeps the database and the heap below their quotas: the leader compacts old history before a
+ * member is full, and disarms NOSPACE alarms when there is room again.
  *
  * Each member sends a {@link SpaceReport} in the messages with which it regularly announces itself
  * to the others. The leader acts on all reports. A client counts as active if its watches and reads
@@ -8,6 +8,7 @@
  *
  *     some member uses 75 %   compact the older half of the history that no client needs
  *     some member uses 90 %   compact all history that no active client needs
+ *     history fills a heap    as at 75 % or 90 %, but seconds of history are enough
  *     a NOSPACE alarm         as at 90 %, but keep only seconds of history instead of minutes
  *     an alarm, but room      disarm it
  */
@@ -51,8 +52,8 @@ const COMPACT_REVISIONS_MIN = 1_000
 const REPORT_TTL_MS = 60_000
 
 /**
- * Grace period in milliseconds for clients once writes are refused. History is kept only for this
- * long, so watches must make progress and reads must finish within this time.
+ * Grace period in milliseconds for clients once writes are refused or history fills a heap. History
+ * is kept only for this long, so watches must make progress and reads must finish within this time.
  */
 const ALARM_RETENTION_MS = 3_000
 
@@ -101,6 +102,8 @@ export class SpaceManager {
   #alarmsSinceMs = new Map<bigint, number>()
   #report: SpaceReport = SpaceReport.create()
   #roomSinceMs: number | undefined
+  /** Whether this member has been full during its alarm, which a client then did not raise. */
+  #wasFull = false
   #compactedAtMs = Number.NEGATIVE_INFINITY
   #notifiedAtMs = Number.NEGATIVE_INFINITY
   #notifiedRevision = 0
@@ -162,20 +165,42 @@ export class SpaceManager {
     return false
   }
 
+  /**
+   * Whether history must be compacted regardless of its age. Five minutes of it can exceed a small
+   * heap.
+   */
+  #isUrgent(nowMs: number): boolean {
+    return this.#isBlocked(nowMs) || this.#allReports.some((report) => report.needsCompaction)
+  }
+
+  get #allReports(): SpaceReport[] {
+    return [this.#report, ...[...this.#reports.values()].map(({ report }) => report)]
+  }
+
   /** Age up to which history is kept, in milliseconds. */
   #retentionMs(nowMs: number): number {
     const { retentionMs } = this.#options
-    return this.#isBlocked(nowMs) ? Math.min(retentionMs, ALARM_RETENTION_MS) : retentionMs
+    return this.#isUrgent(nowMs) ? Math.min(retentionMs, ALARM_RETENTION_MS) : retentionMs
   }
 
   #createReport(nowMs: number): SpaceReport {
     const { machine, usedBytes, historyBytesMax, historyUse } = this.#options
     const bytes = usedBytes()
-    const ofQuota = Math.min(PERMILLE_MAX, Math.round((1000 * bytes) / machine().quota.bytesMax))
+    const { quota, heapQuota, lessor, store } = machine()
+    const heapShare = heapQuota.usedBytes / heapQuota.bytesMax
+    const share = Math.max(bytes / quota.bytesMax, heapShare, lessor.isFull ? 1 : 0)
+    const ofQuota = Math.min(PERMILLE_MAX, Math.round(1000 * share))
+    const needsCompaction = heapQuota.needsCompaction && !store.isCompacting
     const usedPermille = bytes < historyBytesMax ? ofQuota : Math.max(ofQuota, COMPACT_PERMILLE)
     const mayDisarm = this.#mayDisarm(usedPermille, nowMs)
     const { needed = 0, active = 0 } = historyUse.neededHistory(this.#retentionMs(nowMs))
-    return { usedPermille, neededRevision: needed, activeRevision: active, mayDisarm }
+    return {
+      usedPermille,
+      neededRevision: needed,
+      activeRevision: active,
+      mayDisarm,
+      needsCompaction,
+    }
   }
 
   /** Whether this member has an alarm that can be disarmed. */
@@ -183,12 +208,14 @@ export class SpaceManager {
     const { alarm, selfId, shouldCompact } = this.#options
     const raisedAtMs = this.#alarmsSinceMs.get(selfId)
     if (raisedAtMs === undefined) alarm.onDisarmed()
+    this.#wasFull = raisedAtMs !== undefined && (this.#wasFull || usedPermille >= 1000)
     if (raisedAtMs === undefined || usedPermille > FULL_PERMILLE) {
       this.#roomSinceMs = undefined
       return false
     }
     this.#roomSinceMs ??= nowMs
-    if (!alarm.wasRaisedHere) return nowMs - this.#roomSinceMs >= EXTERNAL_ALARM_DELAY_MS
+    if (!alarm.wasRaisedHere && !this.#wasFull)
+      return nowMs - this.#roomSinceMs >= EXTERNAL_ALARM_DELAY_MS
     // The alarm was raised by a request that was larger than the remaining room. Compaction may
     // make enough room for it.
     const canCompact = shouldCompact && usedPermille >= COMPACT_PERMILLE
@@ -201,16 +228,15 @@ export class SpaceManager {
     const { revision } = machine().store
     // Notify at least twice before a revision is old enough to be compacted.
     const isDue = nowMs - this.#notifiedAtMs >= 0.4 * retentionMs
-    const isUrgent = this.#alarmsSinceMs.size > 0 && revision > this.#notifiedRevision
-    if (!isDue && !isUrgent) return
+    const isUrgent = this.#alarmsSinceMs.size > 0 || this.#isUrgent(nowMs)
+    if (!isDue && !(isUrgent && revision > this.#notifiedRevision)) return
     this.#notifiedAtMs = nowMs
     this.#notifiedRevision = revision
     notifyIdleWatches()
   }
 
   get #fullestPermille(): number {
-    const others = [...this.#reports.values()].map(({ report }) => report.usedPermille)
-    return Math.max(this.#report.usedPermille, ...others)
+    return Math.max(...this.#allReports.map((report) => report.usedPermille))
   }
 
   #disarm(nowMs: number): void {
@@ -225,7 +251,7 @@ export class SpaceManager {
         (nowMs - sinceMs >= EXTERNAL_ALARM_DELAY_MS && this.#report.usedPermille <= FULL_PERMILLE)
       if (!mayDisarm) continue
       this.#isDisarming = true
-      log.info('disarming the NOSPACE alarm: the database is below its quota', {
+      log.info('disarming the NOSPACE alarm: the data is below its quota', {
         of: memberID.toString(16),
       })
       const alarm = { action: AlarmAction.DEACTIVATE, memberID, alarm: AlarmType.NOSPACE }
@@ -239,7 +265,7 @@ export class SpaceManager {
   #compact(nowMs: number): void {
     const { shouldCompact, log, machine, propose } = this.#options
     if (!shouldCompact || this.#isCompacting) return
-    if (!this.#isBlocked(nowMs) && nowMs - this.#compactedAtMs < COMPACT_INTERVAL_MS) return
+    if (!this.#isUrgent(nowMs) && nowMs - this.#compactedAtMs < COMPACT_INTERVAL_MS) return
     const revision = this.#chooseCompactRevision(nowMs)
     if (revision === undefined) return
     this.#compactedAtMs = nowMs
@@ -256,12 +282,11 @@ export class SpaceManager {
   /** The revision to compact to. Undefined if there is room, or if no history may be removed. */
   #chooseCompactRevision(nowMs: number): number | undefined {
     const { machine, historyUse } = this.#options
-    const reports = [this.#report, ...[...this.#reports.values()].map(({ report }) => report)]
     const permille = this.#fullestPermille
     const isFull = permille >= FULL_PERMILLE || this.#isBlocked(nowMs)
     const aged = historyUse.revisionAt(this.#retentionMs(nowMs))
     if (permille < COMPACT_PERMILLE || aged === undefined) return undefined
-    const needed = reports
+    const needed = this.#allReports
       .map(({ neededRevision, activeRevision }) => (isFull ? activeRevision : neededRevision))
       .filter((revision) => revision > 0)
     const limit = Math.min(aged, ...needed)

@@ -60,7 +60,7 @@ describe('compact', () => {
     transaction.put('a', text('2'), 0n)
     transaction.end()
     await sim.compact(3)
-    expect(sim.rows()).toEqual(['3.1 a'])
+    expect(sim.rows()).toEqual(['3.0t a', '3.1 a'])
     expect(sim.lines()).toEqual(['a=2 3/3/1'])
   })
 })

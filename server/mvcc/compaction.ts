@@ -2,8 +2,9 @@
  * Removes, in the background, versions that no read at or above the compact revision can see.
  *
  * Of the versions up to the compact revision C, each key keeps only the newest, or none if that is
- * a tombstone older than C. A tombstone at C stays, because a watcher that starts at C must get the
- * deletion (etcd #18089, #19179).
+ * a tombstone older than C. A tombstone at C stays in the backend, because a watcher that starts at
+ * C must get the deletion (etcd #18089, #19179). It leaves the index: while writes are refused, no
+ * later revision may follow that could be compacted.
  *
  * The previous compaction, at revision F, left at most one version of each key up to F, so only the
  * records from F to C are scanned. Each slice is one atomic batch. After a crash, the scan
@@ -12,7 +13,7 @@
 
 import type { KeyIndex } from './key-index.js'
 import { KV_TABLE, readRecordKey } from './kv-record.js'
-import { isTombstone, mainOf, type Revision, revisionKey, subOf, tombstoneKey } from './revision.js'
+import { isTombstone, mainOf, type Revision, revisionKey, subOf } from './revision.js'
 import { type SliceScheduler, walkInSlices } from './slices.js'
 import type { StoreBackend } from './store-backend.js'
 import { writeMark } from './store-meta.js'
@@ -91,7 +92,8 @@ export class Compaction {
     while (this.#isHeld(target))
       await new Promise<void>((resolve) => this.#waitingForRelease.push(resolve))
     if (scheduler.isStopped) return
-    const newest = new Map<string, Revision & { readonly obsolete: boolean }>()
+    const newest = new Map<string, Revision & { readonly isDeleted: boolean }>()
+    const tombstones: string[] = []
     await walkInSlices({
       backend,
       from: revisionKey(Math.max(this.#finishedRevision, 0), 0),
@@ -99,14 +101,15 @@ export class Compaction {
       sliceRecords: scheduler.sliceRecords,
       visit(key, record) {
         const main = mainOf(key)
-        const obsolete = isTombstone(key) && main < target
-        newest.set(readRecordKey(record), { main, sub: subOf(key), obsolete })
+        if (isTombstone(key) && main < target) tombstones.push(key)
+        newest.set(readRecordKey(record), { main, sub: subOf(key), isDeleted: isTombstone(key) })
       },
       onSliceEnd: (last) => {
         for (const [key, revision] of newest) {
-          for (const { main, sub, tombstone } of index.compact(key, revision, revision.obsolete))
-            backend.delete(KV_TABLE, tombstone ? tombstoneKey(main, sub) : revisionKey(main, sub))
+          for (const { main, sub } of index.compact(key, revision, revision.isDeleted))
+            backend.delete(KV_TABLE, revisionKey(main, sub))
         }
+        for (const key of tombstones.splice(0)) backend.delete(KV_TABLE, key)
         newest.clear()
         if (!last) return
         this.#finishedRevision = target

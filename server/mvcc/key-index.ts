@@ -12,10 +12,16 @@
  * counted in O(log n).
  */
 
+import type { HeapData } from '../host/heap.js'
 import { BTree, type Weighed } from './btree.js'
 import type { Interval } from './interval.js'
 import type { Revision } from './revision.js'
 import type { StoredKv } from './stored-kv.js'
+
+/** Heap bytes of an entry, its place in the tree and its key, without the key's characters. */
+const ENTRY_BYTES = 136
+/** Heap bytes of a key's lease id, and of its place in the lease's set of keys. */
+const ATTACHMENT_BYTES = 64
 
 /** A key with its versions, live or deleted. Only {@link KeyIndex} changes it. */
 export class KeyEntry implements Weighed, Revision {
@@ -72,14 +78,26 @@ export class KeyEntry implements Weighed, Revision {
   }
 }
 
-/** A version to delete from the backend. */
-export interface RemovedVersion extends Revision {
-  readonly tombstone: boolean
-}
-
 /** The entries of all keys, in key order. */
-export class KeyIndex {
-  readonly #tree = new BTree<KeyEntry>()
+export class KeyIndex implements HeapData {
+  readonly #recordHeapBytes: number
+  #tree = new BTree<KeyEntry>()
+  #heapBytes = 0
+  /** The part of `#heapBytes` that would remain after a compaction to the newest revision. */
+  #liveHeapBytes = 0
+
+  /** @param recordHeapBytes heap bytes that the backend needs for each version. */
+  constructor(recordHeapBytes = 0) {
+    this.#recordHeapBytes = recordHeapBytes
+  }
+
+  get heapBytes(): number {
+    return this.#heapBytes
+  }
+
+  get historyHeapBytes(): number {
+    return this.#heapBytes - this.#liveHeapBytes
+  }
 
   /** Number of live keys. */
   get liveCount(): number {
@@ -128,18 +146,13 @@ export class KeyIndex {
     sub: number,
     lease: bigint,
   ): KeyEntry {
-    if (entry?.isLive) {
-      entry.supersede(main, sub)
-      entry.version++
-      entry.lease = lease
-      return entry
-    }
-    return this.#place(entry, key, main, sub, main, 1, lease)
+    if (!entry?.isLive) return this.#place(entry, key, main, sub, main, 1, lease)
+    return this.#place(entry, key, main, sub, entry.createRevision, entry.version + 1, lease)
   }
 
   /** Deletes a live key. */
   delete(entry: KeyEntry, main: number, sub: number): void {
-    addTombstone(entry, main, sub)
+    this.#addTombstone(entry, main, sub)
     this.#tree.addWeight(entry.key, -1)
   }
 
@@ -151,49 +164,48 @@ export class KeyIndex {
   deleteRun(entries: readonly KeyEntry[], main: number, firstSub: number): void {
     if (entries.length === 0) return
     let sub = firstSub
-    for (const entry of entries) addTombstone(entry, main, sub++)
+    for (const entry of entries) this.#addTombstone(entry, main, sub++)
     this.#tree.recomputeWeights(entries[0]!.key, entries.at(-1)!.key)
   }
 
-  /** Adds a version that was read from the backend. Must be called in revision order. */
+  /**
+   * Adds a version that was read from the backend. Must be called in revision order. Skips a
+   * tombstone if all versions before it have been compacted.
+   */
   restore(kv: StoredKv, main: number, sub: number, tombstone: boolean): void {
     const entry = this.#tree.get(kv.key)
-    if (!tombstone) {
-      const { key, createRevision, version, lease } = kv
-      if (entry?.isLive) {
-        entry.supersede(main, sub)
-        entry.createRevision = createRevision
-        entry.version = version
-        entry.lease = lease
-      } else this.#place(entry, key, main, sub, createRevision, version, lease)
-    } else if (entry?.isLive) {
-      this.delete(entry, main, sub)
-    } else {
-      // All versions before the tombstone have been compacted.
-      this.#place(entry, kv.key, main, sub, 0, 0, 0n)
-    }
+    if (!tombstone) this.#place(entry, kv.key, main, sub, kv.createRevision, kv.version, kv.lease)
+    else if (entry?.isLive) this.delete(entry, main, sub)
   }
 
   /**
-   * Removes the versions of a key that are older than `last`. With `inclusive`, also removes
-   * `last`, which must be a tombstone. Removes the entry if no version is left.
+   * Removes the versions of a key that are older than `last`. If `last` is a tombstone, also removes
+   * it, unless that has happened before. Removes the entry if no version is left.
    *
-   * @returns the versions to delete from the backend, oldest first.
+   * @returns the removed puts, oldest first.
    */
-  compact(key: string, last: Revision, inclusive: boolean): RemovedVersion[] {
+  compact(key: string, last: Revision, isTombstone: boolean): Revision[] {
     const entry = this.#tree.get(key)
+    if (!entry && isTombstone) return []
     if (!entry) throw new Error('Compaction found a version of an unknown key')
-    const removed = removeVersionsBefore(entry, last, inclusive)
-    if (inclusive && entry.main === last.main && entry.sub === last.sub) {
+    this.#count(entry, -1)
+    const removed = removeVersionsBefore(entry, last, isTombstone)
+    if (isTombstone && entry.main === last.main && entry.sub === last.sub) {
       if (entry.isLive || entry.history)
         throw new Error('The last version of a removed key must be a tombstone')
-      removed.push({ main: last.main, sub: last.sub, tombstone: true })
       this.#tree.remove(key)
-    }
+    } else this.#count(entry, 1)
     return removed
   }
 
-  /** Sets the newest version of a key that is not live. `version` 0 means a tombstone. */
+  /** Removes all entries. */
+  clear(): void {
+    this.#tree = new BTree()
+    this.#heapBytes = 0
+    this.#liveHeapBytes = 0
+  }
+
+  /** Adds a put as the newest version of a key. */
   #place(
     existing: KeyEntry | undefined,
     key: string,
@@ -204,37 +216,55 @@ export class KeyIndex {
     lease: bigint,
   ): KeyEntry {
     const entry = existing ?? new KeyEntry(key)
-    if (existing) entry.supersede(main, sub)
+    const wasLive = entry.isLive
+    if (existing) {
+      this.#count(entry, -1)
+      entry.supersede(main, sub)
+    }
     entry.main = main
     entry.sub = sub
     entry.createRevision = createRevision
     entry.version = version
     entry.lease = lease
+    this.#count(entry, 1)
     if (!existing) this.#tree.insert(entry)
-    else if (version > 0) this.#tree.addWeight(key, 1)
+    else if (!wasLive) this.#tree.addWeight(key, 1)
     return entry
   }
-}
 
-/** Adds a tombstone as the newest version. */
-function addTombstone(entry: KeyEntry, main: number, sub: number): void {
-  if (!entry.isLive) throw new Error('Cannot delete a key that is already deleted')
-  entry.supersede(main, sub)
-  entry.createRevision = 0
-  entry.version = 0
-  entry.lease = 0n
+  /** Adds a tombstone as the newest version. */
+  #addTombstone(entry: KeyEntry, main: number, sub: number): void {
+    if (!entry.isLive) throw new Error('Cannot delete a key that is already deleted')
+    this.#count(entry, -1)
+    entry.supersede(main, sub)
+    entry.createRevision = 0
+    entry.version = 0
+    entry.lease = 0n
+    this.#count(entry, 1)
+  }
+
+  /** Adds or subtracts the heap bytes of an entry. A live key counts with its future tombstone. */
+  #count({ key, lease, history, isLive }: KeyEntry, sign: 1 | -1): void {
+    const bytes = ENTRY_BYTES + key.length + (lease === 0n ? 0 : ATTACHMENT_BYTES)
+    const olderVersions = (history?.length ?? 0) / 2 + (isLive ? 1 : 0)
+    this.#heapBytes += sign * (bytes + this.#versionBytes(olderVersions))
+    if (isLive) this.#liveHeapBytes += sign * (bytes + this.#versionBytes(1))
+  }
+
+  /** Heap bytes for the versions of a key. V8 grows an array by half and 16 slots when it is full. */
+  #versionBytes(olderVersions: number): number {
+    const listBytes = olderVersions <= 1 ? 64 * olderVersions : 176 + 24 * olderVersions
+    return listBytes + (olderVersions + 1) * this.#recordHeapBytes
+  }
 }
 
 /**
  * Removes the versions before `last` from the history of an entry; with `inclusive`, also `last`.
+ * Returns the removed puts.
  */
-function removeVersionsBefore(
-  entry: KeyEntry,
-  last: Revision,
-  inclusive: boolean,
-): RemovedVersion[] {
+function removeVersionsBefore(entry: KeyEntry, last: Revision, inclusive: boolean): Revision[] {
   const { history } = entry
-  const removed: RemovedVersion[] = []
+  const removed: Revision[] = []
   if (!history) return removed
   let end = 0
   for (; end < history.length; end += 2) {
@@ -243,10 +273,11 @@ function removeVersionsBefore(
     const sub = tag < 0 ? ~tag : tag
     const isLast = main === last.main && sub === last.sub
     if (isLast ? !inclusive : main > last.main || (main === last.main && sub > last.sub)) break
-    removed.push({ main, sub, tombstone: tag < 0 })
+    if (tag >= 0) removed.push({ main, sub })
   }
   if (end === history.length) entry.history = undefined
-  else if (end > 0) history.splice(0, end)
+  // A copy, because `splice` would keep the array's capacity.
+  else if (end > 0) entry.history = history.slice(end)
   return removed
 }
 

@@ -94,7 +94,7 @@ function expectAlike(sim: StoreSimulation, model: Model): void {
     }
   }
   const attached = model.at(model.revision, ALL).filter(({ lease }) => lease !== 0n)
-  expect(store.leaseKeys()).toEqual(attached.map(({ key, lease }) => ({ key, lease })))
+  expect(store.leaseKeys()).toMatchObject(attached.map(({ key, lease }) => ({ key, lease })))
   // If the transaction at the compact revision overwrote its own changes, they may be compacted.
   const from = model.compacted > 0 ? model.compacted + 1 : 2
   const { changes, next } = store.history(from, 1000)

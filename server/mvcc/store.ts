@@ -7,11 +7,13 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
+import type { HeapData } from '../host/heap.js'
+import { VALUE_CACHE_BYTES_MAX } from '../limits.js'
 import { Compaction } from './compaction.js'
 import { hashVersions } from './hash.js'
 import { readHistory } from './history.js'
 import { type Interval, isPoint } from './interval.js'
-import { KeyIndex } from './key-index.js'
+import { type KeyEntry, KeyIndex } from './key-index.js'
 import { decodeRecord, KV_TABLE } from './kv-record.js'
 import { isTombstone, mainOf, revisionKey, subOf } from './revision.js'
 import { SLICE_BYTES, SliceScheduler, walkInSlices } from './slices.js'
@@ -32,7 +34,11 @@ export interface StoreOptions {
   /** Clock for pauses between slices. */
   readonly clock: Clock
   /** Size of the value cache in bytes. Default 32 MiB; 0 disables it. */
-  readonly cacheBytesMax?: number
+  readonly cacheBytesMax?: number | undefined
+  /** Counts the key index. If `assertFits` throws while the index is built, opening fails. */
+  readonly heapQuota?: { track(data: HeapData): void; assertFits(): void }
+  /** Heap bytes that the backend needs for each record. Default 0. */
+  readonly recordHeapBytes?: number | undefined
   /** Number of records in one slice of a long scan. Default 1000, as in etcd's compaction. */
   readonly sliceRecords?: number | undefined
   /** Called when background work finds a violated invariant. */
@@ -48,8 +54,6 @@ interface LoadedStore extends TransactionScope {
   /** Whether a transaction is open. */
   isChanging: boolean
 }
-
-const CACHE_BYTES_DEFAULT = 32 * 1024 * 1024
 
 /** The key-value store of one member. */
 export class Store {
@@ -208,6 +212,11 @@ export class Store {
     return this.#state.compaction.finishedRevision
   }
 
+  /** Whether a compaction has versions left to remove. */
+  get isCompacting(): boolean {
+    return this.#state.compaction.finishedRevision < this.#state.compactRevision
+  }
+
   /** Resolves when all scheduled compactions have finished, or the store is closed. */
   get compactionDone(): Promise<void> {
     return this.#state.compaction.done
@@ -244,9 +253,9 @@ export class Store {
 
   /** The live keys that are attached to leases, in key order. */
   leaseKeys(): { readonly key: string; readonly lease: bigint }[] {
-    const attached: { key: string; lease: bigint }[] = []
-    this.#state.reader.index.scan({ from: '', to: undefined }, ({ key, lease }) => {
-      if (lease !== 0n) attached.push({ key, lease })
+    const attached: KeyEntry[] = []
+    this.#state.reader.index.scan({ from: '', to: undefined }, (entry) => {
+      if (entry.lease !== 0n) attached.push(entry)
       return true
     })
     return attached
@@ -292,6 +301,12 @@ export class Store {
   close(): void {
     this.#state.scheduler.stop()
     this.#resumeTransactionWaiters()
+  }
+
+  /** Frees the index of a closed store, to make room for another. The store must not be read again. */
+  release(): void {
+    this.#state.reader.index.clear()
+    this.#state.reader.cache.clear()
   }
 
   #resumeTransactionWaiters(): void {
@@ -348,7 +363,8 @@ async function removeUnfinished(
 
 async function load(backend: StoreBackend, options: StoreOptions): Promise<LoadedStore> {
   const scheduler = new SliceScheduler(options.clock, options.sliceRecords)
-  const index = new KeyIndex()
+  const index = new KeyIndex(options.recordHeapBytes)
+  options.heapQuota?.track(index)
   const revision = readMark(backend, 'mvcc/revision') ?? firstRevision(backend)
   const compactRevision = readMark(backend, 'mvcc/compact/scheduled') ?? -1
   const finished = readMark(backend, 'mvcc/compact/finished') ?? -1
@@ -366,10 +382,11 @@ async function load(backend: StoreBackend, options: StoreOptions): Promise<Loade
       recordBytesMax = Math.max(recordBytesMax, record.length)
       index.restore(decodeRecord(record), mainOf(key), subOf(key), isTombstone(key))
     },
+    onSliceEnd: () => options.heapQuota?.assertFits(),
     waitForNextSlice: () => scheduler.nextTurn(),
   })
   await removeUnfinished(backend, revision, scheduler)
-  const cache = new ValueCache(options.cacheBytesMax ?? CACHE_BYTES_DEFAULT)
+  const cache = new ValueCache(options.cacheBytesMax ?? VALUE_CACHE_BYTES_MAX)
   const reader = new VersionReader(index, backend, cache)
   reader.valueBytesMax = recordBytesMax
   const { onFatal } = options

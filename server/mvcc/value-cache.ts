@@ -17,8 +17,8 @@ const CHUNK_BYTES = 64 * 1024
 
 /** Fills and clears {@link KeyEntry.cached}. */
 export class ValueCache {
-  readonly #entries: KeyEntry[] = []
-  readonly #kvs: StoredKv[] = []
+  readonly #entries: (KeyEntry | undefined)[] = []
+  readonly #kvs: (StoredKv | undefined)[] = []
   #head = 0
   #bytes = 0
   #chunk = new Uint8Array(0)
@@ -46,10 +46,16 @@ export class ValueCache {
     return kv
   }
 
+  /** Removes all versions. */
+  clear(): void {
+    while (this.#bytes > 0) this.#evictOldest()
+  }
+
   #evictOldest(): void {
     const entry = this.#entries[this.#head]!
     const kv = this.#kvs[this.#head]!
-    this.#head++
+    this.#entries[this.#head] = undefined
+    this.#kvs[this.#head++] = undefined
     this.#bytes -= sizeOf(kv)
     if (entry.cached === kv) entry.cached = undefined
     if (this.#head < FREE_SLOTS_MAX || this.#head * 2 < this.#kvs.length) return

@@ -92,7 +92,7 @@ export function executePut(
   const lease = request.ignoreLease ? old!.lease : request.lease
   const { kv, prev } = transaction.put(key, value, lease)
   if (prev !== undefined && prev.lease !== lease) lessor.detach(key, prev.lease)
-  lessor.attach(key, lease)
+  lessor.attach(kv.key, lease)
   const prevKv = request.prevKv && prev !== undefined ? toWire(prev) : undefined
   return { header: { revision: kv.modRevision }, prevKv }
 }

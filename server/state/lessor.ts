@@ -19,6 +19,7 @@ import { LeaseRecord } from '../../client/wire/generated/command.js'
 import type { LeaseCheckpoint } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import type { Backend } from '../storage/backend.js'
+import type { HeapQuota } from './heap-quota.js'
 import { compareIds, idKey } from './id-key.js'
 import { LEASE_TTL_SECONDS_MAX, type Lease, type LeaseWriter, newLease } from './lease.js'
 import { LeaseDeadlines } from './lease-deadlines.js'
@@ -32,6 +33,8 @@ export interface LessorOptions {
    * Interval between checkpoints of a long lease, in milliseconds. Default 5 minutes, as in etcd.
    */
   readonly checkpointIntervalMs?: number
+  /** Counts the leases. The key index counts their keys. */
+  readonly heapQuota?: HeapQuota
 }
 
 /** A lease and its remaining time. */
@@ -45,12 +48,20 @@ export interface LeaseView {
 
 const TABLE = 'lease'
 
+/** Heap bytes of a lease without keys, on the leader. */
+const LEASE_HEAP_BYTES = 640
+
+/** Maximum number of leases, and of keys on one lease. V8 cannot grow larger maps and sets. */
+const ENTRIES_MAX = 8_000_000
+
 /** All leases in the cluster. */
 export class Lessor {
   readonly #backend: Backend
   readonly #leases = new Map<bigint, Lease>()
   readonly #deadlines: LeaseDeadlines
   #leading = false
+  /** Leases that have had {@link ENTRIES_MAX} keys. */
+  readonly #largeLeases = new Set<Lease>()
 
   /**
    * @param keys the live keys that are attached to leases.
@@ -59,7 +70,9 @@ export class Lessor {
   constructor(options: LessorOptions, keys: Iterable<{ key: string; lease: bigint }>) {
     this.#backend = options.backend
     this.#deadlines = new LeaseDeadlines(options.clock, options.checkpointIntervalMs ?? 300_000)
+    options.heapQuota?.track(this)
     for (const [, bytes] of this.#backend.entries(TABLE)) {
+      options.heapQuota?.assertFits()
       const { ID, ttlSeconds, grantedIndex, username, remainingSeconds } = LeaseRecord.decode(bytes)
       this.#leases.set(ID, newLease(ID, ttlSeconds, grantedIndex, username, remainingSeconds))
     }
@@ -69,6 +82,23 @@ export class Lessor {
   /** Number of leases. */
   get size(): number {
     return this.#leases.size
+  }
+
+  /** Estimated size on the heap in bytes. */
+  get heapBytes(): number {
+    return this.#leases.size * LEASE_HEAP_BYTES
+  }
+
+  /** Whether the number of leases, or of keys on one lease, has reached its limit. */
+  get isFull(): boolean {
+    for (const { keys } of this.#largeLeases) if (keys.size >= ENTRIES_MAX) return true
+    return this.#leases.size >= ENTRIES_MAX
+  }
+
+  /** Frees the leases, to make room for another state. The lessor must not be read again. */
+  release(): void {
+    this.#leases.clear()
+    this.#largeLeases.clear()
   }
 
   /** Whether the lease exists, expired or not. */
@@ -155,6 +185,7 @@ export class Lessor {
     if (lease.keys.size > 0)
       throw new Error(`Cannot remove lease ${id}: it has ${lease.keys.size} keys`)
     this.#leases.delete(id)
+    this.#largeLeases.delete(lease)
     this.#backend.delete(TABLE, idKey(id))
     this.#deadlines.remove(lease)
   }
@@ -176,7 +207,7 @@ export class Lessor {
     const lease = this.#leases.get(id)
     if (lease === undefined)
       throw new Error(`Corrupt database: lease ${id} of a key does not exist`)
-    lease.keys.add(key)
+    if (lease.keys.add(key).size === ENTRIES_MAX) this.#largeLeases.add(lease)
   }
 
   /**

@@ -8,8 +8,8 @@
  *   4. Write the applied index in the same backend batch (etcd #13766).
  *
  * The result does not depend on clocks, random numbers, the proposer or this member's settings
- * (etcd #11651, #18667). The quota is local: it can turn the proposer's result into an error and
- * request an alarm, but it does not affect the state.
+ * (etcd #11651, #18667). The quotas are local: they can turn the proposer's result into an error and
+ * request an alarm, but they do not affect the state.
  */
 
 import type { Clock } from '../../client/host/clock.js'
@@ -28,7 +28,8 @@ import {
 } from '../../client/wire/generated/raft.js'
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { RpcError } from '../../client/wire/status.js'
-import { QUOTA_BYTES_DEFAULT } from '../limits.js'
+import type { Heap } from '../host/heap.js'
+import { QUOTA_BYTES_DEFAULT, VALUE_CACHE_BYTES_MAX } from '../limits.js'
 import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { Store } from '../mvcc/store.js'
 import type { Backend } from '../storage/backend.js'
@@ -44,10 +45,11 @@ import { AuthStore } from './auth-store.js'
 import { authorizeWrite, type Caller, toCaller } from './authorize.js'
 import { commandEffects } from './effects.js'
 import { computeFingerprint } from './fingerprint.js'
+import { HeapQuota } from './heap-quota.js'
 import { Lessor } from './lessor.js'
 import { type ChangeContext, decodeChangeContext, toNoOpChange } from './member-change.js'
 import { Members } from './members.js'
-import { Quota } from './quota.js'
+import { type CostlyRequest, cost, Quota } from './quota.js'
 import { Sessions } from './sessions.js'
 import type { WriteObserver } from './write-observer.js'
 
@@ -55,6 +57,9 @@ export type { AppliedEntry, ApplyResponse, ApplyResult } from './applied.js'
 
 /** Nesting depth at which a command is decoded, so that the request in it is at depth 0. */
 const COMMAND_DEPTH = -1
+
+/** Size of the value cache as a share of the heap quota. It takes up to twice as much heap. */
+const CACHE_SHARE = 1 / 16
 
 /** Options for {@link StateMachine}. */
 export interface StateMachineOptions extends ApplicationStateOptions {
@@ -65,6 +70,10 @@ export interface StateMachineOptions extends ApplicationStateOptions {
    * disables the quota.
    */
   readonly quotaBytes?: number
+  /** The heap that limits keys and leases. Default: no limit. */
+  readonly heap?: Heap | undefined
+  /** Heap bytes that the backend needs for each record. Default 0. */
+  readonly recordHeapBytes?: number | undefined
   /** Interval between checkpoints of long leases, in milliseconds. Default 5 minutes. */
   readonly leaseCheckpointIntervalMs?: number
   /** Number of records that long scans of the store process in one slice. Default 1000. */
@@ -97,6 +106,7 @@ export class StateMachine {
   readonly alarms: Alarms
   readonly auth: AuthStore
   readonly quota: Quota
+  readonly heapQuota: HeapQuota
   /** Undefined on a key-value server. */
   readonly application: ApplicationState | undefined
   writeObserver: WriteObserver | undefined
@@ -104,16 +114,27 @@ export class StateMachine {
   readonly #backend: Backend
   readonly #log: Log
 
-  private constructor(options: StateMachineOptions, store: Store, application?: ApplicationState) {
+  private constructor(
+    options: StateMachineOptions,
+    store: Store,
+    heapQuota: HeapQuota,
+    application?: ApplicationState,
+  ) {
     const { backend, clock, leaseCheckpointIntervalMs } = options
     this.store = store
+    this.heapQuota = heapQuota
     this.application = application
     this.#backend = backend
     this.#log = options.log ?? silentLog
     this.#applied = new AppliedState(backend)
-    const lessorOptions = { backend, clock, checkpointIntervalMs: leaseCheckpointIntervalMs }
+    const lessorOptions = {
+      backend,
+      clock,
+      heapQuota,
+      checkpointIntervalMs: leaseCheckpointIntervalMs,
+    }
     this.lessor = new Lessor(lessorOptions, store.leaseKeys())
-    this.sessions = new Sessions(backend, this.lessor)
+    this.sessions = new Sessions(backend, this.lessor, heapQuota)
     this.members = new Members(backend)
     this.alarms = new Alarms(backend)
     this.auth = new AuthStore(backend)
@@ -121,12 +142,36 @@ export class StateMachine {
     this.quota = new Quota(options.quotaBytes ?? 0, QUOTA_BYTES_DEFAULT, size)
   }
 
-  /** Loads the state from the backend, on start and after a snapshot has been installed. */
+  /**
+   * Loads the state from the backend, on start and after a snapshot has been installed.
+   *
+   * @throws {ConclaveError} `HEAP_TOO_SMALL`
+   */
   static async open(options: StateMachineOptions): Promise<StateMachine> {
-    const { backend, clock, sliceRecords, onFatal } = options
+    const { backend, clock, sliceRecords, recordHeapBytes, onFatal } = options
     const application = ApplicationState.open(options)
-    const store = await Store.open(backend, { clock, sliceRecords, onFatal })
-    return new StateMachine(options, store, application)
+    const heapQuota = new HeapQuota(options.heap)
+    const cacheBytesMax = Math.min(VALUE_CACHE_BYTES_MAX, CACHE_SHARE * heapQuota.bytesMax)
+    const storeOptions = { clock, sliceRecords, cacheBytesMax, heapQuota, recordHeapBytes, onFatal }
+    let store: Store | undefined
+    try {
+      store = await Store.open(backend, storeOptions)
+      return new StateMachine(options, store, heapQuota, application)
+    } catch (error) {
+      store?.close()
+      heapQuota.close()
+      throw error
+    }
+  }
+
+  /** Whether this member has no room in memory for more keys or leases. */
+  get isMemoryFull(): boolean {
+    return this.heapQuota.isFull || this.lessor.isFull
+  }
+
+  /** Whether both quotas have room for a request. Requests that add nothing always fit. */
+  hasRoomFor(request: CostlyRequest): boolean {
+    return this.quota.available(request) && (!this.isMemoryFull || cost(request) === 0)
   }
 
   /** Index of the last applied entry; 0 before the first. */
@@ -164,7 +209,8 @@ export class StateMachine {
    * Applies the next NORMAL entry. Returns undefined if there is no result: the entry has already
    * been applied, or is the empty entry of a new leader.
    *
-   * @throws {Error} if the entry is out of order or not a command. This is a fatal error.
+   * @throws {Error} if the entry is out of order or not a command, or if the heap is about to
+   *   overflow. This is a fatal error.
    */
   apply(entry: Entry): AppliedEntry | undefined {
     return runAtOnce(this.applySteps(entry))
@@ -187,6 +233,7 @@ export class StateMachine {
       : yield* this.#applyCommand(command, entry)
     this.#applied.advance(entry.index, entry.term)
     this.#backend.release()
+    this.heapQuota.assertFits()
     const { proposer, requestId } = command
     const login =
       command.auth?.login && toAppliedLogin(command.auth.login, outcome.result, this.auth)
@@ -227,13 +274,21 @@ export class StateMachine {
   close(): void {
     this.lessor.demote()
     this.store.close()
+    this.heapQuota.close()
+  }
+
+  /** Frees the memory of a closed state, so that a snapshot can be loaded. Reads must have ended. */
+  release(): void {
+    this.store.release()
+    this.lessor.release()
+    this.sessions.release()
   }
 
   *#applyCommand(
     command: Command,
     entry: Entry,
   ): Steps<Pick<AppliedEntry, 'result' | 'raiseNoSpace'>> {
-    const isOverQuota = !this.quota.available(command)
+    const isOverQuota = !this.hasRoomFor(command)
     const result = yield* this.#executeCommand(command, entry)
     const outcome = result.ok ? result.response : result.error
     this.writeObserver?.onWrite(command, outcome, command.username, entry.index)
@@ -254,7 +309,8 @@ export class StateMachine {
     try {
       const { writes, costBytes, answers } = yield* applyPipeline(this, batch, caller, index)
       const fits = this.quota.spendBatch(costBytes, writes)
-      return { result: { ok: true, response: { answers } }, raiseNoSpace: !fits }
+      const raiseNoSpace = !fits || (costBytes > 0 && this.isMemoryFull)
+      return { result: { ok: true, response: { answers } }, raiseNoSpace }
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       return { result: { ok: false, error }, raiseNoSpace: false }

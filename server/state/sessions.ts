@@ -14,6 +14,7 @@ import { AnswersRecord, SessionRecord } from '../../client/wire/generated/comman
 import { SESSION_ANSWERS_BYTES_MAX, SESSION_ANSWERS_MAX, SESSION_REFUSALS_MAX } from '../limits.js'
 import type { Backend } from '../storage/backend.js'
 import { ClientSession } from './client-session.js'
+import type { HeapQuota } from './heap-quota.js'
 import { compareIds, numberKey } from './id-key.js'
 import type { Lessor } from './lessor.js'
 
@@ -74,6 +75,11 @@ export interface OpenBatch {
 const TABLE = 'session'
 const ID_LENGTH = 8
 
+/** Heap bytes of a session without answers. */
+const SESSION_HEAP_BYTES = 512
+/** Heap bytes of a kept answer. Its contents are outside the heap. */
+const ANSWER_HEAP_BYTES = 128
+
 /** All sessions in the cluster. */
 export class Sessions {
   readonly #backend: Backend
@@ -82,11 +88,14 @@ export class Sessions {
   readonly #sessions = new Map<bigint, ClientSession>()
   readonly #observers = new Map<bigint, Set<SessionObserver>>()
   #openBatch: OpenBatch | undefined
+  /** Number of kept answers in all sessions. */
+  #answerCount = 0
 
   /** @throws {Error} if a session has no lease or answers are missing (a corrupt database). */
-  constructor(backend: Backend, lessor: Lessor) {
+  constructor(backend: Backend, lessor: Lessor, heapQuota?: HeapQuota) {
     this.#backend = backend
     this.#lessor = lessor
+    heapQuota?.track(this)
     let session: ClientSession | undefined
     for (const [key, bytes] of backend.entries(TABLE)) {
       if (key.length > ID_LENGTH) {
@@ -96,6 +105,7 @@ export class Sessions {
       } else {
         session?.assertComplete()
         session = this.#restoreSession(key, SessionRecord.decode(bytes))
+        heapQuota?.assertFits()
       }
     }
     session?.assertComplete()
@@ -104,6 +114,16 @@ export class Sessions {
   /** Number of sessions that have at least one applied write. */
   get size(): number {
     return this.#sessions.size
+  }
+
+  /** Estimated size on the heap in bytes. */
+  get heapBytes(): number {
+    return this.#sessions.size * SESSION_HEAP_BYTES + this.#answerCount * ANSWER_HEAP_BYTES
+  }
+
+  /** Frees the sessions, to make room for another state. They must not be read again. */
+  release(): void {
+    this.#sessions.clear()
   }
 
   /**
@@ -175,6 +195,7 @@ export class Sessions {
     this.#openBatch = batch
     const forgotten = Math.min(acknowledged, session.applied)
     if (forgotten > session.acknowledged) {
+      this.#answerCount -= forgotten - session.acknowledged
       for (const first of session.forget(forgotten))
         this.#backend.delete(TABLE, answersKey(session, first))
       batch.changed = true
@@ -217,6 +238,7 @@ export class Sessions {
     if (session.applied === 0) this.#sessions.set(session.id, session)
     batch.answers ??= session.startBatch()
     session.addAnswer(batch.answers, answer)
+    this.#answerCount++
     batch.changed = true
     if (this.#observers.size === 0) return
     const observers = this.#observers.get(session.id)
@@ -254,6 +276,7 @@ export class Sessions {
 
   #remove(session: ClientSession): void {
     this.#sessions.delete(session.id)
+    this.#answerCount -= session.answerCount
     this.#backend.delete(TABLE, session.key)
     for (const first of session.batchStarts) this.#backend.delete(TABLE, answersKey(session, first))
   }
@@ -266,6 +289,7 @@ export class Sessions {
     session.applied = record.applied
     session.acknowledged = record.acknowledged
     this.#sessions.set(id, session)
+    this.#answerCount += session.answerCount
     return session
   }
 }

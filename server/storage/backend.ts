@@ -124,6 +124,16 @@ export class Backend implements DatabaseReader {
     return this.#pending.bytes + (this.#committing?.bytes ?? 0)
   }
 
+  /** Number of uncommitted writes. */
+  get uncommittedWrites(): number {
+    return this.#pending.writes + (this.#committing?.writes ?? 0)
+  }
+
+  /** Whether the database is writing a batch. */
+  get isCommitting(): boolean {
+    return this.#committing !== undefined
+  }
+
   /** Commits all earlier writes. Resolves when they are durable. Rejects if the commit fails. */
   commit(): Promise<void> {
     if (this.#failure) return Promise.reject(this.#failure)

@@ -31,6 +31,8 @@ export interface MemberMachine {
   peerUrl: string
   /** Options for this member only. Options for the whole cluster take precedence. */
   readonly options: MemberOptions
+  /** Size of the heap at the next boot. Default: unlimited. */
+  heapBytes?: number
   member: Member | undefined
   clock: MemberClock | undefined
   /** The fatal error that stopped the last member, if any. */
@@ -102,6 +104,7 @@ export class ClusterSimulation {
       random: this.#random,
       disk: machine.disk.mount(),
       databases: machine.databases,
+      heap: { bytesMax: machine.heapBytes ?? Number.POSITIVE_INFINITY, data: new Set() },
       transport: network,
       listener: network,
       log: silentLog,

@@ -102,7 +102,7 @@ export const PeerBatch: Codec<PeerBatch> = {
 
 /** How full a member's database is, and which part of the history the member still needs. */
 export interface SpaceReport {
-  /** Used part of the member's quota, in thousandths. */
+  /** Used part of the member's space quota or heap quota, whichever is fuller, in thousandths. */
   usedPermille: number
   /** Oldest revision that a watch or a read in progress still needs; 0 if there is none. */
   neededRevision: number
@@ -110,6 +110,8 @@ export interface SpaceReport {
   activeRevision: number
   /** Whether the member's NOSPACE alarm may be cleared. */
   mayDisarm: boolean
+  /** Whether history is about to fill the member's heap quota, so that it must be compacted early. */
+  needsCompaction: boolean
 }
 /** Codec for `conclavepb.SpaceReport`. */
 export const SpaceReport: Codec<SpaceReport> = {
@@ -120,6 +122,7 @@ export const SpaceReport: Codec<SpaceReport> = {
       neededRevision: init.neededRevision ?? 0,
       activeRevision: init.activeRevision ?? 0,
       mayDisarm: init.mayDisarm ?? false,
+      needsCompaction: init.needsCompaction ?? false,
     }
   },
   encode(message: Init<SpaceReport>, w: Writer = Writer.create()): Writer {
@@ -127,6 +130,7 @@ export const SpaceReport: Codec<SpaceReport> = {
     if (message.neededRevision) writeNumber(w.uint32(16), message.neededRevision)
     if (message.activeRevision) writeNumber(w.uint32(24), message.activeRevision)
     if (message.mayDisarm) w.uint32(32).bool(message.mayDisarm)
+    if (message.needsCompaction) w.uint32(40).bool(message.needsCompaction)
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: SpaceReport): SpaceReport {
@@ -139,6 +143,7 @@ export const SpaceReport: Codec<SpaceReport> = {
         neededRevision: 0,
         activeRevision: 0,
         mayDisarm: false,
+        needsCompaction: false,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -154,6 +159,9 @@ export const SpaceReport: Codec<SpaceReport> = {
             break
           case 32:
             message.mayDisarm = reader.bool()
+            break
+          case 40:
+            message.needsCompaction = reader.bool()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

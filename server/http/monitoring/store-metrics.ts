@@ -6,7 +6,7 @@ import { counter, gauge, histogram, type MetricFamily } from '../../metrics/fami
 
 /** Returns the current values. Some totals are gauges, as in etcd. */
 export function collectStoreMetrics(member: Member, { meters }: Host): MetricFamily[] {
-  const { store, quota, lessor } = member.machine
+  const { store, quota, heapQuota, lessor } = member.machine
   const stats = member.monitor.store
   const watch = member.watchHub.stats
   // The database is closed while a snapshot replaces it.
@@ -24,6 +24,8 @@ export function collectStoreMetrics(member: Member, { meters }: Host): MetricFam
       meters?.backendCommit.durations ?? [],
     ),
     gauge('etcd_server_quota_backend_bytes', 'Limit on the size in use.', quota.bytesMax),
+    gauge('conclave_heap_quota_bytes', 'Limit on keys and leases in memory.', heapQuota.bytesMax),
+    gauge('conclave_heap_quota_used_bytes', 'Keys and leases in memory.', heapQuota.usedBytes),
     gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the database.', totalBytes),
     gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Size without free pages.', usedBytes),
     counter('etcd_mvcc_range_total', 'Ranges, also in transactions.', stats.ranges),
