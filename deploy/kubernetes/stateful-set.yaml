@@ -95,8 +95,9 @@ spec:
             timeoutSeconds: 3
             failureThreshold: 3
           # There is no CPU limit, because throttling delays heartbeats.
+          # A member sizes its heap from the memory limit, so the node must have that memory for it.
           resources:
-            requests: { cpu: 500m, memory: 1Gi }
+            requests: { cpu: 500m, memory: 4Gi }
             limits: { memory: 4Gi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -32,7 +32,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Member {{ $labels.server_id }} has raised {{ $labels.alarm_type }}"
-          description: Writes fail. For NOSPACE, delete keys or raise the quota. For CORRUPT, replace the member and disarm the alarm.
+          description: Writes fail. For NOSPACE, delete keys, or raise the quota or the memory, as the member's log says. For CORRUPT, replace the member and disarm the alarm.
 
       - alert: ConclaveMemberDown
         expr: up{job=~"conclave.*"} == 0
@@ -112,7 +112,16 @@ groups:
           summary: "Round trips from {{ $labels.instance }} to {{ $labels.To }} take over 100 ms"
           description: Check the network, or raise --heartbeat-interval and --election-timeout.
 
+      # Node records a stall as one sample, which no percentile shows.
       - alert: ConclaveEventLoopBlocked
+        expr: max_over_time(nodejs_eventloop_lag_max_seconds{job=~"conclave.*"}[10m]) > 1
+        for: 0m
+        labels: { severity: warning }
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} was blocked for over 1 s"
+          description: A leader loses its leadership in that time. Look for large requests, swapping, CPU limits and a full heap.
+
+      - alert: ConclaveEventLoopSlow
         expr: nodejs_eventloop_lag_p99_seconds{job=~"conclave.*"} > 0.1
         for: 5m
         labels: { severity: warning }
@@ -129,6 +138,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 85% of its quota"
           description: Delete keys, keep less history, or raise --quota-backend-bytes.
+
+      - alert: ConclaveHeapNearlyFull
+        expr: |-
+          conclave_heap_quota_used_bytes{job=~"conclave.*"}
+          / conclave_heap_quota_bytes{job=~"conclave.*"} > 0.85
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Keys and leases on {{ $labels.instance }} use over 85% of its heap quota"
+          description: Delete keys, keep less history, or give the members more memory.
 
       - alert: ConclaveFileDescriptorsLow
         expr: process_open_fds{job=~"conclave.*"} / process_max_fds{job=~"conclave.*"} > 0.8

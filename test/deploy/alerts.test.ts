@@ -55,10 +55,16 @@ const INPUTS: Record<string, Input[]> = {
   ConclaveSlowLog: histogram('etcd_disk_wal_fsync_duration', 0.064, 0.128),
   ConclaveSlowDatabase: histogram('etcd_disk_backend_commit_duration', 0.256, 0.512),
   ConclaveSlowPeer: histogram('etcd_network_peer_round_trip_time', 0.0512, 0.1024),
-  ConclaveEventLoopBlocked: [['nodejs_eventloop_lag_p99_seconds{}', '0.05x19 1', '0.2x20']],
+  // One stall of 5 s.
+  ConclaveEventLoopBlocked: [['nodejs_eventloop_lag_max_seconds{}', '0.3x20', '0.02x16 5 0.02x3']],
+  ConclaveEventLoopSlow: [['nodejs_eventloop_lag_p99_seconds{}', '0.05x19 1', '0.2x20']],
   ConclaveQuotaNearlyFull: [
     ['etcd_mvcc_db_total_size_in_use_in_bytes{}', '80x20', '86x20'],
     ['etcd_server_quota_backend_bytes{}', '100x20', '100x20'],
+  ],
+  ConclaveHeapNearlyFull: [
+    ['conclave_heap_quota_used_bytes{}', '80x20', '86x20'],
+    ['conclave_heap_quota_bytes{}', '100x20', '100x20'],
   ],
   ConclaveFileDescriptorsLow: [
     ['process_open_fds{}', '79x20', '81x20'],
