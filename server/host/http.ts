@@ -34,6 +34,11 @@ export interface HttpRequest extends Readable {
    * undefined if the handshake fails.
    */
   readonly acceptWebSocket?: (options: WebSocketOptions) => Promise<Duplex | undefined>
+  /**
+   * Calls the listener if an HTTP/1 client ends its side of the connection before the response. The
+   * client may be gone, or may still read.
+   */
+  readonly onHalfClose?: (listener: () => void) => void
 }
 
 /** A response. The stream is its body, and closes early if the client disconnects. */

@@ -1,11 +1,12 @@
 /** HTTP/1 requests to a member's client port. */
 
+import { connect } from 'node:net'
 import { afterEach, expect, test } from '@jest/globals'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { findFreePorts } from '../../server/host/free-port.js'
-import { type Server, startServer } from '../../server/start-server.js'
+import { type Server, type ServerOptions, startServer } from '../../server/start-server.js'
 
 let server: Server | undefined
 afterEach(async () => {
@@ -17,7 +18,7 @@ afterEach(async () => {
  * Starts one member of a cluster of `members`. Returns its URL and a function that requests a path
  * from it.
  */
-async function start(members: number) {
+async function start(members: number, options: ServerOptions = {}) {
   const ports = await findFreePorts(members + 1)
   const [client, ...peers] = ports.map((port) => `http://127.0.0.1:${port}`)
   server = await startServer({
@@ -28,6 +29,7 @@ async function start(members: number) {
     listenPeerUrls: [peers[0]!],
     initialAdvertisePeerUrls: [peers[0]!],
     initialCluster: Object.fromEntries(peers.map((url, i) => [`m${i}`, [url]])),
+    ...options,
   })
   const get = async (path: string, method = 'GET') => {
     const response = await fetch(`${client}${path}`, { method })
@@ -85,4 +87,33 @@ test('/livez and /readyz list their checks, and only CORRUPT makes a member unre
   expect(await get('/livez?verbose')).toEqual([200, '[+]serializable_read ok\nok\n'])
   expect(await get('/livez/non_learner')).toEqual([404, '404 page not found\n'])
   expect(await get('/livez', 'POST')).toEqual([405, 'Method Not Allowed\n'])
+})
+
+/** Sends a request and ends that side of the connection. Resolves with all that the member sends. */
+async function sendAndHalfClose(url: string, line: string, body = ''): Promise<string> {
+  const socket = connect(Number(new URL(url).port), '127.0.0.1')
+  socket.end(`${line} HTTP/1.1\r\nHost: allowed\r\nContent-Length: ${body.length}\r\n\r\n${body}`)
+  return (await socket.toArray()).join('')
+}
+
+test('a target in absolute form selects the route, and overrides the Host header', async () => {
+  const { url } = await start(1, { hostWhitelist: ['allowed'] })
+  await server!.ready()
+  expect(await sendAndHalfClose(url, 'GET http://allowed:1/livez?verbose')).toMatch(
+    /200 OK.*\[\+]/s,
+  )
+  expect(await sendAndHalfClose(url, 'GET HTTP://allowed')).toContain('404 Not Found')
+  expect(await sendAndHalfClose(url, 'GET http://other/livez')).toContain('HTTP/1.1 421')
+})
+
+test('a client that half-closes gets its response, but does not stay in line for a lock', async () => {
+  const { url } = await start(1, { enableGrpcGateway: true })
+  await server!.ready()
+  const post = (path: string, body: object) =>
+    sendAndHalfClose(url, `POST /v3/${path}`, JSON.stringify(body))
+  expect(await sendAndHalfClose(url, 'GET /health')).toContain('{"health":"true"')
+  for (const ID of [1, 2]) expect(await post('lease/grant', { ID, TTL: 600 })).toContain('200 OK')
+  const body = JSON.stringify({ name: 'YQ==', lease: 1 })
+  expect((await fetch(`${url}/v3/lock/lock`, { method: 'POST', body })).status).toBe(200)
+  expect(await post('lock/lock', { name: 'YQ==', lease: 2 })).toContain('HTTP/1.1 499')
 })

@@ -19,6 +19,8 @@ const ERROR_RESPONSES: Readonly<Record<string, string>> = {
 
 /** Time to send the headers of a request, or the rest of its body after the response. */
 const SLOW_CLIENT_MS = 10_000
+/** Time that a response may take after the client has ended its side of the connection. */
+const HALF_CLOSED_MS = 5_000
 /** Idle connections are closed after this time. Go's client closes its own after 90 s. */
 const KEEP_ALIVE_MS = 120_000
 /** Maximum number of requests that a client may send without waiting for their responses. */
@@ -40,12 +42,20 @@ class Http1Request extends IncomingMessage {
   }
 }
 
+/** The state of a connection. */
+interface Client {
+  readonly caller: HttpCaller
+  openRequests: number
+  /** The response that is being written. */
+  response?: ServerResponse
+}
+
 /** All HTTP/1 connections of a listener. */
 export class Http1Server implements ServedConnection {
   readonly #server: Server<typeof Http1Request>
   readonly #handle: HttpHandler
   readonly #slowClientMs: number
-  readonly #clients = new WeakMap<Socket, { readonly caller: HttpCaller; openRequests: number }>()
+  readonly #clients = new WeakMap<Socket, Client>()
   #isClosing = false
 
   constructor(handle: HttpHandler, slowClientMs = SLOW_CLIENT_MS) {
@@ -59,6 +69,8 @@ export class Http1Server implements ServedConnection {
       // The body of a stream has no end. A handler that reads a body sets its own deadline.
       requestTimeout: 0,
     })
+    // Otherwise, Node drops the responses to a client that has ended its side.
+    Object.assign(this.#server, { httpAllowHalfOpen: true })
     this.#server.on('request', (request, response) => this.#onRequest(request, response))
     this.#server.on('upgrade', (request, _socket, head) => this.#onUpgrade(request, head))
     this.#server.on('clientError', ({ code = '' }: NodeJS.ErrnoException, socket) => {
@@ -77,7 +89,16 @@ export class Http1Server implements ServedConnection {
 
   /** Serves a connection whose bytes are still unread. */
   accept(socket: Socket, caller: HttpCaller): void {
-    this.#clients.set(socket, { caller, openRequests: 0 })
+    const client: Client = { caller, openRequests: 0 }
+    this.#clients.set(socket, client)
+    socket.allowHalfOpen = true
+    socket.once('end', () => {
+      // A client that has disconnected looks the same, so streams end at once and the rest soon.
+      const { response, openRequests } = client
+      if (openRequests === 0 || (response?.headersSent && !response.writableEnded)) socket.end()
+      const timer = setTimeout(() => socket.destroySoon(), HALF_CLOSED_MS).unref()
+      socket.once('close', () => clearTimeout(timer))
+    })
     this.#server.emit('connection', socket)
   }
 
@@ -99,8 +120,15 @@ export class Http1Server implements ServedConnection {
       if (!request.complete && !socket.destroyed) this.#discardBody(request, socket)
       if (this.#isClosing) this.#server.closeIdleConnections()
     })
-    const handle = () =>
-      this.#handle(Object.assign(request, { caller: client.caller }) as HttpRequest, response)
+    const onHalfClose = (listener: () => void) => {
+      if (socket.readableEnded) return listener()
+      socket.once('end', listener)
+      response.once('close', () => socket.off('end', listener))
+    }
+    const handle = () => {
+      client.response = response
+      this.#dispatch(request, response, { caller: client.caller, onHalfClose })
+    }
     // Pipelined requests run in order. A queued response would not notice a disconnect either.
     if (response.socket === null) response.once('socket', () => queueMicrotask(handle))
     else handle()
@@ -130,6 +158,20 @@ export class Http1Server implements ServedConnection {
     socket.on('drain', () => response.emit('drain'))
     const acceptWebSocket = async (options: WebSocketOptions) =>
       (await import('../websocket-ws.js')).acceptWebSocket(request, head, options)
-    this.#handle(Object.assign(request, { caller, acceptWebSocket }) as HttpRequest, response)
+    this.#dispatch(request, response, { caller, acceptWebSocket })
+  }
+
+  #dispatch(
+    request: IncomingMessage,
+    response: ServerResponse,
+    fields: Partial<HttpRequest>,
+  ): void {
+    // A target in absolute form, as clients send it to proxies, overrides the header (RFC 9112).
+    const [, host, rest] = /^https?:\/\/(?:[^/?]*@)?([^/?]+)\/?(.*)$/i.exec(request.url ?? '') ?? []
+    if (host !== undefined) {
+      request.url = `/${rest}`
+      request.headers.host = host
+    }
+    this.#handle(Object.assign(request, fields) as HttpRequest, response)
   }
 }

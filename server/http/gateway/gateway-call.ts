@@ -40,9 +40,12 @@ export class GatewayCall {
     this.#output = output
     this.#reader = new RequestReader(input, deps.limits, deps.clock)
     this.#responder = new JsonResponder(output, deps.clock)
-    output.once('close', () => {
-      if (!this.#isClosed) this.#close(cancelled())
-    })
+    output.once('close', () => this.cancel())
+  }
+
+  /** Cancels the call, unless it has ended. */
+  cancel(): void {
+    if (!this.#isClosed) this.#close(cancelled())
   }
 
   /** Calls the handler. Never rejects. @param timeoutMs 0 means no deadline. */

@@ -5,6 +5,7 @@
 
 import { unimplemented } from '../../../client/host/failure.js'
 import type { ServiceTable } from '../../../client/host/service.js'
+import { Election, Lock } from '../../../client/wire/methods.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import type { MemberConfig } from '../../config.js'
 import type { Host } from '../../host/host.js'
@@ -18,6 +19,9 @@ import { METHODS_BY_PATH } from './paths.js'
 
 /** Total size in bytes of all incomplete requests, in addition to one of the largest size. */
 const INCOMPLETE_BYTES_MAX = 256 * 1024 * 1024
+
+/** Calls that must not succeed for a client that may be gone: it would never release the lock. */
+const ACQUIRING_PATHS: readonly string[] = [Lock.lock.path, Election.campaign.path]
 
 /** Creates the handler for the paths below `/v3/` and `/v3beta/`. */
 export function createGateway(
@@ -40,6 +44,8 @@ export function createGateway(
     const target = findTarget(services, exchange)
     if (target instanceof RpcError) return new JsonResponder(output, clock).sendError(target)
     const call = new GatewayCall({ clock, log, limits }, target.route, socket ?? request, output)
+    if (ACQUIRING_PATHS.includes(target.route.method.path))
+      request.onHalfClose?.(() => call.cancel())
     await call.start(readCaller(request, config.cors), target.timeoutMs)
   }
 }
