@@ -27,7 +27,12 @@ export const bcryptPasswords: Passwords = {
     return run(async (library) => library.hash(password, await library.genSalt(cost, 'a')))
   },
   verify: (password, hash, signal) =>
-    run(async (library) => !signal?.aborted && library.compare(password, hash)),
+    run(async (library) => !signal?.aborted && library.compare(password, toKnownVersion(hash))),
+}
+
+/** Go treats all versions alike, such as PHP's `$2y$`. The package knows only `$2a$` and `$2b$`. */
+function toKnownVersion(hash: string): string {
+  return hash.replace(/^\$2[c-z]?\$/, () => '$2b$')
 }
 
 async function run<T>(work: (library: Bcrypt) => Promise<T>): Promise<T> {
