@@ -39,7 +39,7 @@ export class DatabaseDamaged extends ConclaveError {
 
   constructor(
     readonly path: string,
-    detail: string,
+    readonly detail: string,
   ) {
     super(
       'DATABASE_DAMAGED',
@@ -57,6 +57,15 @@ export async function checkDatabase(path: string): Promise<number> {
   const result = await withFile(path, 'r', measure)
   if (typeof result === 'string') throw new DatabaseDamaged(path, result)
   return result
+}
+
+/** Whether a file starts like an LMDB database. */
+export function isDatabaseFile(path: string): Promise<boolean> {
+  return withFile(
+    path,
+    'r',
+    async (file) => typeof parseMetaPage(await read(file, 0, META_BYTES)) !== 'string',
+  )
 }
 
 /** Returns the size of the database, or a description of the damage. */

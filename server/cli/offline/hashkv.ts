@@ -2,10 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { withBackupFile } from '../../backup/backup-file.js'
 import { readCompactionMark } from '../../backup/import-state.js'
 import { LmdbDatabases } from '../../host/database-lmdb.js'
-import { NodeDisk } from '../../host/disk-node.js'
 import { KV_TABLE } from '../../mvcc/kv-record.js'
 import { revisionKey } from '../../mvcc/revision.js'
 import { readMark } from '../../mvcc/store-meta.js'
@@ -15,6 +13,7 @@ import { CliError, ExitCode, unsupportedFormat } from '../cli-error.js'
 import type { OutputStyle } from '../output.js'
 import { formatTable } from '../output-table.js'
 import { withProgress } from '../progress.js'
+import { withBackupOrDatabase } from '../snapshot/database-file.js'
 import { assertRegularFile, withFileErrors } from '../snapshot/file-errors.js'
 import { type HistoryHash, hashHistory, type StoredHistory } from './history-hash.js'
 import { withStoppedMember } from './stopped-member.js'
@@ -57,7 +56,7 @@ export const hashKv: Action<HashKvFlags> = async (context, args, { rev = 0, time
 
 function hashBackup(path: string, revision: number): Promise<HistoryHash> {
   assertRegularFile(path)
-  return withBackupFile(new NodeDisk(), path, 'if-present', async ({ database }) => {
+  return withBackupOrDatabase(path, 'if-present', async ({ database }) => {
     const history: StoredHistory = {
       compactRevision: Math.max(
         await readCompactionMark(database, 'finishedCompactRev'),

@@ -10,7 +10,7 @@ export function assertRegularFile(path: string): void {
     throw new CliError(ExitCode.ERROR, `stat ${path}: no such file or directory`)
   if (stats.isFile()) return
   const remedy = stats.isDirectory()
-    ? 'In a data directory of etcd, use the file member/snap/db with --skip-hash-check'
+    ? 'In a data directory of etcd, use the file member/snap/db with --skip-hash-check; in one of conclave, member/db'
     : 'Copy the snapshot to a file first'
   throw new CliError(ExitCode.ERROR, `${path} is not a regular file. ${remedy}.`)
 }

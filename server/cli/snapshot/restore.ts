@@ -2,12 +2,14 @@
 
 import { type RestoredMember, restoreBackup } from '../../backup/restore.js'
 import { ConfigError, parseInitialCluster, resolveConfig } from '../../config.js'
+import { isDatabaseFile } from '../../host/database-lmdb-check.js'
 import { createNodeHost } from '../../host/host-node.js'
 import { formatByteSize } from '../byte-size.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import { type Progress, withProgress } from '../progress.js'
 import { toFlagNames } from '../server-flags.js'
+import { convertDatabaseFile } from './database-file.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
 
 /** Flags of `snapshot restore`. */
@@ -22,6 +24,9 @@ export interface RestoreFlags {
   readonly bumpRevision?: number
   readonly markCompacted?: boolean
 }
+
+/** The path of a file, or a function that saves a backup at a temporary path. */
+type Source = string | ((path: string, progress: Progress) => Promise<void>)
 
 /** Runs `snapshot restore`. Like etcdutl, it prints nothing to standard output. */
 export const restore: Action<RestoreFlags> = async (context, args, flags) => {
@@ -42,7 +47,7 @@ export function checkBumpFlags({ bumpRevision = 0, markCompacted = false }: Rest
 /** Restores the member that the flags describe, and reports it on stderr. @throws {CliError} */
 export async function restoreMember(
   context: CliContext,
-  source: string | ((path: string, progress: Progress) => Promise<void>),
+  given: Source,
   flags: RestoreFlags,
 ): Promise<RestoredMember> {
   const { name, initialCluster, initialClusterToken, skipHashCheck, bumpRevision } = flags
@@ -57,8 +62,8 @@ export async function restoreMember(
       initialClusterToken,
     })
     const host = await createNodeHost({ storage: 'disk', exit: () => {} })
-    const restored = await withFileErrors(`restore into ${config.dataDir}`, () => {
-      if (typeof source === 'string') assertRegularFile(source)
+    const restored = await withFileErrors(`restore into ${config.dataDir}`, async () => {
+      const source = typeof given === 'string' ? await toSource(given, flags) : given
       return withProgress(
         context.terminal,
         { label: 'Restoring', format: formatByteSize },
@@ -76,7 +81,13 @@ export async function restoreMember(
       context.printError([
         `Warning: the leases of ${detachedKeys} keys are not in the snapshot. These keys have been restored without a lease.`,
       ])
+    const fields = JSON.stringify({
+      path: typeof given === 'string' ? given : undefined,
+      'data-dir': config.dataDir,
+    })
     context.printError([
+      // Scripts look for this line of etcdutl's log.
+      `${new Date().toISOString()}\tinfo\trestored snapshot\t${fields}`,
       `Restored revision ${revision} into ${config.dataDir}: member ${memberId.toString(16)} of cluster ${clusterId.toString(16)}`,
     ])
     return restored
@@ -84,4 +95,14 @@ export async function restoreMember(
     if (!(error instanceof ConfigError)) throw error
     throw new CliError(ExitCode.ERROR, toFlagNames(error.message))
   }
+}
+
+async function toSource(path: string, { skipHashCheck }: RestoreFlags): Promise<Source> {
+  assertRegularFile(path)
+  if (!(await isDatabaseFile(path))) return path
+  if (skipHashCheck) return (target) => convertDatabaseFile(path, target)
+  throw new CliError(
+    ExitCode.ERROR,
+    `snapshot missing hash but --skip-hash-check=false: ${path} is the database of a conclave member (member/db), which has no digest. Restore it with --skip-hash-check.`,
+  )
 }

@@ -1,14 +1,13 @@
 /** `conclave snapshot status`: checks a backup and prints a summary, as etcdutl does. */
 
-import { withBackupFile } from '../../backup/backup-file.js'
 import { type BackupStatus, readBackupStatus } from '../../backup/status.js'
-import { NodeDisk } from '../../host/disk-node.js'
 import { formatByteSize } from '../byte-size.js'
 import type { Action } from '../cli-context.js'
 import { badArguments, ExitCode, unsupportedFormat } from '../cli-error.js'
 import type { OutputStyle } from '../output.js'
 import { formatTable } from '../output-table.js'
 import { withProgress } from '../progress.js'
+import { withBackupOrDatabase } from './database-file.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
 
 /** Flags of `snapshot status`. */
@@ -35,7 +34,7 @@ export const status: Action<StatusFlags> = async (context, args, { skipHashCheck
     assertRegularFile(path)
     const hashCheck = skipHashCheck ? 'skip' : 'if-present'
     return withProgress(context.terminal, { label: 'Checking snapshot' }, () =>
-      withBackupFile(new NodeDisk(), path, hashCheck, ({ database }) => readBackupStatus(database)),
+      withBackupOrDatabase(path, hashCheck, ({ database }) => readBackupStatus(database)),
     )
   })
   context.print(format(summary, context.style))

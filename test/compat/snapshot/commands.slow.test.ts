@@ -172,3 +172,36 @@ test('if files cannot grow, save keeps the previous file and restore can be repe
   await expect(workspace.startConclave(member)).rejects.toThrow(/unfinished restore/)
   await succeed(restore(file, member))
 })
+
+test("a copy of a stopped member's database can be checked and restored", async () => {
+  const [old, next] = [await workspace.planMember(), await workspace.planMember()]
+  const server = await workspace.startConclave(old)
+  for (const args of [
+    'put k nightly',
+    'user add root:secret',
+    'user grant-role root root',
+    'auth enable',
+  ])
+    await succeed(conclave(...args.split(' '), '--endpoints', old.endpoint))
+  await server.stop()
+  const [copy, cut] = [workspace.path('nightly'), workspace.path('nightly-cut')]
+  const bytes = readFileSync(join(old.dataDir, 'member', 'db'))
+  writeFileSync(copy, bytes, { mode: 0o400 })
+  writeFileSync(cut, bytes.subarray(0, 5000))
+
+  expect(await succeed(conclave('snapshot', 'status', copy))).toMatch(/^\w+, 2, 1, /)
+  expect(await conclave('hashkv', copy)).toEqual(await conclave('hashkv', old.dataDir))
+  expect(await restore(copy, next)).toEqual(failure(1, 'is the database of a conclave member'))
+  expect(await restore(cut, next, '--skip-hash-check')).toEqual(
+    failure(1, `${cut} is not a usable`),
+  )
+  const { stderr } = await restore(copy, next, '--skip-hash-check')
+  expect(stderr).toContain('\tinfo\trestored snapshot\t')
+  expect(readFileSync(copy).equals(bytes)).toBe(true)
+  expect(existsSync(`${copy}-lock`)).toBe(false)
+
+  await workspace.startConclave(next)
+  const get = (...flags: string[]) => conclave('get', 'k', '--endpoints', next.endpoint, ...flags)
+  expect(await succeed(get('--user=root:secret'))).toBe('k\nnightly\n')
+  expect((await get()).code).toBe(1)
+})

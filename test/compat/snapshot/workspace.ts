@@ -59,7 +59,7 @@ export class Workspace {
     return { dataDir, endpoint, peerUrl, flags }
   }
 
-  async startConclave({ dataDir, endpoint, peerUrl }: MemberSetup, walDir?: string): Promise<void> {
+  async startConclave({ dataDir, endpoint, peerUrl }: MemberSetup, walDir?: string) {
     const server = await startServer({
       name: 'm',
       dataDir,
@@ -72,6 +72,7 @@ export class Workspace {
     })
     this.#cleanups.push(() => server.stop())
     await server.ready()
+    return server
   }
 
   async startEtcd(program: string, setup: MemberSetup): Promise<ProcessMember> {
