@@ -3,6 +3,7 @@
 import { nodeClock } from '../../client/host/clock-node.js'
 import type { Log } from '../../client/host/log.js'
 import { createLog } from '../host/log-pino.js'
+import { notifyReady } from '../host/systemd.js'
 import { MemberRemoved } from '../member/removals.js'
 import { type Server, startServer } from '../start-server.js'
 import { formatHelp, formatVersion } from './config/server-help.js'
@@ -13,13 +14,18 @@ import { CommandLineError, loadServerCommand, type ServerCommand } from './serve
 /** The process exits after this time even if the member has not stopped. */
 const STOP_TIMEOUT_MS = 8_000
 
+/** Like the program `etcd`, the command also runs these proxies. */
+const PROXIES = ['gateway', 'grpc-proxy']
+
 /**
- * Runs the member.
+ * Runs the member, or the proxy that the first argument names.
  *
  * @returns the exit code: 0 after a signal, or if the member has been removed from its cluster; 2
  *   for a flag that cannot be parsed; 1 for any other error.
  */
 export async function serverCommand(args: readonly string[]): Promise<number> {
+  if (PROXIES.includes(args[0] ?? ''))
+    return (await import('./run-command.js')).runCommand(args, process)
   let command: ServerCommand
   try {
     command = await loadServerCommand(args, process.env)
@@ -48,6 +54,11 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
     shutdown.addEventListener('abort', exit)
     const server = await startServer({ ...options, storage, log, lockWaitMs: Infinity })
     shutdown.removeEventListener('abort', exit)
+    // As in etcd, a member is ready once its cluster has a leader. `server.failed` reports errors.
+    server.ready().then(
+      () => notifyReady(process.env, log),
+      () => {},
+    )
     return await runUntilStopped(server, shutdown)
   } catch (error) {
     process.stderr.write(`conclave: ${describeStartError(error)}\n`)

@@ -26,6 +26,7 @@ export function formatVersion(): string {
 export function formatHelp(): string {
   return [
     'Usage: conclave server [flags]',
+    '       conclave server gateway|grpc-proxy start [flags]',
     '',
     "Starts one member. The flags are etcd's, and can also be set in the environment, as ETCD_<FLAG>.",
     formatTable([

@@ -7,7 +7,7 @@ import { loadClientTls } from '../../host/tls/member-tls.js'
 import { FILE_DESCRIPTORS_KEPT_FROM_CLIENTS, REQUEST_OVERHEAD_BYTES } from '../../limits.js'
 import type { createProxyServices } from '../../proxy/services.js'
 import type { MemberTlsOptions } from '../../tls-options.js'
-import type { OnStop, ProxyFlags } from './run-proxy.js'
+import { type OnStop, type ProxyFlags, withListenHost } from './run-proxy.js'
 
 /** Time that open calls have to finish when the proxy stops. */
 const GRACE_MS = 1000
@@ -53,7 +53,10 @@ export async function listen(
   }
   const listener = new Http2Listener({ log })
   if (flags.metricsAddr) {
-    const metrics = await listener.listen({ ...options, url: flags.metricsAddr }, [])
+    const metrics = await listener.listen(
+      { ...options, url: withListenHost(flags.metricsAddr) },
+      [],
+    )
     onStop(() => metrics.close(0))
   }
   const server = await listener.listen({ ...options, url }, grpc)

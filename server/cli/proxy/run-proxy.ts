@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander'
 import { parseAddress } from '../../../client/host/address-grpc.js'
 import { type Log, type LogFields, toLog } from '../../../client/host/log.js'
+import { notifyReady } from '../../host/systemd.js'
 import { checkNoLoop } from '../../proxy/host/own-address.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
@@ -46,6 +47,7 @@ export async function runProxy(
     const flags = await resolveFlags(command)
     const address = await start(flags as never, log, (stop) => stops.unshift(stop))
     log.info('ready to proxy client requests', { address, endpoints: flags.endpoints })
+    void notifyReady(context.terminal.env, log)
     await waitForAnyAbort(interrupted)
     return ExitCode.SUCCESS
   } catch (error) {
@@ -63,11 +65,16 @@ async function resolveFlags(command: Command): Promise<ProxyFlags> {
   const isDefault = command.getOptionValueSourceWithGlobals('insecureDiscovery') === 'default'
   const endpoints = await findEndpoints(isDefault ? { ...flags, insecureDiscovery: false } : flags)
   if (endpoints.length === 0) throw new Error('no endpoints found: set --endpoints')
-  const listenAddr = flags.listenAddr.replace(/^:(?=\d+$)/, '0.0.0.0:')
+  const listenAddr = withListenHost(flags.listenAddr)
   if (parseAddress(listenAddr).secure)
     throw new Error(`--listen-addr must be host:port, not ${listenAddr}`)
   await checkNoLoop(listenAddr, endpoints)
   return { ...flags, endpoints, listenAddr }
+}
+
+/** In an address to listen on, a missing host means all interfaces. */
+export function withListenHost(address: string): string {
+  return address.replace(/^(https?:\/\/)?(?=:\d)/, (scheme) => `${scheme}0.0.0.0`)
 }
 
 /** Replaces the names of server options, such as `certFile`, with those of their flags. */
