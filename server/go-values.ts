@@ -173,19 +173,26 @@ function utf8Length(bytes: Uint8Array, at: number): number {
 }
 
 const UNESCAPES: Readonly<Record<string, number>> = {
-  ...{ a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11, '"': 34, "'": 39, '\\': 92 },
+  ...{ a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11, '"': 34, '\\': 92 },
 }
 
 const ESCAPE_SEQUENCE =
   /\\x([0-9a-fA-F]{2})|\\([0-7]{3})|\\u([0-9a-fA-F]{4})|\\U([0-9a-fA-F]{8})|\\(.)|([^\\]+)/gsy
 
-/** Parses a Go string literal, `"…"` or `` `…` ``. Returns undefined if it is invalid. */
-export function unquote(literal: string): Uint8Array | undefined {
-  if (/^`[^`]*`$/s.test(literal)) return Buffer.from(literal.slice(1, -1))
+/**
+ * Parses a Go string literal, `"…"` or `` `…` ``. Returns undefined if it is invalid.
+ *
+ * @param encode converts the text between the escapes. Default: UTF-8.
+ */
+export function unquote(
+  literal: string,
+  encode = (text: string): Uint8Array => Buffer.from(text),
+): Uint8Array | undefined {
+  if (/^`[^`]*`$/s.test(literal)) return encode(literal.slice(1, -1))
   if (!/^"(?:[^"\\\n]|\\.)*"$/.test(literal)) return undefined
   const parts: Uint8Array[] = []
   for (const [, x, octal, u, U, one, plain] of literal.slice(1, -1).matchAll(ESCAPE_SEQUENCE)) {
-    if (plain !== undefined) parts.push(Buffer.from(plain))
+    if (plain !== undefined) parts.push(encode(plain))
     else if (u ?? U) {
       const code = Number.parseInt((u ?? U)!, 16)
       // Surrogates and code points beyond Unicode are invalid.

@@ -29,6 +29,7 @@ const TCP = /^(?:(https?):\/\/)?((?:\[[^\][/\s@]+\]|[^:/?#@[\]\s]+)(?::\d+)?)\/?
  * | address | target | TLS |
  * | --- | --- | --- |
  * | `http://host:port`, `host:port` | `dns:host:port` | no |
+ * | `:port`, `http://:port` | `dns:localhost:port` | no |
  * | `https://host:port` | `dns:host:port` | yes |
  * | `unix:///path`, `unix:path`, `unixs://…` | `unix:path` | `unixs` only |
  *
@@ -46,7 +47,7 @@ export function parseAddress(address: string): GrpcAddress {
       port: 0,
     }
   }
-  const tcp = TCP.exec(address)
+  const tcp = TCP.exec(address.replace(/^(https?:\/\/)?(?=:\d)/, '$1localhost'))
   const name = tcp === null ? '' : addDefaultPort(tcp[2]!)
   if (tcp === null || readPort(name) > PORT_MAX)
     throw new TypeError(

@@ -5,7 +5,7 @@
 
 import { type ConclaveError, invalidArgument } from '../errors.js'
 import type { Environment } from '../host/environment-node.js'
-import { goDurationMs } from './go-duration.js'
+import { goDurationMs, NO_LIMIT_MS } from './go-duration.js'
 
 const PREFIXES = ['CONCLAVE_', 'ETCDCTL_']
 
@@ -45,13 +45,16 @@ export class EnvironmentVariables {
     throw invalidVariable(setting, 'set it to true or false')
   }
 
-  /** Reads a positive duration in milliseconds. @throws {ConclaveError} `invalid-argument`. */
+  /** Reads milliseconds; 0 means no limit. @throws {ConclaveError} `invalid-argument`. */
   readDurationMs(name: string): number | undefined {
     const setting = this.find(name)
     if (setting === undefined) return undefined
-    const ms = goDurationMs(setting.value)
-    if (ms !== undefined && ms > 0) return ms
-    throw invalidVariable(setting, 'set it to a positive duration, such as 5s or 1m30s')
+    const ms = setting.value === '0' ? 0 : goDurationMs(setting.value)
+    if (ms !== undefined) return ms || NO_LIMIT_MS
+    throw invalidVariable(
+      setting,
+      'set it to a duration such as 5s or 1m30s, or to 0s for no limit',
+    )
   }
 }
 

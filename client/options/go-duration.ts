@@ -5,6 +5,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   ...{ s: 1_000, m: 60_000, h: 3_600_000 },
 }
 
+/** Replaces a timeout or interval of 0, which means none: the longest time of a timer, 24 days. */
+export const NO_LIMIT_MS = 2 ** 31 - 1
+
 /**
  * Parses a duration in Go's format, without a sign. Returns milliseconds, or undefined if the text
  * is not valid.

@@ -93,12 +93,22 @@ describe('the environment', () => {
     }
   })
 
+  test('takes a timeout of 0 for none, and an endpoint without a host', () => {
+    const env = {
+      ETCDCTL_DIAL_TIMEOUT: '0',
+      ETCDCTL_COMMAND_TIMEOUT: '0s',
+      ETCDCTL_ENDPOINTS: ':1',
+    }
+    const { channel, timeoutMs, addresses } = resolved(env)
+    expect(Math.min(channel.connectTimeoutMs!, timeoutMs)).toBeGreaterThan(7 * 86_400_000)
+    expect(addresses).toEqual(['http://:1'])
+  })
+
   test.each([
     ['ENDPOINTS', 'ftp://x'],
     ['ENDPOINTS', ' , '],
     ['DIAL_TIMEOUT', '5'],
     ['DIAL_TIMEOUT', '-5s'],
-    ['COMMAND_TIMEOUT', '0s'],
     ['COMMAND_TIMEOUT', 'soon'],
     ['KEEPALIVE_TIME', '5 s'],
     ['KEEPALIVE_TIMEOUT', '5sm'],

@@ -5,7 +5,7 @@ import { Command } from 'commander'
 import { CliError } from './cli-error.js'
 import { addClientCommands } from './client-commands.js'
 import { readCommandLine } from './command-line.js'
-import { createFlagParser, parsePositiveDurationMs } from './flag-values.js'
+import { createFlagParser, parseTimeoutMs } from './flag-values.js'
 import { addGlobalOptions } from './global-options.js'
 import { parseWatchArguments } from './parse-watch-arguments.js'
 
@@ -101,10 +101,10 @@ describe('rejects', () => {
     ],
   ])('%j', (words, message) => expect(failure(...words)).toEqual({ message, code: 1 }))
 
-  test.each(['0s', '-1s'])('a timeout of %s, with an error that names the flag', (text) => {
-    const parse = createFlagParser('command-timeout', parsePositiveDurationMs)
+  test.each(['-1s'])('a timeout of %s, with an error that names the flag', (text) => {
+    const parse = createFlagParser('command-timeout', parseTimeoutMs)
     expect(() => parse(text)).toThrow(
-      `invalid argument "${text}" for "--command-timeout" flag: must be longer than 0s`,
+      `invalid argument "${text}" for "--command-timeout" flag: must not be negative`,
     )
   })
 

@@ -7,6 +7,7 @@ import { KV } from '../../client/wire/methods.js'
 import type { Action } from './cli-context.js'
 import { badArguments, ExitCode } from './cli-error.js'
 import { parseKeyRange, type RangeFlags } from './key-range.js'
+import { restoreArguments } from './word-bytes.js'
 
 /** The flags of `del`. */
 export interface DelFlags extends RangeFlags {
@@ -40,7 +41,7 @@ export function createDelRequest(
 /** Runs `del`. */
 export const del: Action<DelFlags> = async (context, args, flags) => {
   const { printer } = context
-  const request = createDelRequest(args, flags)
+  const request = createDelRequest(restoreArguments(args), flags)
   context.print(printer.del(await context.client.rpc(KV.deleteRange, request)))
   return ExitCode.SUCCESS
 }

@@ -1,6 +1,7 @@
 /** Parsers for the values of client flags, with etcdctl's error messages. */
 
 import { Option } from 'commander'
+import { NO_LIMIT_MS } from '../../client/options/go-duration.js'
 import { GoSyntaxError, parseBool, parseDurationMs } from '../go-values.js'
 import { CliError, ExitCode } from './cli-error.js'
 
@@ -17,11 +18,6 @@ export function createFlagParser<T>(name: string, parse: (text: string) => T): (
   }
 }
 
-/** Returns the environment variable of a flag, such as `ETCDCTL_DIAL_TIMEOUT`. */
-export function toVariableName(option: Option): string {
-  return `ETCDCTL_${option.name().replaceAll('-', '_').toUpperCase()}`
-}
-
 /**
  * Creates a switch that keeps its value, so that `--flag=false` overrides a default or a variable.
  * Commander's own switches can only be turned on, and it takes `--no-x` for the opposite of `--x`.
@@ -30,23 +26,15 @@ export function createSwitch(flag: string, description: string): Option {
   const option = new Option(flag, description)
   option.optional = true
   option.negate = false
-  return option.argParser((text) => {
-    try {
-      return parseBool(text)
-    } catch (error) {
-      if (!(error instanceof GoSyntaxError)) throw error
-      // Values from the command line have already been checked.
-      const message = `invalid value "${text}" for ${toVariableName(option)}: ${error.message}`
-      throw new CliError(ExitCode.ERROR, message)
-    }
-  })
+  // Values from the command line have already been checked.
+  return option.argParser(parseBool)
 }
 
-/** Parses a timeout or interval, in milliseconds. @throws {GoSyntaxError} */
-export function parsePositiveDurationMs(text: string): number {
+/** Parses a timeout or interval, in milliseconds. 0 means none. @throws {GoSyntaxError} */
+export function parseTimeoutMs(text: string): number {
   const ms = parseDurationMs(text)
-  if (ms <= 0) throw new GoSyntaxError('must be longer than 0s')
-  return ms
+  if (ms < 0) throw new GoSyntaxError('must not be negative')
+  return ms || NO_LIMIT_MS
 }
 
 /** Parses comma-separated endpoints. */

@@ -9,6 +9,7 @@ import type { Action } from './cli-context.js'
 import { badArguments, CliError, ExitCode } from './cli-error.js'
 import { createFlagParser } from './flag-values.js'
 import { parseKeyRange, type RangeFlags } from './key-range.js'
+import { restoreArguments } from './word-bytes.js'
 
 /** The flags of `get`. */
 export interface GetFlags extends RangeFlags {
@@ -102,7 +103,7 @@ export function createGetRequest(args: readonly string[], flags: GetFlags): Init
 /** Runs `get`. */
 export const get: Action<GetFlags> = async (context, args, flags) => {
   const { printer } = context
-  const request = createGetRequest(args, flags)
+  const request = createGetRequest(restoreArguments(args), flags)
   if (flags.printValueOnly && context.options.writeOut !== 'simple')
     throw badArguments('print-value-only is only for `--write-out=simple`')
   const response = flags.stream

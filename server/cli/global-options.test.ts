@@ -23,6 +23,13 @@ test('reads the given environment, never that of the process', () => {
   expect(parse({}).endpoints).toEqual(['127.0.0.1:2379'])
 })
 
+test('prefers CONCLAVE_ to ETCDCTL_, as the client does', () => {
+  const env = { CONCLAVE_ENDPOINTS: 'a:1', ETCDCTL_ENDPOINTS: 'b:1', CONCLAVE_USER: 'u:p' }
+  expect(parse(env)).toMatchObject({ endpoints: ['a:1'], user: 'u:p' })
+  expect(parse({ ...env, CONCLAVE_ENDPOINTS: '' }).endpoints).toEqual(['b:1'])
+  expect(() => parse({ CONCLAVE_HEX: 'maybe' })).toThrow('"maybe" for CONCLAVE_HEX')
+})
+
 test('prefers a flag to its variable, even if the variable is invalid', () => {
   expect(parse({ ETCDCTL_DIAL_TIMEOUT: 'soon' }, '--dial-timeout=1s').dialTimeout).toBe(1_000)
 })

@@ -1,14 +1,10 @@
 /** The flags that all client commands accept. */
 
 import { type Command, Option } from 'commander'
+import { EnvironmentVariables } from '../../client/options/environment.js'
 import { GoSyntaxError, parseBool, parseCount } from '../go-values.js'
-import {
-  createFlagParser,
-  createSwitch,
-  parseEndpoints,
-  parsePositiveDurationMs,
-  toVariableName,
-} from './flag-values.js'
+import { CliError, ExitCode } from './cli-error.js'
+import { createFlagParser, createSwitch, parseEndpoints, parseTimeoutMs } from './flag-values.js'
 
 /** The parsed flags. Times are in milliseconds. */
 export interface GlobalOptions {
@@ -40,9 +36,9 @@ const ENDPOINTS = '127.0.0.1:2379'
 const DIAL_TIMEOUT_MS = 2_000
 const COMMAND_TIMEOUT_MS = 5_000
 
-/** Adds the flags to the program. Each is also read from `ETCDCTL_<FLAG>`, unless that is empty. */
+/** Adds the flags to the program. Each is also read from `CONCLAVE_<FLAG>` or `ETCDCTL_<FLAG>`. */
 export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}): void {
-  const duration = (name: string) => createFlagParser(name, parsePositiveDurationMs)
+  const duration = (name: string) => createFlagParser(name, parseTimeoutMs)
   const options = [
     new Option('--endpoints <list>', 'Comma-separated client URLs of members')
       .argParser(parseEndpoints)
@@ -117,13 +113,20 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
  * @throws {CliError} if a value is invalid.
  */
 export function readVariables(program: Command, env: NodeJS.ProcessEnv): void {
+  const trimmed = Object.entries(env).map(([name, text]) => [name, trimCarriageReturn(text ?? '')])
+  const variables = new EnvironmentVariables(Object.fromEntries(trimmed))
   for (const option of program.options) {
     const name = option.attributeName()
-    const text = env[toVariableName(option)] ?? ''
-    if (trimCarriageReturn(text) === '') continue
+    const variable = variables.find(option.name().replaceAll('-', '_').toUpperCase())
     // `--version` is the only option without a parser.
-    if (!option.parseArg || program.getOptionValueSource(name) === 'cli') continue
-    program.setOptionValueWithSource(name, option.parseArg(text, undefined), 'env')
+    if (!variable || !option.parseArg || program.getOptionValueSource(name) === 'cli') continue
+    try {
+      program.setOptionValueWithSource(name, option.parseArg(variable.value, undefined), 'env')
+    } catch (error) {
+      if (!(error instanceof GoSyntaxError)) throw error
+      const message = `invalid value "${variable.value}" for ${variable.name}: ${error.message}`
+      throw new CliError(ExitCode.ERROR, message)
+    }
   }
 }
 

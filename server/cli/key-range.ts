@@ -2,6 +2,7 @@
 
 import { prefixEnd } from '../../client/kv/range.js'
 import { badArguments } from './cli-error.js'
+import { encodeWord } from './word-bytes.js'
 
 /** Flags that turn a key into a range. */
 export interface RangeFlags {
@@ -32,8 +33,8 @@ export function parseKeyRange(args: readonly string[], flags: RangeFlags): WireK
     throw badArguments(
       'too many arguments, only accept one argument when `--prefix` or `--from-key` is set',
     )
-  const key = Buffer.from(first)
-  if (!prefix && !fromKey) return { key, rangeEnd: Buffer.from(end ?? '') }
+  const key = encodeWord(first)
+  if (!prefix && !fromKey) return { key, rangeEnd: encodeWord(end ?? '') }
   if (key.length === 0) return { key: ZERO, rangeEnd: ZERO }
   return { key, rangeEnd: fromKey ? ZERO : prefixEnd(key) }
 }

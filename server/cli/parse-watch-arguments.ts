@@ -2,6 +2,7 @@
 
 import type { Range } from '../../client/kv/range.js'
 import { badArguments } from './cli-error.js'
+import { encodeWord } from './word-bytes.js'
 
 /** The flags of `watch`. */
 export interface WatchFlags {
@@ -58,12 +59,12 @@ export function toWatchRange(
 ): Range | undefined {
   if (isPrefix) {
     if (rangeEnd !== '') throw badArguments('`range_end` and `--prefix` are mutually exclusive')
-    return { prefix: key }
+    return { prefix: encodeWord(key) }
   }
   // etcd treats an empty key as the smallest possible key.
-  const from = key === '' ? Buffer.of(0) : Buffer.from(key)
+  const from = key === '' ? Buffer.of(0) : encodeWord(key)
   if (rangeEnd === '') return { from, to: Buffer.concat([from, Buffer.of(0)]) }
   if (rangeEnd === '\0') return { fromKey: from }
-  const to = Buffer.from(rangeEnd)
+  const to = encodeWord(rangeEnd)
   return Buffer.compare(from, to) < 0 ? { from, to } : undefined
 }

@@ -7,6 +7,7 @@ import { KV } from '../../client/wire/methods.js'
 import { GoSyntaxError, parseInt64 } from '../go-values.js'
 import type { Action } from './cli-context.js'
 import { badArguments, type CliError, ExitCode } from './cli-error.js'
+import { encodeWord, restoreArguments } from './word-bytes.js'
 
 /** The flags of `put`. */
 export interface PutFlags {
@@ -41,7 +42,7 @@ export async function createPutRequest(
   if (flags.ignoreValue && value !== undefined)
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set")
   return {
-    key: Buffer.from(key),
+    key: encodeWord(key),
     value: flags.ignoreValue ? Buffer.alloc(0) : await readValue(value, readInput),
     lease: parseLeaseId(flags.lease ?? '0'),
     prevKv: flags.prevKv ?? false,
@@ -53,13 +54,13 @@ export async function createPutRequest(
 /** Runs `put`. */
 export const put: Action<PutFlags> = async (context, args, flags) => {
   const { printer } = context
-  const request = await createPutRequest(args, flags, () => context.readInput())
+  const request = await createPutRequest(restoreArguments(args), flags, () => context.readInput())
   context.print(printer.put(await context.client.rpc(KV.put, request)))
   return ExitCode.SUCCESS
 }
 
 async function readValue(value: string | undefined, readInput: () => Promise<Uint8Array>) {
-  if (value !== undefined) return Buffer.from(value)
+  if (value !== undefined) return encodeWord(value)
   const input = await readInput()
   if (input.length === 0) throw createMissingArgumentError()
   return input

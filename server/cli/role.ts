@@ -9,6 +9,7 @@ import { badArguments } from './cli-error.js'
 import { parseKeyRange, type RangeFlags, type WireKeyRange } from './key-range.js'
 import { omitEmptyList } from './output-json.js'
 import { createRoleOutput, formatRevocation, PERMISSION_NAMES } from './output-role.js'
+import { encodeWord, restoreArguments } from './word-bytes.js'
 
 /** Runs `role add`. */
 export const roleAdd: Action<unknown> = async (context, args) => {
@@ -45,7 +46,8 @@ export const roleList: Action<unknown> = async (context, args) => {
 
 /** Runs `role grant-permission`. */
 export const roleGrantPermission: Action<RangeFlags> = async (context, args, flags) => {
-  const [name = '', type = '', key, end] = args
+  const [name = '', type = ''] = args
+  const [key, end] = restoreArguments(args).slice(2)
   if (key === undefined)
     throw badArguments(
       'role grant command requires role name, permission type, and key [endkey] as its argument',
@@ -56,13 +58,14 @@ export const roleGrantPermission: Action<RangeFlags> = async (context, args, fla
 
 /** Runs `role revoke-permission`. */
 export const roleRevokePermission: Action<RangeFlags> = async (context, args, flags) => {
-  const [role = '', key, end] = args
+  const [role = ''] = args
+  const [key, end] = restoreArguments(args).slice(1)
   if (key === undefined)
     throw badArguments(
       'role revoke-permission command requires role name and key [endkey] as its argument',
     )
   const range = parsePermissionRange(key, end, flags)
-  const confirmation = formatRevocation(role, { ...range, key: Buffer.from(key) })
+  const confirmation = formatRevocation(role, { ...range, key: encodeWord(key) })
   return printAuthChange(context, Auth.roleRevokePermission, { role, ...range }, confirmation)
 }
 

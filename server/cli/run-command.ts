@@ -66,7 +66,10 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     })
     .helpOption('-h, --help', 'Show help')
     .helpCommand('help [command]', 'Show help for a command')
-    .addHelpText('after', '\nOptions are also read from the environment, as ETCDCTL_<OPTION>.')
+    .addHelpText(
+      'after',
+      '\nOptions are also read from the environment, as CONCLAVE_<OPTION> or ETCDCTL_<OPTION>.',
+    )
   program.commandsGroup('Server:')
   program
     .command('server')

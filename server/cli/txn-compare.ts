@@ -4,6 +4,7 @@ import type { Init } from '../../client/wire/codec.js'
 import { type Compare, CompareResult, CompareTarget } from '../../client/wire/generated/rpc.js'
 import { GoSyntaxError, parseCount, parseInt64, quote, unquote } from '../go-values.js'
 import { CliError, ExitCode } from './cli-error.js'
+import { encodeWord } from './word-bytes.js'
 
 const RESULTS: ReadonlyMap<string, CompareResult> = new Map([
   ['=', CompareResult.EQUAL],
@@ -54,8 +55,8 @@ const COMPARISON = new RegExp(String.raw`^(\w*)\(${LITERAL}\)\s+(\S+)\s+${LITERA
 /** Parses a comparison. @throws {CliError} */
 export function parseCompare(line: string): Init<Compare> {
   const [, target = '', key, operator = '', literal] = COMPARISON.exec(line) ?? []
-  const keyBytes = unquote(key ?? '')
-  const valueBytes = unquote(literal ?? '')
+  const keyBytes = unquote(key ?? '', encodeWord)
+  const valueBytes = unquote(literal ?? '', encodeWord)
   if (keyBytes === undefined || valueBytes === undefined)
     throw malformed(line, `write it as mod(${quote('key')}) > ${quote('0')}`)
   const createCompare = TARGETS.get(target)

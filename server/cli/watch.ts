@@ -33,6 +33,7 @@ import {
   type WatchFlags,
 } from './parse-watch-arguments.js'
 import { splitWords } from './split-words.js'
+import { restoreArguments } from './word-bytes.js'
 
 /** Adds the flags of `watch` to a command. Interactive lines have the same flags. */
 export function addWatchFlags(command: Command): Command {
@@ -48,7 +49,11 @@ export function addWatchFlags(command: Command): Command {
 export const watch: Action<WatchFlags> = async (context, args, flags) => {
   void context.printer
   if (flags.interactive) return runInteractively(context)
-  const words = parseWatchArguments(args, context.afterDashes, context.terminal.env)
+  const words = parseWatchArguments(
+    restoreArguments(args),
+    context.afterDashes,
+    context.terminal.env,
+  )
   return printEvents(context, words, flags, () => {})
 }
 
