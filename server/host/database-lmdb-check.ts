@@ -128,7 +128,7 @@ async function isTreeComplete(pages: Pages, number: bigint, depth: number): Prom
   const page = await read(pages.file, Number(number) * pages.pageBytes, pages.pageBytes)
   const flags = page.readUInt16LE(FLAGS_AT)
   if ((flags & (PAGE_FLAGS.branch | PAGE_FLAGS.leaf)) === 0) return false
-  const nodes = (page.readUInt16LE(FLAGS_AT + 2) - HEADER_BYTES) >> 1
+  const nodes = page.readUInt16LE(FLAGS_AT + 2) >> 1
   for (let i = 0; i < nodes; i++) {
     const at = findNodeOffset(page, i)
     if (at < 0) return false

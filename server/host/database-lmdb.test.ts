@@ -58,6 +58,18 @@ describe('a database file is rejected if it is', () => {
     await expectDamaged(path)
   })
 
+  test('truncated within a large value, while its root pages are intact', async () => {
+    const path = await createDatabase(20)
+    const database = await databases.open(path, ['a', 'b'])
+    // Frees pages near the start, which the trees of the last commit reuse.
+    for (let round = 0; round < 8; round++)
+      await database.write([...Array(20).keys()].map((n) => entry(n, round < 4 ? 700 : 1)))
+    await database.write([entry(99, 300_000)])
+    await database.close()
+    truncateSync(path, readFileSync(path).length - 100_000)
+    await expectDamaged(path)
+  })
+
   test('truncated within a large value', async () => {
     const path = await createDatabase(1, 300_000)
     truncateSync(path, 200_000)
@@ -95,6 +107,11 @@ describe('a database file can be opened', () => {
 
   test('if only unused pages are missing at its end', async () => {
     const path = await createDatabase(300)
+    const filled = await databases.open(path, ['a', 'b'])
+    // Adds large values, and a list of free pages that needs several pages itself.
+    for (const size of [30_000, 700])
+      await filled.write([...Array(280).keys()].map((n) => entry(n, n % 10 ? size : 30_000)))
+    await filled.close()
     const content = readFileSync(path)
     // Makes both meta pages count ten more pages, as if a commit had allocated and freed them.
     for (const page of [0, 4096]) {
