@@ -14,8 +14,8 @@ const MIB = 2 ** 20
 /** Room for writes that a map has at least, and address space that it leaves at least. */
 const MARGIN_BYTES = 64 * MIB
 
-/** The part of a 32-bit address space that the kernel leaves to a process. */
-const ADDRESS_SPACE_32_BYTES = 3 * 2 ** 30
+/** Address space that a 32-bit process can count on, besides Node itself. */
+const FREE_BYTES_32_BIT = 1536 * MIB
 
 /** Whether pointers, and the page numbers in LMDB's files, have 32 bits. */
 export const IS_32_BIT = process.arch === 'arm' || process.arch === 'ia32'
@@ -40,13 +40,12 @@ export interface MapRequest {
 
 /** Returns the maps to try, largest first: the free address space may be in several pieces. */
 export function planMaps({ dataBytes, wantedBytes, isReplacement }: MapRequest): MemoryMap[] {
-  const { limitBytes, usedBytes } = readAddressSpace()
-  const freeBytes = limitBytes - usedBytes
+  const freeBytes = readFreeBytes()
   const bytesMin = dataBytes + MARGIN_BYTES
   if (bytesMin + MARGIN_BYTES > freeBytes) return []
   const spareBytes = freeBytes - Math.min(getHeapStatistics().heap_size_limit, freeBytes / 3)
   const shareBytes = Math.min(wantedBytes, isReplacement ? spareBytes : spareBytes / 2)
-  const maps = Number.isFinite(limitBytes) ? [] : [{ bytes: wantedBytes, canGrow: true }]
+  const maps = Number.isFinite(freeBytes) ? [] : [{ bytes: wantedBytes, canGrow: true }]
   let bytes = Math.max(shareBytes, Math.min(2 * dataBytes, spareBytes))
   for (; bytes > bytesMin; bytes /= 2)
     maps.push({ bytes: Math.floor(bytes / MIB) * MIB, canGrow: false })
@@ -69,7 +68,7 @@ export function estimateGrowth(
 
 /** Creates the error for a database that needs a map of more than `bytes`. */
 export function createAddressSpaceError(path: string, bytes: number): Error {
-  const { limitBytes } = readAddressSpace()
+  const limitBytes = readLimitBytes()
   const limit = Number.isFinite(limitBytes) ? ` (limit: ${Math.floor(limitBytes / MIB)} MiB)` : ''
   const remedy = IS_32_BIT
     ? 'Use a 64-bit build of Node'
@@ -78,13 +77,14 @@ export function createAddressSpaceError(path: string, bytes: number): Error {
   return Object.assign(new Error(message), { code: 'ENOMEM', path })
 }
 
-/** Reads the limit and its use. Only Linux has both in /proc; elsewhere there is no limit. */
-function readAddressSpace(): { limitBytes: number; usedBytes: number } {
-  const limit = readNumber('/proc/self/limits', /^Max address space\s+(\d+)/m) ?? Infinity
-  return {
-    limitBytes: Math.min(limit, IS_32_BIT ? ADDRESS_SPACE_32_BYTES : Infinity),
-    usedBytes: 1024 * (readNumber('/proc/self/status', /^VmSize:\s+(\d+)/m) ?? 0),
-  }
+/** Reads the limit on address space in bytes. Only Linux has one in /proc. */
+function readLimitBytes(): number {
+  return readNumber('/proc/self/limits', /^Max address space\s+(\d+)/m) ?? Infinity
+}
+
+function readFreeBytes(): number {
+  const usedBytes = 1024 * (readNumber('/proc/self/status', /^VmSize:\s+(\d+)/m) ?? 0)
+  return Math.min(readLimitBytes() - usedBytes, IS_32_BIT ? FREE_BYTES_32_BIT : Infinity)
 }
 
 function readNumber(path: string, pattern: RegExp): number | undefined {
