@@ -1,6 +1,6 @@
 # Build from the root of the repository: docker build -f deploy/docker/Dockerfile -t conclave:0.1.0 .
 
-# The base needs glibc: the module that locks the data directory has no binary for Alpine.
+# The base needs glibc 2.34 or newer for lmdb. Its binary for Alpine is deleted below.
 FROM node:22-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./

@@ -33,6 +33,7 @@ const implementations: [string, () => Databases][] = [
   ['memory', () => new MemoryDatabases()],
   ['LMDB', () => new LmdbDatabases()],
   ['LMDB with a growing memory map', () => new LmdbDatabases({ mapBytes: 2 ** 17 })],
+  ['LMDB as on Windows', () => new LmdbDatabases({ canRenameOpenFiles: false })],
 ]
 
 describe.each(implementations)('database: %s', (_, make) => {

@@ -193,6 +193,13 @@ describe('the lock of a directory', () => {
     expect((await start(directory)).output).toContain(`process ${child.pid} `)
   })
 
+  test('ignores the ticket in a copy of a directory that is in use', async () => {
+    const [directory, copy] = [await newDirectory(), await newDirectory()]
+    await start(directory)
+    await cp(directory, copy, { recursive: true })
+    expect((await start(copy)).output).toBe('held')
+  })
+
   test('ignores the ticket of a dead process whose pid has been reused', async () => {
     const directory = await newDirectory()
     const releaseFirst = await new NodeDisk().lock(directory)

@@ -43,7 +43,7 @@ export function tryLockFile(fd: number): boolean {
 
 /**
  * Loads the native module directly. The package's own loader finds none on Alpine Linux, even
- * though the one for glibc works there.
+ * though musl has every function that the one for glibc calls.
  */
 function loadBinding(): Binding {
   // The module calls a function of libuv that Deno lacks, which would end the process.

@@ -1,0 +1,44 @@
+/** A full disk and a limit on address space end in errors that name them, never in a signal. */
+
+import { spawnSync } from 'node:child_process'
+import { resolve } from 'node:path'
+import { expect, test } from '@jest/globals'
+import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
+
+const PROGRAM = [process.execPath, resolve('dist/test/platforms/limits-program.js')]
+const UNSHARE = ['unshare', '--user', '--map-root-user', '--mount']
+
+const testIfWorks = ([program, ...args]: readonly string[]) =>
+  spawnSync(program!, [...args, 'true']).status === 0 ? test : test.skip
+
+function findOutcomes(output: string, step: string): string[] {
+  return [...output.matchAll(new RegExp(`^${step}: (.*)$`, 'gm'))].map(([, outcome]) => outcome!)
+}
+
+testIfWorks(UNSHARE)('on a full disk, writing and creating fail with ENOSPC', async () => {
+  const directory = createDirectory()
+  const mount = ['sh', '-c', 'mount -t tmpfs -o size=112m none "$0" && exec "$@"', directory]
+  const { status, output } = await run([...UNSHARE, ...mount, ...PROGRAM, 'disk', directory])
+  expect({ status, output }).toEqual({ status: 0, output })
+  const noSpace = expect.stringMatching(/^ENOSPC: no space left on device/)
+  expect(findOutcomes(output, 'write')).toEqual(Array(8).fill(noSpace))
+  expect(findOutcomes(output, 'create')).toEqual(Array(24).fill(noSpace))
+})
+
+const testWithPrlimit = testIfWorks(['prlimit'])
+
+testWithPrlimit('two members run in 8 GiB of address space', async () => {
+  const argv = ['prlimit', `--as=${8 * 2 ** 30}`, process.execPath, DISK_PROGRAM]
+  expect(await runDiskProgram(argv)).toEqual({ status: 0, output: 'ok\n' })
+})
+
+testWithPrlimit('a database that outgrows the address space names the remedy', async () => {
+  const { status, output } = await run([...PROGRAM, 'addressSpace', createDirectory()])
+  expect({ status, output }).toEqual({ status: 0, output })
+  const remedy = expect.stringMatching(/too little address space \(limit: \d+ MiB\).*ulimit -v/)
+  expect(findOutcomes(output, 'small defragmentation')).toEqual(['works'])
+  expect(findOutcomes(output, 'write until full')).toEqual([remedy])
+  expect(findOutcomes(output, 'open with less')).toEqual([remedy])
+  expect(findOutcomes(output, 'large defragmentation')).toEqual([remedy])
+  expect(findOutcomes(output, 'write afterwards')).toEqual(['works'])
+})
