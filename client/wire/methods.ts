@@ -14,7 +14,12 @@ import {
   ResignRequest,
   ResignResponse,
 } from './generated/election.js'
-import { HealthCheckRequest, HealthCheckResponse } from './generated/health.js'
+import {
+  HealthCheckRequest,
+  HealthCheckResponse,
+  HealthListRequest,
+  HealthListResponse,
+} from './generated/health.js'
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from './generated/lock.js'
 import {
   DescribeRequest,
@@ -156,6 +161,12 @@ export const Health = {
     request: HealthCheckRequest,
     response: HealthCheckResponse,
   } satisfies Method<HealthCheckRequest, HealthCheckResponse, 'unary'>,
+  list: {
+    path: '/grpc.health.v1.Health/List',
+    kind: 'unary',
+    request: HealthListRequest,
+    response: HealthListResponse,
+  } satisfies Method<HealthListRequest, HealthListResponse, 'unary'>,
   watch: {
     path: '/grpc.health.v1.Health/Watch',
     kind: 'serverStream',

@@ -123,6 +123,7 @@ const RULES: ReadonlyMap<string, AnyRule> = new Map([
   rule(Auth.roleRevokePermission, 'on apply'),
 
   rule(Health.check, 'public'),
+  rule(Health.list, 'public'),
   rule(Health.watch, 'public'),
 ])
 

@@ -15,11 +15,15 @@ import type { Member } from '../member/member.js'
 
 /** Creates the routes for the health service. */
 export function createHealthService(member: Member): ServiceTable {
+  const check = () => ({
+    status: member.isRunning ? ServingStatus.SERVING : ServingStatus.NOT_SERVING,
+  })
   return [
     unary(Health.check, ({ service }) => {
       if (service !== '') throw new RpcError(Status.NOT_FOUND, 'unknown service')
-      return { status: member.isRunning ? ServingStatus.SERVING : ServingStatus.NOT_SERVING }
+      return check()
     }),
+    unary(Health.list, () => ({ statuses: [{ key: '', value: check() }] })),
     streaming(Health.watch, (stream) => {
       let hasRequest = false
       const release = member.onStop(() => stream.fail(etcdErrors.stopped.error()))
