@@ -24,7 +24,7 @@ export function createDatabaseMaintenanceRoutes(member: Member): ServiceTable {
       return { header: member.header(revision), hash }
     }),
     createCheckedUnaryRoute(member, Maintenance.hashKV, async (request) => {
-      const hashed = member.machine.store.hash(request.revision)
+      const hashed = member.machine.store.hashForClient(request.revision)
       const { hash, compactRevision, revision } = await withStateErrors(member, hashed)
       return { header: member.header(), hash, compactRevision, hashRevision: revision }
     }),

@@ -20,6 +20,7 @@ import type { Member } from '../member/member.js'
 import { countRangeKeys, encodeRange } from '../mvcc/large-range.js'
 import { executeRange, type RangeSource } from '../mvcc/range-query.js'
 import { toWire } from '../mvcc/store.js'
+import type { StoreView } from '../mvcc/store-view.js'
 import { isReadOnly, isSerializable, readTxn } from '../state/txn.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
 import { isSmallTxn, readLargeTxn, toRangePieces, toTxnPieces } from './large-reads.js'
@@ -61,18 +62,26 @@ async function range(
   for (let pause = pacer.findPause(context); pause; pause = pacer.findPause(context)) await pause
   member.assertReadable()
   const { store } = member.machine
-  member.monitor.store.ranges++
+  const { now, store: stats } = member.monitor
+  stats.ranges++
   const header = member.header()
-  if (store.fitsInSlice(countRangeKeys(store, request, store.revision))) {
-    const response = readRange(store, request)
-    pacer.record(response.kvs!.reduce((sum, { value }) => sum + value!.length, 0))
-    return { header, ...response }
-  }
-  const view = store.view(request.revision, () => context.signal)
+  const startedAtMs = now()
+  let durations = stats.rangeDurations.succeeded
+  let view: StoreView | undefined
   try {
+    if (store.fitsInSlice(countRangeKeys(store, request, store.revision))) {
+      const response = readRange(store, request)
+      pacer.record(response.kvs!.reduce((sum, { value }) => sum + value!.length, 0))
+      return { header, ...response }
+    }
+    view = store.view(request.revision, () => context.signal)
     return EncodedMessage.of(toRangePieces(await encodeRange(view, request), header))
+  } catch (error) {
+    durations = stats.rangeDurations.failed
+    throw error
   } finally {
-    view.close()
+    view?.close()
+    durations.observe((now() - startedAtMs) / 1000)
   }
 }
 

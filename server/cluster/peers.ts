@@ -179,6 +179,8 @@ export class Peers {
     return () => {
       if (this.#incomingStreams.get(id) !== stream) return
       this.#incomingStreams.delete(id)
+      const stats = this.stats(id)
+      if (stats !== undefined) stats.receiveFailures++
       if (!this.#isClosed) this.#options.onDisconnected(id)
     }
   }

@@ -1,7 +1,7 @@
 /** Measures durations for metrics and warnings. */
 
 import type { Log } from '../../client/host/log.js'
-import { DURATION_BOUNDS, Histogram } from '../metrics/histogram.js'
+import { DURATION_BOUNDS, doublingBounds, Histogram } from '../metrics/histogram.js'
 import { RepeatedWarning } from './repeated-warning.js'
 
 /** A durable write that takes longer causes a warning, as in etcd. */
@@ -11,6 +11,8 @@ const SLOW_DISK_MS = 1000
 export class DiskMeter {
   /** Durations in seconds. */
   readonly durations = new Histogram(DURATION_BOUNDS)
+  /** Sum of the sizes passed to {@link measure}. */
+  bytes = 0
   readonly #now: () => number
   readonly #warning: RepeatedWarning
 
@@ -20,7 +22,8 @@ export class DiskMeter {
   }
 
   /** Measures the time until a write that has just started is durable. Ignores failed writes. */
-  measure(write: Promise<unknown>): void {
+  measure(write: Promise<unknown>, bytes = 0): void {
+    this.bytes += bytes
     const startedAtMs = this.#now()
     write.then(
       () => this.#record(this.#now() - startedAtMs),
@@ -35,6 +38,41 @@ export class DiskMeter {
   }
 }
 
+/** Measures compactions, which run one at a time. */
+export class CompactionMeter {
+  /** Durations of whole compactions in milliseconds. */
+  readonly durations = new Histogram(doublingBounds(100, 14))
+  /** Durations of slices in milliseconds. */
+  readonly pauses = new Histogram(doublingBounds(1, 13))
+  removedVersions = 0
+  /** Unix time in seconds at which the last compaction finished; 0 before the first. */
+  finishedAtSeconds = 0
+  readonly #now: () => number
+  #startedAtMs = 0
+  #sliceStartedAtMs = 0
+
+  constructor(now: () => number) {
+    this.#now = now
+  }
+
+  onStart(): void {
+    this.#startedAtMs = this.#now()
+  }
+
+  onSliceStart(): void {
+    this.#sliceStartedAtMs = this.#now()
+  }
+
+  onSliceEnd(removedVersions: number, isLast: boolean): void {
+    const nowMs = this.#now()
+    this.removedVersions += removedVersions
+    this.pauses.observe(nowMs - this.#sliceStartedAtMs)
+    if (!isLast) return
+    this.durations.observe(nowMs - this.#startedAtMs)
+    this.finishedAtSeconds = Math.floor(Date.now() / 1000)
+  }
+}
+
 /** The time measurements of one member. They never affect what the member does. */
 export interface Meters {
   /** Monotonic milliseconds. Not the member's clock: reading a simulated clock may advance it. */
@@ -43,6 +81,7 @@ export interface Meters {
   readonly walSync: DiskMeter
   /** Commits of the database. */
   readonly backendCommit: DiskMeter
+  readonly compaction: CompactionMeter
 }
 
 /** Creates the meters of a member. @param now returns monotonic milliseconds. */
@@ -51,5 +90,6 @@ export function createMeters(now: () => number, log: Log): Meters {
     now,
     walSync: new DiskMeter(now, new RepeatedWarning(log, 'slow fdatasync')),
     backendCommit: new DiskMeter(now, new RepeatedWarning(log, 'slow database commit')),
+    compaction: new CompactionMeter(now),
   }
 }

@@ -2,7 +2,7 @@
 
 import '../../client/host/bundled-require.js'
 import client from 'prom-client'
-import type { MetricFamily } from '../metrics/family.js'
+import { gauge, type MetricFamily } from '../metrics/family.js'
 
 /** Media type of the text format. */
 export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
@@ -26,10 +26,20 @@ export class MetricsRegistry {
 
   /** Returns the given metrics and those of the process, in the text format. */
   async format(families: readonly MetricFamily[]): Promise<string> {
+    const processText = await processRegistry.metrics()
+    // Only Linux reports the descriptors.
+    const copy = (name: string, source: string) => {
+      const [, value] = new RegExp(`^${source} (.+)$`, 'm').exec(processText) ?? []
+      return gauge(name, `Same as ${source}.`, value === undefined ? [] : Number(value))
+    }
+    const descriptors = [
+      copy('os_fd_used', 'process_open_fds'),
+      copy('os_fd_limit', 'process_max_fds'),
+    ]
     this.#registry.clear()
     // prom-client's histograms cannot take bucket counts, and its registry only calls `get`.
-    for (const family of families.filter(({ values }) => values.length > 0))
+    for (const family of [...families, ...descriptors].filter(({ values }) => values.length > 0))
       this.#registry.registerMetric({ name: family.name, get: () => family } as never)
-    return `${await this.#registry.metrics()}\n${await processRegistry.metrics()}`
+    return `${await this.#registry.metrics()}\n${processText}`
   }
 }

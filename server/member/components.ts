@@ -293,10 +293,8 @@ export class MemberComponents {
       selfId,
       directory: booted.directory.snapshotDirectory,
       freeze: () => booted.state.freeze(),
-      report: (peer, isDelivered) => {
-        this.peers.stats(peer)?.countSnapshot(isDelivered)
-        this.raft.reportSnapshot(peer, isDelivered)
-      },
+      report: (peer, isDelivered) => this.raft.reportSnapshot(peer, isDelivered),
+      measure: (peer, direction) => this.peers.stats(peer)?.[direction].start(this.monitor.now),
       step: (message) => this.raft.step([message]),
       installing: () => this.raft.isInstalling,
     })

@@ -8,7 +8,7 @@ import type { StateMachine } from '../state/machine.js'
 /** Options for {@link EventLog}. */
 export interface EventLogOptions {
   readonly log: Log
-  readonly peers: Pick<Peers, 'ids' | 'activeSinceMs' | 'findFailure'>
+  readonly peers: Pick<Peers, 'ids' | 'activeSinceMs' | 'findFailure' | 'stats'>
   readonly machine: () => StateMachine
 }
 
@@ -72,6 +72,7 @@ export class EventLog {
     this.#activePeers = new Set(ids.filter((id) => peers.activeSinceMs(id) !== undefined))
     for (const id of ids) {
       if (this.#activePeers.has(id) === before.has(id)) continue
+      if (before.has(id)) peers.stats(id)!.disconnections++
       const fields = { 'peer-id': id.toString(16) }
       if (this.#activePeers.has(id)) log.info('peer became active', fields)
       else

@@ -224,6 +224,7 @@ async function openBackendAndMachine({
       clock,
       quotaBytes,
       heap: host.heap,
+      compactionMeter: host.meters?.compaction,
       recordHeapBytes: host.databases.recordHeapBytes,
       application: host.application,
       snapshotCount: config.snapshotCount,

@@ -41,12 +41,15 @@ export class MemberRaftEvents implements RaftEvents {
     // Set for each entry, because a snapshot replaces the state machine.
     machine.writeObserver = monitor
     const isChange = entry.type === EntryType.CONFIG_CHANGE
+    const { learners } = machine.confState
     const applied = isChange
       ? machine.applyConfigChange(entry, (change) => raft.applyConfigChange(change))
       : yield* machine.applySteps(entry)
     monitor.onApplied(entry, startedAtMs)
     deps.observer?.applied?.(entry, applied)
     if (isChange) {
+      if (this.#components.isLeader)
+        monitor.promotions += learners.filter((id) => machine.confState.voters.includes(id)).length
       this.#components.eventLog.onMembersChanged()
       reconfiguration.onApplied()
     }

@@ -37,6 +37,11 @@ export interface SnapshotTransfersOptions {
   /** Reports to Raft whether the peer has received its snapshot. */
   readonly report: (peer: bigint, ok: boolean) => void
   readonly step: (message: Message) => void
+  /** Starts measuring a transfer. The returned function ends it. */
+  readonly measure?: (
+    peer: bigint,
+    direction: 'sentSnapshots' | 'receivedSnapshots',
+  ) => ((isDelivered: boolean) => void) | undefined
   /** Whether Raft has accepted a snapshot that has not been installed yet. */
   readonly installing: () => boolean
 }
@@ -86,6 +91,7 @@ export class SnapshotTransfers {
   async #send(message: Message): Promise<void> {
     const { clock, log, peers, clusterId, selfId, freeze, report } = this.#options
     const startedAtMs = clock.now()
+    const endMeasure = this.#options.measure?.(message.to, 'sentSnapshots')
     let frozen: DatabaseSnapshot | undefined
     try {
       const { snapshot, metadata } = await freeze()
@@ -101,12 +107,14 @@ export class SnapshotTransfers {
       )
       const tookMs = Math.round(clock.now() - startedAtMs)
       log.info('sent a snapshot', { to: message.to.toString(16), index: metadata.index, tookMs })
+      endMeasure?.(true)
       report(message.to, true)
     } catch (error) {
       log.warn('could not send a snapshot, Raft will request it again', {
         to: message.to.toString(16),
         error: error instanceof Error ? error.message : String(error),
       })
+      endMeasure?.(false)
       report(message.to, false)
     } finally {
       frozen?.close()
@@ -143,6 +151,7 @@ export class SnapshotTransfers {
       this.#clearIncoming(own)
       throw error
     }
+    const endMeasure = this.#options.measure?.(header.from, 'receivedSnapshots')
     return {
       write: (data) => receiver.write(data),
       finish: async () => {
@@ -150,9 +159,11 @@ export class SnapshotTransfers {
         this.#clearIncoming(own)
         this.#assertRunning()
         log.info('received a snapshot', { from: header.from.toString(16), index: metadata.index })
+        endMeasure?.(true)
         step(message)
       },
       abort: async () => {
+        endMeasure?.(false)
         this.#clearIncoming(own)
         await receiver.abort()
       },

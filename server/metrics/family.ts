@@ -1,6 +1,6 @@
 /** Describes the current values of metrics, for one scrape. */
 
-import type { Histogram } from './histogram.js'
+import type { Histogram, OutcomeDurations } from './histogram.js'
 
 /** Label values by name. */
 export type Labels = Readonly<Record<string, string>>
@@ -49,6 +49,19 @@ export function histogram(name: string, help: string, series: Series<Histogram>)
     values.push({ metricName: `${name}_count`, labels, value: total })
   }
   return { name, help, type: 'histogram', values }
+}
+
+/** Lists the histograms of an operation with the label `success`. */
+export function listByOutcome(
+  { succeeded, failed }: OutcomeDurations,
+  labels: Labels = {},
+): [Labels, Histogram][] {
+  const list = (success: string, durations: Histogram): [Labels, Histogram] => {
+    // etcd prints labels in alphabetical order.
+    const sorted = Object.entries({ ...labels, success }).sort(([a], [b]) => (a < b ? -1 : 1))
+    return [Object.fromEntries(sorted), durations]
+  }
+  return [list('true', succeeded), list('false', failed)]
 }
 
 function toList<T>(series: Series<T>): (readonly [Labels, T])[] {

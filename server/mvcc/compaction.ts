@@ -11,6 +11,8 @@
  * restarts at F.
  */
 
+import type { CompactionMeter } from '../host/meters.js'
+import { type HistoryHash, hashVersions } from './hash.js'
 import type { KeyIndex } from './key-index.js'
 import { KV_TABLE, readRecordKey } from './kv-record.js'
 import { isTombstone, mainOf, type Revision, revisionKey, subOf } from './revision.js'
@@ -21,6 +23,9 @@ import { writeMark } from './store-meta.js'
 /** Pause between two slices, in milliseconds: about as long as a slice takes. */
 export const COMPACTION_PAUSE_MS = 5
 
+/** Number of compactions whose hashes are kept, as in etcd. */
+const HASHES_MAX = 10
+
 /** Dependencies of {@link Compaction}. */
 export interface CompactionOptions {
   readonly backend: StoreBackend
@@ -28,6 +33,7 @@ export interface CompactionOptions {
   readonly scheduler: SliceScheduler
   /** Compact revision of the last finished compaction; -1 if there was none. */
   readonly finished: number
+  readonly meter?: CompactionMeter | undefined
   /** Called if an invariant is violated. By default, this causes an unhandled rejection. */
   readonly onFatal?: ((reason: Error) => void) | undefined
 }
@@ -40,6 +46,8 @@ export class Compaction {
   /** Revisions that {@link hold} keeps readable. */
   readonly #held = new Set<{ readonly revision: number }>()
   #waitingForRelease: (() => void)[] = []
+  /** Hashes from before the last compactions, oldest first. */
+  readonly #hashes: HistoryHash[] = []
 
   constructor(options: CompactionOptions) {
     this.#options = options
@@ -56,9 +64,18 @@ export class Compaction {
     return this.#finishedRevision
   }
 
-  /** Schedules a compaction. Its target must be higher than the previous one. */
-  schedule(target: number): void {
-    this.#done = this.#done.then(() => this.#run(target))
+  /** Returns the hash that a compact revision had before it was compacted, if it was kept. */
+  findHash(revision: number): HistoryHash | undefined {
+    return this.#hashes.find((hash) => hash.revision === revision)
+  }
+
+  /**
+   * Schedules a compaction. Its target must be higher than the previous one.
+   *
+   * @param keepsHash whether to hash the history first. It must not be partly removed.
+   */
+  schedule(target: number, keepsHash = false): void {
+    this.#done = this.#done.then(() => this.#run(target, keepsHash))
     const { onFatal } = this.#options
     if (onFatal) this.#done.catch(onFatal)
   }
@@ -85,15 +102,28 @@ export class Compaction {
     return false
   }
 
-  async #run(target: number): Promise<void> {
-    const { backend, index, scheduler } = this.#options
+  async #keepHash(revision: number): Promise<void> {
+    const range = { revision, compactRevision: this.#finishedRevision }
+    try {
+      this.#hashes.push({ hash: await hashVersions({ ...this.#options, ...range }), ...range })
+      if (this.#hashes.length > HASHES_MAX) this.#hashes.shift()
+    } catch (error) {
+      if (!this.#options.scheduler.isStopped) throw error
+    }
+  }
+
+  async #run(target: number, keepsHash: boolean): Promise<void> {
+    const { backend, index, scheduler, meter } = this.#options
     // Start in the next turn: this one is applying the log entry that scheduled the compaction.
     if (!(await scheduler.nextTurn())) return
+    meter?.onStart()
+    if (keepsHash) await this.#keepHash(target)
     while (this.#isHeld(target))
       await new Promise<void>((resolve) => this.#waitingForRelease.push(resolve))
     if (scheduler.isStopped) return
     const newest = new Map<string, Revision & { readonly isDeleted: boolean }>()
-    const tombstones: string[] = []
+    const obsolete: string[] = []
+    meter?.onSliceStart()
     await walkInSlices({
       backend,
       from: revisionKey(Math.max(this.#finishedRevision, 0), 0),
@@ -101,21 +131,27 @@ export class Compaction {
       sliceRecords: scheduler.sliceRecords,
       visit(key, record) {
         const main = mainOf(key)
-        if (isTombstone(key) && main < target) tombstones.push(key)
+        if (isTombstone(key) && main < target) obsolete.push(key)
         newest.set(readRecordKey(record), { main, sub: subOf(key), isDeleted: isTombstone(key) })
       },
       onSliceEnd: (last) => {
         for (const [key, revision] of newest) {
           for (const { main, sub } of index.compact(key, revision, revision.isDeleted))
-            backend.delete(KV_TABLE, revisionKey(main, sub))
+            obsolete.push(revisionKey(main, sub))
         }
-        for (const key of tombstones.splice(0)) backend.delete(KV_TABLE, key)
+        for (const key of obsolete) backend.delete(KV_TABLE, key)
+        meter?.onSliceEnd(obsolete.length, last)
+        obsolete.length = 0
         newest.clear()
         if (!last) return
         this.#finishedRevision = target
         writeMark(backend, 'mvcc/compact/finished', target)
       },
-      waitForNextSlice: () => scheduler.wait(COMPACTION_PAUSE_MS),
+      async waitForNextSlice() {
+        const isRunning = await scheduler.wait(COMPACTION_PAUSE_MS)
+        meter?.onSliceStart()
+        return isRunning
+      },
     })
   }
 }

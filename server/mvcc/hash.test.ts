@@ -140,6 +140,18 @@ describe('hash', () => {
     expect(await hash(11)).toBe(1084519789)
   })
 
+  test('for clients stays the same when its revision is compacted, but not for peers', async () => {
+    const [sim, restarted] = [await openWithHistory(), await openWithHistory()]
+    const before = await sim.store.hash(7)
+    sim.store.compact(7, true)
+    expect(await sim.until(sim.store.hashForClient(7))).toEqual(before)
+    await restarted.compact(7)
+    await restarted.restart()
+    expect(await sim.store.hash(7)).toEqual(await restarted.store.hashForClient(7))
+    await sim.compact(9)
+    expect(await sim.store.hashForClient(7)).toEqual(before)
+  })
+
   test('fails if the store is closed during the computation', async () => {
     const sim = await StoreSimulation.open()
     for (let i = 0; i < 1500; i++) sim.put(`key ${i}`, 'x')

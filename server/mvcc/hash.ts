@@ -16,6 +16,13 @@ import { mainOf, revisionKey, subOf } from './revision.js'
 import { type SliceScheduler, walkInSlices } from './slices.js'
 import type { StoreBackend } from './store-backend.js'
 
+/** The hash of the history between two revisions. */
+export interface HistoryHash {
+  readonly hash: number
+  readonly compactRevision: number
+  readonly revision: number
+}
+
 /** Options for {@link hashVersions}. */
 export interface HashOptions {
   readonly backend: StoreBackend

@@ -50,6 +50,8 @@ export interface WatchStats {
   readonly events: number
   /** Size in bytes of the events that are waiting for slow clients. */
   readonly queueBytes: number
+  /** Number of the queued events. */
+  readonly queueEvents: number
 }
 
 const DEFAULT_LIMITS: WatchLimits & CatchUpLimits = {
@@ -100,13 +102,18 @@ export class ServerWatchHub {
 
   get stats(): WatchStats {
     let queueBytes = 0
-    for (const stream of this.#streams) queueBytes += stream.queueBytes
+    let queueEvents = 0
+    for (const stream of this.#streams) {
+      queueBytes += stream.queueBytes
+      queueEvents += stream.queueEvents
+    }
     return {
       streams: this.#streams.size,
       watchers: this.#watcherCount,
       slowWatchers: this.#watcherCount - this.#live.size,
       events: this.#eventCount,
       queueBytes,
+      queueEvents,
     }
   }
 

@@ -20,6 +20,7 @@ import type {
 import { type Interval, toInterval } from './interval.js'
 import { ServerWatcher } from './server-watcher.js'
 import {
+  countEvents,
   type EncodedWatchEvent,
   eventBytes,
   type ResponseEncoder,
@@ -120,6 +121,7 @@ export class ServerWatchStream {
   /** Index of the first queued response. */
   #queueStart = 0
   #queueBytes = 0
+  #queueEvents = 0
   /** The event of the last queued response, if it had exactly one. */
   #lastQueued: EncodedWatchEvent | undefined
   #isBlocked = false
@@ -211,6 +213,7 @@ export class ServerWatchStream {
     this.#queue = []
     this.#queueStart = 0
     this.#queueBytes = 0
+    this.#queueEvents = 0
     this.#deps.onClosed(this)
   }
 
@@ -233,7 +236,7 @@ export class ServerWatchStream {
     if (this.#waiting.size > 0) return false
     if (this.#queueLength >= this.#responsesMax || this.#queueBytes >= queueBytesMax) return false
     watcher.isIdle = false
-    this.#deps.onDelivered(events.reduce((sum, { count }) => sum + count, 0))
+    this.#deps.onDelivered(countEvents(events))
     // As in etcd, the header has the current revision even for past events.
     const headerRevision = Math.max(revision, this.#deps.revision)
     const runs = watcher.fragment ? splitIntoFragments(events, fragmentBytes) : [events]
@@ -246,6 +249,11 @@ export class ServerWatchStream {
   /** Registers a watcher whose events were rejected. Once there is room, `onRoom` gets it. */
   waitForRoom(watcher: ServerWatcher): void {
     this.#waiting.add(watcher)
+  }
+
+  /** Number of the queued events. */
+  get queueEvents(): number {
+    return this.#queueEvents
   }
 
   get #queueLength(): number {
@@ -307,6 +315,7 @@ export class ServerWatchStream {
     this.#lastQueued = only
     this.#queue.push({ head, revision, events, bytes })
     this.#queueBytes += bytes
+    this.#queueEvents += countEvents(events)
   }
 
   #send(head: Init<WatchResponse>, revision: number, events: readonly EncodedWatchEvent[]): void {
@@ -322,6 +331,7 @@ export class ServerWatchStream {
     while (!this.#isBlocked && this.#queueLength > 0) {
       const pending = this.#queue[this.#queueStart++]!
       this.#queueBytes -= pending.bytes
+      this.#queueEvents -= countEvents(pending.events)
       this.#send(pending.head, pending.revision, pending.events)
     }
     if (this.#isClosed) return

@@ -8,9 +8,10 @@
 import type { Clock } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { HeapData } from '../host/heap.js'
+import type { CompactionMeter } from '../host/meters.js'
 import { VALUE_CACHE_BYTES_MAX } from '../limits.js'
 import { Compaction } from './compaction.js'
-import { hashVersions } from './hash.js'
+import { type HistoryHash, hashVersions } from './hash.js'
 import { readHistory } from './history.js'
 import { type Interval, isPoint } from './interval.js'
 import { type KeyEntry, KeyIndex } from './key-index.js'
@@ -41,6 +42,7 @@ export interface StoreOptions {
   readonly recordHeapBytes?: number | undefined
   /** Number of records in one slice of a long scan. Default 1000, as in etcd's compaction. */
   readonly sliceRecords?: number | undefined
+  readonly compactionMeter?: CompactionMeter | undefined
   /** Called when background work finds a violated invariant. */
   readonly onFatal?: ((reason: Error) => void) | undefined
 }
@@ -194,17 +196,18 @@ export class Store {
    * Sets the compact revision. Reads below it are rejected from then on. Old versions are removed
    * by background work, which resumes after a restart.
    *
+   * @param keepsHash whether to hash the history first, for {@link hashForClient}.
    * @throws etcdErrors.compacted if the revision is not above the current compact revision.
    * @throws etcdErrors.futureRev if the revision is above the newest.
    */
-  compact(revision: number): void {
+  compact(revision: number, keepsHash = false): void {
     if (this.#transaction) throw new Error('Cannot compact during a write transaction')
     const state = this.#state
     if (revision <= state.compactRevision) throw etcdErrors.compacted.error()
     if (revision > state.revision) throw etcdErrors.futureRev.error()
     state.compactRevision = revision
     writeMark(state.backend, 'mvcc/compact/scheduled', revision)
-    state.compaction.schedule(revision)
+    state.compaction.schedule(revision, keepsHash)
   }
 
   /** Compact revision of the last finished compaction; -1 if there was none. */
@@ -223,13 +226,23 @@ export class Store {
   }
 
   /**
-   * Computes HashKV at a revision; 0 means the newest.
+   * Like {@link hash}, but the revision of a recent compaction has the hash and compact revision that
+   * it had before, as in etcd. A restart forgets these, so members must not compare them.
+   */
+  async hashForClient(revision: number): Promise<HistoryHash> {
+    const { compaction, compactRevision, scheduler } = this.#state
+    if (revision > Math.max(0, compaction.finishedRevision) && revision <= compactRevision)
+      await compaction.done
+    if (scheduler.isStopped) throw new Error('The store was closed while a hash was computed')
+    return compaction.findHash(revision) ?? this.hash(revision)
+  }
+
+  /**
+   * Computes the hash of the remaining history up to a revision; 0 means the newest.
    *
    * @throws etcdErrors.compacted, etcdErrors.futureRev
    */
-  async hash(
-    revision: number,
-  ): Promise<{ hash: number; compactRevision: number; revision: number }> {
+  async hash(revision: number): Promise<HistoryHash> {
     const {
       backend,
       reader,
@@ -389,8 +402,8 @@ async function load(backend: StoreBackend, options: StoreOptions): Promise<Loade
   const cache = new ValueCache(options.cacheBytesMax ?? VALUE_CACHE_BYTES_MAX)
   const reader = new VersionReader(index, backend, cache)
   reader.valueBytesMax = recordBytesMax
-  const { onFatal } = options
-  const compaction = new Compaction({ backend, index, scheduler, finished, onFatal })
+  const { onFatal, compactionMeter: meter } = options
+  const compaction = new Compaction({ backend, index, scheduler, finished, meter, onFatal })
   if (compactRevision > finished) compaction.schedule(compactRevision)
   const state: LoadedStore = {
     backend,

@@ -90,6 +90,13 @@ export function toEventMessages(events: readonly EncodedWatchEvent[]): Event[] {
   return events.flatMap(({ event, encoded }) => event ?? WatchResponse.decode(encoded).events)
 }
 
+/** Number of events, packed or not. */
+export function countEvents(events: readonly EncodedWatchEvent[]): number {
+  let sum = 0
+  for (const { count } of events) sum += count
+  return sum
+}
+
 /** Total size of the encoded events in bytes. */
 export function eventBytes(events: readonly EncodedWatchEvent[]): number {
   let bytes = 0

@@ -22,12 +22,15 @@ import type { Steps } from '../mvcc/steps.js'
 import { type Store, type StoredKv, toWire } from '../mvcc/store.js'
 import type { WriteTransaction } from '../mvcc/write-transaction.js'
 import { checkPut } from './check.js'
+import type { HeapQuota } from './heap-quota.js'
 import type { Lessor } from './lessor.js'
 
 /** State that key-value commands change. */
 export interface KvState {
   readonly store: Store
   readonly lessor: Lessor
+  /** Not replicated. */
+  readonly heapQuota?: Pick<HeapQuota, 'needsCompaction'>
 }
 
 /** Applies a put. @throws leaseNotFound, keyNotFound */
@@ -56,10 +59,11 @@ export function* applyDeleteRange(
  * @throws compacted, futureRev
  */
 export function applyCompaction(
-  { store }: KvState,
+  { store, heapQuota }: KvState,
   request: CompactionRequest,
 ): Init<CompactionResponse> {
-  store.compact(request.revision)
+  // The hash reads all keys, which would delay a compaction that must free the heap.
+  store.compact(request.revision, !heapQuota?.needsCompaction)
   return { header: { revision: store.revision } }
 }
 

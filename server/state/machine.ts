@@ -29,6 +29,7 @@ import {
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { RpcError } from '../../client/wire/status.js'
 import type { Heap } from '../host/heap.js'
+import type { CompactionMeter } from '../host/meters.js'
 import { QUOTA_BYTES_DEFAULT, VALUE_CACHE_BYTES_MAX } from '../limits.js'
 import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { Store } from '../mvcc/store.js'
@@ -78,6 +79,7 @@ export interface StateMachineOptions extends ApplicationStateOptions {
   readonly leaseCheckpointIntervalMs?: number
   /** Number of records that long scans of the store process in one slice. Default 1000. */
   readonly sliceRecords?: number
+  readonly compactionMeter?: CompactionMeter | undefined
   readonly log?: Log
   /**
    * Called if background work finds the state corrupt. By default, this causes an unhandled
@@ -148,14 +150,12 @@ export class StateMachine {
    * @throws {ConclaveError} `HEAP_TOO_SMALL`
    */
   static async open(options: StateMachineOptions): Promise<StateMachine> {
-    const { backend, clock, sliceRecords, recordHeapBytes, onFatal } = options
     const application = ApplicationState.open(options)
     const heapQuota = new HeapQuota(options.heap)
     const cacheBytesMax = Math.min(VALUE_CACHE_BYTES_MAX, CACHE_SHARE * heapQuota.bytesMax)
-    const storeOptions = { clock, sliceRecords, cacheBytesMax, heapQuota, recordHeapBytes, onFatal }
     let store: Store | undefined
     try {
-      store = await Store.open(backend, storeOptions)
+      store = await Store.open(options.backend, { ...options, cacheBytesMax, heapQuota })
       return new StateMachine(options, store, heapQuota, application)
     } catch (error) {
       store?.close()

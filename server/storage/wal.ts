@@ -289,7 +289,10 @@ export class Wal {
           batch.map((item) => item.group),
           batch.some(needsSync),
         )
-        this.#meter?.measure(written)
+        this.#meter?.measure(
+          written,
+          batch.reduce((sum, { bytes }) => sum + bytes, 0),
+        )
         await written
       } catch (error) {
         this.#fail(error)

@@ -114,7 +114,8 @@ prometheus.describe('a cluster that Prometheus scrapes', () => {
     const stdin = await (await fetch(`${cluster.endpoints[0]}/metrics`)).text()
     expect(stdin).toContain('etcd_server_has_leader')
     const { stderr } = await run(promtool, ['check', 'metrics'], { stdin })
-    expect(stderr.replace(/^etcd_\w+ .* have "_total" suffix\n/gm, '')).toBe('')
+    const etcdNames = /^etcd_\w+ .* (have "_total" suffix|instead of "milliseconds")\n/gm
+    expect(stderr.replace(etcdNames, '')).toBe('')
   })
 
   test('appears in the list of clusters on the dashboard', async () => {

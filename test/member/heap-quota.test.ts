@@ -4,6 +4,7 @@ import { afterEach, expect, test } from '@jest/globals'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { KV, Lease } from '../../client/wire/methods.js'
+import type { MemberOptions } from '../../server/config.js'
 import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
 
 /** Leaves a heap quota of 100,000 bytes. */
@@ -14,8 +15,8 @@ let sim: ClusterSimulation
 afterEach(() => sim.stop())
 
 /** Starts three members, of which one follower has a small heap. */
-async function start() {
-  sim = await ClusterSimulation.start(3)
+async function start(options: MemberOptions = {}) {
+  sim = await ClusterSimulation.start(3, options)
   const leader = await sim.leader()
   const small = sim.machines.find((machine) => machine !== leader)!
   await reboot(small, HEAP_BYTES)
@@ -108,4 +109,19 @@ test('a member stops with the remedy if its log or its database exceeds the heap
   await reboot(small, 10 * HEAP_BYTES)
   expect(await sim.get(small, longKey(99))).toBe('v')
   await expect(reboot(small, HEAP_BYTES)).rejects.toThrow('--max-old-space-size')
+})
+
+test('a full member has room for a snapshot, and the transfer is counted', async () => {
+  const { leader, small, remove } = await start({ snapshotCount: 5, snapshotCatchupEntries: 0 })
+  await repeatUntilRefused((i) => sim.put(leader, longKey(i), 'v'))
+  await sim.kill(small)
+  for (let i = 0; i < 20; i++) await remove(longKey(i))
+  await sim.run(1_000)
+  await reboot(small, HEAP_BYTES)
+  expect(await sim.get(small, longKey(19))).toBeUndefined()
+  const [sender, receiver] = [leader.member!, small.member!]
+  const sent = sender.monitored.peers.stats(receiver.id)!.sentSnapshots
+  const received = receiver.monitored.peers.stats(sender.id)!.receivedSnapshots
+  expect(sent.successes).toBeGreaterThan(0)
+  expect(received).toMatchObject({ successes: sent.successes, inflight: 0 })
 })

@@ -51,6 +51,8 @@ test('counts unary calls, their bytes and their writes to disk', async () => {
     const series = `etcd_disk_${name}_duration_seconds_sum`
     expect(after[series]).toBeGreaterThan(before[series]!)
   }
+  expect(after['etcd_disk_wal_write_bytes_total']).toBeGreaterThan(1000)
+  expect(after['etcd_debugging_mvcc_db_compaction_last']).toBeGreaterThan(0)
   expect(after['process_resident_memory_bytes']).toBeGreaterThan(0)
   expect(Object.keys(after).join()).not.toContain('grpc_server_handling_seconds')
 })

@@ -31,6 +31,7 @@ test('a member reports its peers, and then their loss', async () => {
   expect(after['etcd_server_has_leader']).toBe(0)
   for (const series of [
     `etcd_network_peer_sent_failures_total${to}`,
+    `etcd_network_peer_received_failures_total${to.replace('To', 'From')}`,
     'etcd_server_read_indexes_failed_total',
     'etcd_server_slow_read_indexes_total',
   ])

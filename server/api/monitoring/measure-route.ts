@@ -17,6 +17,9 @@ import { createCallAuditor } from './audit-calls.js'
 import { MeasuredStream } from './measured-stream.js'
 import { RequestMeter } from './request-meter.js'
 
+/** Metadata in which etcd's clients send their version. */
+const API_VERSION_KEY = 'client-api-version'
+
 /** Returns a route that behaves like the given one, and updates the metrics and the audit log. */
 export function measureRoute(member: Member, route: Route): Route {
   const { calls } = member.monitor
@@ -38,8 +41,10 @@ function measureStreams(member: Member, route: Route): StreamHandler<unknown, un
   const { monitor } = member
   const auditor = createCallAuditor(member, route.method.path)
   const stats = monitor.calls.forMethod(route.method)
-  return (stream, context) =>
+  return (stream, context) => {
+    monitor.calls.countApiVersion('stream', context.metadata[API_VERSION_KEY])
     route.streaming!(new MeasuredStream(stream, monitor, stats, auditor?.({}, context)), context)
+  }
 }
 
 function measureUnaryCalls(
@@ -54,6 +59,7 @@ function measureUnaryCalls(
     const meter = readMeter && isReadOnly(request as TxnRequest) ? readMeter : defaultMeter
     const startedAtMs = now()
     meter.start()
+    calls.countApiVersion('unary', context.metadata[API_VERSION_KEY])
     const audit = auditor?.(request as object, context)
     const finish = (outcome: unknown): void => {
       const tookMs = now() - startedAtMs

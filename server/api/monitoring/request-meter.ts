@@ -4,7 +4,8 @@ import { Election, Lock } from '../../../client/wire/methods.js'
 import { formatStatus, Status } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import { describeFirstKey } from '../../member/monitoring/describe-request.js'
-import type { MethodStats, RequestDurations } from '../../metrics/call-stats.js'
+import type { MethodStats } from '../../metrics/call-stats.js'
+import type { OutcomeDurations } from '../../metrics/histogram.js'
 
 /** These methods wait for other clients, so a long call is normal. */
 const WAITING_PATHS = [Lock.lock.path, Election.campaign.path]
@@ -16,7 +17,7 @@ export class RequestMeter {
   readonly #member: Member
   readonly #stats: MethodStats
   readonly #type: string | undefined
-  #durations: RequestDurations | undefined
+  #durations: OutcomeDurations | undefined
 
   /** @param type label in `etcd_server_request_duration_seconds`. Default: that of the method. */
   constructor(member: Member, method: MethodStats['method'], type = findRequestType(method.path)) {

@@ -5,7 +5,14 @@ import { Maintenance } from '../../../client/wire/methods.js'
 import { formatStatus, Status } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import type { MethodStats } from '../../metrics/call-stats.js'
-import { counter, gauge, histogram, type Labels, type MetricFamily } from '../../metrics/family.js'
+import {
+  counter,
+  gauge,
+  histogram,
+  type Labels,
+  listByOutcome,
+  type MetricFamily,
+} from '../../metrics/family.js'
 
 const GRPC_TYPES: Record<MethodKind, string> = {
   unary: 'unary',
@@ -25,6 +32,12 @@ export function collectCallMetrics({ monitor: { calls }, config }: Member): Metr
   const timed = config.metrics === 'extensive' ? methods.filter(({ started }) => started > 0) : []
   const { started, handled } = calls.forMethod(Maintenance.defragment)
   const isDefragmenting = started > handled.reduce((sum, count) => sum + count)
+  const timeMaintenance = (name: string, method: MethodStats['method']) =>
+    histogram(
+      name,
+      `Successful calls of ${method.path}.`,
+      calls.forMethod(method).maintenanceDurations!,
+    )
   return [
     counter('etcd_network_client_grpc_received_bytes_total', 'Requests.', calls.receivedBytes),
     counter('etcd_network_client_grpc_sent_bytes_total', 'Responses.', calls.sentBytes),
@@ -53,11 +66,21 @@ export function collectCallMetrics({ monitor: { calls }, config }: Member): Metr
     histogram(
       'etcd_server_request_duration_seconds',
       'Durations of requests to the replicated state.',
-      [...calls.requests].flatMap(([type, { succeeded, failed }]) => [
-        [{ success: 'true', type }, succeeded] as const,
-        [{ success: 'false', type }, failed] as const,
-      ]),
+      [...calls.requests].flatMap(([type, durations]) => listByOutcome(durations, { type })),
     ),
+    counter(
+      'etcd_server_client_requests_total',
+      'Started calls, by the API version of the client.',
+      [...calls.apiVersions].flatMap(([version, counts]) =>
+        Object.entries(counts).map(
+          ([type, count]) => [{ client_api_version: version, type }, count] as const,
+        ),
+      ),
+    ),
+    timeMaintenance('etcd_disk_backend_defrag_duration_seconds', Maintenance.defragment),
+    timeMaintenance('etcd_disk_backend_snapshot_duration_seconds', Maintenance.snapshot),
+    timeMaintenance('etcd_mvcc_hash_duration_seconds', Maintenance.hash),
+    timeMaintenance('etcd_mvcc_hash_rev_duration_seconds', Maintenance.hashKV),
   ]
 }
 

@@ -4,8 +4,8 @@ import { Peer } from '../../../client/wire/methods.js'
 import { type RpcError, Status } from '../../../client/wire/status.js'
 import { PEER_CALL_TIMEOUT_MS } from '../../limits.js'
 import type { Member } from '../../member/member.js'
-import { counter, gauge, histogram, type MetricFamily } from '../../metrics/family.js'
-import type { PeerStats } from '../../metrics/peer-stats.js'
+import { counter, gauge, histogram, type Labels, type MetricFamily } from '../../metrics/family.js'
+import type { PeerStats, TransferStats } from '../../metrics/peer-stats.js'
 
 /** Reads the traffic counts of a member's peers, and measures round trips to them. */
 export class PeerMetrics {
@@ -38,6 +38,11 @@ export class PeerMetrics {
         'Whether messages arrive in both directions.',
         peers.ids.map((id) => [pair(id), peers.activeSinceMs(id) !== undefined]),
       ),
+      counter(
+        'etcd_network_disconnected_peers_total',
+        'Times that a peer became inactive.',
+        peers.ids.map((id) => [pair(id), peers.stats(id)!.disconnections]),
+      ),
       counter('etcd_network_peer_sent_bytes_total', 'Sent Raft messages.', by('To', 'sentBytes')),
       counter(
         'etcd_network_peer_received_bytes_total',
@@ -49,12 +54,13 @@ export class PeerMetrics {
         'Dropped messages and failed connections.',
         by('To', 'sendFailures'),
       ),
-      counter('etcd_network_snapshot_send_success', 'Sent snapshots.', by('To', 'snapshotsSent')),
       counter(
-        'etcd_network_snapshot_send_failures',
-        'Snapshots that could not be sent.',
-        by('To', 'snapshotsFailed'),
+        'etcd_network_peer_received_failures_total',
+        'Streams from a peer that have ended.',
+        by('From', 'receiveFailures'),
       ),
+      ...describeTransfers('etcd_network_snapshot_send', by('To', 'sentSnapshots')),
+      ...describeTransfers('etcd_network_snapshot_receive', by('From', 'receivedSnapshots')),
       histogram(
         'etcd_network_peer_round_trip_time_seconds',
         'Durations of small calls to a peer, one after each scrape.',
@@ -85,4 +91,18 @@ export class PeerMetrics {
     }
     peers.stats(id)?.roundTrips.observe((now() - startedAtMs) / 1000)
   }
+}
+
+function describeTransfers(
+  prefix: string,
+  peers: (readonly [Labels, TransferStats])[],
+): MetricFamily[] {
+  const list = <Name extends keyof TransferStats>(name: Name) =>
+    peers.map(([labels, stats]) => [labels, stats[name]] as const)
+  return [
+    counter(`${prefix}_success`, 'Transferred snapshots.', list('successes')),
+    counter(`${prefix}_failures`, 'Failed transfers.', list('failures')),
+    gauge(`${prefix}_inflights_total`, 'Transfers in progress.', list('inflight')),
+    histogram(`${prefix}_total_duration_seconds`, 'Successful transfers.', list('durations')),
+  ]
 }

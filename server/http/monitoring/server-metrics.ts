@@ -8,7 +8,7 @@ import { formatAlarm } from './health.js'
 
 /** Returns the current values. Some totals are gauges, as in etcd. */
 export function collectServerMetrics(member: Member): MetricFamily[] {
-  const { raft, machine, monitor } = member
+  const { raft, machine, monitor, config } = member
   const { proposals, reads, raft: driver } = member.monitored
   const { pendingPipelineWrites, failedPipelineWrites } = monitor.calls
   const clusterVersion = (machine.clusterVersion || CLUSTER_VERSION).split('.', 2).join('.')
@@ -22,6 +22,15 @@ export function collectServerMetrics(member: Member): MetricFamily[] {
     gauge('etcd_server_has_leader', 'Whether a leader is known.', raft.leader !== 0n),
     gauge('etcd_server_is_leader', 'Whether this member leads.', member.isLeader),
     gauge('etcd_server_is_learner', 'Whether this member has no vote.', member.isLearner),
+    counter(
+      'etcd_server_learner_promote_successes',
+      'Learners promoted while this member was the leader.',
+      monitor.promotions,
+    ),
+    gauge('etcd_server_feature_enabled', 'Whether a feature gate is on.', [
+      [{ name: 'CompactHashCheck', stage: 'ALPHA' }, config.compactHashCheck],
+      [{ name: 'InitialCorruptCheck', stage: 'ALPHA' }, config.initialCorruptCheck],
+    ]),
     counter('etcd_server_leader_changes_seen_total', 'New leaders.', monitor.leaderChanges),
     gauge('etcd_server_proposals_committed_total', 'Commit index.', raft.commit),
     gauge('etcd_server_proposals_applied_total', 'Applied index.', machine.appliedIndex),

@@ -2,7 +2,13 @@
 
 import type { Host } from '../../host/host.js'
 import type { Member } from '../../member/member.js'
-import { counter, gauge, histogram, type MetricFamily } from '../../metrics/family.js'
+import {
+  counter,
+  gauge,
+  histogram,
+  listByOutcome,
+  type MetricFamily,
+} from '../../metrics/family.js'
 
 /** Returns the current values. Some totals are gauges, as in etcd. */
 export function collectStoreMetrics(member: Member, { meters }: Host): MetricFamily[] {
@@ -22,6 +28,45 @@ export function collectStoreMetrics(member: Member, { meters }: Host): MetricFam
       'etcd_disk_backend_commit_duration_seconds',
       'Commits of the database.',
       meters?.backendCommit.durations ?? [],
+    ),
+    gauge('etcd_disk_wal_write_bytes_total', 'Appended to the log.', meters?.walSync.bytes ?? []),
+    histogram(
+      'etcd_server_apply_duration_seconds',
+      'Applied writes.',
+      [...stats.applyDurations].flatMap(([op, durations]) =>
+        listByOutcome(durations, { op, version: 'v3' }),
+      ),
+    ),
+    histogram(
+      'etcd_server_range_duration_seconds',
+      'Reads of ranges.',
+      listByOutcome(stats.rangeDurations),
+    ),
+    histogram(
+      'etcd_debugging_mvcc_db_compaction_total_duration_milliseconds',
+      'Compactions.',
+      meters?.compaction.durations ?? [],
+    ),
+    histogram(
+      'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds',
+      'Slices of compactions.',
+      meters?.compaction.pauses ?? [],
+    ),
+    counter(
+      'etcd_debugging_mvcc_db_compaction_keys_total',
+      'Versions removed by compactions.',
+      meters?.compaction.removedVersions ?? [],
+    ),
+    gauge(
+      'etcd_debugging_mvcc_db_compaction_last',
+      'Unix time of the last compaction.',
+      meters?.compaction.finishedAtSeconds ?? [],
+    ),
+    gauge('etcd_debugging_mvcc_total_put_size_in_bytes', 'Keys and values put.', stats.putBytes),
+    gauge(
+      'etcd_debugging_mvcc_pending_events_total',
+      'Events that wait for slow clients.',
+      watch.queueEvents,
     ),
     gauge('etcd_server_quota_backend_bytes', 'Limit on the size in use.', quota.bytesMax),
     gauge('conclave_heap_quota_bytes', 'Limit on keys and leases in memory.', heapQuota.bytesMax),

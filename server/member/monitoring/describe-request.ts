@@ -39,6 +39,23 @@ const METHOD_NAMES: Readonly<Record<string, string>> = {
   disable: 'AuthDisable',
 }
 
+/** Operations that etcd's metrics name differently. */
+const METRIC_NAMES: Readonly<Record<string, string>> = {
+  Compact: 'Compaction',
+  MemberAttributes: 'ClusterMemberAttrSet',
+  ClusterVersion: 'ClusterVersionSet',
+  Login: 'Authenticate',
+}
+
+/** Returns etcd's name for a write in `etcd_server_apply_duration_seconds`. */
+export function nameAppliedOperation(write: WriteRequest): string {
+  if (write.put) return 'Put'
+  if (write.txn) return 'Txn'
+  if (write.deleteRange) return 'DeleteRange'
+  const { operation } = unwrapWrite(write)
+  return METRIC_NAMES[operation] ?? operation.replace(/^(User|Role)/, 'Auth$1')
+}
+
 /** Returns the request in a write, and the name of its gRPC method, such as `UserAdd`. */
 export function unwrapWrite(write: WriteRequest): { operation: string; request: object } {
   const fields: [string, unknown][] = Object.entries(write.auth ?? write)

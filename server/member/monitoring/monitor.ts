@@ -9,12 +9,13 @@ import type { AuditFile } from '../../host/audit-file.js'
 import type { Host } from '../../host/host.js'
 import { RepeatedWarning } from '../../host/repeated-warning.js'
 import { CallStats } from '../../metrics/call-stats.js'
+import type { Histogram } from '../../metrics/histogram.js'
 import { StoreStats } from '../../metrics/store-stats.js'
 import type { RaftStatus } from '../../raft/raft.js'
 import type { ApplyResponse } from '../../state/applied.js'
 import type { WriteObserver, WriteRequest } from '../../state/write-observer.js'
 import { AuditLog } from './audit-log.js'
-import { describeFirstKey, unwrapWrite } from './describe-request.js'
+import { describeFirstKey, nameAppliedOperation, unwrapWrite } from './describe-request.js'
 
 /** The measurements of one member. */
 export class Monitor implements WriteObserver {
@@ -28,6 +29,8 @@ export class Monitor implements WriteObserver {
   slowApplies = 0
   lateHeartbeats = 0
   leaderChanges = 0
+  /** Learners that were promoted while this member was the leader. */
+  promotions = 0
   /** Monotonic time of the last change. */
   leaderSinceMs: number | undefined
   readonly #config: MemberConfig
@@ -35,6 +38,8 @@ export class Monitor implements WriteObserver {
   readonly #lateHeartbeatWarning: RepeatedWarning
   /** The last write in the entry that is being applied. */
   #lastWrite: WriteRequest | undefined
+  /** The histogram of each write in that entry. They share its duration, to read the time once. */
+  readonly #durations: Histogram[] = []
   #lastTickMs = Number.POSITIVE_INFINITY
   #leader = 0n
 
@@ -55,10 +60,13 @@ export class Monitor implements WriteObserver {
   ): void {
     this.audit?.onWrite(request, outcome, user, index)
     this.#lastWrite = request
-    if (outcome instanceof RpcError) return
     const { store } = this
-    if (request.put) store.puts++
-    else if (request.txn) store.countTxn(outcome as TxnResponse)
+    const { succeeded, failed } = store.forApplied(nameAppliedOperation(request))
+    const isRejected = outcome instanceof RpcError
+    this.#durations.push(isRejected ? failed : succeeded)
+    if (isRejected) return
+    if (request.put) store.countPut(request.put)
+    else if (request.txn) store.countTxn(outcome as TxnResponse, request.txn)
     else if (request.deleteRange) store.deletes++
     else if (request.leaseGrant) {
       store.leasesGranted++
@@ -69,11 +77,13 @@ export class Monitor implements WriteObserver {
     }
   }
 
-  /** Warns if an entry took too long to apply. @param startedAtMs a result of {@link now}. */
+  /** Times an applied entry, and warns if it was slow. @param startedAtMs a result of {@link now}. */
   onApplied(entry: Entry, startedAtMs: number): void {
     const write = this.#lastWrite
     this.#lastWrite = undefined
     const tookMs = this.now() - startedAtMs
+    const seconds = tookMs / 1000 / this.#durations.length
+    while (this.#durations.length > 0) this.#durations.pop()!.observe(seconds)
     if (tookMs > this.#config.warningApplyDurationMs) this.#reportSlowApply(entry, write, tookMs)
   }
 
