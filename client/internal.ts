@@ -2,6 +2,7 @@
 
 export { describeValue } from './describe-value.js'
 export { invalidArgument } from './errors.js'
+export { loadHttp } from './host/http-module.js'
 export { randomId } from './host/random.js'
 export { stringifiable } from './kv/json-form.js'
 export { checkOptions as checkOptionNames, checkSignal } from './kv/request-checks.js'

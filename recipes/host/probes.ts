@@ -1,6 +1,5 @@
 /** Health checks over TCP and HTTP. */
 
-import { request as requestHttp } from 'node:http'
 import { request as requestHttps } from 'node:https'
 import { connect } from 'node:net'
 import {
@@ -8,6 +7,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  loadHttp,
 } from '../../client/internal.js'
 import { checkFunction } from '../checks/values.js'
 import type { Check } from '../registry/health.js'
@@ -61,7 +61,7 @@ export function httpCheck(options: HttpCheckOptions = {}): Check {
     const isSecure = instance.protocol.toLowerCase() === 'https'
     const url = `${isSecure ? 'https' : 'http'}://${hostPort(instance)}${path}`
     const status = await new Promise<number>((resolve, reject) => {
-      const send = isSecure ? requestHttps : requestHttp
+      const send = isSecure ? requestHttps : loadHttp().request
       // An existing connection from the pool would not show whether the instance accepts new
       // connections.
       const request = send(url, { signal, agent: false }, (response) => {

@@ -210,7 +210,7 @@ class LmdbDatabase implements Database {
     const fileBytes = this.sizes().totalBytes + this.#reservedBytes
     const bytes = Math.ceil(estimateGrowth(batch, fileBytes, this.#pageBytes))
     if (fileBytes + bytes > this.#map.bytes) {
-      this.#failure = createAddressSpaceError(this.#file.path, this.#map.bytes)
+      this.#failure = createAddressSpaceError(this.#file.path, fileBytes)
       throw this.#failure
     }
     this.#reservedBytes += bytes

@@ -5,14 +5,17 @@
  * space is scarce, the map is as large as possible from the start, and never grows.
  */
 
-import { readFileSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
+import { readAddressSpaceLimit, readFreeAddressSpace } from './address-space.js'
 import type { DatabaseWrite } from './database.js'
 
 const MIB = 2 ** 20
 
-/** Room for writes that a map has at least, and address space that it leaves at least. */
+/** Room for writes that a map has at least. */
 const MARGIN_BYTES = 64 * MIB
+
+/** Address space that a map leaves at least, for the heap, buffers and threads. */
+const RESERVED_BYTES_MIN = 384 * MIB
 
 /** Address space that a 32-bit process can count on, besides Node itself. */
 const FREE_BYTES_32_BIT = 1536 * MIB
@@ -40,10 +43,11 @@ export interface MapRequest {
 
 /** Returns the maps to try, largest first: the free address space may be in several pieces. */
 export function planMaps({ dataBytes, wantedBytes, isReplacement }: MapRequest): MemoryMap[] {
-  const freeBytes = readFreeBytes()
+  const freeBytes = Math.min(readFreeAddressSpace(), IS_32_BIT ? FREE_BYTES_32_BIT : Infinity)
   const bytesMin = dataBytes + MARGIN_BYTES
-  if (bytesMin + MARGIN_BYTES > freeBytes) return []
-  const spareBytes = freeBytes - Math.min(getHeapStatistics().heap_size_limit, freeBytes / 3)
+  if (bytesMin + RESERVED_BYTES_MIN > freeBytes) return []
+  const heapBytes = Math.min(getHeapStatistics().heap_size_limit, freeBytes / 3)
+  const spareBytes = freeBytes - Math.max(RESERVED_BYTES_MIN, heapBytes)
   const shareBytes = Math.min(wantedBytes, isReplacement ? spareBytes : spareBytes / 2)
   const maps = Number.isFinite(freeBytes) ? [] : [{ bytes: wantedBytes, canGrow: true }]
   let bytes = Math.max(shareBytes, Math.min(2 * dataBytes, spareBytes))
@@ -66,32 +70,13 @@ export function estimateGrowth(
   return 3 * recordBytes + copiedBytes + fileBytes / 128 + 64 * pageBytes
 }
 
-/** Creates the error for a database that needs a map of more than `bytes`. */
+/** Creates the error for a database of `bytes` that does not fit, or cannot grow. */
 export function createAddressSpaceError(path: string, bytes: number): Error {
-  const limitBytes = readLimitBytes()
+  const limitBytes = readAddressSpaceLimit()
   const limit = Number.isFinite(limitBytes) ? ` (limit: ${Math.floor(limitBytes / MIB)} MiB)` : ''
   const remedy = IS_32_BIT
     ? 'Use a 64-bit build of Node'
     : 'Raise the limit on address space (ulimit -v, or LimitAS= in systemd)'
-  const message = `ENOMEM: too little address space${limit} to map more than ${Math.ceil(bytes / MIB)} MiB of ${path}. ${remedy}`
+  const message = `ENOMEM: too little address space${limit} for ${path} (${Math.ceil(bytes / MIB)} MiB) and further writes. ${remedy}`
   return Object.assign(new Error(message), { code: 'ENOMEM', path })
-}
-
-/** Reads the limit on address space in bytes. Only Linux has one in /proc. */
-function readLimitBytes(): number {
-  return readNumber('/proc/self/limits', /^Max address space\s+(\d+)/m) ?? Infinity
-}
-
-function readFreeBytes(): number {
-  const usedBytes = 1024 * (readNumber('/proc/self/status', /^VmSize:\s+(\d+)/m) ?? 0)
-  return Math.min(readLimitBytes() - usedBytes, IS_32_BIT ? FREE_BYTES_32_BIT : Infinity)
-}
-
-function readNumber(path: string, pattern: RegExp): number | undefined {
-  try {
-    const [, digits] = pattern.exec(readFileSync(path, 'latin1')) ?? []
-    return digits === undefined ? undefined : Number(digits)
-  } catch {
-    return undefined
-  }
 }

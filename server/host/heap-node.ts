@@ -7,6 +7,7 @@
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
+import { readFreeAddressSpace } from './address-space.js'
 import type { Heap } from './heap.js'
 
 const MiB = 2 ** 20
@@ -24,7 +25,8 @@ let heap: Heap | undefined
 
 /** Returns the heap of this process or worker thread. */
 export function getNodeHeap(): Heap {
-  heap ??= { bytesMax: readHeapBytesMax(), data: new Set() }
+  // Under a limit on address space, the database's map leaves a third of what is free.
+  heap ??= { bytesMax: Math.min(readHeapBytesMax(), readFreeAddressSpace() / 4), data: new Set() }
   return heap
 }
 

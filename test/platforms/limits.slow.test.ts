@@ -3,6 +3,8 @@
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { expect, test } from '@jest/globals'
+import { COMMAND } from '../process/process-cluster.js'
+import { findNode } from '../support/node-versions.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
 
 const PROGRAM = [process.execPath, resolve('dist/test/platforms/limits-program.js')]
@@ -27,9 +29,14 @@ testIfWorks(UNSHARE)('on a full disk, writing and creating fail with ENOSPC', as
 
 const testWithPrlimit = testIfWorks(['prlimit'])
 
-testWithPrlimit('two members run in 8 GiB of address space', async () => {
-  const argv = ['prlimit', `--as=${8 * 2 ** 30}`, process.execPath, DISK_PROGRAM]
-  expect(await runDiskProgram(argv)).toEqual({ status: 0, output: 'ok\n' })
+testWithPrlimit('two members, and a restore, run in 8 GiB of address space', async () => {
+  // Node 22 reserves more than that as soon as a program imports `node:http`.
+  const node = ['prlimit', `--as=${8 * 2 ** 30}`, findNode(22) ?? process.execPath]
+  const cwd = createDirectory()
+  const result = await runDiskProgram([...node, DISK_PROGRAM], { cwd })
+  expect(result).toEqual({ status: 0, output: 'ok\n' })
+  const restored = await run([...node, COMMAND, 'snapshot', 'restore', 'backup.db'], { cwd })
+  expect(restored).toEqual({ status: 0, output: expect.stringContaining('Restored revision') })
 })
 
 testWithPrlimit('a database that outgrows the address space names the remedy', async () => {

@@ -1,9 +1,10 @@
 /** `conclave check datascale`: measures the memory that a member needs for a number of keys. */
 
 import { once } from 'node:events'
-import { get, type IncomingMessage } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { parseAddress } from '../../../client/host/address-grpc.js'
+import { loadHttp } from '../../../client/host/http-module.js'
 import { connectTls, createTlsTarget } from '../../../client/host/tls-connect.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
@@ -51,7 +52,7 @@ async function readMemory(context: CliContext, when: 'before' | 'after'): Promis
 async function fetchMetrics({ options }: CliContext, endpoint: string): Promise<string> {
   const { target, secure, name, host, port } = parseAddress(endpoint)
   const tls = secure && createTlsTarget(readTlsOptions(options) ?? {}, host)
-  const request = get({
+  const request = loadHttp().get({
     host,
     port,
     path: '/metrics',

@@ -1,9 +1,12 @@
 /** Serves the HTTP/1 connections of a listener with Node's HTTP server. */
 
-import { createServer, IncomingMessage, type Server, ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { loadHttp } from '../../../client/host/http-module.js'
 import type { HttpCaller, HttpHandler, HttpRequest, WebSocketOptions } from '../http.js'
 import type { ServedConnection } from './served-connection.js'
+
+const http = loadHttp()
 
 /** Responds that the port is for gRPC. Handles all requests if a listener has no other handler. */
 export const rejectHttpRequest: HttpHandler = (_request, response) => {
@@ -30,7 +33,7 @@ const PIPELINED_REQUESTS_MAX = 128
  * A request that counts as an upgrade only if it asks for a WebSocket. Java and `curl --http2` offer
  * an upgrade to HTTP/2 with ordinary requests, whose bodies Node would then not parse.
  */
-class Http1Request extends IncomingMessage {
+class Http1Request extends http.IncomingMessage {
   declare offersUpgrade: boolean
 
   get upgrade(): boolean {
@@ -61,7 +64,7 @@ export class Http1Server implements ServedConnection {
   constructor(handle: HttpHandler, slowClientMs = SLOW_CLIENT_MS) {
     this.#handle = handle
     this.#slowClientMs = slowClientMs
-    this.#server = createServer({
+    this.#server = http.createServer({
       IncomingMessage: Http1Request,
       headersTimeout: slowClientMs,
       connectionsCheckingInterval: Math.ceil(slowClientMs / 2),
@@ -145,7 +148,7 @@ export class Http1Server implements ServedConnection {
   #onUpgrade(request: IncomingMessage, head: Buffer): void {
     const { socket } = request
     const { caller } = this.#clients.get(socket)!
-    const response = new ServerResponse(request)
+    const response = new http.ServerResponse(request)
     try {
       response.assignSocket(socket)
     } catch {
