@@ -85,14 +85,15 @@ function readLinked(socket: TLSSocket) {
   const linked = new Set([leaf])
   for (const { issuerCertificate } of linked) if (issuerCertificate) linked.add(issuerCertificate)
   const commonName = [leaf.subject?.CN].flat().at(-1) || undefined
-  return { ders: [...linked].map(({ raw }) => raw), commonName }
+  // On Deno, `raw` is a plain Uint8Array.
+  return { ders: [...linked].map(({ raw }) => Buffer.from(raw)), commonName }
 }
 
 /** Returns all certificates that came after the leaf. */
 function readSent(socket: TLSSocket): Buffer[] {
   const ders: Buffer[] = []
   let next = socket.getPeerX509Certificate()?.issuerCertificate
-  for (; next !== undefined; next = next.issuerCertificate) ders.push(next.raw)
+  for (; next !== undefined; next = next.issuerCertificate) ders.push(Buffer.from(next.raw))
   return ders
 }
 
