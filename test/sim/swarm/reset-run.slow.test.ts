@@ -10,6 +10,8 @@ test.each<[number, ResetPlan]>([
   [2, { kind: 'restored', times: 2 }],
   // Regression: the pipeline kept asking two of three members for a session that no member had.
   [12, { kind: 'restored', times: 1 }],
+  // A response from the old store starts a cron run after its members have stopped.
+  [9400351, { kind: 'emptied', times: 3 }],
 ])('clients continue after the store is replaced (seed %i, %j)', async (seed, resets) => {
   const { violation, faults } = await runPlan({ ...drawPlan(seed), resets })
   expect(violation).toBeUndefined()

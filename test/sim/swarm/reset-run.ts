@@ -153,7 +153,9 @@ export class ResetRun {
     await this.#simulation.runUntilSettled(
       Promise.all(machines.map((machine) => (isGraceful ? machine.stop() : machine.kill()))),
     )
-    await this.#simulation.run(this.#random.between(0, 3_000))
+    // Responses in transit can still start a cron run, which belongs to the history of this store.
+    const transitMs = 20 * this.#plan.links.far.meanMs
+    await this.#simulation.run(Math.max(transitMs, this.#random.between(0, 3_000)))
   }
 
   async #boot(isNew = false): Promise<void> {
