@@ -8,7 +8,6 @@
 
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { KeyValue } from '../../client/wire/generated/kv.js'
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -23,6 +22,7 @@ import { type Store, type StoredKv, toWire } from '../mvcc/store.js'
 import type { WriteTransaction } from '../mvcc/write-transaction.js'
 import { checkPut } from './check.js'
 import type { HeapQuota } from './heap-quota.js'
+import { KvList } from './kv-list.js'
 import type { Lessor } from './lessor.js'
 
 /** State that key-value commands change. */
@@ -107,13 +107,13 @@ export function* executeDeleteRange(
   lessor: Lessor,
   request: DeleteRangeRequest,
 ): Steps<Init<DeleteRangeResponse>> {
-  const prevKvs: KeyValue[] = []
+  const previous = request.prevKv ? new KvList() : undefined
   const interval = toInterval(request.key, request.rangeEnd)
   const deleted = yield* transaction.deleteSteps(interval, (prev, { key, lease }) => {
-    if (request.prevKv) prevKvs.push(toWire(prev()))
+    previous?.add(toWire(prev()))
     lessor.detach(key, lease)
   })
-  return { header: { revision: revisionIn(transaction) }, deleted, prevKvs }
+  return { header: { revision: revisionIn(transaction) }, deleted, prevKvs: previous?.kvs ?? [] }
 }
 
 /**

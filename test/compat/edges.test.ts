@@ -314,17 +314,17 @@ describeWithEtcd('compared with etcd', () => {
     })
   })
 
-  test('the hash at the compacted revision covers the remaining keys; etcd 3.6 may return a stored hash of removed history', async () => {
+  test('the hash at the compacted revision is the one from before the compaction; etcd 3.4 hashes the remaining keys', async () => {
     const hashes = async (channel: Channel) => {
       for (const bytes of [1, 2, 3]) await put('hash', bytes)(channel)
       const revision = await currentRevision(channel)
+      const hash = async () => (await channel.call(Maintenance.hashKV, { revision })).hash
+      const before = await hash()
       await channel.call(KV.compact, { revision, physical: true })
-      const at = async (one: number) =>
-        (await channel.call(Maintenance.hashKV, { revision: one })).hash
-      return { now: await at(0), compacted: await at(revision) }
+      return { before, compacted: await hash() }
     }
-    const ours = (await outcome(hashes, pair.ours)) as { now: number; compacted: number }
-    expect(ours.compacted).toBe(ours.now)
+    const ours = (await outcome(hashes, pair.ours)) as { before: number; compacted: number }
+    expect(ours.compacted).toBe(ours.before)
   })
 
   describe('alarms', () => {

@@ -67,7 +67,10 @@ function waitForSpace(): Promise<void> {
 /** Adds keys of 30 bytes until a write is refused. */
 async function fill(lease: bigint): Promise<void> {
   let next = 0
-  const put = () => ({ requestPut: { key: Buffer.from(`k${next++}`.padEnd(30, '.')), lease } })
+  const value = Buffer.from('value')
+  const put = () => ({
+    requestPut: { key: Buffer.from(`k${next++}`.padEnd(30, '.')), value, lease },
+  })
   const write = async () => {
     while (await isAccepted(channel.call(KV.txn, { success: Array.from({ length: 128 }, put) })));
   }
@@ -117,7 +120,7 @@ test(
     const { count, header } = await channel.call(KV.range, { ...ALL, countOnly: true })
     const live = countEvents(header!.revision + 1)
     expect(await isAccepted(channel.call(KV.put, { key: ALL.key }))).toBe(false)
-    await channel.call(KV.deleteRange, ALL).catch(ignoreTimeout)
+    await channel.call(KV.deleteRange, { ...ALL, prevKv: true }).catch(ignoreTimeout)
     expect(await Promise.all([live, countEvents(header!.revision + 1)])).toEqual([count, count])
     await waitForSpace()
   },
