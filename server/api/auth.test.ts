@@ -171,6 +171,7 @@ describe('with authentication', () => {
       '/etcdserverpb.Auth/AuthStatus: ok',
       `/etcdserverpb.Auth/Authenticate: ${authFailed.text}`,
       '/grpc.health.v1.Health/Check: ok',
+      '/grpc.health.v1.Health/List: ok',
     ])
   })
 
