@@ -61,7 +61,7 @@ const READERS: Readonly<Record<string, Reader>> = {
     read: ([line = '']) => encodeBytes(Compare, parseCompare(line)),
     rejections: [CliError],
   },
-  words: { read: ([line = '']) => splitWords(line), rejections: [] },
+  words: { read: ([line = '']) => splitWords(line), rejections: [CliError] },
   range: {
     read: ([prefix, fromKey, ...words]) =>
       parseKeyRange(words, { prefix: prefix === 'true', fromKey: fromKey === 'true' }),
