@@ -32,12 +32,7 @@ yarn.describe("with Yarn Plug'n'Play", () => {
     const program = readFileSync(DISK_PROGRAM, 'utf8')
       .replace('../../client/index.js', 'conclave')
       .replace('../../server/index.js', 'conclave/server')
-    // Yarn resolves this package's binaries for all platforms, and not every mirror has them. Only
-    // systemd's notification uses it.
-    const unused = createDirectory()
-    writeFileSync(join(unused, 'package.json'), '{"name":"node-unix-socket"}')
-    const manifest = JSON.stringify({ resolutions: { 'node-unix-socket': `portal:${unused}` } })
-    const files = { 'package.json': manifest, 'yarn.lock': '', 'main.mjs': program }
+    const files = { 'package.json': '{}', 'yarn.lock': '', 'main.mjs': program }
     for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text)
     const packed = await Packed.make()
     const added = await run([yarn.program, 'add', `conclave@file:${packed.tarball}`], { cwd, env })
