@@ -16,6 +16,7 @@ const CASES: Readonly<Record<string, number>> = {
   connection: 5000,
   http2: 1000,
   peer: 60,
+  certificate: 5000,
 }
 const SEED = 1
 

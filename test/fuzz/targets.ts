@@ -1,6 +1,7 @@
 /** All fuzz targets. */
 
 import { backupTarget } from './backup-target.js'
+import { certificateTarget } from './certificate-target.js'
 import { cliTarget } from './cli-target.js'
 import { codecTarget } from './codec-target.js'
 import { connectionTarget } from './connection-target.js'
@@ -24,4 +25,5 @@ export const targets: readonly FuzzTarget[] = [
   http2Target,
   peerTarget,
   jsonTarget,
+  certificateTarget,
 ]
