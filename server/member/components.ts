@@ -204,7 +204,13 @@ export class MemberComponents {
     })
     const readBarrier = () => this.reads.barrier()
     this.publisher = new AttributePublisher({ clock, config, selfId, members, propose: submit })
-    this.space = new SpaceAlarm({ log, selfId, machine: () => this.machine, propose: submit })
+    this.space = new SpaceAlarm({
+      log,
+      selfId,
+      machine: () => this.machine,
+      hasRetention: () => this.autoCompaction.isOn,
+      propose: submit,
+    })
     this.historyUse = new HistoryUse({
       clock,
       revision: () => this.machine.store.revision,

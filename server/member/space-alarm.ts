@@ -13,6 +13,8 @@ export interface SpaceAlarmOptions {
   readonly log: Log
   readonly selfId: bigint
   readonly machine: () => StateMachine
+  /** Whether a retention is set, so that the leader does not compact to make room. */
+  readonly hasRetention: () => boolean
   readonly propose: (command: Init<Command>) => Promise<unknown>
 }
 
@@ -52,21 +54,25 @@ export class SpaceAlarm {
 
   /** Raises the alarm, unless it is active or being raised. */
   raise(): void {
-    const { log, selfId, machine, propose } = this.#options
+    const { log, selfId, machine, hasRetention, propose } = this.#options
     if (this.#isRaising || machine().alarms.isActive(AlarmType.NOSPACE)) return
     this.#isRaising = true
     this.#wasRaisedHere = true
     const { isMemoryFull, quota, heapQuota, store, lessor } = machine()
+    const deletion = hasRetention()
+      ? 'delete keys and then run `conclave compaction <revision>`'
+      : 'delete keys'
     if (isMemoryFull)
       log.warn('keys and leases fill the memory, refusing writes until there is space', {
         heapQuotaBytes: heapQuota.bytesMax,
         keys: store.keyCount,
         leases: lessor.size,
-        remedy: 'delete keys, revoke leases, or restart the members with a larger heap',
+        remedy: `${deletion}, revoke leases, or restart the members with a larger heap`,
       })
     else
       log.warn('the database has reached its quota, refusing writes until there is space', {
         quotaBytes: quota.bytesMax,
+        remedy: `${deletion}, or raise --quota-backend-bytes`,
       })
     const onSettled = (): void => {
       this.#isRaising = false

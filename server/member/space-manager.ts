@@ -69,6 +69,9 @@ const ALARM_COMPACTION_MS = ALARM_RETENTION_MS + 2 * CHECK_INTERVAL_MS
  */
 const EXTERNAL_ALARM_DELAY_MS = 60_000
 
+/** Minimum time in milliseconds between two warnings about history that the retention keeps. */
+const HISTORY_WARNING_INTERVAL_MS = 60_000
+
 /** Dependencies and settings of {@link SpaceManager}. */
 export interface SpaceManagerOptions {
   readonly clock: Clock
@@ -107,6 +110,8 @@ export class SpaceManager {
   #compactedAtMs = Number.NEGATIVE_INFINITY
   #notifiedAtMs = Number.NEGATIVE_INFINITY
   #notifiedRevision = 0
+  /** The last warning about history during this member's alarm. */
+  #historyWarning: { readonly revision: number; readonly atMs: number } | undefined
   #isCompacting = false
   #isDisarming = false
   #timer: Timer | undefined
@@ -146,6 +151,7 @@ export class SpaceManager {
       if (nowMs - atMs > REPORT_TTL_MS || machine().members.get(id) === undefined)
         this.#reports.delete(id)
     this.#notify(nowMs)
+    this.#warnAboutHistory(nowMs)
     if (!isLeader()) return
     this.#disarm(nowMs)
     this.#compact(nowMs)
@@ -233,6 +239,29 @@ export class SpaceManager {
     this.#notifiedAtMs = nowMs
     this.#notifiedRevision = revision
     notifyIdleWatches()
+  }
+
+  /** Names the compaction that frees space, if the retention forbids the leader to run it. */
+  #warnAboutHistory(nowMs: number): void {
+    const { shouldCompact, selfId, machine, log } = this.#options
+    if (shouldCompact || !this.#alarmsSinceMs.has(selfId)) {
+      this.#historyWarning = undefined
+      return
+    }
+    const { heapQuota, lessor, store } = machine()
+    const { revision } = store
+    const { usedBytes, historyBytes, bytesMax } = heapQuota
+    if (this.#report.usedPermille <= FULL_PERMILLE || store.isCompacting) return
+    if (historyBytes === 0 || revision <= store.compactRevision) return
+    // A compaction cannot end the alarm while live keys and leases fill the memory.
+    if (lessor.isFull || 1000 * (usedBytes - historyBytes) > FULL_PERMILLE * bytesMax) return
+    const last = this.#historyWarning
+    if (last && (last.revision === revision || nowMs - last.atMs < HISTORY_WARNING_INTERVAL_MS))
+      return
+    this.#historyWarning = { revision, atMs: nowMs }
+    log.warn('history holds space during the NOSPACE alarm: --auto-compaction-retention keeps it', {
+      remedy: `run \`conclave compaction ${revision}\`, which removes the history before that revision`,
+    })
   }
 
   get #fullestPermille(): number {

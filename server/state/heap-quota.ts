@@ -49,6 +49,13 @@ export class HeapQuota {
     return bytes
   }
 
+  /** The part of {@link usedBytes} that a compaction can free. */
+  get historyBytes(): number {
+    let bytes = 0
+    for (const { historyHeapBytes = 0 } of this.#heap.data) bytes += historyHeapBytes
+    return bytes
+  }
+
   /** Whether writes that add data must be refused. */
   get isFull(): boolean {
     return this.usedBytes >= this.bytesMax
@@ -56,8 +63,7 @@ export class HeapQuota {
 
   /** Whether history is about to fill the quota. */
   get needsCompaction(): boolean {
-    let historyBytes = 0
-    for (const { historyHeapBytes = 0 } of this.#heap.data) historyBytes += historyHeapBytes
+    const { historyBytes } = this
     const roomBytes = this.bytesMax - (this.usedBytes - historyBytes)
     return historyBytes > 0 && historyBytes >= HISTORY_SHARE * roomBytes
   }

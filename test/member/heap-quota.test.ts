@@ -1,6 +1,7 @@
 /** Members count keys and leases against their heaps, as they count the database against its quota. */
 
-import { afterEach, expect, test } from '@jest/globals'
+import { afterEach, expect, jest, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { KV, Lease } from '../../client/wire/methods.js'
@@ -97,6 +98,26 @@ test('the revisions of one key count', async () => {
   const [machine] = sim.machines
   await reboot(machine!, HEAP_BYTES / 10)
   await repeatUntilRefused(() => sim.put(machine!, 'k', 'v'))
+})
+
+test('with a retention, the log names the compaction that ends the alarm, once', async () => {
+  const warn = jest.spyOn(silentLog, 'warn')
+  const remedies = (text: string) =>
+    warn.mock.calls.filter(([line]) => line.includes(text)).map(([, fields]) => fields?.['remedy'])
+  const { leader, client, remove } = await start({ autoCompactionRetention: '1h' })
+  await repeatUntilRefused((i) => sim.put(leader, longKey(i), 'v'))
+  await sim.run(5_000)
+  expect(remedies('fill the memory')).toEqual([expect.stringContaining('conclave compaction')])
+  expect(remedies('history holds')).toEqual([])
+  const { revision } = (await remove('k', 'l')).header!
+  await sim.run(70_000)
+  expect(alarmsOf(leader)).toHaveLength(1)
+  expect(remedies('history holds')).toEqual([
+    expect.stringContaining(`\`conclave compaction ${revision}\``),
+  ])
+  await sim.runUntilSettled(client.call(KV.compact, { revision }))
+  await sim.until('the end of the alarm', () => alarmsOf(leader).length === 0, 15_000)
+  warn.mockRestore()
 })
 
 test('a member stops with the remedy if its log or its database exceeds the heap', async () => {
