@@ -26,7 +26,7 @@ export const ADVICE = {
     'The revision has been compacted. Read the current state and continue from its revision.',
   'future-revision': 'The revision does not exist yet. Wait until the store has reached it.',
   'no-space':
-    'The database has reached its quota. Delete keys, compact, defragment, and disarm the alarm.',
+    'The database has reached its quota, or keys and leases fill the memory of a member. Delete keys or revoke leases, then compact. On etcd, also defragment and disarm the alarm.',
   'lease-not-found': 'The lease does not exist or has expired. Grant a new one.',
   'lease-exists': 'The lease id is in use. Choose another one, or let the server choose.',
   'lease-ttl-too-large': 'The TTL of the lease is too large. Choose a smaller one.',

@@ -44,7 +44,7 @@ export interface MemberStatus {
 export interface Alarm {
   readonly memberId: bigint
   /**
-   * `no-space`: the database has reached its quota. `corrupt`: the member's data differs from that
+   * `no-space`: the database or the memory is full. `corrupt`: the member's data differs from that
    * of other members.
    */
   readonly kind: 'no-space' | 'corrupt' | 'unknown'

@@ -126,6 +126,7 @@ describe('a write', () => {
     }
     expect(await expectFailure(client.kv.put('k', 'v'))).toMatchObject({
       code: 'no-space',
+      message: expect.stringMatching(/quota.*memory.*revoke leases/),
       outcomeUnknown: true,
     })
   })
