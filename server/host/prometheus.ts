@@ -3,6 +3,7 @@
 import '../../client/host/bundled-require.js'
 import client from 'prom-client'
 import { gauge, type MetricFamily } from '../metrics/family.js'
+import { monitorEventLoopLag } from './event-loop-lag.js'
 
 /** Media type of the text format. */
 export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
@@ -22,6 +23,15 @@ export class MetricsRegistry {
     // promtool rejects these gauges for their suffix. They are sums of the gauges without it.
     for (const kind of ['handles', 'requests', 'resources'])
       processRegistry.removeSingleMetric(`nodejs_active_${kind}_total`)
+    // prom-client resets its maximum at each scrape, even if the scraper has given up.
+    const name = 'nodejs_eventloop_lag_max_seconds'
+    const help = 'The longest event loop delay in the last minute.'
+    const readLagMs = monitorEventLoopLag()
+    processRegistry.removeSingleMetric(name)
+    processRegistry.registerMetric({
+      name,
+      get: () => gauge(name, help, readLagMs() / 1000),
+    } as never)
   }
 
   /** Returns the given metrics and those of the process, in the text format. */
