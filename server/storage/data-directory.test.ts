@@ -50,7 +50,9 @@ test('if opening fails, the error says why and the lock is released', async () =
   await expect(DataDirectory.open(disk, '/data')).rejects.toThrow('a file is in its place')
   faultDisk.faults = ({ path, operation }) =>
     operation === 'makeDirectory' && path.endsWith('log') ? 'ENOSPC' : undefined
-  await expect(DataDirectory.open(disk, '/other')).rejects.toThrow('the disk is full')
+  await expect(DataDirectory.open(disk, '/other')).rejects.toThrow(
+    'cannot be written because the disk is full',
+  )
   faultDisk.faults = () => undefined
   const taken = Object.assign(new Error('port in use'), { code: 'EADDRINUSE' })
   const onLocked = () => Promise.reject(taken)

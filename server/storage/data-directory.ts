@@ -202,7 +202,7 @@ function describeDiskError(path: string, code: string, message: string): string 
     case 'EROFS':
       return `The data directory ${path} is on a read-only file system (${message}). Choose another directory, or check the disk.`
     case 'ENOSPC':
-      return `The data directory ${path} cannot be created because the disk is full (${message}). Free some space.`
+      return `The data directory ${path} cannot be written because the disk is full (${message}). Free some space.`
     case 'ENOTDIR':
     case 'EEXIST':
       return `The data directory ${path} cannot be created because a file is in its place (${message}). Choose another directory.`
