@@ -13,7 +13,7 @@ export function createFlagParser<T>(name: string, parse: (text: string) => T): (
     } catch (error) {
       if (!(error instanceof GoSyntaxError)) throw error
       const message = `invalid argument "${text}" for "--${name}" flag: ${error.message}`
-      throw new CliError(ExitCode.ERROR, message)
+      throw new CliError(ExitCode.ERROR, message, { cause: error })
     }
   }
 }

@@ -28,6 +28,9 @@ test('prefers CONCLAVE_ to ETCDCTL_, as the client does', () => {
   expect(parse(env)).toMatchObject({ endpoints: ['a:1'], user: 'u:p' })
   expect(parse({ ...env, CONCLAVE_ENDPOINTS: '' }).endpoints).toEqual(['b:1'])
   expect(() => parse({ CONCLAVE_HEX: 'maybe' })).toThrow('"maybe" for CONCLAVE_HEX')
+  expect(() => parse({ CONCLAVE_COMMAND_TIMEOUT: '5' })).toThrow(
+    /^invalid value "5" for CONCLAVE_COMMAND_TIMEOUT: .*unit/,
+  )
 })
 
 test('prefers a flag to its variable, even if the variable is invalid', () => {

@@ -100,7 +100,7 @@ export function addGlobalOptions(program: Command, env: NodeJS.ProcessEnv = {}):
     if (cluster !== '')
       command.setOptionValueWithSource(
         'cluster',
-        createFlagParser('cluster', parseBool)(cluster),
+        parseVariable({ name: 'ETCDCTL_CLUSTER', value: cluster }, parseBool),
         'env',
       )
   })
@@ -120,13 +120,22 @@ export function readVariables(program: Command, env: NodeJS.ProcessEnv): void {
     const variable = variables.find(option.name().replaceAll('-', '_').toUpperCase())
     // `--version` is the only option without a parser.
     if (!variable || !option.parseArg || program.getOptionValueSource(name) === 'cli') continue
-    try {
-      program.setOptionValueWithSource(name, option.parseArg(variable.value, undefined), 'env')
-    } catch (error) {
-      if (!(error instanceof GoSyntaxError)) throw error
-      const message = `invalid value "${variable.value}" for ${variable.name}: ${error.message}`
-      throw new CliError(ExitCode.ERROR, message)
-    }
+    const value = parseVariable(variable, (text) => option.parseArg!(text, undefined))
+    program.setOptionValueWithSource(name, value, 'env')
+  }
+}
+
+/** Parses a variable with the parser of its flag. @throws {CliError} that names the variable. */
+function parseVariable<T>(
+  { name, value }: { readonly name: string; readonly value: string },
+  parse: (text: string) => T,
+): T {
+  try {
+    return parse(value)
+  } catch (error) {
+    const cause = error instanceof CliError ? error.cause : error
+    if (!(cause instanceof GoSyntaxError)) throw error
+    throw new CliError(ExitCode.ERROR, `invalid value "${value}" for ${name}: ${cause.message}`)
   }
 }
 
