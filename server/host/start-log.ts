@@ -2,6 +2,7 @@
 
 import type { LogFields } from '../../client/host/log.js'
 import type { MemberConfig } from '../config.js'
+import { QUOTA_BYTES_DEFAULT } from '../limits.js'
 import { CONCLAVE_VERSION, ETCD_VERSION } from '../version.js'
 import type { TlsConfig, TlsSideConfig } from './tls/config.js'
 
@@ -14,6 +15,7 @@ export function describeStart(config: MemberConfig, tls: TlsConfig, storage: str
     nodeVersion: process.versions.node,
     storage,
     ...settings,
+    quotaBackendBytes: config.quotaBackendBytes || QUOTA_BYTES_DEFAULT,
     // Its options name key files.
     authToken: authToken.split(',')[0],
     clientTls: describeTls(tls.client),

@@ -41,6 +41,7 @@ test('a member logs its configuration, its readiness, maintenance and the cause 
     'data-dir': member.dataDir,
     'advertise-client-urls': [member.endpoint],
     'snapshot-count': 77,
+    'quota-backend-bytes': 2 ** 31,
     'election-timeout-ms': 1000,
     'client-tls': 'none',
   })

@@ -46,6 +46,7 @@ describe.each(['gateway', 'grpc-proxy'])('%s', (kind) => {
     expect(code).toBe(0)
     expect(stderr).toContain('--user has no effect')
     expect(stderr).not.toContain('secret')
+    expect(stderr).toMatch(/"time":("[^"]+"),"ts":\1/)
   })
 
   test('uses the next endpoint after a member has stopped', async () => {

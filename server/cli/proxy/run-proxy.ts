@@ -88,8 +88,10 @@ function withFlagNames(message: string): string {
 }
 
 function createProxyLog(context: CliContext): Log {
-  const write = (level: string) => (msg: string, fields?: LogFields) =>
-    context.printError([JSON.stringify({ level, ts: new Date().toISOString(), msg, ...fields })])
+  const write = (level: string) => (msg: string, fields?: LogFields) => {
+    const time = new Date().toISOString()
+    context.printError([JSON.stringify({ level, time, ts: time, msg, ...fields })])
+  }
   const debug = context.options.debug ? write('debug') : () => {}
   return toLog({ debug, info: write('info'), warn: write('warn'), error: write('error') })
 }
