@@ -5,7 +5,8 @@
  * 1. The first two pages are meta pages: a page header with the flag `META`, then
  *    `MDB_meta` with magic, version, page size, last page and transaction (see mdb.c).
  *    The meta page with the later transaction is the current one.
- * 2. A file that includes the last page of that transaction is complete.
+ * 2. A file that includes the last page of that transaction is complete. Its root pages must be
+ *    intact. The other pages of its B-trees are read only on request.
  * 3. A shorter file may still be intact, since LMDB does not write pages that were allocated and
  *    freed in the same commit. It is damaged if one of the B-trees refers to a missing page.
  */
@@ -17,7 +18,7 @@ import { IS_32_BIT } from './database-lmdb-map.js'
 
 /** Size of page numbers, transaction ids and pointers. */
 const WORD_BYTES = IS_32_BIT ? 4 : 8
-/** A page header has two words, then padding, flags, and the bounds of the free space. */
+/** A page header has the page's number and another word, then padding, flags, and the bounds of the free space. */
 const FLAGS_AT = 2 * WORD_BYTES + 2
 const HEADER_BYTES = FLAGS_AT + 6
 /** Size of `MDB_db`, which describes a B-tree and ends with its root page. */
@@ -51,10 +52,11 @@ export class DatabaseDamaged extends ConclaveError {
 /**
  * Checks a file without changing it. Returns its size in bytes up to its last page.
  *
+ * @param isThorough whether to read all pages of the B-trees. Default false: only their roots.
  * @throws {DatabaseDamaged}
  */
-export async function checkDatabase(path: string): Promise<number> {
-  const result = await withFile(path, 'r', measure)
+export async function checkDatabase(path: string, isThorough = false): Promise<number> {
+  const result = await withFile(path, 'r', (file) => measure(file, isThorough))
   if (typeof result === 'string') throw new DatabaseDamaged(path, result)
   return result
 }
@@ -69,7 +71,7 @@ export function isDatabaseFile(path: string): Promise<boolean> {
 }
 
 /** Returns the size of the database, or a description of the damage. */
-async function measure(file: FileHandle): Promise<number | string> {
+async function measure(file: FileHandle, isThorough: boolean): Promise<number | string> {
   const first = parseMetaPage(await read(file, 0, META_BYTES))
   if (typeof first === 'string') return `its first page ${first}`
   const { pageBytes } = first
@@ -81,11 +83,14 @@ async function measure(file: FileHandle): Promise<number | string> {
   if (meta.pageBytes !== pageBytes) return 'its first two pages have different page sizes'
   const { size } = await file.stat()
   const needed = (meta.lastPage + 1n) * BigInt(pageBytes)
-  if (BigInt(size) >= needed) return Number(needed)
-  const pages = { file, pageBytes, count: BigInt(Math.floor(size / pageBytes)) }
+  const isShort = BigInt(size) < needed
+  const count = BigInt(Math.floor(size / pageBytes))
+  const pages = { file, pageBytes, count, readsChildren: isShort || isThorough }
   for (const root of meta.roots)
     if (!(await isTreeComplete(pages, root, 0)))
-      return `it has only ${size} of ${needed} bytes, and missing pages are in use`
+      return isShort
+        ? `it has only ${size} of ${needed} bytes, and missing pages are in use`
+        : 'pages that are in use have invalid contents'
   return Number(needed)
 }
 
@@ -119,6 +124,8 @@ interface Pages {
   readonly pageBytes: number
   /** Number of complete pages in the file. */
   readonly count: bigint
+  /** Whether the pages below a branch page are checked. */
+  readonly readsChildren: boolean
 }
 
 /** Whether the file contains all pages of a B-tree. */
@@ -127,7 +134,9 @@ async function isTreeComplete(pages: Pages, number: bigint, depth: number): Prom
   if (number >= pages.count || depth > DEPTH_MAX) return false
   const page = await read(pages.file, Number(number) * pages.pageBytes, pages.pageBytes)
   const flags = page.readUInt16LE(FLAGS_AT)
+  if (readWord(page, 0) !== number) return false
   if ((flags & (PAGE_FLAGS.branch | PAGE_FLAGS.leaf)) === 0) return false
+  if (flags & PAGE_FLAGS.branch && !pages.readsChildren) return true
   const nodes = page.readUInt16LE(FLAGS_AT + 2) >> 1
   for (let i = 0; i < nodes; i++) {
     const at = findNodeOffset(page, i)

@@ -10,7 +10,7 @@ import type {
   KeyRange,
 } from './database.js'
 import { assertKey, KEY_BYTES_MAX } from './database-key.js'
-import { readCommitError, toSystemError } from './database-lmdb-errors.js'
+import { readCommitError, toDamageError, toSystemError } from './database-lmdb-errors.js'
 import { createAddressSpaceError, estimateGrowth, type MemoryMap } from './database-lmdb-map.js'
 import { withPooledValues } from './database-lmdb-scan.js'
 
@@ -71,6 +71,8 @@ export async function openLmdbDatabase(
       return new LmdbDatabase(file, root, tables, map)
     } catch (cause) {
       await root?.close()
+      const damage = toDamageError(file.path, cause)
+      if (damage) throw damage
       const error = toSystemError(file.path, cause)
       if (error.code === 'ENOMEM') continue
       error.message += `, open '${file.path}'`
@@ -126,13 +128,22 @@ class LmdbDatabase implements Database {
 
   get(table: string, key: string): Uint8Array | undefined {
     this.#assertOpen()
-    return getTable(this.#tables, table).get(key)
+    try {
+      return getTable(this.#tables, table).get(key)
+    } catch (error) {
+      throw toDamageError(this.#file.path, error) ?? error
+    }
   }
 
   entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
     this.#assertOpen()
     const store = getTable(this.#tables, table)
-    return readEntries(range.sharesBuffers ? withPooledValues(store) : store, range, undefined)
+    return readEntries(
+      this.#file,
+      range.sharesBuffers ? withPooledValues(store) : store,
+      range,
+      undefined,
+    )
   }
 
   async write(batch: readonly DatabaseWrite[]): Promise<void> {
@@ -168,8 +179,11 @@ class LmdbDatabase implements Database {
 
   snapshot(): DatabaseSnapshot {
     this.#assertOpen()
-    const snapshot = new LmdbSnapshot(this.#tables, this.#root.useReadTransaction(), () =>
-      this.#snapshots.delete(snapshot),
+    const snapshot = new LmdbSnapshot(
+      this.#file,
+      this.#tables,
+      this.#root.useReadTransaction(),
+      () => this.#snapshots.delete(snapshot),
     )
     this.#snapshots.add(snapshot)
     return snapshot
@@ -223,23 +237,34 @@ class LmdbDatabase implements Database {
 }
 
 class LmdbSnapshot implements DatabaseSnapshot, DatabaseReader {
+  readonly #file: DatabaseFile
   readonly #tables: ReadonlyMap<string, Table>
   readonly #onClosed: () => void
   #transaction: Transaction | undefined
 
-  constructor(tables: ReadonlyMap<string, Table>, transaction: Transaction, onClosed: () => void) {
+  constructor(
+    file: DatabaseFile,
+    tables: ReadonlyMap<string, Table>,
+    transaction: Transaction,
+    onClosed: () => void,
+  ) {
+    this.#file = file
     this.#tables = tables
     this.#transaction = transaction
     this.#onClosed = onClosed
   }
 
   get(table: string, key: string): Uint8Array | undefined {
-    return getTable(this.#tables, table).get(key, { transaction: this.#getOpenTransaction() })
+    try {
+      return getTable(this.#tables, table).get(key, { transaction: this.#getOpenTransaction() })
+    } catch (error) {
+      throw toDamageError(this.#file.path, error) ?? error
+    }
   }
 
   entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
     const pooled = withPooledValues(getTable(this.#tables, table))
-    return readEntries(pooled, range, this.#getOpenTransaction())
+    return readEntries(this.#file, pooled, range, this.#getOpenTransaction())
   }
 
   close(): void {
@@ -290,6 +315,7 @@ const keyEncoder = {
  * the lower one in `end`. An empty key means no bound.
  */
 function* readEntries(
+  file: DatabaseFile,
   table: Table,
   range: KeyRange,
   transaction: Transaction | undefined,
@@ -309,7 +335,11 @@ function* readEntries(
     ...(limit === undefined ? {} : { limit }),
     ...(transaction ? { transaction } : {}),
   }
-  for (const { key, value } of table.getRange(options)) yield [key, value]
+  try {
+    for (const { key, value } of table.getRange(options)) yield [key, value]
+  } catch (error) {
+    throw toDamageError(file.path, error) ?? error
+  }
 }
 
 function getTable(tables: ReadonlyMap<string, Table>, name: string): Table {

@@ -1,8 +1,9 @@
-/** Gives the errors of LMDB the system's error codes, such as ENOSPC. */
+/** Gives the errors of LMDB the system's error codes, such as ENOSPC, and recognizes damage. */
 
 import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { getSystemErrorName } from 'node:util'
+import { DatabaseDamaged } from './database-lmdb-check.js'
 
 /**
  * A disk with fewer free bytes than this counts as full: a commit that fails for lack of space may
@@ -19,6 +20,16 @@ const WINDOWS_CODES: Readonly<Record<number, string>> = {
   39: 'ENOSPC',
   112: 'ENOSPC',
   1295: 'EDQUOT',
+}
+
+/** MDB_PAGE_NOTFOUND and MDB_CORRUPTED. */
+const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796])
+
+/** Returns {@link DatabaseDamaged} if LMDB has met an invalid page, otherwise undefined. */
+export function toDamageError(path: string, cause: unknown): DatabaseDamaged | undefined {
+  const { code, message } = Object(cause) as { code?: unknown; message?: unknown }
+  if (!DAMAGE_CODES.has(code)) return undefined
+  return new DatabaseDamaged(path, `a page that is in use has invalid contents (${message})`)
 }
 
 /** Converts an error of LMDB, which often reports a full disk as an I/O error. */

@@ -52,6 +52,26 @@ describe('a database file is rejected if it is', () => {
     await expectDamaged(path)
   })
 
+  test.each([0, 0x5a])('filled with %i after its second page', async (byte) => {
+    const path = await createDatabase(100)
+    writeFileSync(path, readFileSync(path).fill(byte, 8192))
+    await expectDamaged(path)
+  })
+
+  test('damaged below its root pages, once it is read or checked thoroughly', async () => {
+    const path = await createDatabase(300)
+    const content = readFileSync(path)
+    for (let at = 0; at < content.length; at += 4096) {
+      const page = content.subarray(at, at + 4096)
+      if (page.includes(Buffer.alloc(700, 150))) page.fill(0)
+    }
+    writeFileSync(path, content)
+    await expect(checkDatabase(path, true)).rejects.toThrow(`${path} is damaged`)
+    const database = await databases.open(path, ['a', 'b'])
+    expect(() => database.get('a', 'k150')).toThrow(`${path} is damaged`)
+    await database.close()
+  })
+
   test.each([0, 100, 4096, 5000, 8192, 20_000, 65_536])('truncated to %i bytes', async (length) => {
     const path = await createDatabase(300)
     truncateSync(path, length)

@@ -7,7 +7,7 @@ import { type BackupFile, type HashCheck, withBackupFile } from '../../backup/ba
 import { streamBackup } from '../../backup/backup-stream.js'
 import type { DatabaseReader } from '../../host/database.js'
 import { LmdbDatabases } from '../../host/database-lmdb.js'
-import { DatabaseDamaged, isDatabaseFile } from '../../host/database-lmdb-check.js'
+import { checkDatabase, DatabaseDamaged, isDatabaseFile } from '../../host/database-lmdb-check.js'
 import { NodeDisk } from '../../host/disk-node.js'
 import { readAppliedPoint } from '../../state/applied-state.js'
 import { TABLES } from '../../storage/tables.js'
@@ -30,6 +30,8 @@ export async function convertDatabaseFile(path: string, target: string): Promise
   try {
     await copyFile(path, copy, constants.COPYFILE_FICLONE)
     await chmod(copy, 0o600)
+    // LMDB aborts the process on some invalid pages.
+    await checkDatabase(copy, true)
     const database = await databases.open(copy, TABLES)
     try {
       if (readAppliedPoint(database).index === 0) throw unusable('it contains no data')
