@@ -151,7 +151,7 @@ export class SpaceManager {
       if (nowMs - atMs > REPORT_TTL_MS || machine().members.get(id) === undefined)
         this.#reports.delete(id)
     this.#notify(nowMs)
-    this.#warnAboutHistory(nowMs)
+    void this.#warnAboutHistory(nowMs)
     if (!isLeader()) return
     this.#disarm(nowMs)
     this.#compact(nowMs)
@@ -242,7 +242,7 @@ export class SpaceManager {
   }
 
   /** Names the compaction that frees space, if the retention forbids the leader to run it. */
-  #warnAboutHistory(nowMs: number): void {
+  async #warnAboutHistory(nowMs: number): Promise<void> {
     const { shouldCompact, selfId, machine, log } = this.#options
     if (shouldCompact || !this.#alarmsSinceMs.has(selfId)) {
       this.#historyWarning = undefined
@@ -259,8 +259,11 @@ export class SpaceManager {
     if (last && (last.revision === revision || nowMs - last.atMs < HISTORY_WARNING_INTERVAL_MS))
       return
     this.#historyWarning = { revision, atMs: nowMs }
+    // A large deletion may be in progress, and the compaction must include its revision.
+    await store.waitForTransactionEnd()
+    this.#historyWarning = { revision: store.revision, atMs: nowMs }
     log.warn('history holds space during the NOSPACE alarm: --auto-compaction-retention keeps it', {
-      remedy: `run \`conclave compaction ${revision}\`, which removes the history before that revision`,
+      remedy: `run \`conclave compaction ${store.revision}\`, which removes the history before that revision`,
     })
   }
 

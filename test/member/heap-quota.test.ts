@@ -120,6 +120,24 @@ test('with a retention, the log names the compaction that ends the alarm, once',
   warn.mockRestore()
 })
 
+test('the logged compaction includes a deletion that was still in progress', async () => {
+  sim = await ClusterSimulation.start(1, { autoCompactionRetention: '1h' })
+  const machine = sim.machines[0]!
+  await reboot(machine, HEAP_BYTES)
+  await repeatUntilRefused((i) => sim.put(machine, longKey(i), 'v'))
+  const warn = jest.spyOn(silentLog, 'warn')
+  const { store } = machine.member!.machine
+  const transaction = store.begin()
+  for (const _ of transaction.deleteSteps({ from: 'k', to: 'l' }, () => {}));
+  await sim.run(3_000)
+  transaction.end()
+  await sim.run(3_000)
+  expect(warn.mock.calls.map(([, fields]) => fields?.['remedy'])).toEqual([
+    expect.stringContaining(`compaction ${store.revision}\``),
+  ])
+  warn.mockRestore()
+})
+
 test('a member stops with the remedy if its log or its database exceeds the heap', async () => {
   const { leader, small } = await start()
   await sim.kill(small)
