@@ -2,8 +2,9 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import type { CallContext, ServiceTable } from '../../client/host/service.js'
-import type { Init } from '../../client/wire/codec.js'
+import type { Codec, Init } from '../../client/wire/codec.js'
 import { EncodedMessage } from '../../client/wire/encoded-message.js'
+import { encodeFlat } from '../../client/wire/flat-writer.js'
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -16,11 +17,13 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
+import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import type { Member } from '../member/member.js'
 import { countRangeKeys, encodeRange } from '../mvcc/large-range.js'
 import { executeRange, type RangeSource } from '../mvcc/range-query.js'
 import { toWire } from '../mvcc/store.js'
 import type { StoreView } from '../mvcc/store-view.js'
+import { type AnyResponse, isLargeResponse } from '../state/response-budget.js'
 import { isReadOnly, isSerializable, readTxn } from '../state/txn.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
 import { isSmallTxn, readLargeTxn, toRangePieces, toTxnPieces } from './large-reads.js'
@@ -40,9 +43,12 @@ export function createKvService(member: Member, clock: Clock): ServiceTable {
       serveRangeStream(member, clock, stream, context),
     ),
     createCheckedUnaryRoute(member, KV.put, (request, context) => put(member, request, context)),
-    createCheckedUnaryRoute(member, KV.deleteRange, (request, context) => {
+    createCheckedUnaryRoute(member, KV.deleteRange, async (request, context) => {
       validateRequest.deleteRange(member, request)
-      return proposeCommand<DeleteRangeResponse>(member, { deleteRange: request }, context)
+      return toResponse(
+        KV.deleteRange.response,
+        await proposeCommand<DeleteRangeResponse>(member, { deleteRange: request }, context),
+      )
     }),
     createCheckedUnaryRoute(member, KV.txn, (request, context) => txn(member, request, context)),
     createCheckedUnaryRoute(member, KV.compact, (request, context) =>
@@ -107,7 +113,11 @@ async function txn(
   context: CallContext,
 ): Promise<Init<TxnResponse>> {
   validateRequest.txn(member, request)
-  if (!isReadOnly(request)) return proposeCommand(member, { txn: request }, context)
+  if (!isReadOnly(request))
+    return toResponse(
+      KV.txn.response,
+      await proposeCommand<TxnResponse>(member, { txn: request }, context),
+    )
   if (!isSerializable(request)) await member.readBarrier()
   member.assertReadable()
   const { store } = member.machine
@@ -123,6 +133,12 @@ async function txn(
   } finally {
     view.close()
   }
+}
+
+/** Encodes the response to a write if it is large. @throws answerTooLarge */
+function toResponse<T>(codec: Codec<T>, response: Init<T> & AnyResponse): Init<T> {
+  if (response.isIncomplete) throw answerTooLarge.error()
+  return isLargeResponse(response) ? EncodedMessage.of([encodeFlat(codec, response)]) : response
 }
 
 /** Compacts the history. With `physical`, resolves only once the database has been cleaned up. */

@@ -11,7 +11,8 @@ import {
 import { between, line, StoreSimulation, text } from '../../test/mvcc/store-simulation.js'
 import { decodeKey } from './interval.js'
 import { encodeRange } from './large-range.js'
-import { executeRange } from './range-query.js'
+import { executeRange, executeRangeSteps } from './range-query.js'
+import { runAtOnce } from './steps.js'
 import type { StoredKv } from './stored-kv.js'
 
 /** Reads a range in slices, and calls `meanwhile` before each turn of the event loop. */
@@ -21,6 +22,8 @@ async function readInSlices(
   meanwhile: () => void = () => {},
 ) {
   const view = sim.store.view(request.revision)
+  // Sorts by value take both ways.
+  if (request.limit % 2 === 1) Object.defineProperty(view, 'heldKeysMax', { value: 0 })
   let done = false
   const response = encodeRange(view, request).finally(() => {
     done = true
@@ -81,6 +84,16 @@ test('a range read in slices has the same result as one read at once, even durin
       for (let i = 0; i < 30; i += 2) sim.put(name(i), `again ${i}`)
       const request = RangeRequest.create(init)
       const { kvs, more, count } = executeRange(sim.store, request)
+      for (const heldKeysMax of [0, 100]) {
+        const added: StoredKv[] = []
+        const sink = {
+          stepKeys: sliceRecords,
+          heldKeysMax,
+          add: (kv: StoredKv) => added.push(kv) > 0,
+        }
+        const totals = runAtOnce(executeRangeSteps(sim.store, request, sink))
+        expect([added.map(line), totals]).toEqual([kvs.map(line), { more, count }])
+      }
       let next = 0
       const response = await readInSlices(sim, request, () => {
         if (next % 4 === 3) sim.store.compact(sim.store.revision)

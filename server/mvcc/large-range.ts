@@ -5,13 +5,18 @@
  * creating an object for each of them would take most of the time.
  */
 
-import { NO_BYTES } from '../../client/wire/codec.js'
 import { type RangeRequest, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
 import { EncodedKvs } from './encoded-kvs.js'
 import { toInterval } from './interval.js'
 import { encodeRecord } from './kv-record.js'
-import { canLimitEarly, createComparator, hasFilters, matchesFilters } from './range-query.js'
-import type { Revision } from './revision.js'
+import {
+  canLimitEarly,
+  createComparator,
+  hasFilters,
+  isInKeyOrder,
+  matchesFilters,
+  withoutValue,
+} from './range-query.js'
 import { sortSteps } from './sort-steps.js'
 import { runInTurns } from './steps.js'
 import type { Store } from './store.js'
@@ -26,10 +31,10 @@ export interface EncodedRange {
   readonly count: number
 }
 
-/** A matching key and the revision of its record. */
-interface FoundKey {
-  readonly kv: StoredKv
-  readonly at: Revision
+/** A matching key. One object, because a range may hold one for every key of the store. */
+interface FoundKey extends StoredKv {
+  /** Position of its record within `modRevision`. */
+  readonly sub: number
 }
 
 /**
@@ -64,47 +69,70 @@ export async function encodeRange(view: StoreView, request: RangeRequest): Promi
     })
     return { pieces: kvs.finish(), more: count > kvs.count, count }
   }
-  const { found, more } = await findKeys(view, request)
+  const heldKeys = limit > 0 && canLimitEarly(request) ? Math.min(limit, count) : count
+  return view.holdKeys(heldKeys, () => encodeSorted(view, request, count))
+}
+
+/** Executes a request with filters or a sort order. */
+async function encodeSorted(
+  view: StoreView,
+  request: RangeRequest,
+  count: number,
+): Promise<EncodedRange> {
+  const { found, more } = await findKeys(view, request, count <= view.heldKeysMax)
   const kvs = new EncodedKvs()
-  await view.forEach(found, ({ kv, at }) => {
-    const record = keysOnly
-      ? encodeRecord(kv.value.length > 0 ? { ...kv, value: NO_BYTES } : kv)
-      : view.reader.recordAt(at)
+  await view.forEach(found, (kv) => {
+    const record = request.keysOnly
+      ? encodeRecord(withoutValue(kv))
+      : view.reader.recordAt({ main: kv.modRevision, sub: kv.sub })
     kvs.add(record)
     return record.length
   })
   return { pieces: kvs.finish(), more, count }
 }
 
-function isInKeyOrder(request: RangeRequest): boolean {
-  const { sortTarget, sortOrder } = request
-  return !hasFilters(request) && sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND
-}
-
-/** Finds and sorts the keys for a request with filters or a sort order. */
+/**
+ * Finds and sorts the keys for a request with filters or a sort order.
+ *
+ * @param mayHoldValues if false, a sort by value reads the values for each comparison.
+ */
 async function findKeys(
   view: StoreView,
   request: RangeRequest,
+  mayHoldValues: boolean,
 ): Promise<{ found: FoundKey[]; more: boolean }> {
   const { limit, sortTarget, sortOrder } = request
-  const wantsValue = sortTarget === SortTarget.VALUE
+  const isByValue = sortTarget === SortTarget.VALUE
   const readMax = limit > 0 && canLimitEarly(request) ? limit + 1 : Number.POSITIVE_INFINITY
   const isFiltered = hasFilters(request)
   let found: FoundKey[] = []
   await view.scan(toInterval(request.key, request.rangeEnd), (entry, version) => {
-    const kv = wantsValue
-      ? view.reader.withValue(entry, version)
-      : view.reader.withoutValue(entry, version)
-    // Copy the revision: the entry may have a newer version by the time the record is read.
+    const kv =
+      isByValue && mayHoldValues
+        ? view.reader.withValue(entry, version)
+        : view.reader.withoutValue(entry, version)
+    const { key, createRevision, modRevision, value, lease } = kv
     if (!isFiltered || matchesFilters(kv, request))
-      found.push({ kv, at: { main: version.main, sub: version.sub } })
+      found.push({
+        key,
+        createRevision,
+        modRevision,
+        version: kv.version,
+        value,
+        lease,
+        sub: version.sub,
+      })
     return found.length < readMax ? kv.value.length : -1
   })
   const isDescending = sortOrder === SortOrder.DESCEND
   if (sortTarget !== SortTarget.KEY) {
     const compare = createComparator(sortTarget)
     const sign = isDescending ? -1 : 1
-    const steps = sortSteps(found, (a, b) => sign * compare(a.kv, b.kv))
+    const read = (kv: FoundKey) => view.reader.value(kv.modRevision, kv.sub)
+    const steps =
+      isByValue && !mayHoldValues
+        ? sortSteps(found, (a, b) => sign * Buffer.compare(read(a), read(b)))
+        : sortSteps(found, (a, b) => sign * compare(a, b))
     found = await runInTurns(steps, () => view.pause())
   } else if (isDescending) found.reverse()
   const more = limit > 0 && found.length > limit

@@ -39,77 +39,109 @@ export interface RangeAnswer {
  * @throws etcdErrors.compacted, etcdErrors.futureRev
  */
 export function executeRange(reader: RangeSource, request: RangeRequest): RangeAnswer {
-  return runAtOnce(executeRangeSteps(reader, request, Number.POSITIVE_INFINITY))
-}
-
-/**
- * Executes a request in steps. The data that the reader returns must not change between steps.
- *
- * @param stepKeys maximum number of keys to read in one step.
- */
-export function* executeRangeSteps(
-  reader: RangeSource,
-  request: RangeRequest,
-  stepKeys: number,
-): Steps<RangeAnswer> {
-  const interval = toInterval(request.key, request.rangeEnd)
-  const { revision, keysOnly, limit } = request
-  if (request.countOnly)
-    return {
-      kvs: [],
-      more: false,
-      count: reader.range(interval, { revision, countOnly: true }).count,
-    }
-  if (isPoint(interval) && !hasFilters(request)) {
-    const { kvs, count } = reader.range(interval, { revision, keysOnly })
-    return { kvs, more: false, count }
-  }
-  const early = canLimitEarly(request)
-  // If filters or the limit may exclude keys, values are read last, for the remaining keys only.
-  const lateValues =
-    !early && !keysOnly && request.sortTarget !== SortTarget.VALUE && mayShrink(request)
-  const query = {
-    revision,
-    keysOnly: lateValues || (keysOnly && request.sortTarget !== SortTarget.VALUE),
-    ...(early && limit > 0 && { limit: limit + 1 }),
-  }
-  const { kvs: read, count } = yield* readSteps(reader, interval, query, stepKeys)
-  const passed = hasFilters(request) ? read.filter((kv) => matchesFilters(kv, request)) : read
-  let kvs = yield* sortKvs(passed, request)
-  const more = limit > 0 && kvs.length > limit
-  if (more) kvs = kvs.slice(0, limit)
-  if (lateValues) {
-    for (const [at, { key }] of kvs.entries()) {
-      if (at > 0 && at % stepKeys === 0) yield
-      kvs[at] = reader.range(toPointInterval(key), { revision }).kvs[0]!
-    }
-  } else if (keysOnly)
-    kvs = kvs.map((kv) => (kv.value.length > 0 ? { ...kv, value: NO_BYTES } : kv))
+  const kvs: StoredKv[] = []
+  const { more, count } = runAtOnce(
+    executeRangeSteps(reader, request, {
+      stepKeys: Number.POSITIVE_INFINITY,
+      heldKeysMax: Number.POSITIVE_INFINITY,
+      add: (kv) => kvs.push(kv) > 0,
+    }),
+  )
   return { kvs, more, count }
 }
 
-/** Reads an interval in steps. The data that the reader returns must not change between steps. */
-export function* readSteps(
+/** Receives the keys of a range, and limits the work of reading them. */
+export interface RangeSink {
+  /** Maximum number of keys to read in one step. */
+  readonly stepKeys: number
+  /** A range with more keys is sorted without holding their values, which is slower. */
+  readonly heldKeysMax: number
+  /** Takes the next key of the response. Returns false to stop. */
+  add(kv: StoredKv): boolean
+}
+
+/** Executes a request in steps. The data that the reader returns must not change between steps. */
+export function* executeRangeSteps(
+  reader: RangeSource,
+  request: RangeRequest,
+  sink: RangeSink,
+): Steps<Omit<RangeAnswer, 'kvs'>> {
+  const interval = toInterval(request.key, request.rangeEnd)
+  const { revision, keysOnly, limit } = request
+  const { stepKeys, heldKeysMax } = sink
+  const countKeys = () => reader.range(interval, { revision, countOnly: true }).count
+  if (request.countOnly) return { more: false, count: countKeys() }
+  if (isPoint(interval) && !hasFilters(request)) {
+    const { kvs, count } = reader.range(interval, { revision, keysOnly })
+    if (kvs[0] !== undefined) sink.add(kvs[0])
+    return { more: false, count }
+  }
+  if (isInKeyOrder(request)) {
+    const query = { revision, keysOnly, limit }
+    const count = yield* visitSteps(reader, interval, query, stepKeys, (kv) => sink.add(kv))
+    return { more: limit > 0 && count > limit, count }
+  }
+  const early = canLimitEarly(request)
+  const isByValue = request.sortTarget === SortTarget.VALUE
+  const isLarge = stepKeys < Number.POSITIVE_INFINITY && countKeys() > heldKeysMax
+  // If filters or the limit may exclude keys, values are read last, for the remaining keys only.
+  const holdsValues = !isLarge && (isByValue || (!keysOnly && (early || !mayShrink(request))))
+  const query = {
+    revision,
+    keysOnly: !holdsValues,
+    ...(early && limit > 0 && { limit: limit + 1 }),
+  }
+  const isFiltered = hasFilters(request)
+  const found: StoredKv[] = []
+  const count = yield* visitSteps(reader, interval, query, stepKeys, (kv) => {
+    if (!isFiltered || matchesFilters(kv, request)) found.push(kv)
+    return true
+  })
+  const withValue = (kv: StoredKv) =>
+    holdsValues ? kv : reader.range(toPointInterval(kv.key), { revision }).kvs[0]!
+  const kvs = yield* sortKvs(found, request, withValue)
+  const more = limit > 0 && kvs.length > limit
+  if (more) kvs.length = limit
+  for (const [at, kv] of kvs.entries()) {
+    if (at > 0 && at % stepKeys === 0) yield
+    if (!sink.add(keysOnly ? withoutValue(kv) : withValue(kv))) break
+  }
+  return { more, count }
+}
+
+/**
+ * Visits the keys in an interval in steps. The data that the reader returns must not change between
+ * steps.
+ *
+ * @param visit returns false to stop.
+ * @returns the `count` of the query.
+ */
+export function* visitSteps(
   reader: RangeSource,
   interval: Interval,
   query: RangeQuery,
   stepKeys: number,
-): Steps<RangeResult> {
+  visit: (kv: StoredKv) => boolean,
+): Steps<number> {
   const { revision = 0, limit = 0 } = query
-  if (stepKeys === Number.POSITIVE_INFINITY || isPoint(interval))
-    return reader.range(interval, query)
-  const { count } = reader.range(interval, { revision, countOnly: true })
-  const wanted = limit > 0 ? Math.min(limit, count) : count
-  if (wanted <= stepKeys) return reader.range(interval, query)
-  const kvs: StoredKv[] = []
-  let rest = interval
-  while (kvs.length < wanted) {
-    if (kvs.length > 0) yield
-    const page = { ...query, limit: Math.min(stepKeys, wanted - kvs.length), uncounted: true }
-    for (const kv of reader.range(rest, page).kvs) kvs.push(kv)
+  const isOneStep = stepKeys === Number.POSITIVE_INFINITY || isPoint(interval)
+  const count = isOneStep ? 0 : reader.range(interval, { revision, countOnly: true }).count
+  let left = limit > 0 ? Math.min(limit, count) : count
+  if (left <= stepKeys) {
+    const result = reader.range(interval, query)
+    result.kvs.every(visit)
+    return result.count
+  }
+  for (let rest = interval; ; yield) {
+    const { kvs } = reader.range(rest, {
+      ...query,
+      limit: Math.min(stepKeys, left),
+      uncounted: true,
+    })
+    left -= kvs.length
+    if (!kvs.every(visit) || left === 0) return count
     rest = { from: `${kvs.at(-1)!.key}\0`, to: interval.to }
   }
-  return { kvs, count }
 }
 
 /** Number of keys in the first page, as in etcd's RangeStream. */
@@ -188,7 +220,7 @@ export class RangePages {
     const { sortTarget, keysOnly } = this.#request
     if (sortTarget === SortTarget.KEY) return kvs
     kvs.sort(createComparator(sortTarget))
-    return keysOnly ? kvs.map((kv) => ({ ...kv, value: NO_BYTES })) : kvs
+    return keysOnly ? kvs.map(withoutValue) : kvs
   }
 
   #adjustPageSize(kvs: readonly StoredKv[]): void {
@@ -208,6 +240,17 @@ export function canLimitEarly(request: RangeRequest): boolean {
     sortOrder === SortOrder.NONE ||
     (sortOrder === SortOrder.ASCEND && sortTarget === SortTarget.KEY)
   )
+}
+
+/** Whether the response has the keys in the order in which they are read, without gaps. */
+export function isInKeyOrder(request: RangeRequest): boolean {
+  const { sortTarget, sortOrder } = request
+  return !hasFilters(request) && sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND
+}
+
+/** Returns a version with an empty value. */
+export function withoutValue(kv: StoredKv): StoredKv {
+  return kv.value.length > 0 ? { ...kv, value: NO_BYTES } : kv
 }
 
 function mayShrink(request: RangeRequest): boolean {
@@ -236,11 +279,19 @@ export function matchesFilters(kv: StoredKv, request: RangeRequest): boolean {
 }
 
 /** Sorts `kvs`, which are in key order. */
-function* sortKvs(kvs: StoredKv[], request: RangeRequest): Steps<StoredKv[]> {
+function* sortKvs(
+  kvs: StoredKv[],
+  request: RangeRequest,
+  withValue: (kv: StoredKv) => StoredKv,
+): Steps<StoredKv[]> {
   const { sortOrder, sortTarget } = request
   const descending = sortOrder === SortOrder.DESCEND
   if (sortTarget === SortTarget.KEY) return descending ? kvs.reverse() : kvs
-  const compare = createComparator(sortTarget)
+  const compareFields = createComparator(sortTarget)
+  const compare: typeof compareFields =
+    sortTarget === SortTarget.VALUE
+      ? (a, b) => compareFields(withValue(a), withValue(b))
+      : compareFields
   return yield* sortSteps(kvs, descending ? (a, b) => compare(b, a) : compare)
 }
 

@@ -1,6 +1,7 @@
 /** Splits long scans of stored versions into slices, so that they do not block the event loop. */
 
 import type { Clock } from '../../client/host/clock.js'
+import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { DatabaseReader } from '../host/database.js'
 import { KV_TABLE } from './kv-record.js'
 
@@ -9,6 +10,12 @@ export const SLICE_RECORDS = 1000
 
 /** A slice ends once it has read this many bytes. */
 export const SLICE_BYTES = 4 * 1024 * 1024
+
+/** Reads that hold more keys than this do not delay those that hold fewer. */
+const MANY_HELD_KEYS = 32_768
+
+/** Heap of a key that is held together with its value. */
+const HELD_KEY_BYTES = 400
 
 /** A scan of backend records. */
 export interface Walk {
@@ -58,16 +65,26 @@ export async function walkInSlices(walk: Walk): Promise<boolean> {
  * waits for at most one slice, however many scans there are.
  */
 export class SliceScheduler {
+  /** Number of keys that a range may hold together with their values, to sort them. */
+  readonly heldKeysMax: number
   #isStopped = false
   /** Slices that are waiting for their turn, oldest first. */
   #turns: (() => void)[] = []
   readonly #waiting = new Set<() => void>()
+  /** The end of the last read that holds keys, for both sizes. */
+  readonly #lastHolders: Record<'few' | 'many', Promise<unknown>> = {
+    few: Promise.resolve(),
+    many: Promise.resolve(),
+  }
 
   constructor(
     readonly clock: Clock,
     /** Maximum number of records in a slice. */
     readonly sliceRecords = SLICE_RECORDS,
-  ) {}
+    heapQuotaBytes = Number.POSITIVE_INFINITY,
+  ) {
+    this.heldKeysMax = heapQuotaBytes / 2 / HELD_KEY_BYTES
+  }
 
   get isStopped(): boolean {
     return this.#isStopped
@@ -79,6 +96,23 @@ export class SliceScheduler {
       this.#turns.push(() => resolve(!this.#isStopped))
       if (this.#turns.length === 1) this.clock.soon(this.#next)
     })
+  }
+
+  /**
+   * Runs a read that holds keys in memory over several turns, after the earlier ones of its size.
+   * Together they could exhaust the heap, and they would not finish sooner.
+   */
+  holdKeys<T>(keys: number, read: () => Promise<T>): Promise<T> {
+    if (keys <= this.sliceRecords) return read()
+    const size = keys > MANY_HELD_KEYS ? 'many' : 'few'
+    const result = this.#lastHolders[size].then(async () => {
+      if (!(await this.nextTurn())) throw etcdErrors.timeout.error()
+      return read()
+    })
+    // Without the result, which would stay in memory until the next read.
+    const ignore = () => {}
+    this.#lastHolders[size] = result.then(ignore, ignore)
+    return result
   }
 
   readonly #next = (): void => {

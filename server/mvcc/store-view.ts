@@ -36,6 +36,11 @@ export class StoreView {
     this.#options = options
   }
 
+  /** See {@link SliceScheduler.heldKeysMax}. */
+  get heldKeysMax(): number {
+    return this.#options.scheduler.heldKeysMax
+  }
+
   /** Number of live keys in an interval. */
   async count(interval: Interval): Promise<number> {
     if (this.#options.isNewest()) return this.reader.index.countLive(interval)
@@ -97,6 +102,11 @@ export class StoreView {
       records++
       bytes += act(item)
     }
+  }
+
+  /** Runs a read that holds this many keys in memory; see {@link SliceScheduler.holdKeys}. */
+  holdKeys<T>(keys: number, read: () => Promise<T>): Promise<T> {
+    return this.#options.scheduler.holdKeys(keys, read)
   }
 
   /** Waits for the next turn. @throws {RpcError} same as {@link scan}. */

@@ -37,7 +37,11 @@ export interface StoreOptions {
   /** Size of the value cache in bytes. Default 32 MiB; 0 disables it. */
   readonly cacheBytesMax?: number | undefined
   /** Counts the key index. If `assertFits` throws while the index is built, opening fails. */
-  readonly heapQuota?: { track(data: HeapData): void; assertFits(): void }
+  readonly heapQuota?: {
+    readonly bytesMax: number
+    track(data: HeapData): void
+    assertFits(): void
+  }
   /** Heap bytes that the backend needs for each record. Default 0. */
   readonly recordHeapBytes?: number | undefined
   /** Number of records in one slice of a long scan. Default 1000, as in etcd's compaction. */
@@ -210,6 +214,11 @@ export class Store {
     state.compaction.schedule(revision, keepsHash)
   }
 
+  /** Number of keys that a range may hold together with their values, to sort them. */
+  get heldKeysMax(): number {
+    return this.#state.scheduler.heldKeysMax
+  }
+
   /** Compact revision of the last finished compaction; -1 if there was none. */
   get finishedCompactRevision(): number {
     return this.#state.compaction.finishedRevision
@@ -375,7 +384,11 @@ async function removeUnfinished(
 }
 
 async function load(backend: StoreBackend, options: StoreOptions): Promise<LoadedStore> {
-  const scheduler = new SliceScheduler(options.clock, options.sliceRecords)
+  const scheduler = new SliceScheduler(
+    options.clock,
+    options.sliceRecords,
+    options.heapQuota?.bytesMax,
+  )
   const index = new KeyIndex(options.recordHeapBytes)
   options.heapQuota?.track(index)
   const revision = readMark(backend, 'mvcc/revision') ?? firstRevision(backend)

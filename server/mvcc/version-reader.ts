@@ -165,7 +165,8 @@ export class VersionReader {
   #version(entry: KeyEntry, version: Revision, query: RangeQuery): StoredKv {
     if (version === entry) return query.keysOnly ? withValue(entry, NO_BYTES) : this.newest(entry)
     const kv = this.#decode(version)
-    return query.keysOnly ? { ...kv, value: NO_BYTES } : kv
+    // The entry's string, so that a long list of keys does not hold a second copy of each.
+    return query.keysOnly ? { ...kv, key: entry.key, value: NO_BYTES } : kv
   }
 
   #decode({ main, sub }: Revision): StoredKv {

@@ -22,15 +22,15 @@ import { type Store, type StoredKv, toWire } from '../mvcc/store.js'
 import type { WriteTransaction } from '../mvcc/write-transaction.js'
 import { checkPut } from './check.js'
 import type { HeapQuota } from './heap-quota.js'
-import { KvList } from './kv-list.js'
 import type { Lessor } from './lessor.js'
+import { ResponseBudget } from './response-budget.js'
 
 /** State that key-value commands change. */
 export interface KvState {
   readonly store: Store
   readonly lessor: Lessor
   /** Not replicated. */
-  readonly heapQuota?: Pick<HeapQuota, 'needsCompaction'>
+  readonly heapQuota?: Pick<HeapQuota, 'needsCompaction' | 'bytesMax'>
 }
 
 /** Applies a put. @throws leaseNotFound, keyNotFound */
@@ -48,7 +48,12 @@ export function* applyDeleteRange(
   request: DeleteRangeRequest,
 ): Steps<Init<DeleteRangeResponse>> {
   const transaction = state.store.begin()
-  const response = yield* executeDeleteRange(transaction, state.lessor, request)
+  const response = yield* executeDeleteRange(
+    transaction,
+    state.lessor,
+    request,
+    new ResponseBudget(),
+  )
   transaction.end()
   return response
 }
@@ -106,11 +111,12 @@ export function* executeDeleteRange(
   transaction: WriteTransaction,
   lessor: Lessor,
   request: DeleteRangeRequest,
+  budget: ResponseBudget,
 ): Steps<Init<DeleteRangeResponse>> {
-  const previous = request.prevKv ? new KvList() : undefined
+  const previous = request.prevKv ? budget.createList() : undefined
   const interval = toInterval(request.key, request.rangeEnd)
   const deleted = yield* transaction.deleteSteps(interval, (prev, { key, lease }) => {
-    previous?.add(toWire(prev()))
+    if (previous !== undefined) budget.add(previous, toWire(prev()))
     lessor.detach(key, lease)
   })
   return { header: { revision: revisionIn(transaction) }, deleted, prevKvs: previous?.kvs ?? [] }

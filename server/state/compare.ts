@@ -8,7 +8,7 @@
 import { NO_BYTES } from '../../client/wire/codec.js'
 import { type Compare, CompareResult, CompareTarget } from '../../client/wire/generated/rpc.js'
 import { toInterval } from '../mvcc/interval.js'
-import { type RangeSource, readSteps } from '../mvcc/range-query.js'
+import { type RangeSource, visitSteps } from '../mvcc/range-query.js'
 import type { Steps } from '../mvcc/steps.js'
 import type { StoredKv } from '../mvcc/store.js'
 
@@ -21,10 +21,12 @@ export function* compareHolds(
   const wantsValue = compare.target === CompareTarget.VALUE
   const query = { keysOnly: !wantsValue, uncounted: true }
   const interval = toInterval(compare.key, compare.rangeEnd)
-  const { kvs } = yield* readSteps(reader, interval, query, stepKeys)
-  if (kvs.length > 0)
-    return kvs.every((kv) => resultHolds(compare.result, compareToOperand(compare, kv)))
-  return !wantsValue && resultHolds(compare.result, compareToOperand(compare, undefined))
+  let holds: boolean | undefined
+  yield* visitSteps(reader, interval, query, stepKeys, (kv) => {
+    holds = resultHolds(compare.result, compareToOperand(compare, kv))
+    return holds
+  })
+  return holds ?? (!wantsValue && resultHolds(compare.result, compareToOperand(compare, undefined)))
 }
 
 /**

@@ -14,7 +14,7 @@ test('keeps all fields of all pairs, in order', () => {
     version: i + 3,
     lease: BigInt(i),
   }))
-  const list = new KvList()
+  const list = new KvList(4096)
   for (const kv of plain) list.add(kv)
   const encode = (prevKvs: KvList['kvs']) => encodeBytes(DeleteRangeResponse, { prevKvs })
   expect(Buffer.compare(encode(list.kvs), encode(plain))).toBe(0)

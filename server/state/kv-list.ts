@@ -1,14 +1,11 @@
 /**
- * Collects the previous versions that a deletion returns. They need more heap than their keys, so a
+ * Collects the versions that a write returns. They need more heap than their keys, so a
  * long list keeps them encoded, outside the heap, and decodes one run of them at a time.
  */
 
 import { encodeBytes } from '../../client/wire/codec.js'
 import type { KeyValue } from '../../client/wire/generated/kv.js'
 import { DeleteRangeResponse } from '../../client/wire/generated/rpc.js'
-
-/** Number of versions at the start of a list that stay plain objects. */
-const PLAIN_KVS = 4096
 
 /** Number of versions that are encoded together. */
 const RUN_KVS = 128
@@ -19,11 +16,17 @@ export class KvList {
   readonly kvs: KeyValue[] = []
   readonly #runs: Uint8Array[] = []
   #decoded: { readonly run: number; readonly kvs: KeyValue[] } | undefined
+  readonly #plainKvs: number
+
+  /** @param plainKvs number of versions at the start that stay plain objects. */
+  constructor(plainKvs: number) {
+    this.#plainKvs = plainKvs
+  }
 
   add(kv: KeyValue): void {
     const first = this.#runs.length * RUN_KVS
-    if (this.kvs.push(kv) < PLAIN_KVS + first + RUN_KVS) return
-    const prevKvs = this.kvs.splice(PLAIN_KVS + first)
+    if (this.kvs.push(kv) < this.#plainKvs + first + RUN_KVS) return
+    const prevKvs = this.kvs.splice(this.#plainKvs + first)
     this.#runs.push(encodeBytes(DeleteRangeResponse, { prevKvs }))
     for (let i = 0; i < RUN_KVS; i++) this.kvs.push(new EncodedKv(this, first + i))
   }

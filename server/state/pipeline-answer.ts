@@ -8,12 +8,13 @@
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { toField } from '../../client/wire/encoded-message.js'
 import { EtcdStatus } from '../../client/wire/etcd-errors.js'
-import type { KeyValue } from '../../client/wire/generated/kv.js'
+import { encodeFlat } from '../../client/wire/flat-writer.js'
 import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/pipeline.js'
-import type { PutResponse, ResponseOp } from '../../client/wire/generated/rpc.js'
+import type { PutResponse } from '../../client/wire/generated/rpc.js'
 import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
 import { SESSION_ANSWERS_BYTES_MAX } from '../limits.js'
+import { type AnyResponse, estimateMinBytes, isLargeResponse } from './response-budget.js'
 
 /** Errors for calls in a session. etcd has no such errors. */
 export const sessionErrors = {
@@ -26,18 +27,6 @@ export const sessionErrors = {
   ),
 } as const
 
-/**
- * Fields of the responses to applied commands. The revision in the header becomes the revision of
- * the answer.
- */
-export interface AnyResponse {
-  readonly header?: { readonly revision?: number | undefined } | undefined
-  readonly prevKv?: Init<KeyValue> | undefined
-  readonly prevKvs?: readonly Init<KeyValue>[] | undefined
-  readonly kvs?: readonly Init<KeyValue>[] | undefined
-  readonly responses?: readonly Init<ResponseOp>[] | undefined
-}
-
 /** Names of the fields in a PipelineAnswer that contain the response to a write. */
 export type AnswerKind = Exclude<keyof PipelineAnswer, 'revision' | 'range' | 'error'>
 
@@ -48,11 +37,6 @@ const TAG_REVISION = 0x08
 const TAG_PUT = 0x5a
 /** First of the tag's two bytes. */
 const TAG_ERROR = 0x8a
-
-/**
- * Minimum size of an encoded key-value pair without its key and value: lengths, tags and revisions.
- */
-const KV_OVERHEAD_BYTES = 10
 
 /** Encodes the answer to a put. */
 export function encodePutAnswer(response: Init<PutResponse>): Uint8Array {
@@ -78,9 +62,10 @@ export function encodePutAnswer(response: Init<PutResponse>): Uint8Array {
 export function encodeAnswer(kind: AnswerKind, response: AnyResponse): Uint8Array {
   const revision = response.header!.revision!
   // Estimated first: encoding a much larger answer could exhaust the memory of every member.
-  if (estimateMinBytes(response) <= SESSION_ANSWERS_BYTES_MAX) {
-    const writer = PipelineAnswer.encode({ revision, [kind]: { ...response, header: undefined } })
-    if (writer.len <= SESSION_ANSWERS_BYTES_MAX) return copyFromPool(writer.finish())
+  if (estimateMinBytes(response, SESSION_ANSWERS_BYTES_MAX) <= SESSION_ANSWERS_BYTES_MAX) {
+    const encode = isLargeResponse(response) ? encodeFlat : encodeBytes
+    const bytes = encode(PipelineAnswer, { revision, [kind]: { ...response, header: undefined } })
+    if (bytes.length <= SESSION_ANSWERS_BYTES_MAX) return copyFromPool(bytes)
   }
   return encodeRefusal(revision, answerTooLarge.error())
 }
@@ -122,25 +107,4 @@ export function readAnswerStatus(answer: Uint8Array): Status {
 /** Copies bytes out of a shared buffer. */
 function copyFromPool(bytes: Uint8Array): Uint8Array {
   return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
-}
-
-/** Lower bound on the encoded size. Stops counting above the limit. */
-function estimateMinBytes({ prevKv, prevKvs, kvs, responses }: AnyResponse): number {
-  let bytes =
-    estimateKvBytes(prevKvs) + estimateKvBytes(kvs) + (prevKv ? estimateKvBytes([prevKv]) : 0)
-  for (const op of responses ?? []) {
-    if (bytes > SESSION_ANSWERS_BYTES_MAX) break
-    const inner = op.responseRange ?? op.responsePut ?? op.responseDeleteRange ?? op.responseTxn
-    if (inner) bytes += estimateMinBytes(inner)
-  }
-  return bytes
-}
-
-function estimateKvBytes(kvs: readonly Init<KeyValue>[] = []): number {
-  let bytes = 0
-  for (const { key, value } of kvs) {
-    bytes += KV_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
-    if (bytes > SESSION_ANSWERS_BYTES_MAX) break
-  }
-  return bytes
 }

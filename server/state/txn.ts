@@ -10,7 +10,6 @@
 
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { KeyValue } from '../../client/wire/generated/kv.js'
 import type {
   PutRequest,
   RangeRequest,
@@ -20,7 +19,7 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { contains, decodeKey, type Interval, toInterval } from '../mvcc/interval.js'
-import { executeRangeSteps, type RangeSource } from '../mvcc/range-query.js'
+import { executeRangeSteps, type RangeSink, type RangeSource } from '../mvcc/range-query.js'
 import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { toWire } from '../mvcc/store.js'
 import type { ReadableStore } from '../mvcc/store-at.js'
@@ -35,6 +34,7 @@ import {
 import { checkRange } from './check.js'
 import { compareHolds } from './compare.js'
 import type { Lessor } from './lessor.js'
+import { ResponseBudget } from './response-budget.js'
 
 /** A transaction whose compares have been evaluated. */
 interface ExecutionPath {
@@ -56,29 +56,45 @@ export function isSerializable(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every((op) => op.requestRange?.serializable)
 }
 
-/** Applies a transaction. @throws leaseNotFound, keyNotFound, compacted, futureRev */
+/**
+ * Applies a transaction. If the response is too large, the writes still take effect, and the response
+ * has `isIncomplete`.
+ *
+ * @throws leaseNotFound, keyNotFound, compacted, futureRev
+ */
 export function* applyTxn(state: KvState, request: TxnRequest): Steps<Init<TxnResponse>> {
   const stepKeys = state.store.sliceRecords
   const path = yield* resolvePath(state.store, request, stepKeys)
   checkPath(state, path)
   const transaction = state.store.begin()
-  const responses = yield* runAll(path, {
+  const running: TxnExecution = {
     transaction,
     lessor: state.lessor,
     stepKeys,
+    heldKeysMax: state.store.heldKeysMax,
     keysRead: 0,
-  })
+    response: new ResponseBudget(state.heapQuota?.bytesMax),
+    isIncomplete: false,
+  }
+  const responses = yield* runAll(path, running)
   transaction.end()
-  return {
+  const response = {
     header: { revision: revisionIn(transaction) },
     succeeded: path.succeeded,
     responses,
   }
+  return running.isIncomplete ? Object.assign(response, { isIncomplete: true }) : response
 }
 
 /** Executes a read-only transaction. @throws compacted, futureRev */
 export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResponse> {
-  const budget = { stepKeys: Number.POSITIVE_INFINITY, keysRead: 0 }
+  const budget = {
+    stepKeys: Number.POSITIVE_INFINITY,
+    heldKeysMax: Number.POSITIVE_INFINITY,
+    keysRead: 0,
+    response: new ResponseBudget(),
+    isIncomplete: false,
+  }
   const { succeeded, ranges } = runAtOnce(selectRanges(store, request, budget.stepKeys))
   const { revision } = store
   const responses = ranges.map((range) => runAtOnce(runRange(store, range, revision, budget)))
@@ -171,15 +187,17 @@ function keepsValueOrLease(request: PutRequest): boolean {
   return request.ignoreValue || request.ignoreLease
 }
 
-/** Limits how many keys a transaction reads before it yields. */
-interface StepBudget {
-  readonly stepKeys: number
+/** Limits how many keys a transaction reads: before it yields, and in total. */
+interface ReadBudget extends Omit<RangeSink, 'add'> {
   /** Keys read since the last step. */
   keysRead: number
+  readonly response: ResponseBudget
+  /** Whether a range has left out keys. */
+  isIncomplete: boolean
 }
 
 /** State that the operations of a transaction use. */
-interface TxnExecution extends StepBudget {
+interface TxnExecution extends ReadBudget {
   readonly transaction: WriteTransaction
   readonly lessor: Lessor
 }
@@ -201,7 +219,12 @@ function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Ini
   if (requestRange)
     return yield* runRange(transaction, requestRange, revisionIn(transaction), running)
   if (requestDeleteRange) {
-    const response = yield* executeDeleteRange(transaction, lessor, requestDeleteRange)
+    const response = yield* executeDeleteRange(
+      transaction,
+      lessor,
+      requestDeleteRange,
+      running.response,
+    )
     return { responseDeleteRange: response }
   }
   return {}
@@ -211,19 +234,25 @@ function* runRange(
   reader: RangeSource,
   request: RangeRequest,
   revision: number,
-  budget: StepBudget,
+  budget: ReadBudget,
 ): Steps<Init<ResponseOp>> {
-  const { stepKeys } = budget
+  const { stepKeys, heldKeysMax, response } = budget
   if (budget.keysRead >= stepKeys) {
     yield
     budget.keysRead = 0
   }
-  const { kvs: read, more, count } = yield* executeRangeSteps(reader, request, stepKeys)
-  const kvs: KeyValue[] = []
-  for (const kv of read) {
-    if (kvs.length > 0 && kvs.length % stepKeys === 0) yield
-    kvs.push(toWire(kv))
-  }
+  if (budget.isIncomplete) return {}
+  const list = response.createList()
+  const { more, count } = yield* executeRangeSteps(reader, request, {
+    stepKeys,
+    heldKeysMax,
+    add(kv) {
+      budget.isIncomplete ||= response.isSpent
+      if (!budget.isIncomplete) response.add(list, toWire(kv))
+      return !budget.isIncomplete
+    },
+  })
+  const { kvs } = list
   budget.keysRead += kvs.length
   return { responseRange: { header: { revision }, kvs, more, count } }
 }

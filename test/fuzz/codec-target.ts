@@ -9,6 +9,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { type Codec, encodeBytes, InvalidMessage } from '../../client/wire/codec.js'
+import { encodeFlat } from '../../client/wire/flat-writer.js'
 import { fromHex, mutate, toHex } from './mutate.js'
 import { randomWire } from './random-wire.js'
 import { codecs, decodeByReflection, type Message, root, toComparable } from './reflection.js'
@@ -66,6 +67,8 @@ function checkRoundTrip(codec: Codec<Message>, message: Message): void {
     )
   const twice = encodeBytes(codec, again as never)
   if (Buffer.compare(encoded, twice) !== 0) throw new Error('the second encoding differs')
+  if (Buffer.compare(encoded, encodeFlat(codec, again as never)) !== 0)
+    throw new Error('the flat encoding differs')
 }
 
 function tryRun(work: () => unknown): unknown {

@@ -6,9 +6,11 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import type { Channel } from '../../client/host/transport.js'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
-import { connect } from '../../client/index.js'
+import { connect, op } from '../../client/index.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
+import { CompareTarget, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
 import { KV, Lease, Watch } from '../../client/wire/methods.js'
+import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { Mutex } from '../../recipes/index.js'
 import { scrape } from '../monitoring/monitored-cluster.js'
 import { COMMAND, ProcessCluster, type ProcessMember, waitFor } from './process-cluster.js'
@@ -20,6 +22,9 @@ const TIMEOUT_MS = Math.max(300_000, 2 * LOCKS)
 const IS_FULL_SCALE = HEAP_MIB >= 256
 
 const ALL = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') }
+
+/** The request timeout is 5 s plus two election timeouts. */
+const LONG_REQUESTS = ['--election-timeout=50000']
 
 const withHeap = (heapMiB: number) => ({
   program: process.execPath,
@@ -64,22 +69,23 @@ function waitForSpace(): Promise<void> {
   return waitFor('space', () => isAccepted(put()).catch(ignoreTimeout), TIMEOUT_MS)
 }
 
-/** Adds keys of 30 bytes until a write is refused. */
-async function fill(lease: bigint): Promise<void> {
+/** Adds keys of 30 bytes until a write is refused, or there are `keysMax`. */
+async function fill(lease: bigint, keysMax = Number.POSITIVE_INFINITY): Promise<void> {
   let next = 0
   const value = Buffer.from('value')
   const put = () => ({
     requestPut: { key: Buffer.from(`k${next++}`.padEnd(30, '.')), value, lease },
   })
   const write = async () => {
-    while (await isAccepted(channel.call(KV.txn, { success: Array.from({ length: 128 }, put) })));
+    const add = () => channel.call(KV.txn, { success: Array.from({ length: 128 }, put) })
+    while (next < keysMax && (await isAccepted(add())));
   }
   await Promise.all(Array.from({ length: 8 }, write))
 }
 
-async function restart(): Promise<void> {
+async function restart(flags: readonly string[] = []): Promise<void> {
   await member.end()
-  member.start()
+  member.start({ flags })
   const isReady = async () => {
     member.assertUp()
     return !!(await member.status())?.leader
@@ -123,6 +129,68 @@ test(
     await channel.call(KV.deleteRange, { ...ALL, prevKv: true }).catch(ignoreTimeout)
     expect(await Promise.all([live, countEvents(header!.revision + 1)])).toEqual([count, count])
     await waitForSpace()
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'a write whose ranges return more than the heap holds is applied, also after a restart',
+  async () => {
+    await restart(LONG_REQUESTS)
+    const keys = 200 * HEAP_MIB
+    await fill(0n, keys)
+    const withReads = (key: string, reads: number) => ({
+      success: [
+        { requestPut: { key: Buffer.from(key) } },
+        ...Array(reads).fill({ requestRange: ALL }),
+      ],
+    })
+    // A response of up to 16 MiB is always returned.
+    const fitting = Math.floor(160_000 / keys)
+    const { responses } = await channel.call(KV.txn, withReads('a', fitting))
+    const lengths = responses.slice(1).map(({ responseRange }) => responseRange!.kvs.length)
+    expect(lengths).toEqual(Array(fitting).fill(keys))
+    await expect(channel.call(KV.txn, withReads('b', 127))).rejects.toThrow(answerTooLarge.text)
+
+    const client = connect({ endpoints: cluster.endpoints, env: {}, timeoutMs: TIMEOUT_MS })
+    const commit = (key: string, reads: number) =>
+      client
+        .txn()
+        .then(op.put(key, ''), ...Array(reads).fill(op.get({ prefix: 'k' })))
+        .commit()
+    try {
+      await commit('c', fitting)
+      await expect(commit('d', 127)).rejects.toMatchObject({ code: 'answer-too-large' })
+    } finally {
+      client.close()
+    }
+    await restart()
+    const written = { key: Buffer.from('a'), rangeEnd: Buffer.from('e'), countOnly: true }
+    expect((await channel.call(KV.range, written)).count).toBe(4)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'a full member sorts and compares all its keys, for several clients at once',
+  async () => {
+    await restart(LONG_REQUESTS)
+    await fill(0n)
+    const sorted = (sortTarget: SortTarget) => ({
+      ...ALL,
+      sortTarget,
+      sortOrder: SortOrder.DESCEND,
+      limit: 1,
+    })
+    const { MOD, CREATE, KEY, VALUE } = SortTarget
+    const reads = [MOD, CREATE, KEY, VALUE].map((target) => channel.call(KV.range, sorted(target)))
+    const compare = [{ ...ALL, target: CompareTarget.VALUE, value: Buffer.from('value') }]
+    const compares = [1, 2, 3].map(() => channel.call(KV.txn, { compare }))
+    for (const { kvs } of await Promise.all(reads)) expect(kvs).toHaveLength(1)
+    for (const { succeeded } of await Promise.all(compares)) expect(succeeded).toBe(true)
+    const success = [{ requestRange: sorted(VALUE) }, { requestDeleteRange: { key: ALL.key } }]
+    const { responses } = await channel.call(KV.txn, { compare, success })
+    expect(responses[0]!.responseRange!.kvs).toHaveLength(1)
   },
   TIMEOUT_MS,
 )

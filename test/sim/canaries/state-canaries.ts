@@ -23,8 +23,9 @@ export const STATE_CANARIES: readonly Canary[] = [
       },
       {
         file: 'server/state/txn.js',
-        find: 'const responses = yield* runAll(path, {',
-        replace: 'const responses = yield* endsWith(transaction, path, {',
+        find: 'const responses = yield* runAll(path, running);\n    transaction.end',
+        replace:
+          'const responses = yield* endsWith(transaction, path, running);\n    transaction.end',
       },
       {
         file: 'server/state/txn.js',
