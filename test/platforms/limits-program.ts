@@ -75,7 +75,7 @@ const SCENARIOS = {
   },
 
   async addressSpace() {
-    // Starts the threads, each of which reserves address space for its allocations.
+    // Starts the threads, each of which reserves address space for its stack.
     const first = await open('db')
     await write(first, 'first', 1)
     await first.close()

@@ -40,7 +40,9 @@ testWithPrlimit('two members, and a restore, run in 8 GiB of address space', asy
 })
 
 testWithPrlimit('a database that outgrows the address space names the remedy', async () => {
-  const { status, output } = await run([...PROGRAM, 'addressSpace', createDirectory()])
+  // glibc would reserve 64 MiB whenever a thread allocates memory for the first time.
+  const env = { ...process.env, MALLOC_ARENA_MAX: '1' }
+  const { status, output } = await run([...PROGRAM, 'addressSpace', createDirectory()], { env })
   expect({ status, output }).toEqual({ status: 0, output })
   const remedy = expect.stringMatching(/too little address space \(limit: \d+ MiB\).*ulimit -v/)
   expect(findOutcomes(output, 'small defragmentation')).toEqual(['works'])
