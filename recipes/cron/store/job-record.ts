@@ -13,7 +13,7 @@ export interface StoredJob {
  * Creates the record of a job.
  *
  * @param job a result of `toPlainJob`.
- * @param stored the current record. Without it, the times of the job start anew.
+ * @param stored the current record. Without it, the times of the job start over.
  */
 export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob): JobRecord {
   const { runInMs, times: _times, sinceMs: _sinceMs, ...rest } = job as CronJob & Partial<JobRecord>
