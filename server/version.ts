@@ -9,5 +9,5 @@ export const CLUSTER_VERSION = '3.7.0'
 /** Version of the stored data, reported as `Status.storageVersion`. */
 export const STORAGE_VERSION = '3.7.0'
 
-/** Version of this package, as in package.json. */
-export const CONCLAVE_VERSION = '0.1.0'
+/** Version of this package, as in package.json. Members never compare it. */
+export const CONCLAVE_VERSION = '0.2.0'
