@@ -4,8 +4,8 @@
  */
 
 import { afterAll, describe, expect, test } from '@jest/globals'
-import { createFakeMembers } from '../test/client/fake-members.js'
-import { expectFailure } from '../test/client/outcome.js'
+import { createFakeMembers } from '../test/support/client/fake-members.js'
+import { expectFailure } from '../test/support/outcome.js'
 import { compare, json, type KeyValue, LockService, op, prefixEnd } from './index.js'
 import { instrument } from './opentelemetry.js'
 

@@ -13,7 +13,7 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base'
-import { createFakeMembers } from '../test/client/fake-members.js'
+import { createFakeMembers } from '../test/support/client/fake-members.js'
 import { type InstrumentOptions, instrument } from './opentelemetry.js'
 import { RpcError, Status } from './wire/status.js'
 

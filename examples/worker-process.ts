@@ -1,7 +1,7 @@
 /** Starts and stops the worker processes for the examples. */
 
 import { type ChildProcess, type ForkOptions, fork } from 'node:child_process'
-import { endWithParent } from '../test/process/end-with-parent.js'
+import { endWithParent } from '../test/support/processes/end-with-parent.js'
 
 const STOP_TIMEOUT_MS = 5_000
 

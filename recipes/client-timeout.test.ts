@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import type { Client, ConclaveError } from '../client/index.js'
-import { RecipeSimulation } from '../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
 import {
   Barrier,
   Config,

@@ -3,7 +3,10 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { silentLog } from '../client/host/log.js'
 import { type Client, json, type ValueCodec } from '../client/index.js'
-import { RecipeSimulation, type Worker } from '../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../test/support/simulated-cluster/recipe-simulation.js'
 import {
   Config,
   ConfigTree,

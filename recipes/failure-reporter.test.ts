@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { ConclaveError, type Log } from '../client/index.js'
 import { RpcError, Status } from '../client/wire/status.js'
-import type { Worker } from '../test/sim/recipe-simulation.js'
-import { SessionSimulation } from '../test/sim/session-simulation.js'
+import type { Worker } from '../test/support/simulated-cluster/recipe-simulation.js'
+import { SessionSimulation } from '../test/support/simulated-cluster/session-simulation.js'
 import { FailureReporter } from './failure-reporter.js'
 import {
   Barrier,

@@ -1,7 +1,7 @@
 /** Objects returned by recipes can be passed to `JSON.stringify`, even if they have a lease id. */
 
 import { expect, test } from '@jest/globals'
-import { RecipeSimulation } from '../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
 import { Mutex, Registry, Session } from './index.js'
 
 test('a session and the holder of its lock can be converted to JSON', async () => {

@@ -5,8 +5,8 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../client/index.js'
-import { ProcessCluster } from '../test/process/process-cluster.js'
 import { measureHeapGrowth } from '../test/support/cost.js'
+import { ProcessCluster } from '../test/support/processes/process-cluster.js'
 import {
   Barrier,
   Config,

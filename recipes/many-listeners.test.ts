@@ -1,8 +1,8 @@
 /** Any number of listeners can be added to recipes' signals without a warning from Node.js. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { listenersMax } from '../test/client/listeners-max.js'
-import { SessionSimulation } from '../test/sim/session-simulation.js'
+import { listenersMax } from '../test/support/client/listeners-max.js'
+import { SessionSimulation } from '../test/support/simulated-cluster/session-simulation.js'
 import { LeaderSelector, MultiLock, Mutex, Queue } from './index.js'
 
 let sim: SessionSimulation

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import type { Client } from '../client/index.js'
-import { useSingleMember } from '../test/client/use-single-member.js'
+import { useSingleMember } from '../test/support/client/use-single-member.js'
 import { Mutex, Session } from './index.js'
 
 let client: Client

@@ -1,7 +1,10 @@
 /** Timeout errors say what the operation was waiting for, and why it did not finish. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { RecipeSimulation, type Worker } from '../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../test/support/simulated-cluster/recipe-simulation.js'
 import { Queue, RateLimiter, Registry, stm, Topic, type WaitOptions } from './index.js'
 
 let sim: RecipeSimulation

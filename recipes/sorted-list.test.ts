@@ -1,7 +1,7 @@
 /** A sorted list behaves like a sorted array, across many chunks. */
 
 import { expect, test } from '@jest/globals'
-import { SeededRandom } from '../test/model/random.js'
+import { SeededRandom } from '../test/support/random.js'
 import { SortedList } from './sorted-list.js'
 
 test.each([1, 2, 3])('stays sorted while it grows and shrinks (seed %i)', (seed) => {

@@ -1,10 +1,10 @@
 /** Recipes recover if the cluster loses its data, and report it. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MemoryDatabases } from '../server/host/database-memory.js'
-import { FaultDisk } from '../test/sim/fault-disk.js'
-import type { Worker } from '../test/sim/recipe-simulation.js'
-import { SessionSimulation } from '../test/sim/session-simulation.js'
+import { MemoryDatabases } from '../server/host/database/memory.js'
+import { FaultDisk } from '../test/support/disk/fault-disk.js'
+import type { Worker } from '../test/support/simulated-cluster/recipe-simulation.js'
+import { SessionSimulation } from '../test/support/simulated-cluster/session-simulation.js'
 import {
   Config,
   Counter,

@@ -6,10 +6,10 @@ export {
   type DiscoveringMember,
   type InitialCluster,
   type MemberOptions,
-} from './config.js'
-export { createLog, type LogLevel } from './host/log-pino.js'
-export { InProcessNetwork } from './host/network-inprocess.js'
+} from './config/config.js'
+export type { MemberTlsOptions, TlsVersion } from './config/tls-options.js'
+export { createLog, type LogLevel } from './host/log/log-pino.js'
+export { InProcessNetwork } from './host/network/network-inprocess.js'
 export { BootError } from './member/boot.js'
 export { type Cluster, type ClusterOptions, startCluster } from './start-cluster.js'
 export { type Server, type ServerOptions, startServer } from './start-server.js'
-export type { MemberTlsOptions, TlsVersion } from './tls-options.js'

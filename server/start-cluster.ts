@@ -2,9 +2,9 @@
 
 import { nodeClock } from '../client/host/clock-node.js'
 import type { Transport } from '../client/host/transport.js'
-import { findFreePorts } from './host/free-port.js'
-import { InProcessNetwork } from './host/network-inprocess.js'
-import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './option-types.js'
+import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './config/option-types.js'
+import { findFreePorts } from './host/network/free-port.js'
+import { InProcessNetwork } from './host/network/network-inprocess.js'
 import { type Server, type ServerOptions, startServerAfter } from './start-server.js'
 
 /** Options for {@link startCluster}. Those of {@link ServerOptions} apply to every member. */

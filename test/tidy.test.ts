@@ -4,7 +4,7 @@
  */
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative, resolve, sep } from 'node:path'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from '@jest/globals'
 
@@ -16,6 +16,7 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
  */
 const CLIENT_SIDE = ['client/wire', 'client/host', 'client', 'recipes', 'recipes/host'] as const
 const SERVER_SIDE = [
+  'server/config',
   'server/metrics',
   'server/host',
   'server/raft',
@@ -36,18 +37,6 @@ const SERVER_SIDE = [
   'server/proxy',
   'server/cli',
 ] as const
-/** Shared definitions that every server folder may import. */
-const SERVER_SHARED = [
-  'server/config.ts',
-  'server/go-values.ts',
-  'server/limits.ts',
-  'server/operation-options.ts',
-  'server/option-types.ts',
-  'server/tls-options.ts',
-  'server/tuning.ts',
-  'server/urls.ts',
-  'server/version.ts',
-]
 
 /** Errors and option checks that every layer may import. */
 const SHARED_BY_ALL = [
@@ -76,6 +65,9 @@ const BANNED: readonly (readonly [RegExp, string])[] = [
   [/from '(@grpc\/grpc-js|lmdb|node-cron|pino|undici)'/, 'only hosts may import this package'],
 ]
 
+/** A folder with more sources than this needs subfolders by subject. */
+const SOURCES_MAX = 40
+
 interface Source {
   /** Path from the root, with slashes. */
   readonly path: string
@@ -97,13 +89,7 @@ function sources(directory: string): Source[] {
     })
 }
 
-const all = ['client', 'recipes', 'server', 'examples', 'test'].flatMap((directory) => {
-  try {
-    return sources(directory)
-  } catch {
-    return []
-  }
-})
+const all = ['client', 'recipes', 'server', 'examples', 'test'].flatMap(sources)
 
 /** Removes comments, because the rules apply to code only. */
 function code(text: string): string {
@@ -112,7 +98,7 @@ function code(text: string): string {
 
 /** Returns the layer to which a file belongs; undefined if it belongs to none. */
 function findLayer(path: string): string | undefined {
-  const layers = [...SERVER_SIDE, ...SERVER_SHARED, ...CLIENT_SIDE]
+  const layers = [...SERVER_SIDE, ...CLIENT_SIDE]
   return layers
     .filter((layer) => path === layer || path.startsWith(`${layer}/`))
     .sort((a, b) => b.length - a.length)[0]
@@ -132,8 +118,7 @@ function findImportError(from: string, to: string): string | undefined {
   const [here, there] = [findLayer(from), findLayer(to)]
   if (here === undefined || here === there || there === undefined)
     return there === undefined && here !== undefined ? 'belongs to no known layer' : undefined
-  if (SERVER_SHARED.includes(here))
-    return SERVER_SHARED.includes(there) ? undefined : 'is not a shared definition'
+  if (here === 'server/config') return 'the options import only each other'
   const [clientHere, clientThere] = [
     CLIENT_SIDE.indexOf(here as never),
     CLIENT_SIDE.indexOf(there as never),
@@ -153,7 +138,6 @@ function findImportError(from: string, to: string): string | undefined {
     return clientThere >= 0 && clientThere < clientHere ? undefined : 'belongs to a later layer'
   if (clientThere >= 0)
     return clientThere <= 1 ? undefined : 'the server may import only client/wire and client/host'
-  if (SERVER_SHARED.includes(there)) return undefined
   const isEarlier = SERVER_SIDE.indexOf(there as never) < SERVER_SIDE.indexOf(here as never)
   return isEarlier ? undefined : 'belongs to a later layer'
 }
@@ -187,7 +171,7 @@ describe('imports', () => {
   test.each([
     ['server/raft/raft.ts', 'server/storage/wal.ts', /later layer/],
     ['server/raft/raft.ts', 'client/client.ts', /client\/wire/],
-    ['client/kv/kv.ts', 'server/limits.ts', /later layer/],
+    ['client/kv/kv.ts', 'server/config/limits.ts', /later layer/],
     ['recipes/locks/mutex.ts', 'client/kv/kv.ts', /index/],
     ['recipes/index.ts', 'recipes/host/grpc-resolver.ts', /index/],
     ['recipes/host/grpc-resolver.ts', 'client/kv/kv.ts', /index/],
@@ -200,6 +184,57 @@ describe('imports', () => {
     ['server/storage/wal.ts', 'server/raft/raft.ts'],
   ])('%s may import %s', (from, to) => {
     expect(findImportError(from, to)).toBeUndefined()
+  })
+})
+
+describe('test suites', () => {
+  /** Returns why a test file may not import `to`, or undefined if it may. */
+  function findSuiteError(from: string, to: string): string | undefined {
+    const [here, there] = [from, to].map((path) => /^test\/[^/]+\//.exec(path)?.[0])
+    if (!to.startsWith('test/') || there === 'test/support/' || here === there) return undefined
+    return `${from} imports ${to}: move what they share to test/support`
+  }
+
+  test('share code only through test/support', () => {
+    const wrong = all.flatMap((source) =>
+      imports(source).flatMap((to) => findSuiteError(source.path, to) ?? []),
+    )
+    expect(wrong).toEqual([])
+  })
+
+  test.each([
+    ['test/compat/edges.test.ts', 'test/process/run-program.ts'],
+    ['test/support/random.ts', 'test/sim/plans/plan.ts'],
+    ['server/raft/raft.test.ts', 'test/raft/network.ts'],
+  ])('%s may not import %s', (from, to) => {
+    expect(findSuiteError(from, to)).toMatch('test/support')
+  })
+})
+
+describe('folders', () => {
+  const namesIn = (folder: string): string[] =>
+    all.filter(({ path }) => dirname(path) === folder).map(({ path }) => basename(path))
+
+  test('at the top of server/ are only its entry points', () => {
+    expect(
+      namesIn('server')
+        .filter((name) => !name.endsWith('.test.ts'))
+        .sort(),
+    ).toEqual(['index.ts', 'start-cluster.ts', 'start-server.ts'])
+  })
+
+  test('at the top of test/ is only this file', () => {
+    expect(namesIn('test')).toEqual(['tidy.test.ts'])
+  })
+
+  test(`of published code have at most ${SOURCES_MAX} sources, besides subfolders`, () => {
+    const folders = all
+      .filter(({ path, isTest }) => !isTest && !path.startsWith('test/'))
+      .map(({ path }) => dirname(path))
+    const crowded = [...new Set(folders)].filter(
+      (folder) => folders.filter((other) => other === folder).length > SOURCES_MAX,
+    )
+    expect(crowded).toEqual([])
   })
 })
 

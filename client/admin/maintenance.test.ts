@@ -5,7 +5,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises, MemberStream } from '../../test/client/fake-members.js'
+import {
+  createFakeMembers,
+  flushPromises,
+  MemberStream,
+} from '../../test/support/client/fake-members.js'
 import { type Route, streaming, unary } from '../host/service.js'
 import type {
   AlarmRequest,

@@ -6,7 +6,7 @@
 
 import { afterEach, describe, expect, test } from '@jest/globals'
 import { startTestCluster, type TestCluster } from '../../server/testing/index.js'
-import { SeededRandom } from '../../test/model/random.js'
+import { SeededRandom } from '../../test/support/random.js'
 import { type Client, ConclaveError, connect, op, type WatchEvent } from '../index.js'
 
 const cleanUps: (() => unknown)[] = []

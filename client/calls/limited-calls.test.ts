@@ -1,7 +1,7 @@
 /** Tests the limit on concurrent calls. */
 
 import { expect, test } from '@jest/globals'
-import { flushPromises } from '../../test/client/fake-members.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
 import { KV } from '../wire/methods.js'
 import type { Calls } from './calls.js'
 import { LimitedCalls } from './limited-calls.js'

@@ -3,7 +3,11 @@
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel'
 import { afterEach, describe, expect, test } from '@jest/globals'
 import { startCluster } from '../../server/index.js'
-import { createFakeMembers, flushPromises, neverAnswer } from '../../test/client/fake-members.js'
+import {
+  createFakeMembers,
+  flushPromises,
+  neverAnswer,
+} from '../../test/support/client/fake-members.js'
 import { connect } from '../client.js'
 import { ConclaveError } from '../errors.js'
 import { etcdErrors } from '../wire/etcd-errors.js'

@@ -1,8 +1,8 @@
 /** Tests clients whose endpoints belong to different clusters, or whose cluster is replaced. */
 
 import { expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises } from '../../test/client/fake-members.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { createFakeMembers, flushPromises } from '../../test/support/client/fake-members.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import type { StoreReset } from '../index.js'
 
 /**

@@ -2,9 +2,13 @@
 
 import { getEventListeners } from 'node:events'
 import { describe, expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises, neverAnswer } from '../../test/client/fake-members.js'
-import { listenersMax } from '../../test/client/listeners-max.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import {
+  createFakeMembers,
+  flushPromises,
+  neverAnswer,
+} from '../../test/support/client/fake-members.js'
+import { listenersMax } from '../../test/support/client/listeners-max.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { RpcError, Status } from '../wire/status.js'
 import { computeBackoffMs } from './backoff.js'

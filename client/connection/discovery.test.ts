@@ -1,9 +1,9 @@
 /** Tests how clients find members in DNS, with fake records. */
 
 import { describe, expect, test } from '@jest/globals'
-import { flushPromises } from '../../test/client/fake-members.js'
-import { expectFailure } from '../../test/client/outcome.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../client.js'
 import { type FoundRecords, type ServiceRecords, ServiceRecordsError } from '../host/dns.js'
 import { streaming, unary } from '../host/service.js'

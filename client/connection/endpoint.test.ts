@@ -1,9 +1,13 @@
 /** Tests health checks and the choice of endpoints, with fake members in virtual time. */
 
 import { describe, expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises, neverAnswer } from '../../test/client/fake-members.js'
-import { expectFailure } from '../../test/client/outcome.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import {
+  createFakeMembers,
+  flushPromises,
+  neverAnswer,
+} from '../../test/support/client/fake-members.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../client.js'
 import { type ServiceTable, streaming, unary } from '../host/service.js'
 import type { Transport } from '../host/transport.js'

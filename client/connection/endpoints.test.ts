@@ -1,8 +1,8 @@
 /** Tests arguments that name an endpoint, in all forms that `connect` accepts. */
 
 import { describe, expect, test } from '@jest/globals'
-import { createFakeMembers } from '../../test/client/fake-members.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { createFakeMembers } from '../../test/support/client/fake-members.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../index.js'
 
 describe('an endpoint argument', () => {

@@ -1,9 +1,9 @@
 /** Tests auth tokens, with fake members in virtual time. */
 
 import { describe, expect, test } from '@jest/globals'
-import { flushPromises, neverAnswer } from '../../test/client/fake-members.js'
-import { expectFailure, takeEvents } from '../../test/client/outcome.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { flushPromises, neverAnswer } from '../../test/support/client/fake-members.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { expectFailure, takeEvents } from '../../test/support/outcome.js'
 import { connect } from '../client.js'
 import type { CallContext } from '../host/service.js'
 import { streaming, unary } from '../host/service.js'

@@ -3,7 +3,7 @@
 import { Writable } from 'node:stream'
 import { expect, test } from '@jest/globals'
 import { pino } from 'pino'
-import { expectFailure } from '../../test/client/outcome.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../index.js'
 import { type Log, type LogFields, type Logger, toLog } from './log.js'
 

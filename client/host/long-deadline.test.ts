@@ -1,7 +1,7 @@
 /** Tests timeouts above 2^31 ms, more than Node's timers and grpc-js can handle. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { Http2Listener } from '../../server/host/http2/listener.js'
+import { Http2Listener } from '../../server/host/http2/server/listener.js'
 import { KV } from '../wire/methods.js'
 import { unary } from './service.js'
 import type { Channel } from './transport.js'

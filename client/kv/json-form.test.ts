@@ -3,7 +3,7 @@
 import { inspect } from 'node:util'
 import { expect, test } from '@jest/globals'
 import { CounterOverflowError, LostError } from '../../recipes/index.js'
-import { createFakeMembers } from '../../test/client/fake-members.js'
+import { createFakeMembers } from '../../test/support/client/fake-members.js'
 import { ConclaveError, KeyValue } from '../index.js'
 import { stringifiable } from './json-form.js'
 

@@ -1,9 +1,9 @@
 /** Tests large ranges, conditional writes and argument checks with a member in this process. */
 
 import { describe, expect, test } from '@jest/globals'
-import { expectFailure } from '../../test/client/outcome.js'
-import { useSingleMember } from '../../test/client/use-single-member.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { useSingleMember } from '../../test/support/client/use-single-member.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import type { Calls, Streams } from '../calls/calls.js'
 import { failedStream } from '../host/failed-stream.js'
 import { type Client, ConclaveError, type KeyValue } from '../index.js'

@@ -1,8 +1,8 @@
 /** Tests reading the responses of a stream one by one. */
 
 import { describe, expect, test } from '@jest/globals'
-import { flushPromises } from '../../test/client/fake-members.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { createStreamPair } from '../host/stream-pair.js'
 import { SnapshotRequest, SnapshotResponse } from '../wire/generated/rpc.js'
 import { RpcError, Status } from '../wire/status.js'

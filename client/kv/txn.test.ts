@@ -1,7 +1,7 @@
 /** Tests transactions and the types of their results. */
 
 import { describe, expect, test } from '@jest/globals'
-import { useSingleMember } from '../../test/client/use-single-member.js'
+import { useSingleMember } from '../../test/support/client/use-single-member.js'
 import { type Client, compare, op, type Txn } from '../index.js'
 import type { GetOpResult, OpResult, PutOpResult, TxnResult } from './op-result.js'
 

@@ -1,7 +1,7 @@
 /** Tests how typed values are encoded, decoded and validated. */
 
 import { describe, expect, test } from '@jest/globals'
-import { useSingleMember } from '../../test/client/use-single-member.js'
+import { useSingleMember } from '../../test/support/client/use-single-member.js'
 import {
   bytes,
   type Client,

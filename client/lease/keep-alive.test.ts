@@ -6,7 +6,7 @@ import {
   type FakeMember,
   flushPromises,
   neverAnswer,
-} from '../../test/client/fake-members.js'
+} from '../../test/support/client/fake-members.js'
 import type { ConclaveError } from '../errors.js'
 import { compare } from '../kv/compare.js'
 import { etcdErrors } from '../wire/etcd-errors.js'

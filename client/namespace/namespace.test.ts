@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import type { Cluster } from '../../server/index.js'
-import { useSingleMember } from '../../test/client/use-single-member.js'
+import { useSingleMember } from '../../test/support/client/use-single-member.js'
 import type { Calls } from '../calls/calls.js'
 import { type Client, compare, connect, json, type Keyspace, op } from '../index.js'
 import type { Event } from '../wire/generated/kv.js'

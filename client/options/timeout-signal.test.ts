@@ -1,9 +1,13 @@
 /** Tests that calls aborted by `AbortSignal.timeout()` fail with `deadline-exceeded`. */
 
 import { expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises, neverAnswer } from '../../test/client/fake-members.js'
-import { createFakePipeline } from '../../test/client/fake-pipeline.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import {
+  createFakeMembers,
+  flushPromises,
+  neverAnswer,
+} from '../../test/support/client/fake-members.js'
+import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import type { Client } from '../index.js'
 
 /** Returns a signal like one from `AbortSignal.timeout()`, which the test aborts with `fire`. */

@@ -1,9 +1,9 @@
 /** Tests servers without a pipeline, guarantees, and closing a client, in virtual time. */
 
 import { describe, expect, test } from '@jest/globals'
-import { flushPromises } from '../../test/client/fake-members.js'
-import { createFakePipeline } from '../../test/client/fake-pipeline.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
+import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../index.js'
 import { RpcError, Status } from '../wire/status.js'
 import { PIPELINED, UNARY, UNSETTLED } from './guarantees.js'

@@ -1,8 +1,8 @@
 /** Tests when and how the pipeline moves from a follower to the leader. */
 
 import { expect, test } from '@jest/globals'
-import { neverAnswer } from '../../test/client/fake-members.js'
-import { createFakePipeline, type PipelineMember } from '../../test/client/fake-pipeline.js'
+import { neverAnswer } from '../../test/support/client/fake-members.js'
+import { createFakePipeline, type PipelineMember } from '../../test/support/client/fake-pipeline.js'
 import type { ConnectOptions } from '../options/options.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { MOVE_TIMEOUT_MS } from './leader-move.js'

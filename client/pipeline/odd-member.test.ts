@@ -1,8 +1,8 @@
 /** Tests members that violate the pipeline protocol, in virtual time. */
 
 import { expect, test } from '@jest/globals'
-import { createFakePipeline } from '../../test/client/fake-pipeline.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { encodeBytes, type Init } from '../wire/codec.js'
 import { PipelineAnswer } from '../wire/generated/pipeline.js'
 

@@ -2,9 +2,9 @@
 
 import { getEventListeners } from 'node:events'
 import { describe, expect, test } from '@jest/globals'
-import { flushPromises } from '../../test/client/fake-members.js'
-import { createFakePipeline } from '../../test/client/fake-pipeline.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
+import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { channelClosed } from '../host/failure.js'
 import { RpcError, Status } from '../wire/status.js'
 import { RESPONSE_TIMEOUT_MS_MAX, RESPONSE_TIMEOUT_MS_MIN } from './response-timeout.js'

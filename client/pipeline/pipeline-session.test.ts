@@ -1,9 +1,9 @@
 /** Tests how sessions on the pipeline are granted, renewed, lost and revoked, in virtual time. */
 
 import { describe, expect, test } from '@jest/globals'
-import { flushPromises } from '../../test/client/fake-members.js'
-import { createFakePipeline } from '../../test/client/fake-pipeline.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
+import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { RpcError, Status } from '../wire/status.js'
 

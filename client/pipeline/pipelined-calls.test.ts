@@ -1,8 +1,8 @@
 /** Tests batches, order and limits of pipelined calls, with fake members in virtual time. */
 
 import { describe, expect, test } from '@jest/globals'
-import { createFakePipeline } from '../../test/client/fake-pipeline.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { op } from '../index.js'
 import { encodeBytes } from '../wire/codec.js'
 import { etcdErrors } from '../wire/etcd-errors.js'

@@ -1,9 +1,9 @@
 /** Tests clients whose store is replaced by an empty or an older one. */
 
 import { describe, expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises } from '../../test/client/fake-members.js'
-import { ReplaceableStore } from '../../test/client/replaceable-store.js'
-import { addUser, enableAuth } from '../../test/client/users.js'
+import { createFakeMembers, flushPromises } from '../../test/support/client/fake-members.js'
+import { ReplaceableStore } from '../../test/support/client/replaceable-store.js'
+import { addUser, enableAuth } from '../../test/support/client/users.js'
 import {
   type Client,
   ConclaveError,

@@ -2,7 +2,11 @@
 
 import { Readable } from 'node:stream'
 import { expect, test } from '@jest/globals'
-import { createFakeMembers, flushPromises, neverAnswer } from '../../test/client/fake-members.js'
+import {
+  createFakeMembers,
+  flushPromises,
+  neverAnswer,
+} from '../../test/support/client/fake-members.js'
 import { text } from '../kv/value-codec.js'
 import { RpcError, Status } from '../wire/status.js'
 

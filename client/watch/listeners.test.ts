@@ -5,7 +5,7 @@ import {
   createFakeMembers,
   type FakeMember,
   flushPromises,
-} from '../../test/client/fake-members.js'
+} from '../../test/support/client/fake-members.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { EventType } from '../wire/generated/kv.js'
 import type { Watcher } from './watcher.js'

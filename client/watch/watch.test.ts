@@ -6,7 +6,7 @@ import {
   type FakeMember,
   flushPromises,
   type MemberStream,
-} from '../../test/client/fake-members.js'
+} from '../../test/support/client/fake-members.js'
 import type { ConclaveError } from '../errors.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../wire/generated/rpc.js'

@@ -18,7 +18,7 @@ import {
   type Message,
   root,
   toComparable,
-} from '../../test/fuzz/reflection.js'
+} from '../../test/support/bytes/reflection.js'
 import { DEPTH_MAX, encodeBytes, InvalidMessage } from './codec.js'
 import * as kv from './generated/kv.js'
 import { ConfState } from './generated/raft.js'

@@ -8,7 +8,7 @@
  */
 
 import { connect } from 'conclave'
-import { waitFor } from '../../test/process/process-cluster.js'
+import { waitFor } from '../../test/support/processes/process-cluster.js'
 import { DemoProcesses } from './processes.js'
 import { bold, fault, heading, info, since, success } from './screen.js'
 import { watchServices } from './services.js'

@@ -2,7 +2,7 @@
 
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { ProcessCluster, type ProcessMember } from '../../test/process/process-cluster.js'
+import { ProcessCluster, type ProcessMember } from '../../test/support/processes/process-cluster.js'
 import { startWorker, stopWorker } from '../worker-process.js'
 import type { Report } from './worker.js'
 

@@ -8,7 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { findFreePorts } from '../../server/host/free-port.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { startWorker, stopWorker } from '../worker-process.js'
 
 const NAMES = ['a', 'b', 'c']

@@ -4,8 +4,8 @@
  */
 
 import { connect } from 'conclave'
-import { findEtcd } from '../../test/compat/find-tool.js'
-import { etcdServer, ProcessCluster } from '../../test/process/process-cluster.js'
+import { etcdServer, ProcessCluster } from '../../test/support/processes/process-cluster.js'
+import { findEtcd } from '../../test/support/tools/find-tool.js'
 import { runApplication } from '../application.js'
 
 const NO_ETCD = `No etcd found. Do one of these:

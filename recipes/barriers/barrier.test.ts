@@ -1,7 +1,7 @@
 /** Barriers: waiting, releasing, lost responses and crashed holders. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Barrier, LostError, Session } from '../index.js'
 
 let sim: RecipeSimulation

@@ -1,7 +1,10 @@
 /** Double barriers: entering, leaving, and failures of participants. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { BarrierFullError, DoubleBarrier, LostError, NotHeldError, Session } from '../index.js'
 
 let sim: RecipeSimulation

@@ -1,7 +1,7 @@
 /** Latches: counting each caller once, waiting, and resetting. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Latch } from '../index.js'
 
 let sim: RecipeSimulation

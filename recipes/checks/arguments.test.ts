@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { ConclaveError } from '../../client/index.js'
-import { SessionSimulation } from '../../test/sim/session-simulation.js'
+import { SessionSimulation } from '../../test/support/simulated-cluster/session-simulation.js'
 import * as recipes from '../index.js'
 
 type Client = recipes.Session['client']

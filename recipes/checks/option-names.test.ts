@@ -1,8 +1,8 @@
 /** Every recipe rejects unknown options, such as `timeout` instead of `timeoutMs`. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { optionPlaces } from '../../test/docs/option-places.js'
-import { SessionSimulation } from '../../test/sim/session-simulation.js'
+import { optionPlaces } from '../../test/support/docs/option-places.js'
+import { SessionSimulation } from '../../test/support/simulated-cluster/session-simulation.js'
 import { grpcCheck } from '../host/grpc-health.js'
 import { registerConclaveResolver } from '../host/grpc-resolver.js'
 import { registryDispatcher } from '../host/undici-dispatcher.js'

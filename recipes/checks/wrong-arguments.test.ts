@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { grpcCheck } from '../host/grpc-health.js'
 import { registerConclaveResolver } from '../host/grpc-resolver.js'
 import { distribute, scheduleOn } from '../host/node-cron.js'

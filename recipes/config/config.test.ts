@@ -2,7 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { json, op, type StandardSchema } from '../../client/index.js'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Config, type ConfigOptions, ConfigTree, type ConfigTreeOptions } from '../index.js'
 
 let sim: RecipeSimulation

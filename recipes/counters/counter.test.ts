@@ -1,15 +1,18 @@
 /** Counters: values, round trips, and lost responses. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { checkLinearizability } from '../../test/check/linearizability/check-linearizability.js'
+import { checkLinearizability } from '../../test/support/checkers/linearizability/check-linearizability.js'
 import {
   type CounterInput,
   type CounterOutput,
   counterSpec,
-} from '../../test/check/linearizability/counter-spec.js'
-import type { TimedCall } from '../../test/check/linearizability/spec.js'
-import { SeededRandom } from '../../test/model/random.js'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+} from '../../test/support/checkers/linearizability/counter-spec.js'
+import type { TimedCall } from '../../test/support/checkers/linearizability/spec.js'
+import { SeededRandom } from '../../test/support/random.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Counter, CounterOverflowError } from '../index.js'
 import { pause } from '../retry/pause.js'
 

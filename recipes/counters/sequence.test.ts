@@ -1,8 +1,11 @@
 /** Sequences: unique and ascending numbers, and gaps as documented. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import { SeededRandom } from '../../test/support/random.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Sequence } from '../index.js'
 import { pause } from '../retry/pause.js'
 

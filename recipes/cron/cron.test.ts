@@ -1,7 +1,7 @@
 /** The basic case: each tick of a job runs once, on one of several nodes. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { CronSimulation } from '../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../test/support/simulated-cluster/cron-simulation.js'
 
 const EVERY_SECOND = '* * * * * *'
 

@@ -1,7 +1,10 @@
 /** Only one process executes a run, whatever happens to its requests. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { RunCoordinator } from './run-coordinator.js'
 
 const TTL_MS = 10_000

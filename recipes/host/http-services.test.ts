@@ -1,7 +1,10 @@
 /** Which views of services a dispatcher keeps open. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Registry, type Service } from '../index.js'
 import { HttpServices } from './http-services.js'
 

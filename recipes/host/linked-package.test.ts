@@ -8,7 +8,7 @@ import { cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { ROOT, runNode } from '../../test/packaging/packed.js'
+import { ROOT, runNode } from '../../test/support/packed.js'
 
 let project: string
 

@@ -4,7 +4,7 @@ import { cp, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { ROOT, runNode } from '../../test/packaging/packed.js'
+import { ROOT, runNode } from '../../test/support/packed.js'
 
 /** Schedules a task twice, as two processes would, and prints what became of one of its runs. */
 const createProgram = (options: string) => `import { connect } from 'conclave'

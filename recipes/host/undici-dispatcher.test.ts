@@ -12,7 +12,7 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { Agent, type Dispatcher, fetch, request } from 'undici'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/free-port.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { type NewInstance, Registry } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'

@@ -1,7 +1,10 @@
 /** Leader selectors: running the callback, succession, lost sessions, failures, and closing. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { LeaderSelector, type LeaderSelectorOptions, type LeaderTerm, LostError } from '../index.js'
 
 let sim: RecipeSimulation

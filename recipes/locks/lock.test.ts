@@ -1,7 +1,7 @@
 /** Locks that are lost, deleted, released twice, or resumed by another process. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MutexSimulation } from '../../test/sim/mutex-simulation.js'
+import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import { Mutex, NotHeldError, Semaphore, Session } from '../index.js'
 
 let sim: MutexSimulation

@@ -1,7 +1,10 @@
 /** Multi-locks: all or nothing, ordering, timeouts, and interaction with single mutexes. */
 
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
-import { countCalls, SessionSimulation } from '../../test/sim/session-simulation.js'
+import {
+  countCalls,
+  SessionSimulation,
+} from '../../test/support/simulated-cluster/session-simulation.js'
 import {
   type Lock,
   LostError,

@@ -1,7 +1,7 @@
 /** Mutexes when responses are lost, requests are delayed or rejected, and the leader changes. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MutexSimulation } from '../../test/sim/mutex-simulation.js'
+import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import { MultiLock, Mutex, Session } from '../index.js'
 
 let sim: MutexSimulation

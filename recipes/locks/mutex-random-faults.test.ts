@@ -10,12 +10,12 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { op } from '../../client/index.js'
-import { SeededRandom } from '../../test/model/random.js'
+import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,
   type RequestFault,
   type Worker,
-} from '../../test/sim/recipe-simulation.js'
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { type Lock, Mutex, Session } from '../index.js'
 
 const SEEDS = 12

@@ -1,7 +1,7 @@
 /** Calls to `Mutex.acquire` that time out, are aborted, or lose their key or session. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MutexSimulation } from '../../test/sim/mutex-simulation.js'
+import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import { LostError } from '../index.js'
 
 let sim: MutexSimulation

@@ -1,8 +1,8 @@
 /** Mutexes: ordering, fencing tokens, round trips, and several callers on one session. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MutexSimulation } from '../../test/sim/mutex-simulation.js'
-import { countCalls } from '../../test/sim/session-simulation.js'
+import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
+import { countCalls } from '../../test/support/simulated-cluster/session-simulation.js'
 import { type Lock, LostError, Mutex, NotHeldError } from '../index.js'
 
 let sim: MutexSimulation

@@ -1,7 +1,10 @@
 /** Semaphores with many callers in one process, and with many names that come and go. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Semaphore } from '../index.js'
 
 const MINUTE_MS = 60_000

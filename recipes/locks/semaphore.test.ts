@@ -5,7 +5,7 @@ import {
   countCalls,
   type SessionHolder,
   SessionSimulation,
-} from '../../test/sim/session-simulation.js'
+} from '../../test/support/simulated-cluster/session-simulation.js'
 import {
   LimitError,
   LostError,

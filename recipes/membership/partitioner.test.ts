@@ -1,7 +1,7 @@
 /** Partitioners: all processes agree on the owners, and few keys move. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { GroupMembership, Partitioner, rendezvous } from '../index.js'
 
 let sim: RecipeSimulation

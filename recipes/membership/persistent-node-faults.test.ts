@@ -1,12 +1,12 @@
 /** Persistent nodes when responses are lost, and requests are delayed or rejected. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
+import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,
   type RequestFault,
   type Worker,
-} from '../../test/sim/recipe-simulation.js'
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { PersistentNode, SessionSource } from '../index.js'
 
 let sim: RecipeSimulation

@@ -2,7 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { bytes } from '../../client/index.js'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { type SubscribeOptions, Topic, type TopicMessage, type TopicOptions } from '../index.js'
 
 let sim: RecipeSimulation

@@ -2,7 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { json } from '../../client/index.js'
-import { QueueSimulation, type QueueUser } from '../../test/sim/queue-simulation.js'
+import {
+  QueueSimulation,
+  type QueueUser,
+} from '../../test/support/simulated-cluster/queue-simulation.js'
 import { type ConsumeOptions, type ItemHandler, Queue } from '../index.js'
 import { pause } from '../retry/pause.js'
 

@@ -1,8 +1,8 @@
 /** Many callers on a queue with `lengthMax`: the limit is exact, and they do not race each other. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { QueueSimulation } from '../../test/sim/queue-simulation.js'
-import type { Worker } from '../../test/sim/recipe-simulation.js'
+import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
+import type { Worker } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Queue } from '../index.js'
 
 let sim: QueueSimulation

@@ -2,7 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { json, op, type ValueCodec } from '../../client/index.js'
-import { QueueSimulation, type QueueUser } from '../../test/sim/queue-simulation.js'
+import {
+  QueueSimulation,
+  type QueueUser,
+} from '../../test/support/simulated-cluster/queue-simulation.js'
 import type { ItemHandler } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 

@@ -1,7 +1,10 @@
 /** Consumers: distribution of items, handlers, and closing. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { QueueSimulation, type QueueUser } from '../../test/sim/queue-simulation.js'
+import {
+  QueueSimulation,
+  type QueueUser,
+} from '../../test/support/simulated-cluster/queue-simulation.js'
 import type { QueueItem } from '../index.js'
 
 let sim: QueueSimulation

@@ -1,7 +1,10 @@
 /** Every dead letter is reported once and keeps its reason, and all can be requeued at once. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { QueueSimulation, type QueueUser } from '../../test/sim/queue-simulation.js'
+import {
+  QueueSimulation,
+  type QueueUser,
+} from '../../test/support/simulated-cluster/queue-simulation.js'
 import { type DeadLetter, type ItemHandler, UnrecoverableError } from '../index.js'
 
 let sim: QueueSimulation

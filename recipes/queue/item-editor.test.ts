@@ -4,7 +4,10 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { op } from '../../client/index.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
-import { QueueSimulation, type QueueUser } from '../../test/sim/queue-simulation.js'
+import {
+  QueueSimulation,
+  type QueueUser,
+} from '../../test/support/simulated-cluster/queue-simulation.js'
 import { Queue, type QueueItem } from '../index.js'
 import { pause } from '../retry/pause.js'
 

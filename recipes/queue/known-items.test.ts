@@ -3,7 +3,7 @@
  */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { QueueSimulation } from '../../test/sim/queue-simulation.js'
+import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { QueueKeys } from './keys.js'
 import { KnownItems } from './known-items.js'
 import { watchQueue } from './watch-queue.js'

@@ -1,7 +1,7 @@
 /** Queues when requests fail, and when workers crash, pause or are disconnected. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { QueueSimulation } from '../../test/sim/queue-simulation.js'
+import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { LostError } from '../index.js'
 
 let sim: QueueSimulation

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { bytes, op } from '../../client/index.js'
-import { QueueSimulation } from '../../test/sim/queue-simulation.js'
+import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { LostError, NotHeldError, Queue, QueueFullError, type QueueItem } from '../index.js'
 
 let sim: QueueSimulation

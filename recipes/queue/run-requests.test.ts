@@ -1,7 +1,7 @@
 /** Calls that wait only for the cluster honour the client's time limit of 5 s. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { QueueSimulation } from '../../test/sim/queue-simulation.js'
+import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
 import type { Queue } from '../index.js'
 
 let sim: QueueSimulation

@@ -3,8 +3,11 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Clock } from '../../client/host/clock.js'
 import { type Client, connect } from '../../client/index.js'
-import { SeededRandom } from '../../test/model/random.js'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import { SeededRandom } from '../../test/support/random.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { RateLimiter, type RateLimiterOptions } from '../index.js'
 
 const PER_SECOND: RateLimiterOptions = { limit: 10, intervalMs: 1_000 }

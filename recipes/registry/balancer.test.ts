@@ -2,8 +2,8 @@
 
 import { beforeEach, describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { SeededRandom } from '../../test/model/random.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { SeededRandom } from '../../test/support/random.js'
 import { Balancer, type BalancerOptions, type PickOptions } from './balancer.js'
 import { createInstance, type Instance, type NewInstance } from './instance.js'
 import type { PickPolicy } from './policies.js'

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { findSpellings } from './find-spellings.js'
 import { Registry } from './registry.js'
 

@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { type Check, checkAll, checkOwn, Registry } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 

@@ -1,8 +1,8 @@
 /** close() finishes within seconds if the cluster does not respond, whatever the TTL. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import type { Worker } from '../../test/sim/recipe-simulation.js'
-import { SessionSimulation } from '../../test/sim/session-simulation.js'
+import type { Worker } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { SessionSimulation } from '../../test/support/simulated-cluster/session-simulation.js'
 import {
   Election,
   GroupMembership,

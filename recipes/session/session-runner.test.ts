@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { ConclaveError } from '../../client/index.js'
-import { SessionSimulation } from '../../test/sim/session-simulation.js'
+import { SessionSimulation } from '../../test/support/simulated-cluster/session-simulation.js'
 import {
   Barrier,
   DoubleBarrier,

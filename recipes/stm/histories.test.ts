@@ -4,14 +4,14 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { checkLinearizability } from '../../test/check/linearizability/check-linearizability.js'
-import type { SequentialSpec, TimedCall } from '../../test/check/linearizability/spec.js'
-import { SeededRandom } from '../../test/model/random.js'
+import { checkLinearizability } from '../../test/support/checkers/linearizability/check-linearizability.js'
+import type { SequentialSpec, TimedCall } from '../../test/support/checkers/linearizability/spec.js'
+import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,
   type RequestFault,
   type Worker,
-} from '../../test/sim/recipe-simulation.js'
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { stm, type Transaction } from '../index.js'
 import { pause } from '../retry/pause.js'
 

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { type Client, op } from '../../client/index.js'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { type Isolation, stm, type Transaction } from '../index.js'
 
 const ALL: readonly Isolation[] = [

@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
-import { flushPromises } from '../../test/client/fake-members.js'
-import { RecipeSimulation } from '../../test/sim/recipe-simulation.js'
+import { flushPromises } from '../../test/support/client/fake-members.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { stm, type Transaction } from '../index.js'
 
 const CALLERS = 20

@@ -2,7 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { type Client, ConclaveError, json, op, text } from '../../client/index.js'
-import { RecipeSimulation, type Worker } from '../../test/sim/recipe-simulation.js'
+import {
+  RecipeSimulation,
+  type Worker,
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { ConflictError, Session, type StmOptions, stm, type Transaction } from '../index.js'
 
 let sim: RecipeSimulation

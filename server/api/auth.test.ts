@@ -16,10 +16,10 @@ import {
   Pipeline,
   Watch,
 } from '../../client/wire/methods.js'
-import { AuthCluster, toMetadata } from '../../test/member/auth-cluster.js'
-import { SeededRandom } from '../../test/model/random.js'
-import { bytesOf, op, put, range, txn } from '../../test/model/requests.js'
-import type { MemberMachine } from '../../test/sim/cluster-simulation.js'
+import { AuthCluster, toMetadata } from '../../test/support/auth/auth-cluster.js'
+import { bytesOf, op, put, range, txn } from '../../test/support/model/requests.js'
+import { SeededRandom } from '../../test/support/random.js'
+import type { MemberMachine } from '../../test/support/simulated-cluster/cluster-simulation.js'
 import { createCheckedUnaryRoute } from './checked-routes.js'
 import { createClientServices } from './services.js'
 

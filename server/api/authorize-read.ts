@@ -9,7 +9,7 @@
 
 import { type EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
 import { RpcError } from '../../client/wire/status.js'
-import type { Credentials } from '../member/authentication.js'
+import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
 import { runInTurns } from '../mvcc/steps.js'
 import { type Caller, findRejection, findRejectionSteps } from '../state/authorize.js'

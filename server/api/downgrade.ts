@@ -14,9 +14,9 @@ import {
   type DowngradeResponse,
 } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import type { Credentials } from '../member/authentication.js'
+import { CLUSTER_VERSION } from '../config/version.js'
+import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
-import { CLUSTER_VERSION } from '../version.js'
 import { proposeCommand } from './propose-command.js'
 
 /** `X.Y`, or `X.Y.Z` with the optional suffixes of a semantic version. */

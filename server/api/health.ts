@@ -10,7 +10,7 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { ServingStatus } from '../../client/wire/generated/health.js'
 import { Health } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { withCloseCallback } from '../host/with-close-callback.js'
+import { withCloseCallback } from '../host/network/with-close-callback.js'
 import type { Member } from '../member/member.js'
 
 /** Creates the routes for the health service. */

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from '@jest/globals'
 import type { Init } from '../../client/wire/codec.js'
 import type { TxnRequest, TxnResponse } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
-import { ClusterSimulation } from '../../test/sim/cluster-simulation.js'
+import { ClusterSimulation } from '../../test/support/simulated-cluster/cluster-simulation.js'
 
 let sim: ClusterSimulation
 

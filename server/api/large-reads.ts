@@ -9,7 +9,7 @@ import {
   type TxnRequest,
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
-import { RANGE_RESPONSE_BYTES_MAX } from '../limits.js'
+import { RANGE_RESPONSE_BYTES_MAX } from '../config/limits.js'
 import type { Member } from '../member/member.js'
 import { responseTooLarge } from '../mvcc/encoded-kvs.js'
 import { toInterval } from '../mvcc/interval.js'

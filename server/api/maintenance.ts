@@ -9,9 +9,9 @@ import {
   type StatusResponse,
 } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
-import { QUOTA_BYTES_DEFAULT } from '../limits.js'
+import { QUOTA_BYTES_DEFAULT } from '../config/limits.js'
+import { ETCD_VERSION } from '../config/version.js'
 import type { Member } from '../member/member.js'
-import { ETCD_VERSION } from '../version.js'
 import { createCheckedUnaryRoute } from './checked-routes.js'
 import { createDatabaseMaintenanceRoutes } from './database-maintenance.js'
 import { downgrade, readClusterVersion, readDowngradeInfo } from './downgrade.js'

@@ -15,19 +15,19 @@ import type {
 } from '../../client/wire/generated/pipeline.js'
 import { Pipeline } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { PIPELINE_CALLS_MAX } from '../limits.js'
-import type { Credentials } from '../member/authentication.js'
+import { PIPELINE_CALLS_MAX } from '../config/limits.js'
+import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
-import type { QueuedCall } from '../member/pipeline-call-queue.js'
+import type { QueuedCall } from '../member/pipeline/pipeline-call-queue.js'
 import {
   createProtocolError,
   type PipelineClient,
   type ServerPipelineStream,
-} from '../member/server-pipeline-stream.js'
+} from '../member/pipeline/server-pipeline-stream.js'
 import { ANONYMOUS, type Caller, isRevoked } from '../state/authorize.js'
 import { identifyUser } from './authorize-read.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
-import { createCallMeters, PipelineMeter } from './monitoring/pipeline-meter.js'
+import { createCallMeters, PipelineMeter } from './metering/pipeline-meter.js'
 import { PipelineReader } from './pipeline-reader.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 

@@ -3,7 +3,7 @@
 import type { Init } from '../../client/wire/codec.js'
 import type { Command } from '../../client/wire/generated/command.js'
 import type { ResponseHeader } from '../../client/wire/generated/rpc.js'
-import type { Credentials } from '../member/authentication.js'
+import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
 import { ANONYMOUS } from '../state/authorize.js'
 import { identifyUser } from './authorize-read.js'

@@ -10,8 +10,8 @@ import type { SnapshotRequest, SnapshotResponse } from '../../client/wire/genera
 import { Maintenance } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { streamBackup } from '../backup/backup-stream.js'
+import { STORAGE_VERSION } from '../config/version.js'
 import type { Member } from '../member/member.js'
-import { STORAGE_VERSION } from '../version.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
 
 /** Upper bound on the backups that a member sends at the same time. */

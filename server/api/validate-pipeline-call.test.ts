@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
-import { compare, del, op, put, txn } from '../../test/model/requests.js'
+import { compare, del, op, put, txn } from '../../test/support/model/requests.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 
 const member = {

@@ -11,11 +11,11 @@ import { EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import type { RequestOp, TxnRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { createQueuedCall, type QueuedCall } from '../member/pipeline-call-queue.js'
+import { createQueuedCall, type QueuedCall } from '../member/pipeline/pipeline-call-queue.js'
 import { decodeCall } from '../state/apply-pipeline.js'
 import { encodeRefusal, sessionErrors } from '../state/pipeline-answer.js'
 import { isReadOnly, isSerializable } from '../state/txn.js'
-import type { PipelineMeter } from './monitoring/pipeline-meter.js'
+import type { PipelineMeter } from './metering/pipeline-meter.js'
 import { type ValidationContext, validateRequest } from './validate-request.js'
 
 /** Errors that only pipelines return. */

@@ -13,7 +13,7 @@ import type {
 } from '../../client/wire/generated/rpc.js'
 import { Watch } from '../../client/wire/methods.js'
 import { formatStatus, type RpcError } from '../../client/wire/status.js'
-import type { Credentials } from '../member/authentication.js'
+import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
 import { ANONYMOUS, type Caller, findRejection, renewCaller } from '../state/authorize.js'
 import { createCheckedStreamRoute } from './checked-routes.js'

@@ -1,7 +1,7 @@
 /** Opens a backup in etcd's snapshot format: a bbolt database, followed by its SHA-256 digest. */
 
 import { createHash } from 'node:crypto'
-import type { Disk } from '../host/disk.js'
+import type { Disk } from '../host/disk/disk.js'
 import { FileWindow } from '../storage/file-window.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
 import { BoltReader, type ByteSource } from './bolt-reader.js'

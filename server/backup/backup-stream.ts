@@ -1,7 +1,7 @@
 /** Encodes a member's database as the messages of `Maintenance.Snapshot`. */
 
 import { createHash } from 'node:crypto'
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import { streamBoltFile } from './bolt-writer.js'
 import { exportState } from './export-state.js'
 

@@ -1,6 +1,6 @@
 /** Fills a new database in batches. The next batch is collected while one is being written. */
 
-import type { Database, DatabaseWrite } from '../host/database.js'
+import type { Database, DatabaseWrite } from '../host/database/database.js'
 
 /** A batch is full once it has this many writes, or its values keep this many bytes in memory. */
 const BATCH_WRITES_MAX = 20_000

@@ -1,7 +1,7 @@
 /** Files from the writer can be read back, and have the shape that bbolt requires. */
 
 import { expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
+import { SeededRandom } from '../../test/support/random.js'
 import { PageKind, type Pair } from './bolt-format.js'
 import { PAGE_BYTES } from './bolt-pages.js'
 import { BoltReader } from './bolt-reader.js'

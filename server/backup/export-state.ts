@@ -11,7 +11,7 @@ import {
   RoleRecord,
   UserRecord,
 } from '../../client/wire/generated/command.js'
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import { KV_TABLE } from '../mvcc/kv-record.js'
 import { mainOf, revisionKey } from '../mvcc/revision.js'
 import { SLICE_RECORDS } from '../mvcc/slices.js'

@@ -1,15 +1,15 @@
 /** Copies keys with their history, leases, users and roles from etcd's database into a new one. */
 
 import { LeaseRecord } from '../../client/wire/generated/command.js'
-import { ConfigError } from '../config.js'
-import type { Database } from '../host/database.js'
+import { ConfigError } from '../config/config.js'
+import { STORAGE_VERSION } from '../config/version.js'
+import type { Database } from '../host/database/database.js'
 import { decodeRecord, encodeRecord, KV_TABLE } from '../mvcc/kv-record.js'
 import { isTombstone } from '../mvcc/revision.js'
 import { writeMark } from '../mvcc/store-meta.js'
 import { idKey } from '../state/id-key.js'
 import { LEASE_TTL_SECONDS_MAX } from '../state/lease.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
-import { STORAGE_VERSION } from '../version.js'
 import { BatchWriter } from './batch-writer.js'
 import type { BoltReader } from './bolt-reader.js'
 import {

@@ -4,8 +4,8 @@
  */
 
 import { join } from 'node:path'
-import type { MemberConfig } from '../config.js'
-import type { Disk } from '../host/disk.js'
+import type { MemberConfig } from '../config/config.js'
+import type { Disk } from '../host/disk/disk.js'
 import type { Host } from '../host/host.js'
 import {
   DataDirectory,

@@ -1,18 +1,18 @@
 /** A restore gives the same state as a replay of the log, or no state that a member accepts. */
 
 import { describe, expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
-import { FaultDisk } from '../../test/sim/fault-disk.js'
-import { withCommitFaults } from '../../test/sim/simulation/fault-databases.js'
+import { FaultDisk } from '../../test/support/disk/fault-disk.js'
+import { SeededRandom } from '../../test/support/random.js'
+import { withCommitFaults } from '../../test/support/simulator/fault-databases.js'
 import {
   createRandomState,
   describeData,
   generateCommands,
   RestoreBed,
   takeBackup,
-} from '../../test/state/backup-bed.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
-import { MemoryDatabases } from '../host/database-memory.js'
+} from '../../test/support/state/backup-bed.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
+import { MemoryDatabases } from '../host/database/memory.js'
 import { encodeTombstone } from '../mvcc/kv-record.js'
 import { tombstoneKey } from '../mvcc/revision.js'
 import { idKey } from '../state/id-key.js'

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { computeClusterId } from '../cluster/identity.js'
-import type { MemberConfig } from '../config.js'
+import type { MemberConfig } from '../config/config.js'
 import type { Host } from '../host/host.js'
 import { type ClusterBootstrap, planNewCluster } from '../member/boot.js'
 import { AppliedState } from '../state/applied-state.js'

@@ -3,28 +3,28 @@
 import type { Readable } from 'node:stream'
 import type { Client } from '../../client/index.js'
 import { unsupportedFormat } from './cli-error.js'
-import { createClient } from './create-client.js'
-import { isPasswordMissing } from './credentials.js'
-import { findEndpoints } from './find-endpoints.js'
-import type { GlobalOptions } from './global-options.js'
+import { createClient } from './connection/create-client.js'
+import { isPasswordMissing } from './connection/credentials.js'
+import { findEndpoints } from './connection/find-endpoints.js'
+import type { GlobalOptions } from './flags/global-options.js'
+import { promptForPassword } from './input/password-input.js'
+import { createFieldsPrinter } from './output/fields.js'
+import { createJsonPrinter } from './output/json.js'
+import {
+  createJsonMembershipPrinter,
+  type MembershipPrinter,
+  simpleMembershipPrinter,
+} from './output/membership.js'
 import {
   type ClusterPrinter,
   EncodedMessage,
   type Line,
   type OutputStyle,
   type Printer,
-} from './output.js'
-import { createFieldsPrinter } from './output-fields.js'
-import { createJsonPrinter } from './output-json.js'
-import {
-  createJsonMembershipPrinter,
-  type MembershipPrinter,
-  simpleMembershipPrinter,
-} from './output-membership.js'
-import { protobufPrinter } from './output-protobuf.js'
-import { createSimplePrinter } from './output-simple.js'
-import { createTablePrinter } from './output-table.js'
-import { promptForPassword } from './password-input.js'
+} from './output/output.js'
+import { protobufPrinter } from './output/protobuf.js'
+import { createSimplePrinter } from './output/simple.js'
+import { createTablePrinter } from './output/table.js'
 
 /** Standard streams and environment. `process` in production. */
 export interface Terminal {

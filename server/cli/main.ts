@@ -5,8 +5,8 @@
  * A server does not load the client commands, to save memory.
  */
 
-import { resizeHeap } from '../host/heap-node.js'
-import { limitYoungGeneration } from '../host/young-generation.js'
+import { resizeHeap } from '../host/process/heap-node.js'
+import { limitYoungGeneration } from '../host/process/young-generation.js'
 
 if (process.argv[2] === 'server') resizeHeap()
 
@@ -32,7 +32,7 @@ async function main(args: readonly string[]): Promise<number> {
     return runCommand(args, process)
   }
   limitYoungGeneration()
-  const { serverCommand } = await import('./server-command.js')
+  const { serverCommand } = await import('./server/server-command.js')
   const exitCode = await serverCommand(args.slice(1))
   // Handles that the stopped server has left open must not keep the process alive.
   setTimeout(() => process.exit(), EXIT_DELAY_MS).unref()

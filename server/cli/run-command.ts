@@ -1,17 +1,17 @@
 /** All commands except `conclave server`: a local cluster, and etcdctl's client commands. */
 
 import { Command, CommanderError } from 'commander'
-import { CONCLAVE_VERSION } from '../version.js'
+import { CONCLAVE_VERSION } from '../config/version.js'
 import type { Terminal } from './cli-context.js'
 import { CliError, ExitCode, toCliError } from './cli-error.js'
-import { addClientCommands, type Runner } from './client-commands.js'
-import { type CommandLine, readCommandLine } from './command-line.js'
+import { addClientCommands, type Runner } from './commands/client-commands.js'
 import { addHelpCommands } from './completion/commands.js'
-import { addGlobalOptions, type GlobalOptions } from './global-options.js'
+import { type CommandLine, readCommandLine } from './flags/command-line.js'
+import { addGlobalOptions, type GlobalOptions } from './flags/global-options.js'
 import { addOfflineCommands } from './offline/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
-import { addV2Commands } from './v2/commands.js'
+import { addV2Commands } from './v2-commands/commands.js'
 
 /** Runs the command in `args`. Returns the exit code. */
 export async function runCommand(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -103,7 +103,7 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     )
     .option('--auto-compaction-retention <value>', 'History to keep, such as 5m (default 0: off)')
     .action(async (options) => {
-      const { upCommand } = await import('./up-command.js')
+      const { upCommand } = await import('./up/up-command.js')
       onUpEnd(await upCommand(options))
     })
   addClientCommands(program, run)

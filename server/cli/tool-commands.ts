@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { addBenchmarkCommands } from './benchmark/commands.js'
 import { addCheckCommands } from './check/commands.js'
-import type { Runner } from './client-commands.js'
+import type { Runner } from './commands/client-commands.js'
 import { addMirrorCommand } from './mirror/commands.js'
 import { addProxyCommands } from './proxy/commands.js'
 

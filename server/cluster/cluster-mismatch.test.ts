@@ -3,8 +3,8 @@
 import { expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
-import { CLUSTER_MISMATCH_PEERS_MAX } from '../limits.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { CLUSTER_MISMATCH_PEERS_MAX } from '../config/limits.js'
 import {
   ClusterMismatchWarnings,
   createClusterMismatchError,

@@ -4,7 +4,10 @@ import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { RpcError } from '../../client/wire/status.js'
-import { CLUSTER_MISMATCH_PEERS_MAX, CLUSTER_MISMATCH_WARNING_INTERVAL_MS } from '../limits.js'
+import {
+  CLUSTER_MISMATCH_PEERS_MAX,
+  CLUSTER_MISMATCH_WARNING_INTERVAL_MS,
+} from '../config/limits.js'
 
 const CLUSTER_ID_PATTERN = /\(cluster ([0-9a-f]{1,16})\)$/
 

@@ -1,7 +1,7 @@
 /** When a peer whose connection has ended counts as ended itself. */
 
 import { expect, test } from '@jest/globals'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { hasProcessEnded } from './exit-check.js'
 
 const URLS = ['http://a:1', 'http://b:1']

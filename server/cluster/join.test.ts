@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals'
 import type { Channel, Transport } from '../../client/host/transport.js'
 import { DescribeResponse } from '../../client/wire/generated/peer.js'
 import { Member } from '../../client/wire/generated/rpc.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { describeCluster } from './join.js'
 
 const BEHIND = 'http://behind:1'

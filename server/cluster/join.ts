@@ -2,8 +2,8 @@
 
 import type { DescribeResponse } from '../../client/wire/generated/peer.js'
 import { Peer } from '../../client/wire/methods.js'
+import { PEER_CALL_TIMEOUT_MS, PEER_RETRY_MS } from '../config/limits.js'
 import type { Host } from '../host/host.js'
-import { PEER_CALL_TIMEOUT_MS, PEER_RETRY_MS } from '../limits.js'
 
 /** Time in milliseconds that a joining member waits for a peer to respond, as in etcd. */
 const JOIN_TIMEOUT_MS = 10_000

@@ -11,14 +11,14 @@ import type { Init } from '../../client/wire/codec.js'
 import type { PeerAck, PeerBatch } from '../../client/wire/generated/peer.js'
 import { Message, MessageType } from '../../client/wire/generated/raft.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
-import { Http2Listener } from '../host/http2/listener.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import {
   PEER_BATCH_BYTES,
   PEER_QUEUE_BYTES_MAX,
   PEER_RETRY_MS,
   PEER_RETRY_MS_MAX,
-} from '../limits.js'
+} from '../config/limits.js'
+import { Http2Listener } from '../host/http2/server/listener.js'
 import { PeerLink } from './peer-link.js'
 import { createPeerService, type PeerTarget } from './peer-service.js'
 

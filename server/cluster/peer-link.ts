@@ -22,7 +22,7 @@ import {
   PEER_KEEP_ALIVE_TIMEOUT_MS,
   PEER_RETRY_MS,
   PEER_RETRY_MS_MAX,
-} from '../limits.js'
+} from '../config/limits.js'
 import { countEncoded } from '../metrics/counting-codec.js'
 import { PeerStats } from '../metrics/peer-stats.js'
 import { isClusterMismatchError, readMismatchedClusterId } from './cluster-mismatch.js'

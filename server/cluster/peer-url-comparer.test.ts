@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { PeerUrlComparer } from './peer-url-comparer.js'
 
 const ADDRESSES: Readonly<Record<string, string>> = { one: '10.0.0.1', two: '10.0.0.2', six: '::1' }

@@ -4,8 +4,8 @@
  */
 
 import type { Log } from '../../client/host/log.js'
+import { isIpAddress, type MemberUrl, parseMemberUrl } from '../config/urls.js'
 import type { Host } from '../host/host.js'
-import { isIpAddress, type MemberUrl, parseMemberUrl } from '../urls.js'
 
 /** Time limit in milliseconds for all lookups of one comparer, as in etcd. */
 const LOOKUP_DEADLINE_MS = 30_000

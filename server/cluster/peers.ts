@@ -14,9 +14,9 @@ import {
   PEER_ANNOUNCE_INTERVAL_MS,
   PEER_CONTACT_TIMEOUT_MS,
   REMOVED_PEER_GRACE_PERIOD_MS,
-} from '../limits.js'
+} from '../config/limits.js'
+import type { Tuning } from '../config/tuning.js'
 import type { PeerStats } from '../metrics/peer-stats.js'
-import type { Tuning } from '../tuning.js'
 import type { MismatchedPeer } from './cluster-mismatch.js'
 import { hasProcessEnded } from './exit-check.js'
 import { PeerLink } from './peer-link.js'

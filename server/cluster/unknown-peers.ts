@@ -11,7 +11,7 @@ import {
   PEER_CONTACT_TIMEOUT_MS,
   REMOVED_PEER_GRACE_PERIOD_MS,
   UNKNOWN_PEERS_MAX,
-} from '../limits.js'
+} from '../config/limits.js'
 import type { PeerLink } from './peer-link.js'
 
 interface UnknownPeer {

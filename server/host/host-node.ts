@@ -3,18 +3,18 @@
 import { nodeClock } from '../../client/host/clock-node.js'
 import { type Log, silentLog } from '../../client/host/log.js'
 import { nodeRandom } from '../../client/host/random-node.js'
-import { MemoryDatabases } from './database-memory.js'
-import { MemoryDisk } from './disk-memory.js'
-import { NodeDisk } from './disk-node.js'
-import { getNodeHeap } from './heap-node.js'
+import { loadJwtKeys } from './auth/jwt-jose.js'
+import { bcryptPasswords } from './auth/passwords-bcrypt.js'
+import { MemoryDatabases } from './database/memory.js'
+import { MemoryDisk } from './disk/memory.js'
+import { NodeDisk } from './disk/node.js'
 import type { Host } from './host.js'
-import { nodeHostNames } from './host-names-node.js'
-import { Http2Transport } from './http2/client-transport.js'
-import { Http2Listener } from './http2/listener.js'
-import { loadJwtKeys } from './jwt-jose.js'
+import { Http2Transport } from './http2/client/transport.js'
+import { Http2Listener } from './http2/server/listener.js'
 import { createMeters } from './meters.js'
-import type { InProcessNetwork } from './network-inprocess.js'
-import { bcryptPasswords } from './passwords-bcrypt.js'
+import { nodeHostNames } from './network/host-names-node.js'
+import type { InProcessNetwork } from './network/network-inprocess.js'
+import { getNodeHeap } from './process/heap-node.js'
 import type { TlsConnector } from './tls/member-tls.js'
 
 /** Options for {@link createNodeHost}. */
@@ -48,7 +48,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
     random: nodeRandom,
     disk: onDisk ? new NodeDisk(log) : new MemoryDisk(),
     databases: onDisk
-      ? new (await import('./database-lmdb.js')).LmdbDatabases()
+      ? new (await import('./database/lmdb.js')).LmdbDatabases()
       : new MemoryDatabases({
           recordOverheadBytes: MEMORY_RECORD_OVERHEAD_BYTES,
           historyBytesMax: MEMORY_HISTORY_BYTES_MAX,
@@ -60,7 +60,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<Host> {
     log,
     passwords: bcryptPasswords,
     meters: createMeters(nodeClock.now, log),
-    openAuditFile: async (path) => (await import('./audit-file.js')).AuditFile.open(path, log),
+    openAuditFile: async (path) => (await import('./log/audit-file.js')).AuditFile.open(path, log),
     loadJwtKeys,
     ...(network === undefined ? { names: nodeHostNames } : {}),
     exit,

@@ -2,7 +2,7 @@
 
 import type { Log } from '../../client/host/log.js'
 import { DURATION_BOUNDS, doublingBounds, Histogram } from '../metrics/histogram.js'
-import { RepeatedWarning } from './repeated-warning.js'
+import { RepeatedWarning } from './log/repeated-warning.js'
 
 /** A durable write that takes longer causes a warning, as in etcd. */
 const SLOW_DISK_MS = 1000

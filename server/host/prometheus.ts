@@ -3,7 +3,7 @@
 import '../../client/host/bundled-require.js'
 import client from 'prom-client'
 import { gauge, type MetricFamily } from '../metrics/family.js'
-import { monitorEventLoopLag } from './event-loop-lag.js'
+import { monitorEventLoopLag } from './process/event-loop-lag.js'
 
 /** Media type of the text format. */
 export const METRICS_CONTENT_TYPE: string = client.prometheusContentType

@@ -1,9 +1,9 @@
 /** Decides which host names and web pages may use HTTP: `--host-whitelist` and `--cors`. */
 
 import type { Log } from '../../client/host/log.js'
-import type { MemberConfig } from '../config.js'
-import type { HttpHandler, HttpRequest } from '../host/http.js'
-import { RepeatedWarning } from '../host/repeated-warning.js'
+import type { MemberConfig } from '../config/config.js'
+import { RepeatedWarning } from '../host/log/repeated-warning.js'
+import type { HttpHandler, HttpRequest } from '../host/network/http.js'
 import { send, sendError } from './responses.js'
 
 /** Wraps a handler: checks the host and the origin, adds CORS headers and answers preflights. */

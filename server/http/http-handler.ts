@@ -2,7 +2,7 @@
 
 import type { ServiceTable } from '../../client/host/service.js'
 import type { Host } from '../host/host.js'
-import type { HttpHandler } from '../host/http.js'
+import type { HttpHandler } from '../host/network/http.js'
 import type { Member } from '../member/member.js'
 import { withAccessControl } from './access.js'
 import { createMonitoringRoutes } from './monitoring/routes.js'

@@ -1,18 +1,18 @@
 /** Opens the ports of a member: for peers, for clients, and for HTTP only. */
 
 import type { ServiceTable } from '../../client/host/service.js'
-import type { MemberConfig } from '../config.js'
-import type { Host } from '../host/host.js'
-import type { HttpHandler } from '../host/http.js'
-import type { ListeningServer, ListenOptions } from '../host/listener.js'
-import type { MemberTls } from '../host/tls/member-tls.js'
+import type { MemberConfig } from '../config/config.js'
 import {
   FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
   FILE_DESCRIPTORS_KEPT_FROM_PEERS,
   PEER_MESSAGE_BYTES_MAX,
   REQUEST_OVERHEAD_BYTES,
-} from '../limits.js'
-import { isTlsUrl, withoutTls } from '../urls.js'
+} from '../config/limits.js'
+import { isTlsUrl, withoutTls } from '../config/urls.js'
+import type { Host } from '../host/host.js'
+import type { HttpHandler } from '../host/network/http.js'
+import type { ListeningServer, ListenOptions } from '../host/network/listener.js'
+import type { MemberTls } from '../host/tls/member-tls.js'
 import type { HttpHandlers } from './http-handler.js'
 
 /** The listeners of one member. They bind their ports first, and serve once the member is open. */

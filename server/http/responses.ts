@@ -1,6 +1,6 @@
 /** Sends HTTP responses with the headers that etcd uses. */
 
-import type { HttpRequest, HttpResponse } from '../host/http.js'
+import type { HttpRequest, HttpResponse } from '../host/network/http.js'
 
 export type { HttpRequest, HttpResponse }
 

@@ -1,7 +1,7 @@
 /** Passes each HTTP request to the handler of its path. */
 
 import type { Log } from '../../client/host/log.js'
-import type { HttpHandler } from '../host/http.js'
+import type { HttpHandler } from '../host/network/http.js'
 import { type HttpRequest, type HttpResponse, sendError } from './responses.js'
 
 /** A request and its response. */

@@ -28,7 +28,8 @@ import {
   checkInitialCluster,
   formatInitialCluster,
   type MemberConfig,
-} from '../config.js'
+} from '../config/config.js'
+import type { Tuning } from '../config/tuning.js'
 import type { Host } from '../host/host.js'
 import type { Members } from '../state/members.js'
 import { DataDirectory, findEtcdData } from '../storage/data-directory.js'
@@ -36,9 +37,8 @@ import { findSnapshots, removeSnapshots } from '../storage/snapshot-file.js'
 import { installSnapshot } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
 import { Wal, type WalContents } from '../storage/wal.js'
-import type { Tuning } from '../tuning.js'
-import { findForceProblem, forceNewCluster } from './force-new-cluster.js'
 import { MemberState } from './member-state.js'
+import { findForceProblem, forceNewCluster } from './membership/force-new-cluster.js'
 
 /** The member refuses to start on its data directory. The message says why and what to do. */
 export class BootError extends ConclaveError {

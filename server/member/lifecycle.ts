@@ -5,7 +5,7 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { RpcError } from '../../client/wire/status.js'
 import type { MemberComponents } from './components.js'
 import { CorruptionMonitor } from './corruption/corruption-monitor.js'
-import { chooseSuccessor } from './leader-tracker.js'
+import { chooseSuccessor } from './leader/leader-tracker.js'
 
 /**
  * The lifecycle of one member.

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import { VirtualClock } from '../../test/sim/virtual-clock.js'
-import { READ_RETRY_MS, READS_WAITING_MAX } from '../limits.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import { READ_RETRY_MS, READS_WAITING_MAX } from '../config/limits.js'
 import { ProposalDropped } from '../raft/raft.js'
 import { LinearizableReads } from './linearizable-reads.js'
 

@@ -12,7 +12,7 @@
 import type { Clock, Timer } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { RpcError } from '../../client/wire/status.js'
-import { READ_RETRY_MS, READS_WAITING_MAX } from '../limits.js'
+import { READ_RETRY_MS, READS_WAITING_MAX } from '../config/limits.js'
 import { ProposalDropped } from '../raft/raft.js'
 
 /** Options for {@link LinearizableReads}. */

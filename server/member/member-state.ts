@@ -1,8 +1,9 @@
 /** A member's database, and the state machine that uses it. */
 
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { MemberConfig } from '../config.js'
-import type { DatabaseSnapshot } from '../host/database.js'
+import type { MemberConfig } from '../config/config.js'
+import type { Tuning } from '../config/tuning.js'
+import type { DatabaseSnapshot } from '../host/database/database.js'
 import type { Host } from '../host/host.js'
 import { readAppliedPoint } from '../state/applied-state.js'
 import { type DatabaseHash, hashDatabase } from '../state/database-hash.js'
@@ -12,7 +13,6 @@ import type { DataDirectory } from '../storage/data-directory.js'
 import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
 import { installSnapshot } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
-import type { Tuning } from '../tuning.js'
 
 /** Heap bytes of a write that the database has not committed yet. */
 const WRITE_HEAP_BYTES = 256

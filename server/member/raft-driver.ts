@@ -18,11 +18,11 @@ import type {
   Message,
   SnapshotMetadata,
 } from '../../client/wire/generated/raft.js'
-import type { MemberConfig } from '../config.js'
-import { APPLY_RETRY_MS } from '../limits.js'
+import type { MemberConfig } from '../config/config.js'
+import { APPLY_RETRY_MS } from '../config/limits.js'
+import type { Tuning } from '../config/tuning.js'
 import type { Steps } from '../mvcc/steps.js'
 import { Raft, type RaftStatus, type Ready } from '../raft/raft.js'
-import type { Tuning } from '../tuning.js'
 import { ApplyQueue } from './apply-queue.js'
 import type { BootResult } from './boot.js'
 import type { MemberObserver } from './observer.js'

@@ -1,7 +1,7 @@
 /** Tests which versions a compaction keeps, and that it resumes after a crash. */
 
 import { describe, expect, test } from '@jest/globals'
-import { ALL, changeLine, StoreSimulation, text } from '../../test/mvcc/store-simulation.js'
+import { ALL, changeLine, StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { toPointInterval } from './interval.js'
 
 const COMPACTED = 'required revision has been compacted'

@@ -7,7 +7,7 @@
 
 import { EtcdStatus } from '../../client/wire/etcd-errors.js'
 import { Status } from '../../client/wire/status.js'
-import { RANGE_RESPONSE_BYTES_MAX } from '../limits.js'
+import { RANGE_RESPONSE_BYTES_MAX } from '../config/limits.js'
 
 /** Field 2 of RangeResponse, length-delimited. */
 const TAG_KVS = 0x12

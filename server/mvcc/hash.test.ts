@@ -1,7 +1,7 @@
 /** Tests that HashKV depends only on the history, not on the progress of a compaction. */
 
 import { describe, expect, test } from '@jest/globals'
-import { between, StoreSimulation, text } from '../../test/mvcc/store-simulation.js'
+import { between, StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { crc32c } from '../storage/crc32c.js'
 import { toPointInterval } from './interval.js'
 

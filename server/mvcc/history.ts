@@ -1,6 +1,6 @@
 /** Reads past changes for watchers that have fallen behind. */
 
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import { decodeRecord, KV_TABLE, readRecordKey } from './kv-record.js'
 import { isTombstone, mainOf, revisionKey } from './revision.js'
 import { type Change, EVENTS_KEPT_MAX } from './store-backend.js'

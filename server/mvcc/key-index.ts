@@ -12,7 +12,7 @@
  * counted in O(log n).
  */
 
-import type { HeapData } from '../host/heap.js'
+import type { HeapData } from '../host/process/heap.js'
 import { BTree, type Weighed } from './btree.js'
 import type { Interval } from './interval.js'
 import type { Revision } from './revision.js'

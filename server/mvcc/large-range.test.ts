@@ -8,7 +8,7 @@ import {
   SortOrder,
   SortTarget,
 } from '../../client/wire/generated/rpc.js'
-import { between, line, StoreSimulation, text } from '../../test/mvcc/store-simulation.js'
+import { between, line, StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { decodeKey } from './interval.js'
 import { encodeRange } from './large-range.js'
 import { executeRange, executeRangeSteps } from './range-query.js'

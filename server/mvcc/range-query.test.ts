@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import type { Init } from '../../client/wire/codec.js'
 import { RangeRequest, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
-import { line, StoreSimulation, text } from '../../test/mvcc/store-simulation.js'
+import { line, StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { canLimitEarly, executeRange, RangePages } from './range-query.js'
 
 const { NONE, ASCEND, DESCEND } = SortOrder

@@ -2,8 +2,8 @@
 
 import { afterEach, describe, expect, test } from '@jest/globals'
 import { WatchCreateRequest } from '../../client/wire/generated/rpc.js'
-import { between, text } from '../../test/mvcc/store-simulation.js'
-import { WatchSimulation } from '../../test/mvcc/watch-simulation.js'
+import { between, text } from '../../test/support/mvcc/store-simulation.js'
+import { WatchSimulation } from '../../test/support/mvcc/watch-simulation.js'
 import { ServerWatchHub } from './server-watch-hub.js'
 
 let opened: WatchSimulation | undefined

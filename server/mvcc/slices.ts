@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import { KV_TABLE } from './kv-record.js'
 
 /** Default number of records in a slice, as in etcd's compaction. */

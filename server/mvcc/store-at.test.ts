@@ -1,8 +1,8 @@
 /** Tests reads at a fixed revision. */
 
 import { expect, test } from '@jest/globals'
-import { compare, op, put, range, txn } from '../../test/model/requests.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
+import { compare, op, put, range, txn } from '../../test/support/model/requests.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
 import { readTxn } from '../state/txn.js'
 import { executeRange } from './range-query.js'
 import { storeAt } from './store-at.js'

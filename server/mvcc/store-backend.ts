@@ -1,6 +1,6 @@
 /** The store's interface to its database, and the changes that the store reports. */
 
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import type { StoreEvent } from './stored-kv.js'
 
 /** The part of the backend that the store uses. */

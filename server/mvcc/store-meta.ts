@@ -5,7 +5,7 @@
  * the data, because the newest version may have been compacted before a crash (etcd #17780).
  */
 
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import type { Table } from '../storage/tables.js'
 
 const META_TABLE: Table = 'meta'

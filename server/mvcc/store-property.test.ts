@@ -12,7 +12,7 @@ import {
   line,
   StoreSimulation,
   text,
-} from '../../test/mvcc/store-simulation.js'
+} from '../../test/support/mvcc/store-simulation.js'
 import type { Interval } from './interval.js'
 import { contains, toPointInterval } from './interval.js'
 import type { StoredKv } from './stored-kv.js'

@@ -8,7 +8,7 @@ import {
   line,
   StoreSimulation,
   text,
-} from '../../test/mvcc/store-simulation.js'
+} from '../../test/support/mvcc/store-simulation.js'
 import { toPointInterval } from './interval.js'
 import type { StoreEvent } from './store.js'
 import type { Change } from './store-backend.js'

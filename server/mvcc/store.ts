@@ -7,9 +7,9 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { HeapData } from '../host/heap.js'
+import { VALUE_CACHE_BYTES_MAX } from '../config/limits.js'
 import type { CompactionMeter } from '../host/meters.js'
-import { VALUE_CACHE_BYTES_MAX } from '../limits.js'
+import type { HeapData } from '../host/process/heap.js'
 import { Compaction } from './compaction.js'
 import { type HistoryHash, hashVersions } from './hash.js'
 import { readHistory } from './history.js'

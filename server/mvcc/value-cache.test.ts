@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { ALL, StoreSimulation } from '../../test/mvcc/store-simulation.js'
+import { ALL, StoreSimulation } from '../../test/support/mvcc/store-simulation.js'
 import { KeyEntry } from './key-index.js'
 import type { StoredKv } from './stored-kv.js'
 import { ValueCache } from './value-cache.js'

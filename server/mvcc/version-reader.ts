@@ -2,7 +2,7 @@
 
 import { NO_BYTES } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import { type Interval, isPoint } from './interval.js'
 import type { KeyEntry, KeyIndex } from './key-index.js'
 import { decodeRecord, encodeRecord, KV_TABLE, readRecordValue } from './kv-record.js'

@@ -7,11 +7,11 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { checkWatch, watchRules } from '../../test/check/watch-rules.js'
-import { Model } from '../../test/model/model.js'
-import { SeededRandom } from '../../test/model/random.js'
-import { op, txn } from '../../test/model/requests.js'
-import { type TestClient, WatchSimulation } from '../../test/mvcc/watch-simulation.js'
+import { checkWatch, watchRules } from '../../test/support/checkers/watch-rules.js'
+import { Model } from '../../test/support/model/model.js'
+import { op, txn } from '../../test/support/model/requests.js'
+import { type TestClient, WatchSimulation } from '../../test/support/mvcc/watch-simulation.js'
+import { SeededRandom } from '../../test/support/random.js'
 import { decodeKey, toInterval } from './interval.js'
 
 const KEYS = ['a', 'aa', 'b', 'c', 'd', '\xff']

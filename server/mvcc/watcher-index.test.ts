@@ -1,7 +1,7 @@
 /** Tests the watcher index against a scan of all watchers. */
 
 import { describe, expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
+import { SeededRandom } from '../../test/support/random.js'
 import { contains, type Interval, toPointInterval } from './interval.js'
 import { WatcherIndex } from './watcher-index.js'
 

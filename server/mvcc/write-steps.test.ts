@@ -7,7 +7,7 @@ import {
   changeLine,
   StoreSimulation,
   text,
-} from '../../test/mvcc/store-simulation.js'
+} from '../../test/support/mvcc/store-simulation.js'
 import { toPointInterval } from './interval.js'
 
 async function openWithKeys(keys: number, sliceRecords: number): Promise<StoreSimulation> {

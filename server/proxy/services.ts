@@ -15,7 +15,7 @@ import {
   Pipeline,
   Watch,
 } from '../../client/wire/methods.js'
-import type { HttpHandler, HttpResponse } from '../host/http.js'
+import type { HttpHandler, HttpResponse } from '../host/network/http.js'
 import { JSON_HEADERS, send } from '../http/responses.js'
 import { createRouter, type HttpExchange } from '../http/router.js'
 import { counter } from '../metrics/family.js'

@@ -1,7 +1,7 @@
 /** Starts a replica: a member that applies an application's commands and has no client port. */
 
-import { ConfigError, checkInitialCluster, resolveConfig } from '../config.js'
-import { checkOptionTypes, type OptionTypes } from '../option-types.js'
+import { ConfigError, checkInitialCluster, resolveConfig } from '../config/config.js'
+import { checkOptionTypes, type OptionTypes } from '../config/option-types.js'
 import { OPTION_TYPES, type ServerOptions, startMember } from '../start-server.js'
 import type { Replica } from './replica.js'
 import { RunningReplica } from './running-replica.js'

@@ -4,7 +4,7 @@ import { types } from 'node:util'
 import { deserialize, serialize } from 'node:v8'
 import { describeValue } from '../../client/describe-value.js'
 import { ConclaveError, invalidArgument } from '../../client/errors.js'
-import { ConfigError } from '../config.js'
+import { ConfigError } from '../config/config.js'
 import type { Application } from '../host/application.js'
 
 /**

@@ -5,8 +5,8 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
+import { SNAPSHOT_COUNT_DEFAULT } from '../config/limits.js'
 import type { Application } from '../host/application.js'
-import { SNAPSHOT_COUNT_DEFAULT } from '../limits.js'
 import type { Steps } from '../mvcc/steps.js'
 import type { Backend } from '../storage/backend.js'
 import { readAppliedPoint } from './applied-state.js'

@@ -7,7 +7,7 @@
 
 import { NO_BYTES } from '../../client/wire/codec.js'
 import { ConfState, SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import type { Backend } from '../storage/backend.js'
 
 const TABLE = 'meta'

@@ -7,10 +7,14 @@ import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { AlarmAction, AlarmType, type TxnRequest } from '../../client/wire/generated/rpc.js'
 import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { Status } from '../../client/wire/status.js'
-import { compare, del, op, put, range, txn } from '../../test/model/requests.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
-import { SessionBed } from '../../test/state/session-bed.js'
-import { SESSION_ANSWERS_BYTES_MAX, SESSION_ANSWERS_MAX, SESSION_REFUSALS_MAX } from '../limits.js'
+import { compare, del, op, put, range, txn } from '../../test/support/model/requests.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
+import { SessionBed } from '../../test/support/state/session-bed.js'
+import {
+  SESSION_ANSWERS_BYTES_MAX,
+  SESSION_ANSWERS_MAX,
+  SESSION_REFUSALS_MAX,
+} from '../config/limits.js'
 import { sessionErrors } from './pipeline-answer.js'
 
 async function session(): Promise<SessionBed> {

@@ -6,10 +6,10 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { Type } from '../../client/wire/generated/auth.js'
 import type { AuthCommand } from '../../client/wire/generated/command.js'
 import { AlarmAction, AlarmType, type TxnRequest } from '../../client/wire/generated/rpc.js'
-import { bytesOf, compare, del, op, put, txn } from '../../test/model/requests.js'
-import { AuthBed, describeResult } from '../../test/state/auth-bed.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
-import { SessionBed } from '../../test/state/session-bed.js'
+import { bytesOf, compare, del, op, put, txn } from '../../test/support/model/requests.js'
+import { AuthBed, describeResult } from '../../test/support/state/auth-bed.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
+import { SessionBed } from '../../test/support/state/session-bed.js'
 
 const { permissionDenied, authOldRevision, leaseNotFound } = etcdErrors
 

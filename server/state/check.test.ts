@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { LeaseGrantRequest, RequestOp } from '../../client/wire/generated/rpc.js'
-import { compare, del, op, put, range, txn } from '../../test/model/requests.js'
+import { compare, del, op, put, range, txn } from '../../test/support/model/requests.js'
 import { checkDeleteRange, checkPut, checkRange, checkTxn, prepareLeaseGrant } from './check.js'
 
 const DUPLICATE = 'duplicate key given in txn request'

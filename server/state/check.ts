@@ -15,7 +15,7 @@ import {
   SortTarget,
   type TxnRequest,
 } from '../../client/wire/generated/rpc.js'
-import { TXN_OPS_MAX } from '../limits.js'
+import { TXN_OPS_MAX } from '../config/limits.js'
 import { checkDuplicates } from './check-duplicates.js'
 import { LEASE_TTL_SECONDS_MAX } from './lease.js'
 

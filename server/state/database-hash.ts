@@ -1,7 +1,7 @@
 /** Computes the response to Maintenance.Hash: a CRC-32C of the records in all tables. */
 
 import type { Clock } from '../../client/host/clock.js'
-import type { DatabaseSnapshot } from '../host/database.js'
+import type { DatabaseSnapshot } from '../host/database/database.js'
 import { readMark } from '../mvcc/store-meta.js'
 import { crc32c } from '../storage/crc32c.js'
 import { TableScan } from '../storage/table-scan.js'

@@ -6,7 +6,7 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
-import type { Heap, HeapData } from '../host/heap.js'
+import type { Heap, HeapData } from '../host/process/heap.js'
 
 const MiB = 2 ** 20
 

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from '@jest/globals'
 import type { LeaseGrantResponse, PutResponse } from '../../client/wire/generated/rpc.js'
-import { put } from '../../test/model/requests.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
+import { put } from '../../test/support/model/requests.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
 
 const SECOND = 1000
 const ELECTION_MS = 1000

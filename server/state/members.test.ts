@@ -4,7 +4,7 @@ import { describe, expect, test } from '@jest/globals'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { Command, type MemberRecord } from '../../client/wire/generated/command.js'
 import type { ConfigChange } from '../../client/wire/generated/raft.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
 import {
   createAddMemberChange,
   createPromoteMemberChange,

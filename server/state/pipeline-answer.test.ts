@@ -6,7 +6,7 @@ import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import type { KeyValue } from '../../client/wire/generated/kv.js'
 import { PipelineAnswer } from '../../client/wire/generated/pipeline.js'
 import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
-import { SESSION_ANSWERS_BYTES_MAX } from '../limits.js'
+import { SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
 import { encodeAnswer, encodePutAnswer } from './pipeline-answer.js'
 
 describe('answer to a put', () => {

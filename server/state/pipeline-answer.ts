@@ -13,7 +13,7 @@ import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/
 import type { PutResponse } from '../../client/wire/generated/rpc.js'
 import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
-import { SESSION_ANSWERS_BYTES_MAX } from '../limits.js'
+import { SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
 import { type AnyResponse, estimateMinBytes, isLargeResponse } from './response-budget.js'
 
 /** Errors for calls in a session. etcd has no such errors. */

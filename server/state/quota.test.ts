@@ -4,8 +4,8 @@ import { describe, expect, test } from '@jest/globals'
 import type { AlarmResponse } from '../../client/wire/generated/rpc.js'
 import { AlarmAction, AlarmType, PutRequest, RequestOp } from '../../client/wire/generated/rpc.js'
 import { Status } from '../../client/wire/status.js'
-import { del, op, put, txn } from '../../test/model/requests.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
+import { del, op, put, txn } from '../../test/support/model/requests.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
 import { cost, Quota } from './quota.js'
 
 const NOSPACE = { memberID: 1n, alarm: AlarmType.NOSPACE }

@@ -6,7 +6,7 @@
 import type { Init } from '../../client/wire/codec.js'
 import type { KeyValue } from '../../client/wire/generated/kv.js'
 import type { ResponseOp } from '../../client/wire/generated/rpc.js'
-import { RANGE_RESPONSE_BYTES_MAX, SESSION_ANSWERS_BYTES_MAX } from '../limits.js'
+import { RANGE_RESPONSE_BYTES_MAX, SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
 import { KvList } from './kv-list.js'
 
 /** Minimum size of an encoded key-value pair without its key and value: lengths, tags, revisions. */

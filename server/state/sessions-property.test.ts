@@ -7,10 +7,14 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
-import { CallGenerator } from '../../test/model/generate.js'
-import { SeededRandom } from '../../test/model/random.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
-import { type ModelBatch, type SessionCall, SessionModel } from '../../test/state/session-model.js'
+import { CallGenerator } from '../../test/support/model/generate.js'
+import { SeededRandom } from '../../test/support/random.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
+import {
+  type ModelBatch,
+  type SessionCall,
+  SessionModel,
+} from '../../test/support/state/session-model.js'
 
 const IDS = [11n, -12n] as const
 /** Bytes that are not a call. */

@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { PipelineAnswer } from '../../client/wire/generated/pipeline.js'
-import { del, put } from '../../test/model/requests.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
-import { SessionBed } from '../../test/state/session-bed.js'
+import { del, put } from '../../test/support/model/requests.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
+import { SessionBed } from '../../test/support/state/session-bed.js'
 
 async function session(): Promise<SessionBed> {
   return SessionBed.granted(await MachineBed.founded(3))

@@ -11,7 +11,11 @@
 
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AnswersRecord, SessionRecord } from '../../client/wire/generated/command.js'
-import { SESSION_ANSWERS_BYTES_MAX, SESSION_ANSWERS_MAX, SESSION_REFUSALS_MAX } from '../limits.js'
+import {
+  SESSION_ANSWERS_BYTES_MAX,
+  SESSION_ANSWERS_MAX,
+  SESSION_REFUSALS_MAX,
+} from '../config/limits.js'
 import type { Backend } from '../storage/backend.js'
 import { ClientSession } from './client-session.js'
 import type { HeapQuota } from './heap-quota.js'

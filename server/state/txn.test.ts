@@ -3,8 +3,8 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Init } from '../../client/wire/codec.js'
 import { RequestOp, type TxnResponse } from '../../client/wire/generated/rpc.js'
-import { compare, op, put, txn } from '../../test/model/requests.js'
-import { MachineBed } from '../../test/state/machine-bed.js'
+import { compare, op, put, txn } from '../../test/support/model/requests.js'
+import { MachineBed } from '../../test/support/state/machine-bed.js'
 import { isReadOnly, isSerializable, readTxn } from './txn.js'
 
 const nest = (...args: Parameters<typeof txn>) => RequestOp.create({ requestTxn: txn(...args) })

@@ -3,8 +3,13 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import type { Clock, Timer } from '../../client/host/clock.js'
-import type { Database, DatabaseReader, DatabaseWrite, KeyRange } from '../host/database.js'
-import { MemoryDatabases } from '../host/database-memory.js'
+import type {
+  Database,
+  DatabaseReader,
+  DatabaseWrite,
+  KeyRange,
+} from '../host/database/database.js'
+import { MemoryDatabases } from '../host/database/memory.js'
 import { Backend } from './backend.js'
 
 /** A clock that the test advances. */

@@ -11,7 +11,12 @@
  */
 
 import type { Clock, Timer } from '../../client/host/clock.js'
-import type { Database, DatabaseReader, DatabaseSnapshot, KeyRange } from '../host/database.js'
+import type {
+  Database,
+  DatabaseReader,
+  DatabaseSnapshot,
+  KeyRange,
+} from '../host/database/database.js'
 import type { DiskMeter } from '../host/meters.js'
 import { diskRemedy } from './disk-remedy.js'
 import { mergeEntries, Overlay } from './overlay.js'

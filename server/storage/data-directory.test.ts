@@ -1,7 +1,7 @@
 /** Data directories: layout, durability, locking and errors. */
 
 import { expect, test } from '@jest/globals'
-import { FaultDisk } from '../../test/sim/fault-disk.js'
+import { FaultDisk } from '../../test/support/disk/fault-disk.js'
 import { DataDirectory } from './data-directory.js'
 
 test('the created directories survive a power failure', async () => {

@@ -15,7 +15,7 @@
 
 import { dirname, join, resolve } from 'node:path'
 import { ConclaveError, type ErrorCode } from '../../client/errors.js'
-import type { Disk, Release } from '../host/disk.js'
+import type { Disk, Release } from '../host/disk/disk.js'
 import { listSegments } from './wal-segment.js'
 
 /** Name of the file in `member` that marks an unfinished restore. */

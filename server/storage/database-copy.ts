@@ -5,7 +5,7 @@
  * copy; the scan finds the others. No snapshot is held, which would make the source grow.
  */
 
-import type { Database, DatabaseWrite } from '../host/database.js'
+import type { Database, DatabaseWrite } from '../host/database/database.js'
 import type { TableScan } from './table-scan.js'
 
 /** Upper bounds on the slices that wait for the disk. A large sync would delay those of the log. */

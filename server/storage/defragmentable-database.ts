@@ -13,7 +13,7 @@ import type {
   Databases,
   DatabaseWrite,
   KeyRange,
-} from '../host/database.js'
+} from '../host/database/database.js'
 import { DatabaseCopy } from './database-copy.js'
 import { TableScan } from './table-scan.js'
 import { TABLES } from './tables.js'

@@ -1,9 +1,9 @@
 /** Buffered file reads, from a disk that often returns less than requested. */
 
 import { expect, test } from '@jest/globals'
-import { SeededRandom } from '../../test/model/random.js'
-import { createRandomFaults } from '../../test/sim/disk-faults.js'
-import { FaultDisk } from '../../test/sim/fault-disk.js'
+import { createRandomFaults } from '../../test/support/disk/disk-faults.js'
+import { FaultDisk } from '../../test/support/disk/fault-disk.js'
+import { SeededRandom } from '../../test/support/random.js'
 import { FileWindow } from './file-window.js'
 
 test('returns every part of a file, even if the disk returns it in pieces', async () => {

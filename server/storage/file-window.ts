@@ -1,6 +1,6 @@
 /** Buffered reading of a file from start to end. */
 
-import type { File } from '../host/disk.js'
+import type { File } from '../host/disk/disk.js'
 
 /** Bytes per read. */
 const WINDOW_BYTES = 1024 * 1024

@@ -1,7 +1,7 @@
 /** Uncommitted writes, and reads that merge them with the database. */
 
-import type { DatabaseReader, DatabaseWrite, KeyRange } from '../host/database.js'
-import { OrderedMap } from '../host/ordered-map.js'
+import type { DatabaseReader, DatabaseWrite, KeyRange } from '../host/database/database.js'
+import { OrderedMap } from '../host/database/ordered-map.js'
 
 /** Estimated size of a write on disk, in addition to its key and value. */
 const WRITE_OVERHEAD_BYTES = 32

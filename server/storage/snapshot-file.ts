@@ -1,7 +1,7 @@
 /** Names, finds and reads snapshot files. */
 
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { Disk, File } from '../host/disk.js'
+import type { Disk, File } from '../host/disk/disk.js'
 import { readFooter, SnapshotDecoder } from './snapshot-decoder.js'
 import { FOOTER_BYTES, SnapshotDamaged } from './snapshot-format.js'
 

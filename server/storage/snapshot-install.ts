@@ -7,8 +7,8 @@
  */
 
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { Database, Databases, DatabaseWrite } from '../host/database.js'
-import type { Disk } from '../host/disk.js'
+import type { Database, Databases, DatabaseWrite } from '../host/database/database.js'
+import type { Disk } from '../host/disk/disk.js'
 import { SnapshotDecoder } from './snapshot-decoder.js'
 import { readSnapshotFile } from './snapshot-file.js'
 import { SnapshotDamaged } from './snapshot-format.js'

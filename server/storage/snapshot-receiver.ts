@@ -10,7 +10,7 @@
 
 import { encodeBytes } from '../../client/wire/codec.js'
 import { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { Disk, File } from '../host/disk.js'
+import type { Disk, File } from '../host/disk/disk.js'
 import { SnapshotDecoder } from './snapshot-decoder.js'
 import { PART_SUFFIX, snapshotName } from './snapshot-file.js'
 import { SnapshotDamaged } from './snapshot-format.js'

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 import type { SnapshotEntry } from './snapshot-format.js'
 import { FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, SnapshotEncoder } from './snapshot-format.js'
 

@@ -1,6 +1,6 @@
 /** Reads whole tables in slices, so that the caller can yield to the event loop in between. */
 
-import type { DatabaseReader } from '../host/database.js'
+import type { DatabaseReader } from '../host/database/database.js'
 
 /** Upper bounds on a slice. They are low because a write takes several turns, each with a slice. */
 const SLICE_BYTES = 128 * 1024

@@ -4,8 +4,11 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { type CorruptionOutcome, corruptWal } from '../../test/sim/corrupt-wal.js'
-import { simulateWalCrashes, type WalCrashOptions } from '../../test/sim/simulate-wal-crashes.js'
+import { type CorruptionOutcome, corruptWal } from '../../test/support/disk/corrupt-wal.js'
+import {
+  simulateWalCrashes,
+  type WalCrashOptions,
+} from '../../test/support/disk/simulate-wal-crashes.js'
 
 /** Number of simulated logs. Each is opened by six processes in turn, most of which crash. */
 const SEEDS = Number(process.env['SEEDS'] ?? 1000)

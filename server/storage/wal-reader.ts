@@ -7,7 +7,7 @@
 
 import { join } from 'node:path'
 import { InvalidMessage } from '../../client/wire/codec.js'
-import type { Disk } from '../host/disk.js'
+import type { Disk } from '../host/disk/disk.js'
 import { FileWindow } from './file-window.js'
 import { WalDamaged } from './wal-damaged.js'
 import { InvalidLogRecordError, type WalContents, WalReplay } from './wal-replay.js'

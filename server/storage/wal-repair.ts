@@ -10,7 +10,7 @@
  */
 
 import { join } from 'node:path'
-import type { Disk, File } from '../host/disk.js'
+import type { Disk, File } from '../host/disk/disk.js'
 import { readFully } from './file-window.js'
 import type { FoundWal } from './wal-reader.js'
 import { type OpenSegment, removeUnfinishedSegments } from './wal-segment.js'

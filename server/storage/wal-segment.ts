@@ -16,7 +16,7 @@
 
 import { join } from 'node:path'
 import type { HardState, SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { Disk, File } from '../host/disk.js'
+import type { Disk, File } from '../host/disk/disk.js'
 import { crc32c } from './crc32c.js'
 import { writeGroup } from './wal-group.js'
 import { RecordWriter, readUint53, writeUint53 } from './wal-record.js'

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import type { HardState, SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { Disk } from '../host/disk.js'
+import type { Disk } from '../host/disk/disk.js'
 import { isEmptyGroup, type RecordGroup, writeGroup } from './wal-group.js'
 import { BLOCK_BYTES, RecordWriter } from './wal-record.js'
 import { createSegment, type OpenSegment, type Segment } from './wal-segment.js'

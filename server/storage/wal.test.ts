@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { type Entry, HardState } from '../../client/wire/generated/raft.js'
-import { FaultDisk } from '../../test/sim/fault-disk.js'
+import { FaultDisk } from '../../test/support/disk/fault-disk.js'
 import { Wal, WalDamaged, WalFailed } from './wal.js'
 import { RECORD_HEADER_BYTES, RecordType, RecordWriter, recordBytes } from './wal-record.js'
 import { SEGMENT_HEADER_BYTES } from './wal-segment.js'

@@ -6,7 +6,7 @@
  * them.
  */
 
-import type { File } from '../host/disk.js'
+import type { File } from '../host/disk/disk.js'
 
 const ZEROS = new Uint8Array(64 * 1024)
 

@@ -1,7 +1,7 @@
 /** Hashes passwords for tests, without the delay and the native code of bcrypt. */
 
 import { createHash } from 'node:crypto'
-import { PASSWORD_BYTES_MAX, type Passwords, PasswordTooLong } from '../host/passwords.js'
+import { PASSWORD_BYTES_MAX, type Passwords, PasswordTooLong } from '../host/auth/passwords.js'
 
 function hash(password: string): string {
   return `sha256:${createHash('sha256').update(password).digest('hex')}`

@@ -1,6 +1,6 @@
 /** The disk of one process in a test cluster. The data outlives the process. */
 
-import type { Disk, File, OpenMode, Release } from '../host/disk.js'
+import type { Disk, File, OpenMode, Release } from '../host/disk/disk.js'
 
 /**
  * Implements {@link Disk} for one process. When it ends, its locks are released and its calls never

@@ -5,8 +5,8 @@ import { failedStream } from '../../client/host/failed-stream.js'
 import type { ServiceTable } from '../../client/host/service.js'
 import type { Channel, Transport } from '../../client/host/transport.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import type { Listener } from '../host/listener.js'
-import { InProcessNetwork, normalizeAddress } from '../host/network-inprocess.js'
+import type { Listener } from '../host/network/listener.js'
+import { InProcessNetwork, normalizeAddress } from '../host/network/network-inprocess.js'
 import {
   deferCallsWhilePaused,
   deferResultWhilePaused,

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { Status } from '../../client/wire/status.js'
 import { Mutex, Session } from '../../recipes/index.js'
-import { expectFailure } from '../../test/client/outcome.js'
+import { expectFailure } from '../../test/support/outcome.js'
 import { startTestCluster, type TestCluster, type TestClusterOptions } from './index.js'
 
 const cleanups: (() => unknown)[] = []

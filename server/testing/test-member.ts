@@ -1,6 +1,6 @@
 /** A member of a test cluster, which can be restarted. */
 
-import { type MemberOptions, resolveConfig } from '../config.js'
+import { type MemberOptions, resolveConfig } from '../config/config.js'
 import type { Member } from '../member/member.js'
 import { TestMemberProcess, type TestMemberProcessDependencies } from './test-member-process.js'
 

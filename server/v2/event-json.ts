@@ -1,6 +1,6 @@
 /** Formats v2 events as etcd does. */
 
-import { formatUtcTime } from '../host/utc-time.js'
+import { formatUtcTime } from '../host/log/utc-time.js'
 import type { V2Event, V2Node } from './layout.js'
 
 /** Returns the seconds until a node expires, rounded up; 0 if it has no TTL. */

@@ -2,13 +2,13 @@
 
 import { spawnSync } from 'node:child_process'
 import { cpus } from 'node:os'
-import { findEtcd } from '../compat/find-tool.js'
 import {
   etcdServer,
   OUR_COMMAND,
   ProcessCluster,
   type ServerProgram,
-} from '../process/process-cluster.js'
+} from '../support/processes/process-cluster.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 
 /** A cluster of processes under measurement. */
 export interface BenchmarkCluster {

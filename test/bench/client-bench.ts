@@ -17,7 +17,7 @@ import {
   someOf,
   wholeNumber,
   wholeNumbers,
-} from '../command-line.js'
+} from '../support/command-line.js'
 import { type BenchmarkCluster, type BenchmarkServer, findServers } from './benchmark-cluster.js'
 import { type ClientRow, clientTable, compareWithGoals } from './client-report.js'
 import type { Preparation, Slice, WorkerReport } from './client-worker.js'

@@ -1,7 +1,7 @@
 /** Runs the benchmark of watches and leases with our client. */
 
 import { type Client, connect } from '../../client/index.js'
-import { runInBatches } from './driver.js'
+import { runInBatches } from '../support/batches.js'
 import type { LeaseListener, WatchDriver } from './watch-driver.js'
 
 /** Several of our clients, with their watchers and leases. */

@@ -2,8 +2,9 @@
 
 import { type Client, compare, connect, op } from '../../client/index.js'
 import { Mutex, Session } from '../../recipes/index.js'
+import { runInBatches } from '../support/batches.js'
 import { createTimedWorkload, type Workload } from './closed-loop.js'
-import { type Driver, formatKey, KEYS, LEASE_SECONDS, runInBatches, VALUE } from './driver.js'
+import { type Driver, formatKey, KEYS, LEASE_SECONDS, VALUE } from './driver.js'
 import { FanOut } from './fan-out.js'
 
 /** The benchmark's operations, executed with our client. */

@@ -1,8 +1,9 @@
 /** Runs the benchmarks with the package etcd3, used as its documentation recommends. */
 
 import { Etcd3, type Lease } from 'etcd3'
+import { runInBatches } from '../support/batches.js'
 import { createTimedWorkload, type Workload } from './closed-loop.js'
-import { type Driver, formatKey, KEYS, LEASE_SECONDS, runInBatches, VALUE } from './driver.js'
+import { type Driver, formatKey, KEYS, LEASE_SECONDS, VALUE } from './driver.js'
 import { FanOut } from './fan-out.js'
 
 /** The benchmark's operations, executed with etcd3. */

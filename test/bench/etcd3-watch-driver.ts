@@ -1,7 +1,7 @@
 /** Runs the benchmark of watches and leases with the package etcd3. */
 
 import { Etcd3 } from 'etcd3'
-import { runInBatches } from './driver.js'
+import { runInBatches } from '../support/batches.js'
 import type { LeaseListener, WatchDriver } from './watch-driver.js'
 
 /** Several etcd3 clients, with their watchers and leases. */

@@ -9,8 +9,12 @@
  */
 
 import { writeFileSync } from 'node:fs'
-import { parseFlags, printUsage, someOf, wholeNumber } from '../command-line.js'
-import { ProcessCluster, type ProcessMember, waitFor } from '../process/process-cluster.js'
+import { parseFlags, printUsage, someOf, wholeNumber } from '../support/command-line.js'
+import {
+  ProcessCluster,
+  type ProcessMember,
+  waitFor,
+} from '../support/processes/process-cluster.js'
 import { type BenchmarkServer, findServers } from './benchmark-cluster.js'
 import { type FailoverRow, failoverTable } from './failover-report.js'
 import type { FailoverClients, FailoverGaps } from './failover-worker.js'

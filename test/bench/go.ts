@@ -14,8 +14,8 @@ import {
   printUsage,
   UsageError,
   wholeNumbers,
-} from '../command-line.js'
-import { findTool } from '../compat/find-tool.js'
+} from '../support/command-line.js'
+import { findTool } from '../support/tools/find-tool.js'
 import { type BenchmarkCluster, findServers } from './benchmark-cluster.js'
 import { readUsage } from './process-usage.js'
 import { markdown } from './report.js'

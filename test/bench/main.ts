@@ -1,6 +1,6 @@
 /** `npm run bench -- NAME [options]`: runs a benchmark. The default is `unary`. */
 
-import { orUsage, printUsage, UsageError } from '../command-line.js'
+import { orUsage, printUsage, UsageError } from '../support/command-line.js'
 import { benchAbuse } from './abuse/bench.js'
 import { benchAuthorize } from './authorize.js'
 import { benchClient } from './client-bench.js'

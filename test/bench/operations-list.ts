@@ -2,7 +2,11 @@
 
 import type { Channel } from '../../client/host/transport.js'
 import { Cluster, KV, Maintenance } from '../../client/wire/methods.js'
-import { type ProcessCluster, type ProcessMember, waitFor } from '../process/process-cluster.js'
+import {
+  type ProcessCluster,
+  type ProcessMember,
+  waitFor,
+} from '../support/processes/process-cluster.js'
 import { fillStore, type StoreContents } from './fill-store.js'
 
 /** Time limit of an operation in milliseconds. */

@@ -4,8 +4,8 @@
  */
 
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
-import { parseFlags, printUsage, someOf, wholeNumber } from '../command-line.js'
-import { ProcessCluster } from '../process/process-cluster.js'
+import { parseFlags, printUsage, someOf, wholeNumber } from '../support/command-line.js'
+import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { type BenchmarkServer, findServers } from './benchmark-cluster.js'
 import type { ProbeResult } from './large-probe.js'
 import { OPERATIONS, type Operation, type OperationTarget, TIMEOUT_MS } from './operations-list.js'

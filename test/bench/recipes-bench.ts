@@ -7,7 +7,7 @@
  */
 
 import { writeFileSync } from 'node:fs'
-import { parseFlags, positiveNumber, printUsage, someOf } from '../command-line.js'
+import { parseFlags, positiveNumber, printUsage, someOf } from '../support/command-line.js'
 import { type BenchmarkServer, findServers } from './benchmark-cluster.js'
 import { readUsage } from './process-usage.js'
 import { SCENARIOS } from './recipes/scenarios.js'

@@ -7,7 +7,7 @@
  */
 
 import { writeFileSync } from 'node:fs'
-import { parseFlags, positiveNumber, printUsage, wholeNumbers } from '../command-line.js'
+import { parseFlags, positiveNumber, printUsage, wholeNumbers } from '../support/command-line.js'
 import { type BenchmarkCluster, type BenchmarkServer, findServers } from './benchmark-cluster.js'
 import { Load, type LoadResult, type Operation } from './load.js'
 import { readUsage } from './process-usage.js'

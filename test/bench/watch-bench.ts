@@ -14,7 +14,13 @@
  */
 
 import { writeFileSync } from 'node:fs'
-import { parseFlags, positiveNumber, printUsage, someOf, wholeNumber } from '../command-line.js'
+import {
+  parseFlags,
+  positiveNumber,
+  printUsage,
+  someOf,
+  wholeNumber,
+} from '../support/command-line.js'
 import { type BenchmarkCluster, type BenchmarkServer, findServers } from './benchmark-cluster.js'
 import { readUsage } from './process-usage.js'
 import { type WatchRow, watchTable } from './watch-report.js'

@@ -3,8 +3,8 @@
 import { expect, test } from '@jest/globals'
 import { type Client, compare, op, type RequestOptions } from '../../client/index.js'
 import { Lease } from '../../client/wire/methods.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 type Call = (client: Client, options: RequestOptions) => Promise<unknown>
 

@@ -4,8 +4,8 @@
 
 import { expect, test } from '@jest/globals'
 import { type Client, ConclaveError, compare, connect } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('argument validation', (server) => {
   test.each<[string, (client: Client) => unknown]>([

@@ -1,9 +1,9 @@
 /** Users, roles, passwords and tokens. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
-import { enableAuth, ROOT, removeAuth } from './users.js'
+import { subject } from '../support/client/subject.js'
+import { enableAuth, ROOT, removeAuth } from '../support/client/users.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 const READER = { username: 'reader', password: 'quiet' }
 

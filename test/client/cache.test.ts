@@ -5,7 +5,7 @@
 
 import { expect, test } from '@jest/globals'
 import { op } from '../../client/index.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
 
 subject('cache', (server) => {
   test("contains a write once it has reached the write's revision", async () => {

@@ -4,8 +4,8 @@
 
 import { expect, test } from '@jest/globals'
 import { ConclaveError } from '../../client/index.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 subject('closing a client', (server) => {
   test('lease renewals, watches and later calls fail with the code closed', async () => {

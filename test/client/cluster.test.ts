@@ -1,8 +1,8 @@
 /** The cluster and its members. */
 
 import { expect, test } from '@jest/globals'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('cluster', (server) => {
   test('the members are listed, and report their status', async () => {

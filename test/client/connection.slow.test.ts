@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 subject('connection', (server) => {
   test('reads, writes and streams switch from an endpoint that is down to one that works', async () => {

@@ -4,8 +4,8 @@ import { afterEach, expect, test } from '@jest/globals'
 import { NodeServiceRecords } from '../../client/host/dns-node.js'
 import { type Client, connect, type ServiceRecord } from '../../client/index.js'
 import { startCluster } from '../../server/index.js'
+import { expectFailure } from '../support/outcome.js'
 import { type DnsResponse, DnsServer, ResponseCode } from './dns-server.js'
-import { expectFailure } from './outcome.js'
 
 const cleanups: (() => unknown)[] = []
 

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import { op } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('errors', (server) => {
   test('a request that is too large is rejected and not executed', async () => {

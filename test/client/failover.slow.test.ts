@@ -5,9 +5,9 @@
 
 import { afterEach, expect, test } from '@jest/globals'
 import type { Client, StoreReset } from '../../client/index.js'
-import type { ProcessMember } from '../process/process-cluster.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
+import type { ProcessMember } from '../support/processes/process-cluster.js'
 
 /**
  * Timeout for the calls and watches in these tests, in milliseconds. By then, the client must have

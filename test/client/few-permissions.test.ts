@@ -2,9 +2,9 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Access, compare, op } from '../../client/index.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
-import { addUser, enableAuth, ROOT, removeAuth } from './users.js'
+import { subject } from '../support/client/subject.js'
+import { addUser, enableAuth, ROOT, removeAuth } from '../support/client/users.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 subject(
   'a user with few permissions',

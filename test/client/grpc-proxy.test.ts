@@ -7,11 +7,11 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { findEtcd } from '../compat/find-tool.js'
-import { endWithParent } from '../process/end-with-parent.js'
-import { etcdServer, ProcessCluster } from '../process/process-cluster.js'
-import { takeEvents } from './outcome.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { takeEvents } from '../support/outcome.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
+import { etcdServer, ProcessCluster } from '../support/processes/process-cluster.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 
 const START_MS = 60_000
 const etcd = findEtcd()

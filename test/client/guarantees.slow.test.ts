@@ -5,8 +5,8 @@
 
 import { expect, test } from '@jest/globals'
 import { ConclaveError, op } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('guarantees', (server) => {
   const pipelineTest = server.testWithDifference('pipeline')

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import { json, text } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('guarded writes and codecs', (server) => {
   test('only the first create succeeds; the others get the existing key', async () => {

@@ -3,8 +3,8 @@
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { type Client, compare, json, op } from '../../client/index.js'
 import { Lease as LeaseService, Watch as WatchService } from '../../client/wire/methods.js'
-import { createFakeMembers } from './fake-members.js'
-import { expectFailure } from './outcome.js'
+import { createFakeMembers } from '../support/client/fake-members.js'
+import { expectFailure } from '../support/outcome.js'
 
 const { client, first } = createFakeMembers(1)
 afterAll(() => client.close())

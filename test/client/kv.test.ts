@@ -1,8 +1,8 @@
 /** Operations on a single key: put, get, delete, and their results. */
 
 import { expect, test } from '@jest/globals'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('kv', (server) => {
   test('a key that does not exist is null', async () => {

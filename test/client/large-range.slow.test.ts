@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import type { KeyValue } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
-import { type ServerUnderTest, subject } from './subject.js'
+import { type ServerUnderTest, subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 const KEYS = 250
 

@@ -10,8 +10,8 @@ import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { orUsage, UsageError } from '../command-line.js'
-import { KIND_NAMES, selectServerKinds } from './server-kind.js'
+import { KIND_NAMES, selectServerKinds } from '../support/client/server-kind.js'
+import { orUsage, UsageError } from '../support/command-line.js'
 
 const USAGE = `npm run test:client -- [--server NAME] [subject …] [jest flags]
 

@@ -4,10 +4,10 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { run, type Tool } from '../compat/command-run.js'
-import { findTool } from '../compat/find-tool.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
+import { run, type Tool } from '../support/tools/command-run.js'
+import { findTool } from '../support/tools/find-tool.js'
 
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')
 

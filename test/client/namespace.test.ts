@@ -5,8 +5,8 @@
 
 import { expect, test } from '@jest/globals'
 import { compare, op } from '../../client/index.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 subject('namespaces', (server) => {
   const inside = () => server.client.namespace(server.keyPrefix)

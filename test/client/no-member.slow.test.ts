@@ -5,7 +5,7 @@ import { createServer as createHttp2 } from 'node:http2'
 import type { AddressInfo, Server } from 'node:net'
 import { afterEach, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
+import { expectFailure } from '../support/outcome.js'
 
 const open: (() => void)[] = []
 afterEach(() => {

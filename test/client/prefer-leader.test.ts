@@ -2,10 +2,10 @@
 
 import { expect, test } from '@jest/globals'
 import { type ConnectOptions, connect } from '../../client/index.js'
-import { SeededRandom } from '../model/random.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
-import { expectFailure } from './outcome.js'
-import { addUser, enableAuth } from './users.js'
+import { addUser, enableAuth } from '../support/client/users.js'
+import { expectFailure } from '../support/outcome.js'
+import { SeededRandom } from '../support/random.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 
 test.each([
   ['a client without a user', false],

@@ -1,8 +1,8 @@
 /** Ranges of keys: order, limits and older revisions. */
 
 import { expect, test } from '@jest/globals'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('range', (server) => {
   test('keys can be read by prefix, by interval or from a first key on, with a limit and an order', async () => {

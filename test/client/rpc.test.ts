@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { LockService } from '../../client/index.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
 
 subject('rpc', (server) => {
   test('any method of the gRPC API can be called', async () => {

@@ -3,7 +3,7 @@
 import { cp, rm } from 'node:fs/promises'
 import { expect, test } from '@jest/globals'
 import { type ConclaveError, type StoreReset, StoreResetError } from '../../client/index.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
 
 subject('a restored backup', (server) => {
   test('is noticed by watches, caches, leases and the application', async () => {

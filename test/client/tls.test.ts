@@ -1,13 +1,17 @@
 /** TLS: trusted authorities, client certificates, and the errors when something does not match. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { type Certificate, type Certificates, makeCertificates } from '../compat/certificates.js'
-import { findTool } from '../compat/find-tool.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import type { ServerKind } from './server-kind.js'
-import { subject } from './subject.js'
-import { addUser, enableAuth, ROOT, removeAuth } from './users.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import type { ServerKind } from '../support/client/server-kind.js'
+import { subject } from '../support/client/subject.js'
+import { addUser, enableAuth, ROOT, removeAuth } from '../support/client/users.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
+import {
+  type Certificate,
+  type Certificates,
+  makeCertificates,
+} from '../support/tools/certificates.js'
+import { findTool } from '../support/tools/find-tool.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 let certificates: Certificates

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import { type Client, compare, op } from '../../client/index.js'
-import { expectFailure } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure } from '../support/outcome.js'
 
 subject('txn', (server) => {
   test('the first to create a key wins', async () => {

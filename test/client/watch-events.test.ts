@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import type { WatchBatch, Watcher } from '../../client/index.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 /** Reads batches until one reaches a revision. */
 async function batchesTo(watcher: Watcher, revision: number): Promise<WatchBatch[]> {

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import { op, type WatchEvent } from '../../client/index.js'
-import { expectFailure, takeEvents } from './outcome.js'
-import { subject } from './subject.js'
+import { subject } from '../support/client/subject.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
 
 subject('watch', (server) => {
   test('events come in order, with the previous value', async () => {

@@ -8,7 +8,7 @@ import { connect } from '../../client/index.js'
 import type { Method } from '../../client/wire/method.js'
 import { Auth } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { findEtcd } from './find-tool.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
 
 const etcd = findEtcd()

@@ -7,10 +7,15 @@
  */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals'
-import { COMMAND, ProcessCluster, waitFor } from '../process/process-cluster.js'
-import { type CommandResult, normalizeOutput, run, type Tool } from './command-run.js'
+import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import {
+  type CommandResult,
+  normalizeOutput,
+  run,
+  type Tool,
+} from '../support/tools/command-run.js'
+import { findTool } from '../support/tools/find-tool.js'
 import { type ComparedCluster, ComparedClusters, endpointsFlag } from './compared-clusters.js'
-import { findTool } from './find-tool.js'
 
 const conclave: Tool = { program: process.execPath, first: [COMMAND] }
 const program = findTool('etcdctl', 'ETCDCTL_BIN')

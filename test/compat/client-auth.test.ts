@@ -7,9 +7,9 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
-import { expectFailure, takeEvents } from '../client/outcome.js'
-import { selectServerPrograms } from '../client/server-kind.js'
-import { ProcessCluster } from '../process/process-cluster.js'
+import { selectServerPrograms } from '../support/client/server-kind.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
+import { ProcessCluster } from '../support/processes/process-cluster.js'
 
 const ROOT = { username: 'root', password: 'the root of it' }
 const READER = { username: 'reader', password: 'reads:with:colons' }

@@ -6,11 +6,15 @@
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
-import { expectFailure, takeEvents } from '../client/outcome.js'
-import { selectServerPrograms } from '../client/server-kind.js'
-import { ProcessCluster, type RunningCluster } from '../process/process-cluster.js'
-import { type Certificate, type Certificates, makeCertificates } from './certificates.js'
-import { findTool } from './find-tool.js'
+import { selectServerPrograms } from '../support/client/server-kind.js'
+import { expectFailure, takeEvents } from '../support/outcome.js'
+import { ProcessCluster, type RunningCluster } from '../support/processes/process-cluster.js'
+import {
+  type Certificate,
+  type Certificates,
+  makeCertificates,
+} from '../support/tools/certificates.js'
+import { findTool } from '../support/tools/find-tool.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 const describeWithTools = openssl === undefined ? describe.skip : describe

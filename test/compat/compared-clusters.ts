@@ -13,7 +13,7 @@ import {
   type RunOptions,
   run,
   type Tool,
-} from './command-run.js'
+} from '../support/tools/command-run.js'
 
 /** A cluster and the tool that talks to it. */
 export interface ComparedCluster {

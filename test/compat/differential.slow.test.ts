@@ -5,8 +5,8 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
+import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunResult, runDifferential } from './differential-run.js'
-import { findEtcd } from './find-tool.js'
 import { knownDifferences } from './known-differences.js'
 
 const SEQUENCES = 1_000

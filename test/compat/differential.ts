@@ -9,8 +9,8 @@
  */
 
 import { parseArgs } from 'node:util'
+import { findEtcd } from '../support/tools/find-tool.js'
 import { runDifferential } from './differential-run.js'
-import { findEtcd } from './find-tool.js'
 
 const values = readOptions()
 

@@ -14,8 +14,8 @@ import {
 } from '../../client/wire/generated/rpc.js'
 import { Cluster, KV, Lease, Maintenance, Watch } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { bytesOf } from '../model/requests.js'
-import { findEtcd } from './find-tool.js'
+import { bytesOf } from '../support/model/requests.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
 import { RequestResponseStream } from './request-response-stream.js'
 

@@ -8,10 +8,10 @@
  */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
-import { etcdServer, ProcessCluster, waitFor } from '../process/process-cluster.js'
-import { run, type Tool } from './command-run.js'
+import { etcdServer, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { run, type Tool } from '../support/tools/command-run.js'
+import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { type ComparedCluster, ComparedClusters, endpointsFlag } from './compared-clusters.js'
-import { findEtcd, findTool } from './find-tool.js'
 
 const program = findTool('etcdctl', 'ETCDCTL_BIN')
 const etcdctl: Tool = { program: program ?? '', first: [] }

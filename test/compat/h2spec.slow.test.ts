@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { Http2Listener } from '../../server/host/http2/listener.js'
-import { type Certificates, makeCertificates } from './certificates.js'
-import { findTool } from './find-tool.js'
+import { Http2Listener } from '../../server/host/http2/server/listener.js'
+import { type Certificates, makeCertificates } from '../support/tools/certificates.js'
+import { findTool } from '../support/tools/find-tool.js'
 
 const [h2spec, openssl] = [findTool('h2spec', 'H2SPEC_BIN'), findTool('openssl', 'OPENSSL_BIN')]
 const isMissing = h2spec === undefined || openssl === undefined

@@ -4,17 +4,17 @@ import { afterAll, afterEach, expect, jest, test } from '@jest/globals'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { Auth, KV } from '../../client/wire/methods.js'
 import type { RpcError } from '../../client/wire/status.js'
-import type { SignMethod } from '../../server/host/jwt.js'
-import { enableUsers, ROOT, USER } from '../member/enable-users.js'
-import { decodeClaims, JwtFiles, makeToken } from '../member/jwt-files.js'
-import { put, range } from '../model/requests.js'
+import type { SignMethod } from '../../server/host/auth/jwt.js'
+import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
+import { decodeClaims, JwtFiles, makeToken } from '../support/auth/jwt-files.js'
+import { put, range } from '../support/model/requests.js'
 import {
   etcdServer,
   OUR_COMMAND,
   ProcessCluster,
   type ServerProgram,
-} from '../process/process-cluster.js'
-import { findEtcd } from './find-tool.js'
+} from '../support/processes/process-cluster.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 
 jest.setTimeout(120_000)
 

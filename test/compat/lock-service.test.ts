@@ -7,8 +7,8 @@ import { Type } from '../../client/wire/generated/auth.js'
 import type { Method } from '../../client/wire/method.js'
 import { Auth, Election, KV, Lease, Lock, Maintenance } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
-import { bytesOf } from '../model/requests.js'
-import { findEtcd } from './find-tool.js'
+import { bytesOf } from '../support/model/requests.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
 
 const etcd = findEtcd()

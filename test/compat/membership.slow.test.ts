@@ -20,10 +20,10 @@ import {
   ProcessCluster,
   type ProcessMember,
   waitFor,
-} from '../process/process-cluster.js'
-import { normalizeOutput, run, type Tool } from './command-run.js'
+} from '../support/processes/process-cluster.js'
+import { normalizeOutput, run, type Tool } from '../support/tools/command-run.js'
+import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { endpointsFlag } from './compared-clusters.js'
-import { findEtcd, findTool } from './find-tool.js'
 
 jest.setTimeout(120_000)
 

@@ -4,9 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
-import { findFreePorts } from '../../server/host/free-port.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { startServer } from '../../server/index.js'
-import { etcdServer, ProcessCluster } from '../process/process-cluster.js'
+import { etcdServer, ProcessCluster } from '../support/processes/process-cluster.js'
 import type { ServerPair } from './run-sequence.js'
 
 /** A pair that runs until it is stopped. */

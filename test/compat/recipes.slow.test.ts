@@ -14,9 +14,13 @@ import {
   Session,
 } from '../../recipes/index.js'
 import { startCluster } from '../../server/index.js'
-import { etcdServer, ProcessCluster, type RunningCluster } from '../process/process-cluster.js'
+import {
+  etcdServer,
+  ProcessCluster,
+  type RunningCluster,
+} from '../support/processes/process-cluster.js'
+import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { EtcdctlProcess } from './etcdctl-process.js'
-import { findEtcd, findTool } from './find-tool.js'
 
 const etcd = findEtcd()
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')

@@ -11,11 +11,11 @@ import {
   type TxnRequest,
   WatchCreateRequest,
 } from '../../client/wire/generated/rpc.js'
-import type { Call } from '../model/call.js'
-import { CallGenerator, DEFAULT_KEYS } from '../model/generate.js'
-import { Model } from '../model/model.js'
-import { SeededRandom } from '../model/random.js'
-import { bytesOf, compare, op, put, txn } from '../model/requests.js'
+import type { Call } from '../support/model/call.js'
+import { CallGenerator, DEFAULT_KEYS } from '../support/model/generate.js'
+import { Model } from '../support/model/model.js'
+import { bytesOf, compare, op, put, txn } from '../support/model/requests.js'
+import { SeededRandom } from '../support/random.js'
 
 /** One action by a client. */
 export type Step =

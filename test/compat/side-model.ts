@@ -14,9 +14,9 @@ import {
   type WatchCreateRequest,
   WatchResponse,
 } from '../../client/wire/generated/rpc.js'
-import { latin1 } from '../model/history.js'
-import { type Model, type ModelEvent, toWireEvent } from '../model/model.js'
-import { bytesOf } from '../model/requests.js'
+import { latin1 } from '../support/model/history.js'
+import { type Model, type ModelEvent, toWireEvent } from '../support/model/model.js'
+import { bytesOf } from '../support/model/requests.js'
 import { isCall, type Step, startingModel } from './sequence.js'
 import type { Answer, Side, WatchHistory } from './side.js'
 

@@ -16,7 +16,7 @@ import {
 } from '../../client/wire/generated/rpc.js'
 import { Watch } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { bytesOf } from '../model/requests.js'
+import { bytesOf } from '../support/model/requests.js'
 import { MARKER_KEY } from './sequence.js'
 import { shiftRevisions } from './shift-revisions.js'
 import type { Answer, WatchHistory } from './side.js'

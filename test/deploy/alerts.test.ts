@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { stringify } from 'yaml'
-import { run } from '../compat/command-run.js'
+import { run } from '../support/tools/command-run.js'
+import { requireTool } from '../support/tools/required-tool.js'
 import { RULES, RULES_PATH } from './monitoring-files.js'
-import { requireTool } from './required-tool.js'
 
 const promtool = requireTool('promtool', 'PROMTOOL_BIN')
 

@@ -6,8 +6,8 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
-import { run } from '../compat/command-run.js'
-import { waitFor } from '../process/process-cluster.js'
+import { waitFor } from '../support/processes/process-cluster.js'
+import { run } from '../support/tools/command-run.js'
 import { buildImage, type Image } from './dockerfile.js'
 import { LocalMachine, type Variables } from './local-machine.js'
 

@@ -3,8 +3,8 @@
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { parse, parseAllDocuments } from 'yaml'
-import { CONCLAVE_VERSION } from '../../server/version.js'
-import { COMMAND, waitFor } from '../process/process-cluster.js'
+import { CONCLAVE_VERSION } from '../../server/config/version.js'
+import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
 import { LocalMachine, type Variables } from './local-machine.js'
 
 const NAMESPACE = 'staging'

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { ProcessMember, waitFor } from '../process/process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { ProcessMember, waitFor } from '../support/processes/process-cluster.js'
 
 /** Environment variables. */
 export type Variables = Record<string, string>

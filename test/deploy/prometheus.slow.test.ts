@@ -10,12 +10,12 @@ import { parse, stringify } from 'yaml'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { KV, Maintenance } from '../../client/wire/methods.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { run } from '../compat/command-run.js'
-import { endWithParent } from '../process/end-with-parent.js'
-import { ProcessCluster, waitFor } from '../process/process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { run } from '../support/tools/command-run.js'
+import { requireTool } from '../support/tools/required-tool.js'
 import { DASHBOARD, RULES, RULES_PATH } from './monitoring-files.js'
-import { requireTool } from './required-tool.js'
 
 const prometheus = requireTool('prometheus', 'PROMETHEUS_BIN')
 const promtool = requireTool('promtool', 'PROMTOOL_BIN')

@@ -3,10 +3,10 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { run } from '../compat/command-run.js'
-import { COMMAND } from '../process/process-cluster.js'
+import { COMMAND } from '../support/processes/process-cluster.js'
+import { run } from '../support/tools/command-run.js'
+import { requireTool } from '../support/tools/required-tool.js'
 import { LocalMachine, parseVariables } from './local-machine.js'
-import { requireTool } from './required-tool.js'
 
 const analyze = requireTool('systemd-analyze', 'SYSTEMD_ANALYZE_BIN')
 const read = (name: string) => readFileSync(`deploy/systemd/${name}`, 'utf8')

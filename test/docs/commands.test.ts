@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { expect, test } from '@jest/globals'
 import { Command } from 'commander'
-import { addClientCommands } from '../../server/cli/client-commands.js'
+import { addClientCommands } from '../../server/cli/commands/client-commands.js'
 import { addSnapshotCommands } from '../../server/cli/snapshot/commands.js'
 
 test('docs/commands.md lists every client command', async () => {

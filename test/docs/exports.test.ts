@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path'
 import { describe, expect, test } from '@jest/globals'
-import { ENTRY_POINTS, examplesIn, exportsOf } from './entry-points.js'
+import { ENTRY_POINTS, examplesIn, exportsOf } from '../support/docs/entry-points.js'
 
 const ROOT = resolve('.')
 

@@ -2,11 +2,11 @@
 
 import { readFile } from 'node:fs/promises'
 import { expect, test } from '@jest/globals'
-import { formatHelp, formatVersion } from '../../server/cli/config/server-help.js'
-import { FLAGS_WITHOUT_EFFECT, GATES_WITHOUT_EFFECT } from '../../server/cli/etcd-flags.js'
-import { findFlag } from '../../server/cli/flag-reader.js'
-import { SERVER_FLAGS } from '../../server/cli/server-flags.js'
-import { parseServerCommand } from '../../server/cli/server-options.js'
+import { FLAGS_WITHOUT_EFFECT, GATES_WITHOUT_EFFECT } from '../../server/cli/server/etcd-flags.js'
+import { findFlag } from '../../server/cli/server/flag-reader.js'
+import { SERVER_FLAGS } from '../../server/cli/server/server-flags.js'
+import { formatHelp, formatVersion } from '../../server/cli/server/server-help.js'
+import { parseServerCommand } from '../../server/cli/server/server-options.js'
 
 /** The flags of etcd 3.7.1. */
 const ETCD_FLAGS = `

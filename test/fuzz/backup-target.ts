@@ -10,7 +10,7 @@ import {
   describeData,
   RestoreBed,
   takeBackup,
-} from '../state/backup-bed.js'
+} from '../support/state/backup-bed.js'
 import { defineTarget, type FuzzTarget } from './target.js'
 
 type BackupCase = {

@@ -9,17 +9,20 @@ import { Command, CommanderError } from 'commander'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { Compare } from '../../client/wire/generated/rpc.js'
 import { CliError } from '../../server/cli/cli-error.js'
-import { addClientCommands } from '../../server/cli/client-commands.js'
-import { readCommandLine } from '../../server/cli/command-line.js'
-import { createClient } from '../../server/cli/create-client.js'
-import { createFlagParser, parseEndpoints } from '../../server/cli/flag-values.js'
-import { addGlobalOptions, type GlobalOptions } from '../../server/cli/global-options.js'
-import { parseKeyRange } from '../../server/cli/key-range.js'
-import { parseWatchArguments, toWatchRange } from '../../server/cli/parse-watch-arguments.js'
-import { parseServerCommand, SERVER_FLAGS } from '../../server/cli/server-options.js'
-import { splitWords } from '../../server/cli/split-words.js'
-import { parseCompare } from '../../server/cli/txn-compare.js'
-import { ConfigError, parseInitialCluster, resolveConfig } from '../../server/config.js'
+import { addClientCommands } from '../../server/cli/commands/client-commands.js'
+import { parseKeyRange } from '../../server/cli/commands/key-range.js'
+import {
+  parseWatchArguments,
+  toWatchRange,
+} from '../../server/cli/commands/parse-watch-arguments.js'
+import { parseCompare } from '../../server/cli/commands/txn-compare.js'
+import { createClient } from '../../server/cli/connection/create-client.js'
+import { readCommandLine } from '../../server/cli/flags/command-line.js'
+import { createFlagParser, parseEndpoints } from '../../server/cli/flags/flag-values.js'
+import { addGlobalOptions, type GlobalOptions } from '../../server/cli/flags/global-options.js'
+import { splitWords } from '../../server/cli/input/split-words.js'
+import { parseServerCommand, SERVER_FLAGS } from '../../server/cli/server/server-options.js'
+import { ConfigError, parseInitialCluster, resolveConfig } from '../../server/config/config.js'
 import {
   formatDuration,
   GoSyntaxError,
@@ -29,8 +32,8 @@ import {
   parseInt64,
   quote,
   unquote,
-} from '../../server/go-values.js'
-import type { SeededRandom } from '../model/random.js'
+} from '../../server/config/go-values.js'
+import type { SeededRandom } from '../support/random.js'
 import { defineTarget } from './target.js'
 
 type CliCase = {

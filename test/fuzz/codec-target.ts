@@ -10,9 +10,15 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Codec, encodeBytes, InvalidMessage } from '../../client/wire/codec.js'
 import { encodeFlat } from '../../client/wire/flat-writer.js'
-import { fromHex, mutate, toHex } from './mutate.js'
+import { fromHex, mutate, toHex } from '../support/bytes/mutate.js'
+import {
+  codecs,
+  decodeByReflection,
+  type Message,
+  root,
+  toComparable,
+} from '../support/bytes/reflection.js'
 import { randomWire } from './random-wire.js'
-import { codecs, decodeByReflection, type Message, root, toComparable } from './reflection.js'
 import { defineTarget } from './target.js'
 
 type CodecCase = {

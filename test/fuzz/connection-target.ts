@@ -13,14 +13,19 @@ import { streaming, unary } from '../../client/host/service.js'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { RangeRequest } from '../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../client/wire/methods.js'
-import { Connection } from '../../server/host/http2/connection.js'
-import { FlushScheduler } from '../../server/host/http2/flush-scheduler.js'
-import { FrameReader } from '../../server/host/http2/frame-reader.js'
-import { ConnectionError } from '../../server/host/http2/frames.js'
-import type { SeededRandom } from '../model/random.js'
-import { encodeRequestHeaders, FrameType, frame, grpcMessage } from './http2-bytes.js'
+import { FlushScheduler } from '../../server/host/http2/frames/flush-scheduler.js'
+import { FrameReader } from '../../server/host/http2/frames/frame-reader.js'
+import { ConnectionError } from '../../server/host/http2/frames/frames.js'
+import { Connection } from '../../server/host/http2/server/connection.js'
+import {
+  encodeRequestHeaders,
+  FrameType,
+  frame,
+  grpcMessage,
+} from '../support/bytes/http2-bytes.js'
+import { fromHex, mutate, splitRandomly, toHex } from '../support/bytes/mutate.js'
+import type { SeededRandom } from '../support/random.js'
 import { Http2OutputChecker, readAllowedData } from './http2-output.js'
-import { fromHex, mutate, splitRandomly, toHex } from './mutate.js'
 import { defineTarget } from './target.js'
 
 type ConnectionCase = {

@@ -9,7 +9,7 @@
 
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { SeededRandom } from '../model/random.js'
+import { SeededRandom } from '../support/random.js'
 import type { FuzzTarget, Json } from './target.js'
 
 /**

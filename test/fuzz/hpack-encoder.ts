@@ -1,6 +1,6 @@
 /** An HPACK encoder that uses every representation of a field, as the clients of others may. */
 
-import { CODE_LENGTHS } from '../../server/host/http2/hpack-huffman.js'
+import { CODE_LENGTHS } from '../../server/host/http2/frames/hpack-huffman.js'
 
 /** A field, and how it is encoded. */
 export type EncodedField = {

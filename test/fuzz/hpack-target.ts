@@ -5,11 +5,11 @@
  *     a damaged block is decoded or refused, and never exceeds the limits
  */
 
-import { ConnectionError } from '../../server/host/http2/frames.js'
-import { HpackDecoder } from '../../server/host/http2/hpack-decoder.js'
-import type { SeededRandom } from '../model/random.js'
+import { ConnectionError } from '../../server/host/http2/frames/frames.js'
+import { HpackDecoder } from '../../server/host/http2/frames/hpack-decoder.js'
+import { fromHex, mutate, toHex } from '../support/bytes/mutate.js'
+import type { SeededRandom } from '../support/random.js'
 import { type EncodedField, HpackEncoder } from './hpack-encoder.js'
-import { fromHex, mutate, toHex } from './mutate.js'
 import { defineTarget } from './target.js'
 
 type HpackCase = {

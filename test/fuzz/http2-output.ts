@@ -12,9 +12,9 @@ import {
   FrameType,
   readUint31,
   Setting,
-} from '../../server/host/http2/frames.js'
-import { HpackDecoder } from '../../server/host/http2/hpack-decoder.js'
-import { FRAME_HEADER_BYTES } from './http2-bytes.js'
+} from '../../server/host/http2/frames/frames.js'
+import { HpackDecoder } from '../../server/host/http2/frames/hpack-decoder.js'
+import { FRAME_HEADER_BYTES } from '../support/bytes/http2-bytes.js'
 
 const DEFAULT_WINDOW_BYTES = 65_535
 const SETTING_BYTES = 6

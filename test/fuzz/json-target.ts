@@ -14,10 +14,10 @@ import { RpcError, Status } from '../../client/wire/status.js'
 import { JsonDecoder } from '../../server/http/gateway/json/decoder.js'
 import { encodeJson } from '../../server/http/gateway/json/encoder.js'
 import { JsonScanner } from '../../server/http/gateway/json/scanner.js'
-import type { SeededRandom } from '../model/random.js'
-import { fromHex, mutate, toHex } from './mutate.js'
+import { fromHex, mutate, toHex } from '../support/bytes/mutate.js'
+import { codecs, root } from '../support/bytes/reflection.js'
+import type { SeededRandom } from '../support/random.js'
 import { randomWire } from './random-wire.js'
-import { codecs, root } from './reflection.js'
 import { defineTarget } from './target.js'
 
 type JsonCase = {

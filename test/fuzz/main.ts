@@ -7,8 +7,14 @@
  */
 
 import { Worker } from 'node:worker_threads'
-import { command, positiveNumber, UsageError, type Values, wholeNumber } from '../command-line.js'
-import { SeededRandom } from '../model/random.js'
+import {
+  command,
+  positiveNumber,
+  UsageError,
+  type Values,
+  wholeNumber,
+} from '../support/command-line.js'
+import { SeededRandom } from '../support/random.js'
 import { readCase, readCorpus, saveCase } from './fuzz.js'
 import type { FuzzWorkerResult, Task } from './fuzz-worker.js'
 import type { FuzzTarget, Json } from './target.js'

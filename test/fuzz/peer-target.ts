@@ -22,9 +22,12 @@ import {
 import { KV, Peer } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { SnapshotEncoder } from '../../server/storage/snapshot-format.js'
-import type { SeededRandom } from '../model/random.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
-import { fromHex, toHex } from './mutate.js'
+import { fromHex, toHex } from '../support/bytes/mutate.js'
+import type { SeededRandom } from '../support/random.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { defineTarget } from './target.js'
 
 /** A number relative to the state of the member: a base and an offset. */

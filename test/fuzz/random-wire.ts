@@ -5,8 +5,8 @@
  */
 
 import protobuf from 'protobufjs'
-import type { SeededRandom } from '../model/random.js'
-import { listFields } from './reflection.js'
+import { listFields } from '../support/bytes/reflection.js'
+import type { SeededRandom } from '../support/random.js'
 
 const VARINT = 0
 const FIXED64 = 1

@@ -10,9 +10,9 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import { MemoryDatabases } from '../../server/host/database-memory.js'
-import type { Disk } from '../../server/host/disk.js'
-import { MemoryDisk } from '../../server/host/disk-memory.js'
+import { MemoryDatabases } from '../../server/host/database/memory.js'
+import type { Disk } from '../../server/host/disk/disk.js'
+import { MemoryDisk } from '../../server/host/disk/memory.js'
 import { findSnapshots, snapshotName } from '../../server/storage/snapshot-file.js'
 import {
   SnapshotDamaged,
@@ -21,9 +21,9 @@ import {
 } from '../../server/storage/snapshot-format.js'
 import { installSnapshot } from '../../server/storage/snapshot-install.js'
 import { SnapshotReceiver } from '../../server/storage/snapshot-receiver.js'
-import { SeededRandom } from '../model/random.js'
-import { applyDamage, type Damage, drawDamage, readAll, writeAll } from './damage.js'
-import { splitRandomly } from './mutate.js'
+import { applyDamage, type Damage, drawDamage, readAll, writeAll } from '../support/bytes/damage.js'
+import { splitRandomly } from '../support/bytes/mutate.js'
+import { SeededRandom } from '../support/random.js'
 import { defineTarget } from './target.js'
 
 type SnapshotCase = {

@@ -5,7 +5,7 @@
  * hexadecimal text.
  */
 
-import type { SeededRandom } from '../model/random.js'
+import type { SeededRandom } from '../support/random.js'
 
 /** Any JSON value. */
 export type Json =

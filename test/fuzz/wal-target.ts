@@ -8,9 +8,9 @@
  * complete. Single bits are covered in sim/corrupt-wal.ts.
  */
 
-import { MemoryDisk } from '../../server/host/disk-memory.js'
+import { MemoryDisk } from '../../server/host/disk/memory.js'
 import { Wal, type WalContents, WalDamaged, type WalOptions } from '../../server/storage/wal.js'
-import { SeededRandom } from '../model/random.js'
+import { applyDamage, type Damage, drawDamage } from '../support/bytes/damage.js'
 import {
   applyBatch,
   describeWalState,
@@ -19,8 +19,8 @@ import {
   matchesState,
   randomBatch,
   type WalModelState,
-} from '../sim/wal-model.js'
-import { applyDamage, type Damage, drawDamage } from './damage.js'
+} from '../support/disk/wal-model.js'
+import { SeededRandom } from '../support/random.js'
 import { defineTarget } from './target.js'
 
 type WalCase = {

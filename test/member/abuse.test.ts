@@ -4,7 +4,7 @@ import { afterEach, expect, test } from '@jest/globals'
 import { DEPTH_MAX, type Init } from '../../client/wire/codec.js'
 import type { TxnRequest } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 
 let sim: ClusterSimulation
 

@@ -1,7 +1,7 @@
 /** `--auto-promote-learners`. */
 
 import { afterEach, expect, test } from '@jest/globals'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 import { addMember, listVoters, SETTLED_MS } from './change-members.js'
 
 let sim: ClusterSimulation

@@ -5,9 +5,12 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { SnapshotResponse } from '../../client/wire/generated/rpc.js'
 import { KV, Lease, Maintenance } from '../../client/wire/methods.js'
 import { BACKUP_STALL_MS_MAX, BACKUPS_MAX } from '../../server/api/snapshot.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
-import { describeData, RestoreBed } from '../state/backup-bed.js'
-import { AuthCluster, toMetadata } from './auth-cluster.js'
+import { AuthCluster, toMetadata } from '../support/auth/auth-cluster.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
+import { describeData, RestoreBed } from '../support/state/backup-bed.js'
 import { addMember, SETTLED_MS } from './change-members.js'
 
 let sim: ClusterSimulation

@@ -1,7 +1,10 @@
 /** Fixture: membership changes in a cluster with virtual time. */
 
 import { Cluster } from '../../client/wire/methods.js'
-import type { ClusterSimulation, MemberMachine } from '../sim/cluster-simulation.js'
+import type {
+  ClusterSimulation,
+  MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 /** Time after which connections count as healthy, in milliseconds. */
 export const SETTLED_MS = 6_000

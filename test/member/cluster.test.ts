@@ -5,7 +5,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { KV, Lease } from '../../client/wire/methods.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 
 let sim: ClusterSimulation
 

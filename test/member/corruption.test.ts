@@ -4,12 +4,15 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Cluster, KV, Lease, Maintenance, Peer } from '../../client/wire/methods.js'
 import { createPeerService } from '../../server/cluster/peer-service.js'
-import type { MemberOptions } from '../../server/config.js'
-import type { Database, DatabaseWrite } from '../../server/host/database.js'
+import type { MemberOptions } from '../../server/config/config.js'
+import type { Database, DatabaseWrite } from '../../server/host/database/database.js'
 import { readMark, writeMark } from '../../server/mvcc/store-meta.js'
 import { TABLES } from '../../server/storage/tables.js'
-import { SeededRandom } from '../model/random.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { SeededRandom } from '../support/random.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 jest.setTimeout(60_000)
 

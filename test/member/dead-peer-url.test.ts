@@ -2,7 +2,10 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { Cluster } from '../../client/wire/methods.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 let sim: ClusterSimulation
 let leader: MemberMachine

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { DowngradeAction } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 
 const { VALIDATE, ENABLE, CANCEL } = DowngradeAction
 const DISABLED = { storageVersion: '3.7.0', downgradeInfo: { enabled: false, targetVersion: '' } }

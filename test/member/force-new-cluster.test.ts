@@ -2,7 +2,10 @@
 
 import { afterEach, expect, test } from '@jest/globals'
 import { Cluster, Lease } from '../../client/wire/methods.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { addMember, listVoters, SETTLED_MS } from './change-members.js'
 
 let sim: ClusterSimulation

@@ -5,8 +5,11 @@ import { silentLog } from '../../client/host/log.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AlarmType } from '../../client/wire/generated/rpc.js'
 import { KV, Lease } from '../../client/wire/methods.js'
-import type { MemberOptions } from '../../server/config.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import type { MemberOptions } from '../../server/config/config.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 /** Leaves a heap quota of 100,000 bytes. */
 const HEAP_BYTES = 800_000

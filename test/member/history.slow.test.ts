@@ -8,10 +8,13 @@ import { connect } from '../../client/index.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AlarmAction, AlarmType, type WatchResponse } from '../../client/wire/generated/rpc.js'
 import { KV, Maintenance, Watch } from '../../client/wire/methods.js'
-import type { MemberOptions } from '../../server/config.js'
-import { LmdbDatabases } from '../../server/host/database-lmdb.js'
-import { MemoryDatabases } from '../../server/host/database-memory.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import type { MemberOptions } from '../../server/config/config.js'
+import { LmdbDatabases } from '../../server/host/database/lmdb.js'
+import { MemoryDatabases } from '../../server/host/database/memory.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { LossyTransport } from './lossy-transport.js'
 
 const QUOTA_BYTES = 300_000

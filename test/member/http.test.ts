@@ -5,7 +5,7 @@ import { afterEach, expect, test } from '@jest/globals'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
-import { findFreePorts } from '../../server/host/free-port.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { type Server, type ServerOptions, startServer } from '../../server/start-server.js'
 
 let server: Server | undefined

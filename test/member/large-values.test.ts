@@ -5,12 +5,16 @@ import { type Client, connect } from '../../client/index.js'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { RangeRequest } from '../../client/wire/generated/rpc.js'
 import { KV, Maintenance } from '../../client/wire/methods.js'
-import { encodeUint32, FrameType, Setting } from '../../server/host/http2/frames.js'
-import { OPENING, RawClient, request } from '../../server/host/http2/raw-client.test.fixture.js'
-import { settings } from '../../server/host/http2/raw-server.test.fixture.js'
+import { settings } from '../../server/host/http2/client/raw-server.test.fixture.js'
+import { encodeUint32, FrameType, Setting } from '../../server/host/http2/frames/frames.js'
+import {
+  OPENING,
+  RawClient,
+  request,
+} from '../../server/host/http2/server/raw-client.test.fixture.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { StoreView } from '../../server/mvcc/store-view.js'
-import { frame } from '../fuzz/http2-bytes.js'
+import { frame } from '../support/bytes/http2-bytes.js'
 
 const VALUE = Buffer.alloc(2 ** 20)
 const KEYS = 12

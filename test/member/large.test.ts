@@ -13,8 +13,11 @@ import {
   SortTarget,
 } from '../../client/wire/generated/rpc.js'
 import { KV, Lease } from '../../client/wire/methods.js'
-import { SeededRandom } from '../model/random.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { SeededRandom } from '../support/random.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { RawPipeline } from './raw-pipeline.js'
 
 /** Number of keys. A member handles them in slices of 1000, and other requests in between. */

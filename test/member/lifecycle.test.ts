@@ -5,7 +5,10 @@ import { MessageType } from '../../client/wire/generated/raft.js'
 import { Peer } from '../../client/wire/methods.js'
 import type { RpcError } from '../../client/wire/status.js'
 import { SnapshotEncoder } from '../../server/storage/snapshot-format.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 const SNAPSHOTS = '/data/member/snapshots'
 const NAME = '00000000000000ff-0000000000000001.snap'

@@ -3,8 +3,11 @@
 import { afterEach, describe, expect, test } from '@jest/globals'
 import type { Member } from '../../client/wire/generated/rpc.js'
 import { Cluster, Maintenance } from '../../client/wire/methods.js'
-import { MemoryDatabases } from '../../server/host/database-memory.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { MemoryDatabases } from '../../server/host/database/memory.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { RawPipeline } from './raw-pipeline.js'
 
 let sim: ClusterSimulation

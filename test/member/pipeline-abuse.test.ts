@@ -7,8 +7,11 @@ import { afterEach, describe, expect, test } from '@jest/globals'
 import { encodeBytes, Writer } from '../../client/wire/codec.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { Lease } from '../../client/wire/methods.js'
-import { SeededRandom } from '../model/random.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { SeededRandom } from '../support/random.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { get, put, RawPipeline } from './raw-pipeline.js'
 
 const SESSION = 77n

@@ -4,8 +4,11 @@ import { expect, test } from '@jest/globals'
 import type { Init } from '../../client/wire/codec.js'
 import type { PipelineAnswer, PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { Lease } from '../../client/wire/methods.js'
-import { SeededRandom } from '../model/random.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { SeededRandom } from '../support/random.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { get, RawPipeline } from './raw-pipeline.js'
 
 const SESSION = 77n

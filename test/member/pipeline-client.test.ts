@@ -6,8 +6,8 @@
 import { afterEach, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect, op } from '../../client/index.js'
 import { Lease } from '../../client/wire/methods.js'
-import { SeededRandom } from '../model/random.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { SeededRandom } from '../support/random.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 import { LossyTransport } from './lossy-transport.js'
 
 const KEYS = 100

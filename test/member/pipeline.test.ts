@@ -7,8 +7,11 @@ import { afterEach, describe, expect, test } from '@jest/globals'
 import type { Init } from '../../client/wire/codec.js'
 import type { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { KV, Lease } from '../../client/wire/methods.js'
-import { PIPELINE_CALLS_MAX } from '../../server/limits.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import { PIPELINE_CALLS_MAX } from '../../server/config/limits.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 import { get, put, RawPipeline } from './raw-pipeline.js'
 
 const SESSION = 77n

@@ -6,7 +6,10 @@ import { afterEach, expect, test } from '@jest/globals'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { KV, Lease, Maintenance } from '../../client/wire/methods.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 const QUOTA_BYTES = 100_000
 const VALUE = 'x'.repeat(5_000)

@@ -15,7 +15,10 @@ import type {
 import { SortTarget } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 /** Limits each part to one key. */
 const SMALL_REQUESTS = { maxRequestBytes: 1000 }

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { Cluster } from '../../client/wire/methods.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 
 test.each([
   [3_000, 0],

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { Cluster, Watch } from '../../client/wire/methods.js'
-import { ClusterSimulation } from '../sim/cluster-simulation.js'
+import { ClusterSimulation } from '../support/simulated-cluster/cluster-simulation.js'
 
 test('a removed member ends its watches and refuses new ones while it waits to stop', async () => {
   const sim = await ClusterSimulation.start(3)

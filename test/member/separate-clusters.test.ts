@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from '@jest/globals'
 import { nodeClock } from '../../client/host/clock-node.js'
 import { type Log, type LogFields, silentLog } from '../../client/host/log.js'
-import { InProcessNetwork } from '../../server/host/network-inprocess.js'
+import { InProcessNetwork } from '../../server/host/network/network-inprocess.js'
 import { type Server, startServer } from '../../server/start-server.js'
 
 const urls = { a: ['http://127.0.0.1:1'], b: ['http://127.0.0.1:2'], c: ['http://127.0.0.1:3'] }

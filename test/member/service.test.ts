@@ -17,7 +17,10 @@ import type {
 import type { Method } from '../../client/wire/method.js'
 import { Cluster, KV, Lease, Maintenance, Watch } from '../../client/wire/methods.js'
 import { startServer } from '../../server/start-server.js'
-import { ClusterSimulation, type MemberMachine } from '../sim/cluster-simulation.js'
+import {
+  ClusterSimulation,
+  type MemberMachine,
+} from '../support/simulated-cluster/cluster-simulation.js'
 
 let sim: ClusterSimulation | undefined
 

@@ -5,8 +5,14 @@ import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { Auth, Cluster, KV, Maintenance } from '../../client/wire/methods.js'
-import { AuditFile } from '../../server/host/audit-file.js'
-import { createDirectory, enableAuth, PASSWORD, scrapeUntil, start } from './monitored-cluster.js'
+import { AuditFile } from '../../server/host/log/audit-file.js'
+import {
+  createDirectory,
+  enableAuth,
+  PASSWORD,
+  scrapeUntil,
+  start,
+} from '../support/processes/monitored-cluster.js'
 
 const key = Buffer.from('key')
 const value = Buffer.from('secret-value')

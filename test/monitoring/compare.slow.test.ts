@@ -5,9 +5,14 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import type { Channel } from '../../client/host/transport.js'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { Health, KV, Lease, Maintenance } from '../../client/wire/methods.js'
-import { currentEtcd, describeWithCurrentEtcd } from '../compat/current-etcd.js'
-import { etcdServer, OUR_COMMAND, ProcessCluster, waitFor } from '../process/process-cluster.js'
-import { scrape } from './monitored-cluster.js'
+import { scrape } from '../support/processes/monitored-cluster.js'
+import {
+  etcdServer,
+  OUR_COMMAND,
+  ProcessCluster,
+  waitFor,
+} from '../support/processes/process-cluster.js'
+import { currentEtcd, describeWithCurrentEtcd } from '../support/tools/current-etcd.js'
 
 /** Patterns for the names in the documented table of absent metrics. */
 const ABSENT = readFileSync('docs/monitoring.md', 'utf8')

@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, test } from '@jest/globals'
-import { createLog } from '../../server/host/log-pino.js'
-import { createDirectory, enableAuth, start } from './monitored-cluster.js'
+import { createLog } from '../../server/host/log/log-pino.js'
+import { createDirectory, enableAuth, start } from '../support/processes/monitored-cluster.js'
 
 async function getStatus(url: string, init?: RequestInit): Promise<number> {
   const response = await fetch(url, init)

@@ -3,7 +3,12 @@
 import { expect, test } from '@jest/globals'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { KV, Lease, Watch } from '../../client/wire/methods.js'
-import { createDirectory, scrape, scrapeUntil, start } from './monitored-cluster.js'
+import {
+  createDirectory,
+  scrape,
+  scrapeUntil,
+  start,
+} from '../support/processes/monitored-cluster.js'
 
 const key = Buffer.from('key')
 const labels = (method: string) =>

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { KV } from '../../client/wire/methods.js'
-import { scrapeUntil, start } from './monitored-cluster.js'
+import { scrapeUntil, start } from '../support/processes/monitored-cluster.js'
 
 test('a member reports its peers, and then their loss', async () => {
   const { cluster, leader, url, channel, createClient } = await start({ size: 3 })

@@ -4,10 +4,10 @@ import { expect, test } from '@jest/globals'
 import { type Log, type LogFields, silentLog } from '../../client/host/log.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { Auth, KV, Pipeline } from '../../client/wire/methods.js'
-import { resolveConfig } from '../../server/config.js'
+import { resolveConfig } from '../../server/config/config.js'
 import { createMeters } from '../../server/host/meters.js'
 import { Monitor } from '../../server/member/monitoring/monitor.js'
-import { PASSWORD, scrape, start } from './monitored-cluster.js'
+import { PASSWORD, scrape, start } from '../support/processes/monitored-cluster.js'
 
 function recordWarnings() {
   const warnings: LogFields[] = []

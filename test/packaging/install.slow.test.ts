@@ -10,7 +10,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { Packed, ROOT, runNode } from './packed.js'
+import { Packed, ROOT, runNode } from '../support/packed.js'
 
 const INSTALL_MS_MAX = 300_000
 const isCi = process.env['CI'] !== undefined

@@ -11,9 +11,9 @@ import { builtinModules } from 'node:module'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { build } from 'esbuild'
-import { ProcessCluster } from '../process/process-cluster.js'
+import { Packed, ROOT, runNode } from '../support/packed.js'
+import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { bundle } from './bundle.js'
-import { Packed, ROOT, runNode } from './packed.js'
 import { PROTO_SPY, USES_CLIENT, USES_CLIENT_CJS, USES_SERVER } from './programs.js'
 
 /** Packages that a client needs. */

@@ -10,7 +10,7 @@ import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/co
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
-import { Packed, ROOT, runNode } from './packed.js'
+import { Packed, ROOT, runNode } from '../support/packed.js'
 import { USES_TYPES } from './programs.js'
 
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')

@@ -3,8 +3,8 @@
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { COMMAND } from '../process/process-cluster.js'
 import { findNode } from '../support/node-versions.js'
+import { COMMAND } from '../support/processes/process-cluster.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
 
 const PROGRAM = [process.execPath, resolve('dist/test/platforms/limits-program.js')]

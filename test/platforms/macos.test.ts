@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, test } from '@jest/globals'
-import { LmdbDatabases } from '../../server/host/database-lmdb.js'
+import { LmdbDatabases } from '../../server/host/database/lmdb.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
 
 const NODE = [process.execPath, '--import', resolve('dist/test/platforms/macos-preload.js')]

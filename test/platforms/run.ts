@@ -6,8 +6,8 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterAll } from '@jest/globals'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { endWithParent } from '../process/end-with-parent.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
 
 /** The compiled `disk-program.ts`. */
 export const DISK_PROGRAM = resolve('dist/test/platforms/disk-program.js')

@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { requireTool } from '../deploy/required-tool.js'
-import { Packed } from '../packaging/packed.js'
+import { Packed } from '../support/packed.js'
+import { requireTool } from '../support/tools/required-tool.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
 
 const deno = requireTool('deno', 'DENO_BIN')

@@ -7,8 +7,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
-import { findFreePorts, isPortFree } from '../../server/host/free-port.js'
-import { COMMAND, waitFor } from '../process/process-cluster.js'
+import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
+import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
 import { createDirectory, DISK_PROGRAM, type Running, run, runDiskProgram, start } from './run.js'
 
 const modules = process.env['WINDOWS_MODULES']

@@ -13,10 +13,10 @@ import { dirname, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type ConnectOptions, connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { endWithParent } from './end-with-parent.js'
-import { pauseProcess } from './pause-process.js'
-import { ProcessCluster, waitFor } from './process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
+import { pauseProcess } from '../support/processes/pause-process.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../..')
 const clientModule = pathToFileURL(resolve(root, 'dist/client/index.js')).href

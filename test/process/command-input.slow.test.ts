@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { KV } from '../../client/wire/methods.js'
-import { RunningCommand, run } from '../compat/command-run.js'
-import { startMember } from '../tools/setup.js'
-import { COMMAND } from './process-cluster.js'
+import { COMMAND } from '../support/processes/process-cluster.js'
+import { startMember } from '../support/processes/tool-commands.js'
+import { RunningCommand, run } from '../support/tools/command-run.js'
 
 const conclave = { program: process.execPath, first: [COMMAND] }
 const bytes = (text: string) => Buffer.from(text, 'latin1')

@@ -11,9 +11,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { KV } from '../../client/wire/methods.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { endWithParent } from './end-with-parent.js'
-import { COMMAND, ProcessCluster, waitFor } from './process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
+import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { type ProgramResult, runProgram } from './run-program.js'
 
 let directory: string

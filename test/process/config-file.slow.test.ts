@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { endWithParent } from './end-with-parent.js'
-import { COMMAND } from './process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
+import { COMMAND } from '../support/processes/process-cluster.js'
 
 test('the file sets the URLs, the limit of calls, the WAL directory and log rotation', async () => {
   const cwd = await mkdtemp(join(tmpdir(), 'config-file-'))

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { ProcessCluster, waitFor } from './process-cluster.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
 

@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import { Cron } from '../../recipes/index.js'
-import { ROOT, runNode } from '../packaging/packed.js'
-import { ProcessCluster, waitFor } from './process-cluster.js'
+import { ROOT, runNode } from '../support/packed.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
 

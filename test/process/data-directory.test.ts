@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { ProcessMember, waitFor } from './process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { ProcessMember, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(60_000)
 

@@ -6,7 +6,11 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { COMMAND, ProcessCluster, type ProcessMember } from './process-cluster.js'
+import {
+  COMMAND,
+  ProcessCluster,
+  type ProcessMember,
+} from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
 

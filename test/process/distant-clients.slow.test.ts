@@ -10,9 +10,13 @@ import { encodeBytes } from '../../client/wire/codec.js'
 import { PutRequest } from '../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { Link } from './link.js'
-import { ProcessCluster, type ProcessMember, waitFor } from './process-cluster.js'
-import { TcpProxy } from './proxy.js'
+import { Link } from '../support/processes/link.js'
+import {
+  ProcessCluster,
+  type ProcessMember,
+  waitFor,
+} from '../support/processes/process-cluster.js'
+import { TcpProxy } from '../support/processes/proxy.js'
 
 const ROUNDS = Number(process.env['STOP_ROUNDS'] ?? 4)
 const DELAY = { latencyMs: 80 }

@@ -1,7 +1,7 @@
 /** Runs the examples `embedded` and `with-etcd`, which share an application. */
 
 import { describe, expect, test } from '@jest/globals'
-import { findEtcd } from '../compat/find-tool.js'
+import { findEtcd } from '../support/tools/find-tool.js'
 import { runProgram } from './run-program.js'
 
 describe('the example application', () => {

@@ -8,7 +8,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, ConclaveError, connect } from '../../client/index.js'
-import { ProcessCluster, waitFor } from './process-cluster.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 const KILLS = 6
 const WRITERS = 6

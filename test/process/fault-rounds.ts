@@ -6,9 +6,9 @@
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Violation } from '../check/operation.js'
-import { positiveNumber, type Values, wholeNumber } from '../command-line.js'
-import { Interruption } from '../interruption.js'
+import type { Violation } from '../support/checkers/operation.js'
+import { positiveNumber, type Values, wholeNumber } from '../support/command-line.js'
+import { Interruption } from '../support/interruption.js'
 
 /** Options of every round. */
 export interface RoundOptions {

@@ -2,9 +2,9 @@
 
 import { totalmem } from 'node:os'
 import { afterEach, expect, test } from '@jest/globals'
-import { scrape } from '../monitoring/monitored-cluster.js'
 import { findNode, testWithNode } from '../support/node-versions.js'
-import { COMMAND, ProcessCluster } from './process-cluster.js'
+import { scrape } from '../support/processes/monitored-cluster.js'
+import { COMMAND, ProcessCluster } from '../support/processes/process-cluster.js'
 
 const MiB = 2 ** 20
 

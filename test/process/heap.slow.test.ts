@@ -12,8 +12,13 @@ import { CompareTarget, SortOrder, SortTarget } from '../../client/wire/generate
 import { KV, Lease, Watch } from '../../client/wire/methods.js'
 import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { Mutex } from '../../recipes/index.js'
-import { scrape } from '../monitoring/monitored-cluster.js'
-import { COMMAND, ProcessCluster, type ProcessMember, waitFor } from './process-cluster.js'
+import { scrape } from '../support/processes/monitored-cluster.js'
+import {
+  COMMAND,
+  ProcessCluster,
+  type ProcessMember,
+  waitFor,
+} from '../support/processes/process-cluster.js'
 
 const HEAP_MIB = Number(process.env['HEAP_MIB'] ?? 96)
 const LOCKS = Number(process.env['HEAP_LOCKS'] ?? 20_000)

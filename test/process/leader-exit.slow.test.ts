@@ -7,7 +7,7 @@
 
 import { afterEach, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { ProcessCluster, type ProcessMember } from './process-cluster.js'
+import { ProcessCluster, type ProcessMember } from '../support/processes/process-cluster.js'
 
 const FIRST_ELECTION_TIMEOUT_MS = 1_000
 const ELECTION_TIMEOUT_MS = 50_000

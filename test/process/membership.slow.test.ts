@@ -2,7 +2,11 @@
 
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { ProcessCluster, type ProcessMember, waitFor } from './process-cluster.js'
+import {
+  ProcessCluster,
+  type ProcessMember,
+  waitFor,
+} from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
 

@@ -5,8 +5,8 @@ import { connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectTcp, type Socket } from 'node:net'
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { FrameType, frame, grpcMessage, PREFACE } from '../fuzz/http2-bytes.js'
-import { COMMAND, ProcessCluster, waitFor } from './process-cluster.js'
+import { FrameType, frame, grpcMessage, PREFACE } from '../support/bytes/http2-bytes.js'
+import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
 

@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
-import { findFreePorts, isPortFree } from '../../server/host/free-port.js'
-import { closeProcSessions, createProcSession } from './proc-session.js'
-import { waitFor } from './process-cluster.js'
+import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
+import { closeProcSessions, createProcSession } from '../support/processes/proc-session.js'
+import { waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(60_000)
 afterEach(closeProcSessions)

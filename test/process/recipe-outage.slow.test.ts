@@ -4,7 +4,7 @@ import { cp, rm } from 'node:fs/promises'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect, type Log } from '../../client/index.js'
 import { Mutex, PersistentNode, Registry, SessionSource } from '../../recipes/index.js'
-import { ProcessCluster, waitFor } from './process-cluster.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 let cluster: ProcessCluster
 let client: Client

@@ -13,7 +13,7 @@ import { type Client, connect } from '../../client/index.js'
 import { type Greeter, GreeterClient, startGreeter } from '../../examples/registry/greeter.js'
 import { registerConclaveResolver } from '../../recipes/host/grpc-resolver.js'
 import { type Registration, Registry, type Service } from '../../recipes/index.js'
-import { ProcessCluster } from './process-cluster.js'
+import { ProcessCluster } from '../support/processes/process-cluster.js'
 
 /** TTL of the instances in `examples/registry/instance.ts`. */
 const TTL_MS = 4_000

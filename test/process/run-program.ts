@@ -1,7 +1,7 @@
 /** Runs compiled programs from this repository. */
 
 import { spawn } from 'node:child_process'
-import { endWithParent } from './end-with-parent.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
 
 /** Output and exit code of a program. */
 export interface ProgramResult {

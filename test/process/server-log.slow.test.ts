@@ -2,8 +2,12 @@
 
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { CONCLAVE_VERSION } from '../../server/version.js'
-import { ProcessCluster, type ProcessMember, waitFor } from './process-cluster.js'
+import { CONCLAVE_VERSION } from '../../server/config/version.js'
+import {
+  ProcessCluster,
+  type ProcessMember,
+  waitFor,
+} from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
 

@@ -7,10 +7,10 @@ import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
-import { findFreePorts, isPortFree } from '../../server/host/free-port.js'
-import { encodeRequestHeaders, FrameType, frame, PREFACE } from '../fuzz/http2-bytes.js'
-import { endWithParent } from './end-with-parent.js'
-import { COMMAND, ProcessCluster, waitFor } from './process-cluster.js'
+import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
+import { encodeRequestHeaders, FrameType, frame, PREFACE } from '../support/bytes/http2-bytes.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
+import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(60_000)
 

@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { findFreePorts } from '../../server/host/free-port.js'
-import { RunningCommand } from '../compat/command-run.js'
-import { requireTool } from '../deploy/required-tool.js'
-import { cleanups, connectTo, startMember } from '../tools/setup.js'
-import { COMMAND } from './process-cluster.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { COMMAND } from '../support/processes/process-cluster.js'
+import { cleanups, connectTo, startMember } from '../support/processes/tool-commands.js'
+import { RunningCommand } from '../support/tools/command-run.js'
+import { requireTool } from '../support/tools/required-tool.js'
 
 const python = requireTool('python3', 'PYTHON_BIN')
 const systemdNotify = requireTool('systemd-notify', 'SYSTEMD_NOTIFY_BIN')

@@ -7,13 +7,17 @@ import { afterAll, afterEach, expect, jest, test } from '@jest/globals'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { Auth, KV } from '../../client/wire/methods.js'
-import { takeEvents } from '../client/outcome.js'
-import { makeCertificates } from '../compat/certificates.js'
-import { findTool } from '../compat/find-tool.js'
-import { enableUsers, ROOT, USER } from '../member/enable-users.js'
-import { JWT_SECRET, JwtFiles } from '../member/jwt-files.js'
-import { put, range } from '../model/requests.js'
-import { ProcessCluster, type ProcessClusterOptions, waitFor } from './process-cluster.js'
+import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
+import { JWT_SECRET, JwtFiles } from '../support/auth/jwt-files.js'
+import { put, range } from '../support/model/requests.js'
+import { takeEvents } from '../support/outcome.js'
+import {
+  ProcessCluster,
+  type ProcessClusterOptions,
+  waitFor,
+} from '../support/processes/process-cluster.js'
+import { makeCertificates } from '../support/tools/certificates.js'
+import { findTool } from '../support/tools/find-tool.js'
 
 jest.setTimeout(120_000)
 

@@ -1,6 +1,6 @@
 /** The simulated clock of the Raft simulation, which jumps from one event to the next. */
 
-import { TimerHeap } from '../sim/timer-heap.js'
+import { TimerHeap } from '../support/clock/timer-heap.js'
 
 /** Time units in one tick of a node whose clock is exact. */
 export const UNITS_PER_TICK = 100

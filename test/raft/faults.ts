@@ -4,7 +4,7 @@
  * frequent faults can hide bugs that rare ones reveal.
  */
 
-import type { SeededRandom } from '../model/random.js'
+import type { SeededRandom } from '../support/random.js'
 
 /** Faults, limits and rates for a run. Times are in ticks; `Infinity` disables a fault. */
 export interface Faults {

@@ -5,7 +5,7 @@
 
 import { encodeBytes } from '../../client/wire/codec.js'
 import { Message } from '../../client/wire/generated/raft.js'
-import type { SeededRandom } from '../model/random.js'
+import type { SeededRandom } from '../support/random.js'
 import { type EventQueue, UNITS_PER_TICK } from './events.js'
 import type { Faults } from './faults.js'
 

@@ -18,12 +18,17 @@ import {
   MessageType,
 } from '../../client/wire/generated/raft.js'
 import type { Raft, RaftConfig, RaftInitialState, Ready } from '../../server/raft/raft.js'
-import type { SeededRandom } from '../model/random.js'
-import { LogImage, type MachineState, type PersistRequest, SimulatedDisk } from './disk.js'
+import { InvariantViolation } from '../support/checkers/invariant-violation.js'
+import { hashAfter } from '../support/checkers/log-checker.js'
+import {
+  LogImage,
+  type MachineState,
+  type PersistRequest,
+  SimulatedDisk,
+} from '../support/disk/raft-disk.js'
+import type { SeededRandom } from '../support/random.js'
 import { type EventQueue, UNITS_PER_TICK } from './events.js'
 import type { Faults } from './faults.js'
-import { InvariantViolation } from './invariant-violation.js'
-import { hashAfter } from './log-checker.js'
 import type { ObservedNode, SafetyChecker } from './safety-checker.js'
 
 /** Number of consecutive outputs above which an endless loop is assumed. */

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { ENTRY_POINTS, exportsOf } from '../docs/entry-points.js'
+import { ENTRY_POINTS, exportsOf } from '../support/docs/entry-points.js'
 
 /** All names that programs and shell scripts can use. Every list is sorted. */
 export interface PublicApi {

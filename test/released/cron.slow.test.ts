@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/global
 import { type Client, connect, type Logger } from '../../client/index.js'
 import { Cron, type CronJob, type CronOptions } from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
-import { waitFor } from '../process/process-cluster.js'
+import { waitFor } from '../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
 
 jest.setTimeout(60_000)

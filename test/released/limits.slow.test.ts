@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import * as today from '../../recipes/index.js'
-import { ProcessCluster } from '../process/process-cluster.js'
+import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
 
 describeReleased('a released client and this one', () => {

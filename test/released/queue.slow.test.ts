@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
 import { Queue, type QueueOptions } from '../../recipes/index.js'
-import { ProcessCluster, waitFor } from '../process/process-cluster.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
 
 const YEAR_MS = 365 * 86_400_000

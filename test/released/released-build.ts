@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe } from '@jest/globals'
 import { build } from 'esbuild'
-import type { ServerProgram } from '../process/process-cluster.js'
+import type { ServerProgram } from '../support/processes/process-cluster.js'
 
 /** The released commits, by the format of their data directories. */
 export const RELEASES = { format1: 'ce6282c', format2: 'a67ecdd5' } as const

@@ -4,15 +4,15 @@ import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { enableUsers, ROOT, USER } from '../member/enable-users.js'
-import { CheckedLoad } from '../process/checked-load.js'
+import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
+import { CheckedLoad } from '../support/processes/checked-load.js'
 import {
   OUR_COMMAND,
   ProcessCluster,
   type ProcessMember,
   type ServerProgram,
   waitFor,
-} from '../process/process-cluster.js'
+} from '../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
 import { storedKeys } from './stored-keys.js'
 

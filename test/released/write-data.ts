@@ -12,7 +12,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { findFreePorts } from '../../server/host/free-port.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { storedKeys } from './stored-keys.js'
 
 type Client = typeof import('../../client/index.js')

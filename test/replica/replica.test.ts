@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { findFreePorts } from '../../server/host/free-port.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { startServer } from '../../server/index.js'
 import {
   type ReplicaOptions,

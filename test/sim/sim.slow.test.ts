@@ -13,7 +13,7 @@ const LIMIT_MS = (SECONDS + 200) * 1000
 
 /** Runs the command. @returns its output and exit code. */
 async function sim(...args: string[]): Promise<{ output: string; code: number }> {
-  const child = spawn(process.execPath, [resolve('dist/test/sim/run/main.js'), ...args])
+  const child = spawn(process.execPath, [resolve('dist/test/sim/command/main.js'), ...args])
   let output = ''
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding('utf8').on('data', (text) => {

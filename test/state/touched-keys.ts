@@ -4,15 +4,15 @@
  */
 
 import { RequestOp, type TxnRequest } from '../../client/wire/generated/rpc.js'
-import type { Call } from '../model/call.js'
-import { Draft } from '../model/draft.js'
-import { DEFAULT_KEYS } from '../model/generate.js'
-import { type Kv, latin1 } from '../model/history.js'
-import type { Model } from '../model/model.js'
-import { bytesOf, txn } from '../model/requests.js'
-import { LiveState } from '../model/state.js'
-import { executeTxn } from '../model/txn.js'
-import type { KeyRange } from '../model/users.js'
+import type { Call } from '../support/model/call.js'
+import { Draft } from '../support/model/draft.js'
+import { DEFAULT_KEYS } from '../support/model/generate.js'
+import { type Kv, latin1 } from '../support/model/history.js'
+import type { Model } from '../support/model/model.js'
+import { bytesOf, txn } from '../support/model/requests.js'
+import { LiveState } from '../support/model/state.js'
+import { executeTxn } from '../support/model/txn.js'
+import type { KeyRange } from '../support/model/users.js'
 
 /**
  * The keys of generated calls, each with its successor, in order. Two sets of generated ranges that

@@ -1,7 +1,10 @@
 /** Concurrent calls of one client that change one job take effect in the order of the calls. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { Cron } from '../../index.js'
 
 let sim: CronSimulation

@@ -1,7 +1,10 @@
 /** Which ticks of a job are due after its times, bounds or other options have changed. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { CronJob } from '../../index.js'
 
 const EVERY_SECOND = '* * * * * *'

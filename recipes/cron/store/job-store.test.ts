@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import { connect, KeyValue } from '../../../client/index.js'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { Cron, type CronJob } from '../../index.js'
 
 let sim: CronSimulation

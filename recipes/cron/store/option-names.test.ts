@@ -1,8 +1,8 @@
 /** Unknown cron options are rejected, and the error suggests the right name. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { optionPlaces } from '../../../test/docs/option-places.js'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { optionPlaces } from '../../../test/support/docs/option-places.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { distribute, scheduleOn } from '../../host/node-cron.js'
 import { Cron, newGoJob, parseSchedule, RunCoordinator } from '../../index.js'
 

@@ -1,7 +1,10 @@
 /** Pauses apply to the job or the group that the caller meant, and only to their own period. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 
 const EVERY_SECOND = '* * * * * *'
 

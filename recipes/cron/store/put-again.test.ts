@@ -1,7 +1,7 @@
 /** A job that runs once is put again before, during and after its run. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { Cron, CronJob, CronOptions } from '../../index.js'
 
 let sim: CronSimulation

@@ -1,7 +1,7 @@
 /** History, finished jobs and the counters of departed nodes do not stay forever. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { CronJob } from '../../index.js'
 
 let sim: CronSimulation

@@ -1,7 +1,10 @@
 /** Nodes whose wall clocks differ by more than a second. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 
 const EVERY_SECOND = '* * * * * *'
 const AHEAD_MS = 40_000

@@ -1,7 +1,10 @@
 /** The option `concurrency` limits the active runs of a node, and loses no tick. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { CronJob } from '../../index.js'
 
 let sim: CronSimulation

@@ -1,7 +1,10 @@
 /** Closing a `Cron` takes a bounded time, and closing its client leaves no timers behind. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 
 const EVERY_SECOND = '* * * * * *'
 

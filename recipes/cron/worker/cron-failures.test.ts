@@ -1,7 +1,7 @@
 /** Cron when nodes crash, pause or are disconnected, the leader changes, or wall clocks step. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 
 const EVERY_SECOND = '* * * * * *'
 const TTL_MS = 5_000

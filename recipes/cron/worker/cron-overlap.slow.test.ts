@@ -5,7 +5,7 @@ import {
   type CronNode,
   CronSimulation,
   type HandlerCall,
-} from '../../../test/sim/cron-simulation.js'
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { CronJob } from '../../index.js'
 
 const EVERY_SECOND = '* * * * * *'

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Log } from '../../../client/index.js'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { Cron } from '../../index.js'
 
 const EVERY_SECOND = '* * * * * *'

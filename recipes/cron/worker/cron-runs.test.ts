@@ -1,7 +1,10 @@
 /** Individual runs: results, retries, lost nodes, triggers, chains and history. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { JobHandler, RunContext } from '../../index.js'
 import { CronKeys, runName } from '../store/keys.js'
 import type { OpenRunRecord } from '../store/records.js'

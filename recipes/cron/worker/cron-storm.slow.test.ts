@@ -6,10 +6,13 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { checkCron } from '../../../test/check/cron-rules.js'
-import { SeededRandom } from '../../../test/model/random.js'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
-import type { RequestFault } from '../../../test/sim/recipe-simulation.js'
+import { checkCron } from '../../../test/support/checkers/cron-rules.js'
+import { SeededRandom } from '../../../test/support/random.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
+import type { RequestFault } from '../../../test/support/simulated-cluster/recipe-simulation.js'
 
 const SEEDS = Number(process.env['CRON_STORM_SEEDS'] ?? 2)
 const FIRST_SEED = Number(process.env['CRON_STORM_FIRST'] ?? 1)

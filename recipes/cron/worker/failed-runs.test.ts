@@ -1,7 +1,7 @@
 /** Handlers and listeners that misbehave, and what is recorded and logged about failed runs. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { type CronJob, type JobHandler, type RunRecord, UnrecoverableError } from '../../index.js'
 import { ODD_THROWN_VALUES } from '../../thrown-values.test.fixture.js'
 

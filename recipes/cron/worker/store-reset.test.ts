@@ -1,10 +1,13 @@
 /** Cron continues when the store comes back empty or from an older backup. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MemoryDatabases } from '../../../server/host/database-memory.js'
-import { type CronNode, CronSimulation } from '../../../test/sim/cron-simulation.js'
-import { FaultDisk } from '../../../test/sim/fault-disk.js'
-import { backUp, restore } from '../../../test/sim/simulation/backup.js'
+import { MemoryDatabases } from '../../../server/host/database/memory.js'
+import { FaultDisk } from '../../../test/support/disk/fault-disk.js'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
+import { backUp, restore } from '../../../test/support/simulator/backup.js'
 
 const EVERY_SECOND = '* * * * * *'
 

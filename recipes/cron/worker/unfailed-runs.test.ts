@@ -1,7 +1,7 @@
 /** Runs that never failed are neither lost nor charged an attempt. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { CronSimulation } from '../../../test/sim/cron-simulation.js'
+import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { Cron, type CronJob } from '../../index.js'
 
 let sim: CronSimulation

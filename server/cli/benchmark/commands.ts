@@ -1,10 +1,10 @@
 /** Names, flags and help texts of `conclave benchmark`. */
 
 import { type Command, Option } from 'commander'
-import { GoSyntaxError } from '../../go-values.js'
-import type { Runner } from '../client-commands.js'
+import { GoSyntaxError } from '../../config/go-values.js'
+import type { Runner } from '../commands/client-commands.js'
+import { choiceFlag, countFlag, durationFlag, valueFlag } from '../flags/flag-builders.js'
 import type { WorkloadName } from './benchmark.js'
-import { choiceFlag, countFlag, durationFlag, valueFlag } from './flags.js'
 
 const CONNECTIONS_MAX = 10_000
 const CLIENTS_MAX = 100_000

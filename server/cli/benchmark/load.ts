@@ -3,9 +3,9 @@
 import type { Clock } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import type { Client, ConnectOptions } from '../../../client/index.js'
-import { Http2Transport } from '../../host/http2/client-transport.js'
+import { Http2Transport } from '../../host/http2/client/transport.js'
 import type { CliContext } from '../cli-context.js'
-import { createClient } from '../create-client.js'
+import { createClient } from '../connection/create-client.js'
 
 /** Delay that a load makes up for, since timers fire late. Longer delays lower its rate. */
 const CATCH_UP_MS = 50

@@ -1,6 +1,6 @@
 /** Formats measurements in the layouts of etcd's `benchmark`. */
 
-import { formatDuration } from '../../go-values.js'
+import { formatDuration } from '../../config/go-values.js'
 import type { Measurements } from './measurements.js'
 
 const PERCENTILES = [10, 25, 50, 75, 90, 95, 99, 99.9]

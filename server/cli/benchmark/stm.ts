@@ -5,7 +5,7 @@ import type { Client } from '../../../client/index.js'
 import { bytes } from '../../../client/index.js'
 import { Lock } from '../../../client/wire/methods.js'
 import { Mutex, Session, stm, type Transaction } from '../../../recipes/index.js'
-import { closeSession, TTL_SECONDS_DEFAULT } from '../lock.js'
+import { closeSession, TTL_SECONDS_DEFAULT } from '../commands/lock.js'
 import { createKeys } from './keys.js'
 import { benchmarkError, type LoadFlags, type Workload } from './run.js'
 

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { KV } from '../../../client/wire/methods.js'
-import { SAMPLES_MAX } from './flags.js'
+import { SAMPLES_MAX } from '../flags/flag-builders.js'
 import { createKeys, type KeyFlags } from './keys.js'
 import { Measurements } from './measurements.js'
 import { type BenchmarkRun, benchmarkError, type Workload } from './run.js'

@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto'
 import { KV, Maintenance } from '../../../client/wire/methods.js'
-import { formatDuration } from '../../go-values.js'
-import { formatByteSize } from '../byte-size.js'
+import { formatDuration } from '../../config/go-values.js'
+import { formatByteSize } from '../output/byte-size.js'
 import { createKeys, type KeyFlags } from './keys.js'
 import { Measurements } from './measurements.js'
 import { announceConsistency, type ReadFlags } from './range.js'

@@ -3,14 +3,14 @@
 import { randomFillSync } from 'node:crypto'
 import { toRange } from '../../../client/kv/range.js'
 import { KV, Maintenance } from '../../../client/wire/methods.js'
-import { quote } from '../../go-values.js'
+import { quote } from '../../config/go-values.js'
 import { createLoadClients, type Load, runLoad } from '../benchmark/load.js'
 import { Measurements } from '../benchmark/measurements.js'
 import type { CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../cli-error.js'
-import { withClient } from '../endpoint.js'
+import { withClient } from '../commands/endpoint.js'
 import { createInterruptSignal } from '../interruption.js'
-import { withProgress } from '../progress.js'
+import { withProgress } from '../output/progress.js'
 
 const CLEANUP_TIMEOUT_MS = 30_000
 const RANDOM_KEY_BYTES = 8

@@ -1,8 +1,8 @@
 /** Names, flags and help texts of `conclave check`. */
 
 import type { Command } from 'commander'
-import { valueFlag } from '../benchmark/flags.js'
-import type { Runner } from '../client-commands.js'
+import type { Runner } from '../commands/client-commands.js'
+import { valueFlag } from '../flags/flag-builders.js'
 import type { CheckFlags } from './check-load.js'
 
 /** Adds `check perf` and `check datascale` to the program. */

@@ -8,7 +8,7 @@ import { loadHttp } from '../../../client/host/http-module.js'
 import { connectTls, createTlsTarget } from '../../../client/host/tls-connect.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
-import { readTlsOptions } from '../create-client.js'
+import { readTlsOptions } from '../connection/create-client.js'
 import { type CheckFlags, cleanUp, formatFailures, prepareCheck, writeKeys } from './check-load.js'
 
 const METRIC = 'process_resident_memory_bytes'

@@ -4,8 +4,8 @@ import { Command } from 'commander'
 import { ConclaveError } from '../../../client/errors.js'
 import type { Terminal } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
-import { findOption, listOptions } from '../command-line.js'
-import { addGlobalOptions, type GlobalOptions, readVariables } from '../global-options.js'
+import { findOption, listOptions } from '../flags/command-line.js'
+import { addGlobalOptions, type GlobalOptions, readVariables } from '../flags/global-options.js'
 import { findPosition } from './position.js'
 import { splitShellLine, toBashReplies } from './shell-words.js'
 import { findArgumentKind, findFlagKind, type LiveKind, type ValueKind } from './value-kinds.js'
@@ -73,7 +73,7 @@ async function listCandidates(
 }
 
 async function listServerFlags(): Promise<string[]> {
-  const { formatHelp } = await import('../config/server-help.js')
+  const { formatHelp } = await import('../server/server-help.js')
   return formatHelp().match(/(?<=^ +)--[a-z][a-z\d-]*/gm) ?? []
 }
 

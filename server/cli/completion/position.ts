@@ -1,8 +1,8 @@
 /** Finds the command, flag or argument at the end of an unfinished command line. */
 
 import type { Command, Option } from 'commander'
-import { findOption } from '../command-line.js'
-import { matchCommands } from '../command-prefixes.js'
+import { findOption } from '../flags/command-line.js'
+import { matchCommands } from '../flags/command-prefixes.js'
 
 /** The meaning of the words before the cursor. */
 export interface Position {

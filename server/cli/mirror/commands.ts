@@ -1,9 +1,9 @@
 /** Flags and help text of `conclave make-mirror`. */
 
 import type { Command } from 'commander'
-import { countFlag } from '../benchmark/flags.js'
-import type { Runner } from '../client-commands.js'
-import { createSwitch } from '../flag-values.js'
+import type { Runner } from '../commands/client-commands.js'
+import { countFlag } from '../flags/flag-builders.js'
+import { createSwitch } from '../flags/flag-values.js'
 import type { MirrorFlags } from './make-mirror.js'
 
 /** Adds `make-mirror` to the program. */

@@ -2,15 +2,15 @@
 
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { Cluster } from '../../../client/wire/methods.js'
-import { quote } from '../../go-values.js'
+import { quote } from '../../config/go-values.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
-import { createClient } from '../create-client.js'
-import { isPasswordMissing } from '../credentials.js'
-import type { GlobalOptions } from '../global-options.js'
+import { createClient } from '../connection/create-client.js'
+import { isPasswordMissing } from '../connection/credentials.js'
+import type { GlobalOptions } from '../flags/global-options.js'
+import { promptForPassword } from '../input/password-input.js'
 import { createInterruptSignal } from '../interruption.js'
-import { promptForPassword } from '../password-input.js'
-import { withProgress } from '../progress.js'
+import { withProgress } from '../output/progress.js'
 import { Mirror, type MirrorOptions } from './mirror.js'
 
 const REPORT_INTERVAL_MS = 30_000

@@ -3,7 +3,7 @@
 import type { Client, Range, WatchEvent } from '../../../client/index.js'
 import { toRange } from '../../../client/kv/range.js'
 import { KV } from '../../../client/wire/methods.js'
-import type { Progress } from '../progress.js'
+import type { Progress } from '../output/progress.js'
 
 /** Size at which a transaction is split. Servers accept 1.5 MiB by default. */
 const TXN_BYTES_MAX = 1024 * 1024

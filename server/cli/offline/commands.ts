@@ -1,9 +1,9 @@
 /** Names, flags and help texts of etcdutl's `hashkv` and `migrate`, which need no running member. */
 
 import { type Command, Option } from 'commander'
-import { parseCount, parseDurationMs } from '../../go-values.js'
-import type { Runner } from '../client-commands.js'
-import { createFlagParser } from '../flag-values.js'
+import { parseCount, parseDurationMs } from '../../config/go-values.js'
+import type { Runner } from '../commands/client-commands.js'
+import { createFlagParser } from '../flags/flag-values.js'
 import type { HashKvFlags } from './hashkv.js'
 import type { MigrateFlags } from './migrate.js'
 

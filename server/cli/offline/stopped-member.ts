@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeClock } from '../../../client/host/clock-node.js'
-import { NodeDisk } from '../../host/disk-node.js'
+import { NodeDisk } from '../../host/disk/node.js'
 import { DataDirectory, DataDirectoryError } from '../../storage/data-directory.js'
 import { CliError, ExitCode } from '../cli-error.js'
 

@@ -2,7 +2,7 @@
 
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { readTextFile } from '../config/text-file.js'
+import { readTextFile } from '../input/text-file.js'
 import { applyEnvFile } from './env-file.js'
 import type { ProcessSpec } from './managed-process.js'
 import { procError, withPath } from './proc-error.js'

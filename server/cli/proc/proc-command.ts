@@ -1,6 +1,6 @@
 /** `conclave proc`: a process manager with goreman's commands and flags. */
 
-import { CONCLAVE_VERSION } from '../../version.js'
+import { CONCLAVE_VERSION } from '../../config/version.js'
 import type { Terminal } from '../cli-context.js'
 import { toCliError } from '../cli-error.js'
 import { loadProcesses } from './load-processes.js'

@@ -90,7 +90,7 @@ export function readControlPort(env: NodeJS.ProcessEnv): number | undefined {
 }
 
 async function readConfigFile(): Promise<Record<string, unknown>> {
-  const { readYamlFile } = await import('../config/yaml-file.js')
+  const { readYamlFile } = await import('../input/yaml-file.js')
   const config = (await readYamlFile(CONFIG_FILE)) ?? new Map()
   if (!(config instanceof Map)) throw new Error("each line must be 'key: value'")
   const entries = Object.entries(CONFIG_KEYS).filter(([key]) => config.get(key))

@@ -2,7 +2,10 @@
 
 import { afterEach, describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { closeProcSessions, createProcSession } from '../../../test/process/proc-session.js'
+import {
+  closeProcSessions,
+  createProcSession,
+} from '../../../test/support/processes/proc-session.js'
 import { applyEnvFile } from './env-file.js'
 import { loadProcesses } from './load-processes.js'
 import { readProcOptions } from './proc-options.js'

@@ -1,9 +1,9 @@
 /** Names, flags and help texts of `conclave gateway` and `conclave grpc-proxy`. */
 
 import type { Command } from 'commander'
-import { countFlag, durationFlag, valueFlag } from '../benchmark/flags.js'
-import type { Runner } from '../client-commands.js'
-import { parseEndpoints } from '../flag-values.js'
+import type { Runner } from '../commands/client-commands.js'
+import { countFlag, durationFlag, valueFlag } from '../flags/flag-builders.js'
+import { parseEndpoints } from '../flags/flag-values.js'
 import type { StartProxy } from './run-proxy.js'
 
 /** Reasons by flag. */

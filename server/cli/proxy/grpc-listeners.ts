@@ -1,12 +1,12 @@
 /** Opens the ports of the gRPC proxy, with the TLS rules of a member's client port. */
 
 import type { Log } from '../../../client/host/log.js'
-import { Http2Listener } from '../../host/http2/listener.js'
+import { FILE_DESCRIPTORS_KEPT_FROM_CLIENTS, REQUEST_OVERHEAD_BYTES } from '../../config/limits.js'
+import type { MemberTlsOptions } from '../../config/tls-options.js'
+import { Http2Listener } from '../../host/http2/server/listener.js'
 import { resolveTlsConfig } from '../../host/tls/config.js'
 import { loadClientTls } from '../../host/tls/member-tls.js'
-import { FILE_DESCRIPTORS_KEPT_FROM_CLIENTS, REQUEST_OVERHEAD_BYTES } from '../../limits.js'
 import type { createProxyServices } from '../../proxy/services.js'
-import type { MemberTlsOptions } from '../../tls-options.js'
 import { type OnStop, type ProxyFlags, withListenHost } from './run-proxy.js'
 
 /** Time that open calls have to finish when the proxy stops. */

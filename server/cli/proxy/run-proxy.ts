@@ -3,12 +3,12 @@
 import { type Command, Option } from 'commander'
 import { parseAddress } from '../../../client/host/address-grpc.js'
 import { type Log, type LogFields, toLog } from '../../../client/host/log.js'
-import { notifyReady } from '../../host/systemd.js'
+import { notifyReady } from '../../host/process/systemd.js'
 import { checkNoLoop } from '../../proxy/host/own-address.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
-import { findEndpoints } from '../find-endpoints.js'
-import type { GlobalOptions } from '../global-options.js'
+import { findEndpoints } from '../connection/find-endpoints.js'
+import type { GlobalOptions } from '../flags/global-options.js'
 import { createInterruptSignal, waitForAnyAbort } from '../interruption.js'
 
 /** The flags of both proxies. */

@@ -1,9 +1,9 @@
 /** Names, flags and help texts of `conclave snapshot` and `conclave import`. */
 
 import type { Command } from 'commander'
-import { parseInteger } from '../../go-values.js'
-import type { Runner } from '../client-commands.js'
-import { createFlagParser, parseEndpoints } from '../flag-values.js'
+import { parseInteger } from '../../config/go-values.js'
+import type { Runner } from '../commands/client-commands.js'
+import { createFlagParser, parseEndpoints } from '../flags/flag-values.js'
 import { createLockTimeout } from '../offline/commands.js'
 import type { ImportFlags } from './import.js'
 import type { RestoreFlags } from './restore.js'

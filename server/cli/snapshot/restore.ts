@@ -1,14 +1,14 @@
 /** `conclave snapshot restore`: creates a data directory from a backup, with etcdutl's flags. */
 
 import { type RestoredMember, restoreBackup } from '../../backup/restore.js'
-import { ConfigError, parseInitialCluster, resolveConfig } from '../../config.js'
-import { isDatabaseFile } from '../../host/database-lmdb-check.js'
+import { ConfigError, parseInitialCluster, resolveConfig } from '../../config/config.js'
+import { isDatabaseFile } from '../../host/database/lmdb-check.js'
 import { createNodeHost } from '../../host/host-node.js'
-import { formatByteSize } from '../byte-size.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
-import { type Progress, withProgress } from '../progress.js'
-import { toFlagNames } from '../server-flags.js'
+import { formatByteSize } from '../output/byte-size.js'
+import { type Progress, withProgress } from '../output/progress.js'
+import { toFlagNames } from '../server/server-flags.js'
 import { convertDatabaseFile } from './database-file.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
 

@@ -2,11 +2,11 @@
 
 import { lstat } from 'node:fs/promises'
 import type { Client, SavedSnapshot } from '../../../client/index.js'
-import { formatByteSize } from '../byte-size.js'
 import type { CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../cli-error.js'
 import { createInterruptSignal } from '../interruption.js'
-import { type Progress, withProgress } from '../progress.js'
+import { formatByteSize } from '../output/byte-size.js'
+import { type Progress, withProgress } from '../output/progress.js'
 
 /** Longest wait for data in milliseconds. A member reads its whole database before it sends any. */
 const SILENCE_MS = 300_000

@@ -1,12 +1,12 @@
 /** `conclave snapshot status`: checks a backup and prints a summary, as etcdutl does. */
 
 import { type BackupStatus, readBackupStatus } from '../../backup/status.js'
-import { formatByteSize } from '../byte-size.js'
 import type { Action } from '../cli-context.js'
 import { badArguments, ExitCode, unsupportedFormat } from '../cli-error.js'
-import type { OutputStyle } from '../output.js'
-import { formatTable } from '../output-table.js'
-import { withProgress } from '../progress.js'
+import { formatByteSize } from '../output/byte-size.js'
+import type { OutputStyle } from '../output/output.js'
+import { withProgress } from '../output/progress.js'
+import { formatTable } from '../output/table.js'
 import { withBackupOrDatabase } from './database-file.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
 

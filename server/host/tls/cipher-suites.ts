@@ -1,6 +1,6 @@
 /** Translates the names of cipher suites that etcd accepts to those of OpenSSL. */
 
-import { ConfigError } from '../../config.js'
+import { ConfigError } from '../../config/config.js'
 
 /** Suites with forward secrecy and authenticated encryption. */
 const MODERN_SUITES = {

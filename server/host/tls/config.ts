@@ -1,9 +1,9 @@
 /** Validates the TLS options. Error messages contain etcd's where etcd has the same check. */
 
 import type { SecureVersion } from 'node:tls'
-import { ConfigError } from '../../config.js'
-import type { MemberTlsOptions } from '../../tls-options.js'
-import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../urls.js'
+import { ConfigError } from '../../config/config.js'
+import type { MemberTlsOptions } from '../../config/tls-options.js'
+import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../config/urls.js'
 import { toOpensslCiphers } from './cipher-suites.js'
 import type { TlsProtocol } from './context.js'
 import type { KeyPairFiles, TlsFile } from './files.js'

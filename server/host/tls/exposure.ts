@@ -1,7 +1,7 @@
 /** Warns about listeners that other machines can use without encryption or authentication. */
 
 import type { Log } from '../../../client/host/log.js'
-import { isTlsUrl, type ListenUrls, parseMemberUrl } from '../../urls.js'
+import { isTlsUrl, type ListenUrls, parseMemberUrl } from '../../config/urls.js'
 import type { TlsConfig, TlsSideConfig } from './config.js'
 
 /** Logs at most one warning, which lists the unprotected URLs. */

@@ -2,7 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
-import { ConfigError } from '../../config.js'
+import { ConfigError } from '../../config/config.js'
 import { formatPem, parsePem } from './pem.js'
 
 /** A file, and the option that names it. */

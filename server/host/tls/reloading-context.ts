@@ -2,8 +2,8 @@
 
 import type { Log } from '../../../client/host/log.js'
 import type { TlsContext } from '../../../client/host/tls-context.js'
-import { ConfigError } from '../../config.js'
-import { RepeatedWarning } from '../repeated-warning.js'
+import { ConfigError } from '../../config/config.js'
+import { RepeatedWarning } from '../log/repeated-warning.js'
 import { createTlsContext, type TlsProtocol } from './context.js'
 import { cacheUntilChanged } from './file-cache.js'
 import {

@@ -1,7 +1,7 @@
 /** Finds the metadata and the credentials in a request to the JSON gateway. */
 
 import type { CallContext } from '../../../client/host/service.js'
-import type { HttpRequest } from '../../host/http.js'
+import type { HttpRequest } from '../../host/network/http.js'
 import { hasTrustedOrigin } from '../access.js'
 
 const METADATA_PREFIX = 'grpc-metadata-'

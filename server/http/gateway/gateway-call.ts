@@ -8,7 +8,7 @@ import type { CallContext, Route } from '../../../client/host/service.js'
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../client/wire/encoded-message.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import { CallStream } from '../../host/http2/call-stream.js'
+import { CallStream } from '../../host/http2/frames/call-stream.js'
 import { JsonResponder } from './json-responder.js'
 import { type RequestLimits, RequestReader } from './request-reader.js'
 

@@ -3,7 +3,7 @@
 import type { Writable } from 'node:stream'
 import type { Clock } from '../../../client/host/clock.js'
 import { type RpcError, Status } from '../../../client/wire/status.js'
-import type { HttpResponse } from '../../host/http.js'
+import type { HttpResponse } from '../../host/network/http.js'
 import { JSON_HEADERS, send } from '../responses.js'
 import { encodeJson, PART_CHARS } from './json/encoder.js'
 

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../../client/host/clock.js'
 import { cancelled } from '../../../client/host/failure.js'
 import type { Codec } from '../../../client/wire/codec.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import { messageTooLarge } from '../../host/http2/message-assembler.js'
+import { messageTooLarge } from '../../host/http2/frames/message-assembler.js'
 import { JsonDecoder } from './json/decoder.js'
 
 /** Time that a client has to send one message. */

@@ -3,7 +3,7 @@
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { authorizeRead } from '../../api/authorize-read.js'
-import { findUsername } from '../../api/monitoring/audit-calls.js'
+import { findUsername } from '../../api/metering/audit-calls.js'
 import type { Member } from '../../member/member.js'
 import { ADMIN } from '../../state/effects.js'
 import { hasTrustedOrigin } from '../access.js'

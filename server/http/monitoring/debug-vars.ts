@@ -10,7 +10,7 @@ export function createDebugVarsRoute(member: Member): HttpRoute {
   return {
     path: '/debug/vars',
     async handle({ response }) {
-      const { describeProcess } = await import('../../host/diagnostics.js')
+      const { describeProcess } = await import('../../host/process/diagnostics.js')
       const vars = { ...describeProcess(), 'raft.status': describeRaft(member.raft) }
       const headers = { 'Content-Type': 'application/json; charset=utf-8' }
       send(response, 200, headers, `${JSON.stringify(vars, undefined, 2)}\n`)

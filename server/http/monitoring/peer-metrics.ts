@@ -2,7 +2,7 @@
 
 import { Peer } from '../../../client/wire/methods.js'
 import { type RpcError, Status } from '../../../client/wire/status.js'
-import { PEER_CALL_TIMEOUT_MS } from '../../limits.js'
+import { PEER_CALL_TIMEOUT_MS } from '../../config/limits.js'
 import type { Member } from '../../member/member.js'
 import { counter, gauge, histogram, type Labels, type MetricFamily } from '../../metrics/family.js'
 import type { PeerStats, TransferStats } from '../../metrics/peer-stats.js'

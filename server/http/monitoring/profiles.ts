@@ -57,7 +57,7 @@ async function sendCpuProfile(member: Member, { query, response }: HttpExchange)
   response.once('close', () => controller.abort())
   const release = member.onStop(() => controller.abort())
   try {
-    const { recordCpuProfile } = await import('../../host/diagnostics.js')
+    const { recordCpuProfile } = await import('../../host/process/diagnostics.js')
     const profile = await recordCpuProfile(seconds * 1000, controller.signal)
     send(response, 200, toDownloadHeaders('conclave.cpuprofile'), profile)
   } finally {
@@ -66,7 +66,7 @@ async function sendCpuProfile(member: Member, { query, response }: HttpExchange)
 }
 
 async function sendHeapSnapshot({ response }: HttpExchange): Promise<void> {
-  const { writeHeapSnapshot } = await import('../../host/diagnostics.js')
+  const { writeHeapSnapshot } = await import('../../host/process/diagnostics.js')
   response.writeHead(200, toDownloadHeaders('conclave.heapsnapshot'))
   await writeHeapSnapshot(response)
 }

@@ -1,9 +1,9 @@
 /** The HTTP endpoints for monitoring a member. */
 
 import { readClusterVersion } from '../../api/downgrade.js'
+import { ETCD_VERSION } from '../../config/version.js'
 import type { Host } from '../../host/host.js'
 import type { Member } from '../../member/member.js'
-import { ETCD_VERSION } from '../../version.js'
 import { JSON_HEADERS, send } from '../responses.js'
 import type { HttpRoute } from '../router.js'
 import { createDebugVarsRoute } from './debug-vars.js'

@@ -1,9 +1,9 @@
 /** Metrics of a member's identity, role and proposals. */
 
 import { AlarmType } from '../../../client/wire/generated/rpc.js'
+import { CLUSTER_VERSION, CONCLAVE_VERSION, ETCD_VERSION } from '../../config/version.js'
 import type { Member } from '../../member/member.js'
 import { counter, gauge, type MetricFamily } from '../../metrics/family.js'
-import { CLUSTER_VERSION, CONCLAVE_VERSION, ETCD_VERSION } from '../../version.js'
 import { formatAlarm } from './health.js'
 
 /** Returns the current values. Some totals are gauges, as in etcd. */

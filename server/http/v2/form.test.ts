@@ -1,7 +1,7 @@
 /** Parses random forms. */
 
 import { expect, test } from '@jest/globals'
-import { SeededRandom } from '../../../test/model/random.js'
+import { SeededRandom } from '../../../test/support/random.js'
 import { V2Error } from '../../v2/v2-error.js'
 import { parseForm } from './form.js'
 

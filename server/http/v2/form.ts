@@ -1,6 +1,6 @@
 /** Parses queries and form bodies like Go: values are bytes, and invalid escapes are errors. */
 
-import { quote } from '../../go-values.js'
+import { quote } from '../../config/go-values.js'
 import { V2Error } from '../../v2/v2-error.js'
 
 const FIELDS_MAX = 1_000

@@ -1,6 +1,6 @@
 /** Checks the parameters of a request to `/v2/keys`, in etcd's order and with its errors. */
 
-import { parseBool } from '../../go-values.js'
+import { parseBool } from '../../config/go-values.js'
 import { V2Error } from '../../v2/v2-error.js'
 
 /** The parameters of a request. Those that it does not have are undefined. */

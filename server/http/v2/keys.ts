@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { cancelled } from '../../../client/host/failure.js'
 import { RpcError } from '../../../client/wire/status.js'
-import { escapeJsonLikeGo } from '../../go-values.js'
+import { escapeJsonLikeGo } from '../../config/go-values.js'
 import { formatEvent } from '../../v2/event-json.js'
 import { cleanPath, type V2Event } from '../../v2/layout.js'
 import { readNode } from '../../v2/read.js'

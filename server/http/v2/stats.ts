@@ -1,7 +1,7 @@
 /** Serves `/v2/stats/self` and `/v2/stats/store`. */
 
-import { formatDuration } from '../../go-values.js'
-import { formatUtcTime } from '../../host/utc-time.js'
+import { formatDuration } from '../../config/go-values.js'
+import { formatUtcTime } from '../../host/log/utc-time.js'
 import type { V2Event } from '../../v2/layout.js'
 import { sendJson, type V2Exchange } from './v2-exchange.js'
 

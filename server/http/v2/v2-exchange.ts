@@ -1,7 +1,7 @@
 /** What the handlers of the v2 API know about a request, and their common responses. */
 
 import type { RpcError } from '../../../client/wire/status.js'
-import { escapeJsonLikeGo } from '../../go-values.js'
+import { escapeJsonLikeGo } from '../../config/go-values.js'
 import type { Member } from '../../member/member.js'
 import { authErrors } from '../../state/auth-errors.js'
 import { findFailureName, type V3Store } from '../../v2/v3-store.js'

@@ -5,8 +5,8 @@ import type { Channel } from '../../../client/host/transport.js'
 import type { MemberRecord } from '../../../client/wire/generated/command.js'
 import type { PeerHashRequest, PeerHashResponse } from '../../../client/wire/generated/peer.js'
 import { Peer } from '../../../client/wire/methods.js'
+import { REQUEST_TIMEOUT_BASE_MS } from '../../config/limits.js'
 import type { Host } from '../../host/host.js'
-import { REQUEST_TIMEOUT_BASE_MS } from '../../limits.js'
 import type { BootResult } from '../boot.js'
 
 /** The timeout for a peer's hash grows by one millisecond for this many bytes of data. */

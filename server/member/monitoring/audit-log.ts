@@ -5,7 +5,7 @@
 
 import { AlarmAction } from '../../../client/wire/generated/rpc.js'
 import type { RpcError } from '../../../client/wire/status.js'
-import type { AuditFile } from '../../host/audit-file.js'
+import type { AuditFile } from '../../host/log/audit-file.js'
 import type { ApplyResponse } from '../../state/applied.js'
 import { isClientWrite } from '../../state/apply.js'
 import type { WriteObserver, WriteRequest } from '../../state/write-observer.js'

@@ -4,7 +4,7 @@ import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { parseAddress } from '../../../client/host/address-grpc.js'
-import { ConfigError } from '../../config.js'
+import { ConfigError } from '../../config/config.js'
 
 /** Whether a connection to `ip` reaches a listener on `listenIp` with the same port. */
 export function reachesListener(ip: string, listenIp: string): boolean {

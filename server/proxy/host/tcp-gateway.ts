@@ -6,8 +6,8 @@ import { type GrpcAddress, parseAddress } from '../../../client/host/address-grp
 import type { Log } from '../../../client/host/log.js'
 import { connectTls } from '../../../client/host/tls-connect.js'
 import type { TlsContext } from '../../../client/host/tls-context.js'
-import { describeSocketError } from '../../host/http2/client-socket.js'
-import { RepeatedWarning } from '../../host/repeated-warning.js'
+import { describeSocketError } from '../../host/http2/client/socket.js'
+import { RepeatedWarning } from '../../host/log/repeated-warning.js'
 import { reachesListener } from './own-address.js'
 
 const CONNECTIONS_MAX = 10_000

@@ -6,8 +6,14 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Channel } from '../../../client/host/transport.js'
 import { KV } from '../../../client/wire/methods.js'
-import { Http2Transport } from '../../../server/host/http2/client-transport.js'
-import { parseFlags, positiveNumber, printUsage, someOf, UsageError } from '../../command-line.js'
+import { Http2Transport } from '../../../server/host/http2/client/transport.js'
+import {
+  parseFlags,
+  positiveNumber,
+  printUsage,
+  someOf,
+  UsageError,
+} from '../../support/command-line.js'
 import { conclave } from '../benchmark-cluster.js'
 import { closedLoop, createTimedWorkload, Tally } from '../closed-loop.js'
 import { readUsage } from '../process-usage.js'

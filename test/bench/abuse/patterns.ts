@@ -3,6 +3,7 @@
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { RangeRequest } from '../../../client/wire/generated/rpc.js'
 import { KV } from '../../../client/wire/methods.js'
+import { settings } from '../../../server/host/http2/client/raw-server.test.fixture.js'
 import {
   ErrorCode,
   encodeUint32,
@@ -10,10 +11,9 @@ import {
   FRAME_BYTES_MAX,
   FrameType,
   Setting,
-} from '../../../server/host/http2/frames.js'
-import { OPENING, request } from '../../../server/host/http2/raw-client.test.fixture.js'
-import { settings } from '../../../server/host/http2/raw-server.test.fixture.js'
-import { encodeRequestHeaders, frame } from '../../fuzz/http2-bytes.js'
+} from '../../../server/host/http2/frames/frames.js'
+import { OPENING, request } from '../../../server/host/http2/server/raw-client.test.fixture.js'
+import { encodeRequestHeaders, frame } from '../../support/bytes/http2-bytes.js'
 
 /** The behaviour of a client. It reconnects whenever the server closes a connection. */
 export interface Pattern {

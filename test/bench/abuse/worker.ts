@@ -1,12 +1,12 @@
 /** The process that runs one pattern against the benchmark's member, on the loopback address. */
 
 import { setImmediate, setTimeout } from 'node:timers/promises'
-import { ErrorCode, FrameType } from '../../../server/host/http2/frames.js'
+import { ErrorCode, FrameType } from '../../../server/host/http2/frames/frames.js'
 import {
   OPENING,
   RawClient,
   type ReceivedFrame,
-} from '../../../server/host/http2/raw-client.test.fixture.js'
+} from '../../../server/host/http2/server/raw-client.test.fixture.js'
 import { serveParent } from '../worker-process.js'
 import { PATTERNS, type Pattern } from './patterns.js'
 

@@ -1,8 +1,8 @@
 /** Throughput of a queue, and its latency at a moderate rate. */
 
 import { Queue } from '../../../recipes/index.js'
+import { runInBatches } from '../../support/batches.js'
 import { Tally } from '../closed-loop.js'
-import { runInBatches } from '../driver.js'
 import { createScenarioResult, runClosedLoop, type Scenario } from './scenario.js'
 
 const CALLERS = 100

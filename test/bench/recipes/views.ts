@@ -1,8 +1,8 @@
 /** Reads from memory: a cache, and a registry with many instances. */
 
 import { Registry } from '../../../recipes/index.js'
+import { runInBatches } from '../../support/batches.js'
 import { Tally } from '../closed-loop.js'
-import { runInBatches } from '../driver.js'
 import { createScenarioResult, runClosedLoop, type Scenario } from './scenario.js'
 
 const KEYS = 10_000

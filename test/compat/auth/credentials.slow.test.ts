@@ -3,11 +3,16 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
 import { Auth } from '../../../client/wire/methods.js'
-import { COMMAND, etcdServer, ProcessCluster, waitFor } from '../../process/process-cluster.js'
-import { type Certificates, makeCertificates } from '../certificates.js'
-import { RunningCommand, type RunOptions, run } from '../command-run.js'
+import {
+  COMMAND,
+  etcdServer,
+  ProcessCluster,
+  waitFor,
+} from '../../support/processes/process-cluster.js'
+import { type Certificates, makeCertificates } from '../../support/tools/certificates.js'
+import { RunningCommand, type RunOptions, run } from '../../support/tools/command-run.js'
+import { findEtcd, findTool } from '../../support/tools/find-tool.js'
 import { endpointsFlag } from '../compared-clusters.js'
-import { findEtcd, findTool } from '../find-tool.js'
 import { conclave, findEtcdctl, startMember } from './walk.js'
 
 const script = process.platform === 'linux' ? findTool('script', 'SCRIPT_BIN') : undefined

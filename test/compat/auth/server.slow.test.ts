@@ -1,8 +1,8 @@
 /** etcdctl manages and uses users, roles and permissions on our server and on etcd. */
 
 import { afterEach, beforeEach, describe, jest, test } from '@jest/globals'
-import { etcdServer } from '../../process/process-cluster.js'
-import { findEtcd } from '../find-tool.js'
+import { etcdServer } from '../../support/processes/process-cluster.js'
+import { findEtcd } from '../../support/tools/find-tool.js'
 import { findEtcdctl, isVersion34, Side, type Step, startMember, walk } from './walk.js'
 
 const etcd = findEtcd()

@@ -1,10 +1,10 @@
 /** Runs a list of commands on two servers, and compares the output and exit code of each. */
 
 import { expect } from '@jest/globals'
-import { COMMAND, OUR_COMMAND, ProcessCluster } from '../../process/process-cluster.js'
-import { normalizeOutput, RunningCommand, run, type Tool } from '../command-run.js'
+import { COMMAND, OUR_COMMAND, ProcessCluster } from '../../support/processes/process-cluster.js'
+import { normalizeOutput, RunningCommand, run, type Tool } from '../../support/tools/command-run.js'
+import { findTool } from '../../support/tools/find-tool.js'
 import { endpointsFlag } from '../compared-clusters.js'
-import { findTool } from '../find-tool.js'
 
 /** Our command. */
 export const conclave: Tool = { program: process.execPath, first: [COMMAND] }

@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
-import { requireTool } from '../../deploy/required-tool.js'
-import { COMMAND, waitFor } from '../../process/process-cluster.js'
-import { RunningCommand, run } from '../command-run.js'
+import { COMMAND, waitFor } from '../../support/processes/process-cluster.js'
+import { RunningCommand, run } from '../../support/tools/command-run.js'
+import { requireTool } from '../../support/tools/required-tool.js'
 import { conclave, succeed, Workspace } from '../snapshot/workspace.js'
 
 jest.setTimeout(120_000)

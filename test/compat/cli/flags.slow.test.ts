@@ -6,10 +6,10 @@ import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/global
 import { NodeServiceRecords } from '../../../client/host/dns-node.js'
 import { RangeResponse } from '../../../client/wire/generated/rpc.js'
 import { runCommand } from '../../../server/cli/run-command.js'
-import { NodeDisk } from '../../../server/host/disk-node.js'
+import { NodeDisk } from '../../../server/host/disk/node.js'
 import { DataDirectory } from '../../../server/storage/data-directory.js'
-import { run } from '../command-run.js'
-import { currentEtcd, describeWithCurrentEtcd } from '../current-etcd.js'
+import { run } from '../../support/tools/command-run.js'
+import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
 import { conclave, type MemberSetup, succeed, Workspace } from '../snapshot/workspace.js'
 
 jest.setTimeout(60_000)

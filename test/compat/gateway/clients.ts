@@ -5,7 +5,7 @@ import { on, once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { WebSocket } from 'ws'
-import { findTool } from '../find-tool.js'
+import { findTool } from '../../support/tools/find-tool.js'
 
 /** The path of curl; undefined if it is not installed. */
 export const curlPath = findTool('curl', 'CURL_BIN')

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
-import { findEtcd } from '../find-tool.js'
+import { findEtcd } from '../../support/tools/find-tool.js'
 import { type RunningPair, startPair } from '../pair-of-servers.js'
 import { curl, curlPath, curlStream, openWebSocket } from './clients.js'
 import { INVALID_REQUESTS, VALID_RANGES } from './json-cases.js'

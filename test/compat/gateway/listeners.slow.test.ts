@@ -5,7 +5,13 @@ import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
 import type { ServerOptions } from '../../../server/index.js'
-import { canWrite, clientFiles, describeTls, openChannel, startMember } from '../tls/setup.js'
+import {
+  canWrite,
+  clientFiles,
+  describeTls,
+  openChannel,
+  startMember,
+} from '../../support/tools/tls-setup.js'
 import { curl, curlPath, curlStream, openWebSocket } from './clients.js'
 
 const HTTP = 'http://127.0.0.1:0'

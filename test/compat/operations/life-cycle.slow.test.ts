@@ -9,15 +9,15 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { connect } from '../../../client/index.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../../client/wire/methods.js'
-import { CheckedLoad } from '../../process/checked-load.js'
+import { CheckedLoad } from '../../support/processes/checked-load.js'
 import {
   COMMAND,
   ProcessCluster,
   type ProcessMember,
   waitFor,
-} from '../../process/process-cluster.js'
-import { run } from '../command-run.js'
-import { findTool } from '../find-tool.js'
+} from '../../support/processes/process-cluster.js'
+import { run } from '../../support/tools/command-run.js'
+import { findTool } from '../../support/tools/find-tool.js'
 import { Operator } from './operator.js'
 
 jest.setTimeout(120_000)

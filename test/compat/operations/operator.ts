@@ -1,7 +1,7 @@
 /** Operates a cluster of processes with etcdctl. */
 
-import { type ProcessMember, waitFor } from '../../process/process-cluster.js'
-import { type CommandResult, run, type Tool } from '../command-run.js'
+import { type ProcessMember, waitFor } from '../../support/processes/process-cluster.js'
+import { type CommandResult, run, type Tool } from '../../support/tools/command-run.js'
 
 /** Refusals after which etcd's documentation tells the operator to wait and retry. */
 const NOT_YET = /unhealthy cluster|in sync with leader|not enough started members/

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import { Cron, type RunContext } from '../../../recipes/index.js'
-import { checkCron } from '../../check/cron-rules.js'
-import { waitFor } from '../../process/process-cluster.js'
+import { checkCron } from '../../support/checkers/cron-rules.js'
+import { waitFor } from '../../support/processes/process-cluster.js'
 import { onServers } from './on-servers.js'
 
 onServers((server) => {

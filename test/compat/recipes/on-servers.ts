@@ -6,8 +6,12 @@
 import { afterAll, afterEach, beforeAll, describe, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
 import { startCluster } from '../../../server/index.js'
-import { etcdServer, ProcessCluster, type RunningCluster } from '../../process/process-cluster.js'
-import { findEtcd } from '../find-tool.js'
+import {
+  etcdServer,
+  ProcessCluster,
+  type RunningCluster,
+} from '../../support/processes/process-cluster.js'
+import { findEtcd } from '../../support/tools/find-tool.js'
 
 /** The server that a test runs on. */
 export interface OnServer {

@@ -6,8 +6,8 @@
 import { expect, test } from '@jest/globals'
 import type { Client } from '../../../client/index.js'
 import { Registry, type Service } from '../../../recipes/index.js'
-import { run, type Tool } from '../command-run.js'
-import { findTool } from '../find-tool.js'
+import { run, type Tool } from '../../support/tools/command-run.js'
+import { findTool } from '../../support/tools/find-tool.js'
 import { onServers } from './on-servers.js'
 
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')

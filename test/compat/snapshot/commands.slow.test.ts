@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { KV } from '../../../client/wire/methods.js'
-import { COMMAND } from '../../process/process-cluster.js'
-import { run } from '../command-run.js'
+import { COMMAND } from '../../support/processes/process-cluster.js'
+import { run } from '../../support/tools/command-run.js'
 import { conclave, type MemberSetup, succeed, Workspace } from './workspace.js'
 
 const workspace = new Workspace()

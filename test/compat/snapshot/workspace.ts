@@ -7,10 +7,10 @@ import { PassThrough } from 'node:stream'
 import { expect } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
 import { runCommand } from '../../../server/cli/run-command.js'
-import { findFreePorts } from '../../../server/host/free-port.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { startServer } from '../../../server/start-server.js'
-import { etcdServer, ProcessMember, waitFor } from '../../process/process-cluster.js'
-import type { CommandResult } from '../command-run.js'
+import { etcdServer, ProcessMember, waitFor } from '../../support/processes/process-cluster.js'
+import type { CommandResult } from '../../support/tools/command-run.js'
 
 /** The directory and the URLs of a member. */
 export interface MemberSetup {

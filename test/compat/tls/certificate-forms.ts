@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Certificate } from '../certificates.js'
+import type { Certificate } from '../../support/tools/certificates.js'
 
 /** A certificate and its key, in PEM format. */
 interface Issued {

@@ -6,8 +6,15 @@ import { join } from 'node:path'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { expect, test } from '@jest/globals'
 import type { TlsOptions } from '../../../client/host/transport.js'
-import { findFreePorts } from '../../../server/host/free-port.js'
-import { afterTest, canWrite, clientFiles, describeTls, openChannel, startMember } from './setup.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
+import {
+  afterTest,
+  canWrite,
+  clientFiles,
+  describeTls,
+  openChannel,
+  startMember,
+} from '../../support/tools/tls-setup.js'
 
 describeTls('client URLs with TLS', (certificates) => {
   const { ca, server, client, other, expired, untrusted, directory } = certificates

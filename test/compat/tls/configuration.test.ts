@@ -16,7 +16,7 @@ import {
   peerFiles,
   recordWarnings,
   startMember,
-} from './setup.js'
+} from '../../support/tools/tls-setup.js'
 
 describeTls('the TLS configuration', (certificates) => {
   const { ca, server, client, other, expired, directory } = certificates

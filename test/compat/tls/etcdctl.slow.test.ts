@@ -1,18 +1,18 @@
 /** etcdctl gets the same results from our server and from etcd, with each combination of TLS flags. */
 
 import { describe, expect, test } from '@jest/globals'
-import { findFreePorts } from '../../../server/host/free-port.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
 import {
   etcdServer,
   OUR_COMMAND,
   ProcessCluster,
   type ProcessClusterOptions,
   waitFor,
-} from '../../process/process-cluster.js'
-import type { Certificate, Certificates } from '../certificates.js'
+} from '../../support/processes/process-cluster.js'
+import type { Certificate, Certificates } from '../../support/tools/certificates.js'
+import { findEtcd, findTool } from '../../support/tools/find-tool.js'
+import { afterTest, describeTls } from '../../support/tools/tls-setup.js'
 import { EtcdctlProcess } from '../etcdctl-process.js'
-import { findEtcd, findTool } from '../find-tool.js'
-import { afterTest, describeTls } from './setup.js'
 
 const etcd = findEtcd()
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')

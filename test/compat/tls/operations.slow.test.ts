@@ -3,8 +3,8 @@
 import { expect, test } from '@jest/globals'
 import { connect } from '../../../client/index.js'
 import { Cluster } from '../../../client/wire/methods.js'
-import { ProcessCluster, ProcessMember } from '../../process/process-cluster.js'
-import { afterTest, describeTls, openChannel } from './setup.js'
+import { ProcessCluster, ProcessMember } from '../../support/processes/process-cluster.js'
+import { afterTest, describeTls, openChannel } from '../../support/tools/tls-setup.js'
 
 /** Shorter than the election timeout of the followers in the first test. */
 const CALL_TIMEOUT_MS = 30_000

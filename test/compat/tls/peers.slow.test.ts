@@ -4,14 +4,14 @@ import { X509Certificate } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
 import { parseCertificate } from '../../../client/host/x509/certificate.js'
-import { findFreePorts } from '../../../server/host/free-port.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
 import {
   checkPeerAddress,
   findHostNames,
   type PeerResolver,
 } from '../../../server/host/tls/peer-address.js'
 import { type ServerOptions, startCluster, startServer } from '../../../server/index.js'
-import type { Certificate } from '../certificates.js'
+import type { Certificate } from '../../support/tools/certificates.js'
 import {
   afterTest,
   canCallPeer,
@@ -21,7 +21,7 @@ import {
   peerFiles,
   recordWarnings,
   startMember,
-} from './setup.js'
+} from '../../support/tools/tls-setup.js'
 
 describeTls('peer URLs with TLS', (certificates) => {
   const { ca, server, expired, untrusted } = certificates

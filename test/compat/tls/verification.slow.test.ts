@@ -15,16 +15,15 @@ import { expect, jest, test } from '@jest/globals'
 import type { Channel } from '../../../client/host/transport.js'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { KV } from '../../../client/wire/methods.js'
-import { Http2Transport } from '../../../server/host/http2/client-transport.js'
+import { Http2Transport } from '../../../server/host/http2/client/transport.js'
 import { resolveTlsConfig } from '../../../server/host/tls/config.js'
 import { loadMemberTls } from '../../../server/host/tls/member-tls.js'
 import { createReloadingContext } from '../../../server/host/tls/reloading-context.js'
 import type { ServerOptions } from '../../../server/index.js'
 import { TcpGateway } from '../../../server/proxy/host/tcp-gateway.js'
-import { RunningCommand, run } from '../command-run.js'
-import { currentEtcd, describeWithCurrentEtcd } from '../current-etcd.js'
-import { findTool } from '../find-tool.js'
-import { ACCEPTED, type FormFiles, FormWriter, REFUSED, withNames } from './certificate-forms.js'
+import { RunningCommand, run } from '../../support/tools/command-run.js'
+import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
+import { findTool } from '../../support/tools/find-tool.js'
 import {
   afterTest,
   canCallPeer,
@@ -35,7 +34,8 @@ import {
   peerFiles,
   recordWarnings,
   startMember,
-} from './setup.js'
+} from '../../support/tools/tls-setup.js'
+import { ACCEPTED, type FormFiles, FormWriter, REFUSED, withNames } from './certificate-forms.js'
 
 const NO_URLS = {
   listenClientUrls: [],

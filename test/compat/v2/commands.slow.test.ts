@@ -4,8 +4,13 @@ import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { startCluster } from '../../../server/index.js'
-import { type CommandResult, normalizeOutput, RunningCommand, run } from '../command-run.js'
-import { findTool } from '../find-tool.js'
+import {
+  type CommandResult,
+  normalizeOutput,
+  RunningCommand,
+  run,
+} from '../../support/tools/command-run.js'
+import { findTool } from '../../support/tools/find-tool.js'
 import { hideTimes, startCompared } from './v2-client.js'
 
 const etcd = findTool('etcd', 'ETCD_V2_BIN')

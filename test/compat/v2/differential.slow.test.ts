@@ -1,8 +1,8 @@
 /** Sends the same v2 requests to etcd 3.4 and to conclave. `V2_SEEDS` sets the number of seeds. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { SeededRandom } from '../../model/random.js'
-import { findTool } from '../find-tool.js'
+import { SeededRandom } from '../../support/random.js'
+import { findTool } from '../../support/tools/find-tool.js'
 import { call, hideTimes, open, startCompared } from './v2-client.js'
 
 const etcd = findTool('etcd', 'ETCD_V2_BIN')

@@ -1,7 +1,7 @@
 /** Sends requests to the v2 API, and starts the servers that the tests compare. */
 
 import { startCluster } from '../../../server/index.js'
-import { etcdServer, ProcessCluster } from '../../process/process-cluster.js'
+import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
 
 /** Sends a request such as `PUT /a?value=1` to `/v2/keys`. Resolves when the headers arrive. */
 export function open(url: string, line: string, init: RequestInit = {}): Promise<Response> {

@@ -10,11 +10,15 @@
  */
 
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
-import type { Violation } from '../../check/operation.js'
-import { Link } from '../link.js'
-import { type AddressMapping, ProcessCluster, type ProcessMember } from '../process-cluster.js'
-import { TcpProxy } from '../proxy.js'
-import { findSocketOwner } from '../socket-owner.js'
+import type { Violation } from '../../support/checkers/operation.js'
+import { Link } from '../../support/processes/link.js'
+import {
+  type AddressMapping,
+  ProcessCluster,
+  type ProcessMember,
+} from '../../support/processes/process-cluster.js'
+import { TcpProxy } from '../../support/processes/proxy.js'
+import { findSocketOwner } from '../../support/processes/socket-owner.js'
 
 const SIZE = 3
 

@@ -8,14 +8,19 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '../../../client/index.js'
-import type { Answer, Operation, Violation } from '../../check/operation.js'
-import type { Workloads } from '../../sim/workloads/workloads.js'
+import type { Answer, Operation, Violation } from '../../support/checkers/operation.js'
+import { ChangeObserver } from '../../support/workloads/change-observer.js'
+import {
+  CLIENTS,
+  checkHistory,
+  isAcknowledgedWrite,
+  startRealWorkloads,
+} from '../../support/workloads/real-workloads.js'
+import type { Workloads } from '../../support/workloads/workloads.js'
 import { countBy, type RoundOptions, type RoundResult } from '../fault-rounds.js'
-import { ChangeObserver } from './change-observer.js'
 import { ChaosCluster } from './chaos-cluster.js'
 import { FaultDriver } from './fault-driver.js'
 import { withPeerCertificates } from './peer-certificates.js'
-import { CLIENTS, checkHistory, isAcknowledgedWrite, startRealWorkloads } from './real-workloads.js'
 
 /** Options for {@link runChaosRound}. */
 export interface ChaosOptions extends RoundOptions {

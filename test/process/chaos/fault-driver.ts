@@ -6,11 +6,11 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Violation } from '../../check/operation.js'
-import type { SeededRandom } from '../../model/random.js'
-import { exponentialMs, forkRandom } from '../../sim/simulation/fork.js'
-import type { Effect, Link } from '../link.js'
-import type { ProcessMember } from '../process-cluster.js'
+import type { Violation } from '../../support/checkers/operation.js'
+import { exponentialMs, forkRandom } from '../../support/fork-random.js'
+import type { Effect, Link } from '../../support/processes/link.js'
+import type { ProcessMember } from '../../support/processes/process-cluster.js'
+import type { SeededRandom } from '../../support/random.js'
 import type { ChaosCluster } from './chaos-cluster.js'
 import { type CutMode, drawFault, type Fault } from './fault-plan.js'
 

@@ -1,6 +1,6 @@
 /** Random faults for a cluster of real processes, as plain data. */
 
-import type { SeededRandom } from '../../model/random.js'
+import type { SeededRandom } from '../../support/random.js'
 
 /** How a link is cut: connections are reset and refused, or their bytes are held back. */
 export type CutMode = 'refuse' | 'hold'

@@ -1,6 +1,6 @@
 /** `npm run chaos`: runs all workloads and checkers on a real cluster while faults are injected. */
 
-import { command } from '../../command-line.js'
+import { command } from '../../support/command-line.js'
 import { formatCounts, ROUND_FLAGS, roundUsage, runRounds } from '../fault-rounds.js'
 import { type Progress, runChaosRound } from './chaos-round.js'
 

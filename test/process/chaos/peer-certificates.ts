@@ -1,7 +1,7 @@
 /** Certificates with which the members of a chaos round connect to each other. */
 
-import { makeCertificates } from '../../compat/certificates.js'
-import { findTool } from '../../compat/find-tool.js'
+import { makeCertificates } from '../../support/tools/certificates.js'
+import { findTool } from '../../support/tools/find-tool.js'
 
 /**
  * Runs `work` with the flags for mutual TLS between members, and then removes the certificates.

@@ -3,7 +3,7 @@
  * workers are killed and paused.
  */
 
-import { command } from '../../command-line.js'
+import { command } from '../../support/command-line.js'
 import { formatCounts, ROUND_FLAGS, roundUsage, runRounds } from '../fault-rounds.js'
 import { runFleet } from './fleet.js'
 

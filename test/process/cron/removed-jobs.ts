@@ -5,7 +5,7 @@
 
 import { connect } from '../../../client/index.js'
 import { Cron } from '../../../recipes/index.js'
-import { waitFor } from '../process-cluster.js'
+import { waitFor } from '../../support/processes/process-cluster.js'
 
 const CALLERS = 50
 

@@ -3,7 +3,7 @@
  * faults are injected.
  */
 
-import { command, someOf } from '../../command-line.js'
+import { command, someOf } from '../../support/command-line.js'
 import { formatCounts, ROUND_FLAGS, roundUsage, runRounds } from '../fault-rounds.js'
 import { runMarkerRound } from './run-marker-round.js'
 

@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, ConclaveError, op } from '../../../client/index.js'
-import type { SeededRandom } from '../../model/random.js'
-import { exponentialMs } from '../../sim/simulation/fork.js'
+import { exponentialMs } from '../../support/fork-random.js'
+import type { SeededRandom } from '../../support/random.js'
 import type { MarkerRead, MarkerWrite, WriteOutcome } from './check-markers.js'
 
 /** Prefix of the lists. */

@@ -8,12 +8,12 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Client, connect, type PipelineMode } from '../../../client/index.js'
-import type { Violation } from '../../check/operation.js'
-import { forkRandom } from '../../sim/simulation/fork.js'
+import type { Violation } from '../../support/checkers/operation.js'
+import { forkRandom } from '../../support/fork-random.js'
+import { waitFor } from '../../support/processes/process-cluster.js'
 import { ChaosCluster } from '../chaos/chaos-cluster.js'
 import { FaultDriver } from '../chaos/fault-driver.js'
 import { countBy, type RoundOptions, type RoundResult } from '../fault-rounds.js'
-import { waitFor } from '../process-cluster.js'
 import {
   type AppliedMarker,
   checkMarkers,

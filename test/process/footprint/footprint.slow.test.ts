@@ -7,7 +7,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { type Client, connect, type Keyspace } from '../../../client/index.js'
-import { ProcessCluster } from '../process-cluster.js'
+import { ProcessCluster } from '../../support/processes/process-cluster.js'
 import { type RecipeUse, USES } from './uses.js'
 
 const NAMES = 300

@@ -59,7 +59,7 @@ export const AUTH_CANARIES: readonly Canary[] = [
     name: 'watch-outlives-user',
     description:
       'A watch is authorized only when it is created, and continues after its user has been deleted.',
-    patches: [{ file: 'server/member/authentication.js', find: 'onChanged();', replace: '' }],
+    patches: [{ file: 'server/member/auth/authentication.js', find: 'onChanged();', replace: '' }],
     focus: focusOn('deleteUser'),
     seedsMax: 20,
   },

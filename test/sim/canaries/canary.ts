@@ -6,7 +6,7 @@
  * the environment variable `CONCLAVE_CANARY` do this; production code has no switch for it.
  */
 
-import { drawBasePlan, type Plan } from '../swarm/plan.js'
+import { drawBasePlan, type Plan } from '../plans/plan.js'
 import { applyFocus, type Focus } from './focus.js'
 
 /** Replaces a text in a compiled file. */

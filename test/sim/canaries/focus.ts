@@ -5,11 +5,11 @@
  * replaces parts of the drawn plan; the other parts and the timing still depend on the seed.
  */
 
-import type { Tuning } from '../../../server/tuning.js'
-import type { FaultSettings, Faults } from '../swarm/fault-kinds.js'
-import type { DisksPlan, LinksPlan, MemberPlan, Plan } from '../swarm/plan.js'
+import type { Tuning } from '../../../server/config/tuning.js'
+import type { WorkPlan } from '../../support/workloads/work-plan.js'
+import type { FaultSettings, Faults } from '../plans/fault-kinds.js'
+import type { DisksPlan, LinksPlan, MemberPlan, Plan } from '../plans/plan.js'
 import type { AuthPlan } from '../users/auth-plan.js'
-import type { WorkPlan } from '../workloads/work-plan.js'
 
 /** Overrides for a drawn plan. */
 export interface Focus {

@@ -20,7 +20,7 @@ export const LEASE_CANARIES: readonly Canary[] = [
         find: 'if (this.isLeader)',
         replace: 'if (true)',
       },
-      { file: 'server/member/leader-tracker.js', find: 'this.#endDuty();', replace: '' },
+      { file: 'server/member/leader/leader-tracker.js', find: 'this.#endDuty();', replace: '' },
     ],
     focus: {
       work: SHORT_LEASES,
@@ -73,7 +73,7 @@ export const LEASE_CANARIES: readonly Canary[] = [
       'A leader that was deposed while it was paused responds to keep-alives from its own state, and extends a lease that its successor has revoked.',
     patches: [
       {
-        file: 'server/member/lease-calls.js',
+        file: 'server/member/leader/lease-calls.js',
         find: 'await readBarrier();',
         replace: 'await undefined;',
       },

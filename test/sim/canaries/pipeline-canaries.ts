@@ -167,7 +167,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'A member serves a read as soon as it arrives, not after the writes that precede it.',
     patches: [
       {
-        file: 'server/member/server-pipeline-stream.js',
+        file: 'server/member/pipeline/server-pipeline-stream.js',
         find: 'else if (call.read !== undefined && !call.isLocal)\n                needsBarrier = true;',
         replace:
           'else if (call.read !== undefined) call.answer = this.#options.client.read(call.read);',
@@ -182,7 +182,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'Similar to etcd #741: a read without earlier writes is served without confirmation from the leader.',
     patches: [
       {
-        file: 'server/member/server-pipeline-stream.js',
+        file: 'server/member/pipeline/server-pipeline-stream.js',
         find: 'if (!open.isLocal && open.number > this.#readableUpTo)',
         replace: 'if (false)',
       },
@@ -196,7 +196,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'A member acknowledges a write once it is proposed, not once it is applied. The write may be lost, and its response is wrong.',
     patches: [
       {
-        file: 'server/member/server-pipeline-stream.js',
+        file: 'server/member/pipeline/server-pipeline-stream.js',
         find: 'writes.add(sequence, call.data);',
         replace: `{
             writes.add(sequence, call.data);
@@ -205,7 +205,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
         }`,
       },
       {
-        file: 'server/member/server-pipeline-stream.js',
+        file: 'server/member/pipeline/server-pipeline-stream.js',
         find: 'if (open?.sequence !== sequence)',
         replace: 'if (open?.sequence !== sequence) return;\n        if (false)',
       },

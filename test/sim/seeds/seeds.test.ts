@@ -9,11 +9,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, describe, expect, test } from '@jest/globals'
-import type { StoredPlan } from '../run/plan-file.js'
-import { SeedProcess } from '../run/seed-process.js'
+import type { StoredPlan } from '../command/plan-file.js'
+import { SeedProcess } from '../command/seed-process.js'
 
 const directory = resolve('test/sim/seeds')
-const program = pathToFileURL('dist/test/sim/run/worker.js')
+const program = pathToFileURL('dist/test/sim/command/worker.js')
 const files = readdirSync(directory).filter((name) => name.endsWith('.json'))
 
 describe('stored plans', () => {

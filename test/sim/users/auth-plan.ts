@@ -1,6 +1,6 @@
 /** The settings of a run with authentication, and the names and keys of its users. */
 
-import type { SeededRandom } from '../../model/random.js'
+import type { SeededRandom } from '../../support/random.js'
 
 /** Ways in which a user loses access for some time. */
 export const REVOCATIONS = [

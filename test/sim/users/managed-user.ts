@@ -8,9 +8,13 @@
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { pause } from '../../../recipes/retry/pause.js'
 import { fastPasswords } from '../../../server/testing/fast-passwords.js'
-import type { SeededRandom } from '../../model/random.js'
-import { exponentialMs } from '../simulation/fork.js'
-import type { WorkloadEnvironment, WorkloadProcess, Workloads } from '../workloads/workloads.js'
+import { exponentialMs } from '../../support/fork-random.js'
+import type { SeededRandom } from '../../support/random.js'
+import type {
+  WorkloadEnvironment,
+  WorkloadProcess,
+  Workloads,
+} from '../../support/workloads/workloads.js'
 import { type AuthPlan, type Revocation, SHARED_PREFIX } from './auth-plan.js'
 import { UserClient } from './user-client.js'
 

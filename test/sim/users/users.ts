@@ -2,7 +2,7 @@
 
 import type { Client } from '../../../client/index.js'
 import { pause } from '../../../recipes/retry/pause.js'
-import type { WorkloadEnvironment, Workloads } from '../workloads/workloads.js'
+import type { WorkloadEnvironment, Workloads } from '../../support/workloads/workloads.js'
 import { type AuthPlan, ROOT_CREDENTIALS } from './auth-plan.js'
 import { ManagedUser, tryAuthChange } from './managed-user.js'
 

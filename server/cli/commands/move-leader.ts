@@ -1,0 +1,54 @@
+/** `conclave move-leader`: transfers leadership to another member. */
+
+import { ConclaveError } from '../../../client/errors.js'
+import { Maintenance } from '../../../client/wire/methods.js'
+import { GoSyntaxError, parseHex64 } from '../../config/go-values.js'
+import type { Action, CliContext } from '../cli-context.js'
+import { badArguments, ExitCode, toCliError } from '../cli-error.js'
+import { createClient } from '../connection/create-client.js'
+
+/** Runs `move-leader`. The leader must be one of the endpoints. */
+export const moveLeader: Action<Readonly<Record<never, never>>> = async (context, args) => {
+  if (args.length !== 1) throw badArguments('move-leader command needs 1 argument')
+  const targetID = parseTargetId(args[0]!)
+  const printer = context.membershipPrinter
+  const from = await findLeaderEndpoint(context)
+  const client = createClient(context.options, [from.endpoint])
+  try {
+    await client.rpc(Maintenance.moveLeader, { targetID })
+  } finally {
+    client.close()
+  }
+  context.print(printer.moveLeader(from.id, targetID))
+  return ExitCode.SUCCESS
+}
+
+function parseTargetId(text: string): bigint {
+  try {
+    return parseHex64(text)
+  } catch (error) {
+    if (!(error instanceof GoSyntaxError)) throw error
+    throw badArguments(error.message)
+  }
+}
+
+/** Finds the leader's endpoint. Ignores unreachable endpoints if another one is the leader. */
+async function findLeaderEndpoint({
+  options,
+}: CliContext): Promise<{ endpoint: string; id: bigint }> {
+  let failure: ConclaveError | undefined
+  for (const endpoint of options.endpoints) {
+    const client = createClient(options, [endpoint])
+    try {
+      const { leader, header } = await client.maintenance.status()
+      if (header.memberId === leader) return { endpoint, id: leader }
+    } catch (error) {
+      if (!(error instanceof ConclaveError)) throw error
+      failure ??= error
+    } finally {
+      client.close()
+    }
+  }
+  if (failure !== undefined) throw toCliError(failure)
+  throw badArguments(`no leader endpoint given at [${options.endpoints.join(' ')}]`)
+}

@@ -1,0 +1,84 @@
+/** Creates a client from the global flags. */
+
+import { readFileSync } from 'node:fs'
+import {
+  type Client,
+  ConclaveError,
+  type ConnectOptions,
+  connect,
+  type TlsOptions,
+} from '../../../client/index.js'
+import { parseEndpoints } from '../../../client/options/options.js'
+import { badArguments, CliError, ExitCode, formatError } from '../cli-error.js'
+import type { GlobalOptions } from '../flags/global-options.js'
+import { toCredentials } from './credentials.js'
+import { createFlagTransport } from './flag-transport.js'
+
+/**
+ * Creates a client, which connects on first use.
+ *
+ * @throws {CliError} if an endpoint or certificate is invalid.
+ */
+export function createClient(
+  options: GlobalOptions,
+  endpoints: readonly string[] = options.endpoints,
+  overrides: ConnectOptions = {},
+): Client {
+  if (endpoints.length === 0)
+    throw new CliError(ExitCode.BAD_CONNECTION, 'etcdclient: no available endpoints')
+  const tls = readTlsOptions(options)
+  // As in etcdctl, the scheme `http` overrides the TLS flags.
+  const isTls = tls !== undefined && !endpoints.every((endpoint) => endpoint.startsWith('http://'))
+  const addresses = isTls ? endpoints.map((one) => one.replace(/^unix:/, 'unixs:')) : endpoints
+  const transport = createFlagTransport(options)
+  try {
+    return connect({
+      // With a custom transport, the client would neither check nor complete the addresses.
+      endpoints: transport ? parseEndpoints(addresses, false, isTls) : addresses,
+      transport,
+      auth: toCredentials(options),
+      // Opening a pipeline costs more than the single call that most commands make.
+      pipeline: 'off',
+      timeoutMs: options.commandTimeout,
+      connectTimeoutMs: options.dialTimeout,
+      ...(options.keepaliveTime !== undefined && { keepAliveIntervalMs: options.keepaliveTime }),
+      ...(options.keepaliveTimeout !== undefined && {
+        keepAliveTimeoutMs: options.keepaliveTimeout,
+      }),
+      ...(isTls && { tls }),
+      // The flags already include the values of `ETCDCTL_` variables.
+      env: {},
+      ...overrides,
+    })
+  } catch (error) {
+    if (error instanceof ConclaveError)
+      throw new CliError(ExitCode.BAD_CONNECTION, formatError(error))
+    throw error
+  }
+}
+
+/** Returns undefined if no flag asks for TLS. */
+export function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
+  const tls: TlsOptions = {
+    ...(options.cacert !== undefined && { ca: readPem('cacert', options.cacert) }),
+    ...(options.cert !== undefined && { cert: readPem('cert', options.cert) }),
+    ...(options.key !== undefined && { key: readPem('key', options.key) }),
+    ...(options.insecureSkipTlsVerify && { insecureSkipVerify: true }),
+    // A forged SRV record could name any host that has a valid certificate.
+    ...(options.discoverySrv &&
+      options.insecureDiscovery === false && { serverName: options.discoverySrv }),
+  }
+  return Object.keys(tls).length > 0 || options.insecureTransport === false ? tls : undefined
+}
+
+function readPem(flag: string, path: string): Uint8Array {
+  if (path === '') throw badArguments(`empty string is passed to --${flag} option`)
+  try {
+    return readFileSync(path)
+  } catch (error) {
+    throw new CliError(
+      ExitCode.BAD_CONNECTION,
+      `cannot read the file of --${flag}: ${(error as Error).message}`,
+    )
+  }
+}

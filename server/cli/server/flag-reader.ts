@@ -1,0 +1,235 @@
+/**
+ * Reads server flags from the command line, the way Go's flag package does, then from the
+ * environment.
+ */
+
+import { ConfigError } from '../../config/config.js'
+import { stripInvisibleCharacters, stripQuotes } from '../flags/clean-value.js'
+import {
+  FEATURE_GATES,
+  FLAGS_WITHOUT_EFFECT,
+  FORMER_GATE_FLAGS,
+  GATES_WITHOUT_EFFECT,
+  OLD_FLAGS,
+  REJECTED_FLAGS,
+} from './etcd-flags.js'
+import {
+  type FlagKind,
+  type FlagValue,
+  FlagValueError,
+  parseFlagValue,
+  quoteForMessage,
+} from './flag-kinds.js'
+import { SERVER_FLAGS } from './server-flags.js'
+
+/** The command line or environment is invalid. The message names the flag or variable. */
+export class CommandLineError extends ConfigError {
+  /**
+   * etcd's exit code: 2 if a flag cannot be parsed; 1 for invalid environment variables, words that
+   * are not flags, and values that are rejected after parsing.
+   */
+  readonly exitCode: 1 | 2
+
+  constructor(message: string, exitCode: 1 | 2 = 2) {
+    super(message)
+    this.exitCode = exitCode
+  }
+}
+
+/** A flag that the command line may contain. */
+export interface KnownFlag {
+  /** Current name, which may differ from the one in older versions of etcd. */
+  readonly name: string
+  readonly kind: FlagKind
+  /** Feature gate that replaced the flag. */
+  readonly gate?: string
+  /** Why the flag has no effect. */
+  readonly reason?: string
+  /** What to do instead, if the flag must be false or empty. */
+  readonly remedy?: string
+}
+
+const EXPERIMENTAL_PREFIX = 'experimental-'
+const GATE_NAMES = Object.keys({ ...FEATURE_GATES, ...GATES_WITHOUT_EFFECT }).sort()
+
+/** Collects the values of flags. The command line takes precedence over the environment. */
+export class FlagReader {
+  /** Messages for the log. */
+  readonly warnings: string[] = []
+  readonly #values = new Map<string, FlagValue>()
+  readonly #gates = new Map<string, boolean>()
+
+  /** Returns the value of a flag, or undefined if it is not set. */
+  getFlag(name: string): FlagValue | undefined {
+    return this.#values.get(name)
+  }
+
+  /** Returns the value of a text flag, or undefined if it is empty. */
+  getText(name: string): string | undefined {
+    return (this.#values.get(name) as string | undefined) || undefined
+  }
+
+  /** Returns whether a feature gate is on, or undefined if it is not set. */
+  getGate(name: string): boolean | undefined {
+    return this.#gates.get(name)
+  }
+
+  /** Returns a list of URLs. An empty list means the default, as in etcd. */
+  getUrls(name: string): readonly string[] | undefined {
+    const urls = this.#values.get(name) as readonly string[] | undefined
+    return urls?.length === 0 ? undefined : urls
+  }
+
+  /** Returns the value of a numeric flag, or undefined if it is 0, which means the default. */
+  getUnlessZero(name: string): number | undefined {
+    return (this.#values.get(name) as number | undefined) || undefined
+  }
+
+  /** Reads a command line, up to a flag that asks for help. @throws {CommandLineError} */
+  readArguments(args: readonly string[]): { readonly asksFor?: 'help' | 'version' } {
+    const words = args
+      .map(stripInvisibleCharacters)
+      .filter((word, i) => word !== '' || args[i] === '')
+    let previous: string | undefined
+    while (words.length > 0) {
+      const word = words.shift()!
+      if (word === '--' && words.length === 0) break
+      if (!word.startsWith('-') || word === '-' || word === '--')
+        throw createNotAFlagError(word === '--' ? words[0]! : word, previous)
+      const [, name, inline] = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(word) ?? []
+      if (name === undefined)
+        throw new CommandLineError(`bad flag syntax: ${quoteForMessage(word)}`)
+      if (name === 'help' || name === 'h') return { asksFor: 'help' }
+      const known = findFlag(name)
+      if (known === undefined)
+        throw new CommandLineError(
+          `unknown flag: --${quoteForMessage(name).slice(1, -1)} (see 'conclave server --help')`,
+        )
+      // As in Go, a switch takes a value only after an equals sign.
+      const isSwitch = known.kind === 'bool'
+      if (inline === undefined && !isSwitch && words.length === 0)
+        throw new CommandLineError(`--${name} needs a value`)
+      this.set(known, `--${name}`, inline ?? (isSwitch ? 'true' : words.shift()!), 2)
+      previous = isSwitch && inline === undefined ? name : undefined
+    }
+    return this.getFlag('version') === true ? { asksFor: 'version' } : {}
+  }
+
+  /**
+   * Reads `ETCD_` variables for flags that the command line does not set. If there is a
+   * configuration file, only warns about the flags and variables that it replaces.
+   *
+   * @throws {CommandLineError}
+   */
+  readEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
+    const variables = new Map<string, string>()
+    for (const [key, value] of Object.entries(environment)) {
+      const variable = stripInvisibleCharacters(key)
+      if (value && variable.startsWith('ETCD_'))
+        variables.set(variable, stripInvisibleCharacters(value))
+    }
+    const configFile =
+      this.getText('config-file') ?? stripQuotes(variables.get('ETCD_CONFIG_FILE') ?? '')
+    if (configFile === '') this.#readVariables(variables)
+    else this.#replaceWithConfigFile(configFile, [...variables.keys()])
+  }
+
+  #replaceWithConfigFile(path: string, variables: readonly string[]): void {
+    const flags = [...this.#values.keys()].map((name) => `--${name}`)
+    const ignored = [...flags, ...variables].filter(
+      (name) => name !== '--config-file' && name !== 'ETCD_CONFIG_FILE',
+    )
+    if (ignored.length > 0)
+      this.warnings.push(`ignored because there is a configuration file: ${ignored.join(', ')}`)
+    this.#gates.clear()
+    this.#values.clear()
+    this.#values.set('config-file', path)
+  }
+
+  #readVariables(variables: ReadonlyMap<string, string>): void {
+    const onCommandLine = new Set(this.#values.keys())
+    const unknown: string[] = []
+    for (const [variable, value] of variables) {
+      const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-')
+      const known = name === 'version' ? undefined : findFlag(name)
+      if (known === undefined) unknown.push(variable)
+      else if (onCommandLine.has(known.name))
+        this.warnings.push(`${variable} has no effect, because --${known.name} is set`)
+      else this.set(known, variable, value, 1)
+    }
+    if (unknown.length > 0)
+      this.warnings.push(`unrecognized environment variables: ${unknown.sort().join(', ')}`)
+  }
+
+  /**
+   * Parses and stores the value of a flag.
+   *
+   * @param source the flag, variable or key, as the user wrote it.
+   * @throws {CommandLineError} with `exitCode`.
+   */
+  set(known: KnownFlag, source: string, text: string, exitCode: 1 | 2): void {
+    const { name, kind, gate, reason, remedy } = known
+    const bare = name === 'discovery-password' ? text : stripQuotes(text)
+    if (bare !== text)
+      this.warnings.push(`ignored the quotation marks around the value of ${source}`)
+    try {
+      const value = parseFlagValue(kind, bare)
+      if (gate !== undefined) this.#setGate(gate, value === true)
+      else if (name === 'feature-gates') this.#setGates(bare)
+      else if (reason !== undefined) this.warnings.push(`${source} has no effect: ${reason}`)
+      else if (remedy !== undefined && value)
+        throw new FlagValueError(`is not supported: ${remedy}`)
+      this.#values.set(name, value)
+    } catch (error) {
+      if (!(error instanceof FlagValueError)) throw error
+      const flag = source.startsWith('ETCD_') ? `${source}: --${name}` : source
+      throw new CommandLineError(`${flag} ${error.message}`, exitCode)
+    }
+  }
+
+  /** Reads a list such as `Name=true,Other=false`. */
+  #setGates(text: string): void {
+    for (const item of text.split(',').map((each) => each.trim())) {
+      if (item === '') continue
+      const [name = '', value] = item.split('=').map((each) => each.trim())
+      if (value === undefined || !GATE_NAMES.includes(name))
+        throw new FlagValueError(
+          `must be a list such as InitialCorruptCheck=true, not ${quoteForMessage(item)}; the gates are ${GATE_NAMES.join(', ')}`,
+        )
+      this.#setGate(name, parseFlagValue('bool', value) === true)
+    }
+  }
+
+  #setGate(name: string, isOn: boolean): void {
+    this.#gates.set(name, isOn)
+    const reason = GATES_WITHOUT_EFFECT[name]
+    if (reason !== undefined) this.warnings.push(`feature gate ${name} has no effect: ${reason}`)
+  }
+}
+
+/** Finds a flag by its current or former name, without dashes in front. */
+export function findFlag(name: string): KnownFlag | undefined {
+  if (Object.hasOwn(SERVER_FLAGS, name)) return { name, kind: SERVER_FLAGS[name]![2] }
+  for (const flags of [FLAGS_WITHOUT_EFFECT, OLD_FLAGS])
+    if (Object.hasOwn(flags, name)) return { name, kind: flags[name]![0], reason: flags[name]![1] }
+  if (Object.hasOwn(REJECTED_FLAGS, name))
+    return { name, kind: REJECTED_FLAGS[name]![0], remedy: REJECTED_FLAGS[name]![1] }
+  if (name === 'version') return { name, kind: 'bool' }
+  if (Object.hasOwn(FORMER_GATE_FLAGS, name))
+    return { name, kind: 'bool', gate: FORMER_GATE_FLAGS[name]! }
+  return name.startsWith(EXPERIMENTAL_PREFIX)
+    ? findFlag(name.slice(EXPERIMENTAL_PREFIX.length))
+    : undefined
+}
+
+/** Dashes that word processors substitute for hyphens. */
+const LONG_DASH = /^[\u2010-\u2015\u2212]+/
+
+function createNotAFlagError(word: string, previousSwitch: string | undefined): CommandLineError {
+  let hint = ''
+  if (LONG_DASH.test(word))
+    hint = `: it starts with a dash instead of a hyphen; write --${word.replace(LONG_DASH, '')}`
+  else if (previousSwitch !== undefined && /^(true|false|[01tf])$/i.test(word))
+    hint = `: write --${previousSwitch}=${word}`
+  return new CommandLineError(`${quoteForMessage(word)} is not a valid flag${hint}`, 1)
+}

@@ -1,0 +1,349 @@
+/** An open LMDB file, with one named LMDB database per table. */
+
+import { truncate } from 'node:fs/promises'
+import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
+import type {
+  Database,
+  DatabaseReader,
+  DatabaseSnapshot,
+  DatabaseWrite,
+  KeyRange,
+} from './database.js'
+import { assertKey, KEY_BYTES_MAX } from './key.js'
+import { readCommitError, toDamageError, toSystemError } from './lmdb-errors.js'
+import { createAddressSpaceError, estimateGrowth, type MemoryMap } from './lmdb-map.js'
+import { withPooledValues } from './lmdb-scan.js'
+
+type Table = Store<Uint8Array, string>
+type Root = RootDatabase<Uint8Array, string>
+
+/** Options for `put`. The types of `lmdb` declare them only for `putSync`. */
+const APPEND = { append: true } as never
+
+/** Each append has a promise of its own. The promise of its batch reports the same error. */
+const ignoreAppendError = (): void => {}
+
+/** The file of an {@link LmdbDatabase}. */
+export interface DatabaseFile {
+  /** Current path of the file. */
+  readonly path: string
+  /** Makes a commit durable. Undefined where LMDB does. */
+  readonly sync?: (() => Promise<void>) | undefined
+  /** Closes the file. Must call `closeEnvironment`, which ends LMDB's use of it. */
+  close(closeEnvironment: () => Promise<void>): Promise<void>
+}
+
+/**
+ * Opens or creates an LMDB file with the first map that fits.
+ *
+ * @param noSync whether LMDB leaves all syncs to the caller.
+ * @returns undefined if no map fits into the address space.
+ */
+export async function openLmdbDatabase(
+  file: DatabaseFile,
+  tables: readonly string[],
+  maps: readonly MemoryMap[],
+  noSync = false,
+): Promise<Database | undefined> {
+  const { open } = await loadLmdb()
+  const options = {
+    noSubdir: true,
+    noSync,
+    encoding: 'binary' as const,
+    keyEncoder,
+    maxDbs: tables.length,
+    // Makes a commit durable before it resolves, and before readers see it.
+    overlappingSync: false,
+    // With `eventTurnBatching`, a failed commit also causes an unhandled rejection.
+    eventTurnBatching: false,
+    permissionsMode: 0o600,
+  }
+  for (const map of maps) {
+    let root: Root | undefined
+    try {
+      const mapped = { ...options, mapSize: map.bytes, remapChunks: map.isChunked === true }
+      if (map.isChunked) {
+        // LMDB initializes only an empty file.
+        await open(file.path, mapped).close()
+        await truncate(file.path, map.bytes)
+      }
+      root = open<Uint8Array, string>(file.path, mapped)
+      return new LmdbDatabase(file, root, tables, map)
+    } catch (cause) {
+      await root?.close()
+      const damage = toDamageError(file.path, cause)
+      if (damage) throw damage
+      const error = toSystemError(file.path, cause)
+      if (error.code === 'ENOMEM') continue
+      error.message += `, open '${file.path}'`
+      throw error
+    }
+  }
+  return undefined
+}
+
+/**
+ * Loads the package `lmdb`. Bundlers cannot include its native code. They do not follow an import
+ * with a computed name, so a bundled program loads the installed package as well.
+ */
+async function loadLmdb(): Promise<typeof import('lmdb')> {
+  const name = ['lmdb'].join()
+  try {
+    return (await import(name)) as typeof import('lmdb')
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    const reason = code === 'ERR_MODULE_NOT_FOUND' ? '' : ` (${message.split('\n')[0]})`
+    throw new Error(
+      `Could not load the package lmdb, which stores data on disk${reason}. Install lmdb and fs-native-extensions where the program runs, or use \`storage\` 'memory'. On Linux, lmdb needs glibc 2.34 or musl, or else a C++ compiler while it is installed.`,
+      { cause: error },
+    )
+  }
+}
+
+class LmdbDatabase implements Database {
+  readonly #file: DatabaseFile
+  readonly #root: Root
+  readonly #map: MemoryMap
+  readonly #tables = new Map<string, Table>()
+  readonly #snapshots = new Set<LmdbSnapshot>()
+  #sizes: { totalBytes: number; usedBytes: number } | undefined
+  #pageBytes = 0
+  /** Upper bound on the bytes by which the pending writes extend the file. */
+  #reservedBytes = 0
+  /** Settles when the sync after the last commit has ended. */
+  #synced: Promise<void> | undefined
+  #failure: unknown
+  #isClosed = false
+
+  constructor(file: DatabaseFile, root: Root, tables: readonly string[], map: MemoryMap) {
+    this.#file = file
+    this.#root = root
+    this.#map = map
+    for (const name of tables)
+      this.#tables.set(
+        name,
+        root.openDB({ name, encoding: 'binary', keyEncoder } as { name: string }),
+      )
+  }
+
+  get(table: string, key: string): Uint8Array | undefined {
+    this.#assertOpen()
+    try {
+      return getTable(this.#tables, table).get(key)
+    } catch (error) {
+      throw toDamageError(this.#file.path, error) ?? error
+    }
+  }
+
+  entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
+    this.#assertOpen()
+    const store = getTable(this.#tables, table)
+    return readEntries(
+      this.#file,
+      range.sharesBuffers ? withPooledValues(store) : store,
+      range,
+      undefined,
+    )
+  }
+
+  async write(batch: readonly DatabaseWrite[]): Promise<void> {
+    this.#assertOpen()
+    if (this.#failure) throw this.#failure
+    // Validate all writes first: LMDB would commit the writes that precede an invalid one.
+    for (const { table, key } of batch) {
+      getTable(this.#tables, table)
+      assertKey(key)
+    }
+    if (batch.length === 0) return
+    const reservedBytes = this.#map.canGrow ? 0 : this.#reserve(batch)
+    try {
+      await this.#root.batch(() => {
+        for (const { table, key, value, isAppend } of batch) {
+          const store = getTable(this.#tables, table)
+          if (!value) store.remove(key)
+          else if (isAppend) store.put(key, value, APPEND).catch(ignoreAppendError)
+          else store.put(key, value)
+        }
+      })
+      this.#sizes = undefined
+      this.#reservedBytes -= reservedBytes
+      const { sync } = this.#file
+      if (sync === undefined) return
+      this.#synced = this.#synced?.then(sync) ?? sync()
+      await this.#synced
+    } catch (error) {
+      this.#failure = toSystemError(this.#file.path, await readCommitError(error))
+      throw this.#failure
+    }
+  }
+
+  snapshot(): DatabaseSnapshot {
+    this.#assertOpen()
+    const snapshot = new LmdbSnapshot(
+      this.#file,
+      this.#tables,
+      this.#root.useReadTransaction(),
+      () => this.#snapshots.delete(snapshot),
+    )
+    this.#snapshots.add(snapshot)
+    return snapshot
+  }
+
+  sizes(): { totalBytes: number; usedBytes: number } {
+    if (!this.#sizes) {
+      this.#assertOpen()
+      let totalBytes = 0
+      let usedBytes = 0
+      for (const table of this.#tables.values()) {
+        const stats = table.getStats() as Stats
+        const pages = stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
+        usedBytes += pages * stats.pageSize
+        this.#pageBytes = stats.pageSize
+        totalBytes = (stats.lastPageNumber + 1) * stats.pageSize
+      }
+      this.#sizes = { totalBytes, usedBytes }
+    }
+    return this.#sizes
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    const trimmedBytes =
+      this.#map.isChunked && this.#reservedBytes === 0 ? this.sizes().totalBytes : undefined
+    this.#isClosed = true
+    for (const snapshot of this.#snapshots) snapshot.close()
+    await this.#file.close(async () => {
+      await this.#root.close()
+      await this.#synced?.catch(() => {})
+      if (trimmedBytes) await truncate(this.#file.path, trimmedBytes)
+    })
+  }
+
+  /** Reserves room for a batch in a map that cannot grow. Returns its size in bytes. */
+  #reserve(batch: readonly DatabaseWrite[]): number {
+    const fileBytes = this.sizes().totalBytes + this.#reservedBytes
+    const bytes = Math.ceil(estimateGrowth(batch, fileBytes, this.#pageBytes))
+    if (fileBytes + bytes > this.#map.bytes) {
+      this.#failure = createAddressSpaceError(this.#file.path, fileBytes)
+      throw this.#failure
+    }
+    this.#reservedBytes += bytes
+    return bytes
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw new Error('The database is closed')
+  }
+}
+
+class LmdbSnapshot implements DatabaseSnapshot, DatabaseReader {
+  readonly #file: DatabaseFile
+  readonly #tables: ReadonlyMap<string, Table>
+  readonly #onClosed: () => void
+  #transaction: Transaction | undefined
+
+  constructor(
+    file: DatabaseFile,
+    tables: ReadonlyMap<string, Table>,
+    transaction: Transaction,
+    onClosed: () => void,
+  ) {
+    this.#file = file
+    this.#tables = tables
+    this.#transaction = transaction
+    this.#onClosed = onClosed
+  }
+
+  get(table: string, key: string): Uint8Array | undefined {
+    try {
+      return getTable(this.#tables, table).get(key, { transaction: this.#getOpenTransaction() })
+    } catch (error) {
+      throw toDamageError(this.#file.path, error) ?? error
+    }
+  }
+
+  entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
+    const pooled = withPooledValues(getTable(this.#tables, table))
+    return readEntries(this.#file, pooled, range, this.#getOpenTransaction())
+  }
+
+  close(): void {
+    this.#transaction?.done()
+    this.#transaction = undefined
+    this.#onClosed()
+  }
+
+  #getOpenTransaction(): Transaction {
+    if (!this.#transaction) throw new Error('The snapshot is closed')
+    return this.#transaction
+  }
+}
+
+/**
+ * The result of `getStats`, for which `lmdb` has no type. `lastPageNumber` is for the whole file,
+ * the other page counts are for one table.
+ */
+interface Stats {
+  readonly pageSize: number
+  readonly treeBranchPageCount: number
+  readonly treeLeafPageCount: number
+  readonly overflowPages: number
+  readonly lastPageNumber: number
+}
+
+/** The method of `Buffer` that decodes latin1 fastest. */
+interface KeySource {
+  latin1Slice(start: number, end: number): string
+}
+
+/** Encodes each character of a key as one byte. */
+const keyEncoder = {
+  writeKey(key: string, target: Buffer, start: number): number {
+    const length = key.length
+    if (length > KEY_BYTES_MAX) assertKey(key)
+    // For short keys a loop is faster than a native call.
+    for (let i = 0; i < length; i++) target[start + i] = key.charCodeAt(i)
+    return start + length
+  },
+  readKey(source: KeySource, start: number, end: number): string {
+    return source.latin1Slice(start, end)
+  },
+}
+
+/**
+ * Reads the entries of a range. For a reverse range, `lmdb` expects the upper bound in `start` and
+ * the lower one in `end`. An empty key means no bound.
+ */
+function* readEntries(
+  file: DatabaseFile,
+  table: Table,
+  range: KeyRange,
+  transaction: Transaction | undefined,
+): Generator<readonly [string, Uint8Array]> {
+  const { from = '', to, reverse = false, limit } = range
+  if (to === '' || (limit !== undefined && limit <= 0)) return
+  const options = {
+    ...(reverse
+      ? {
+          start: to ?? '',
+          end: from,
+          reverse,
+          exclusiveStart: to !== undefined,
+          inclusiveEnd: true,
+        }
+      : { start: from, end: to ?? '' }),
+    ...(limit === undefined ? {} : { limit }),
+    ...(transaction ? { transaction } : {}),
+  }
+  try {
+    for (const { key, value } of table.getRange(options)) yield [key, value]
+  } catch (error) {
+    throw toDamageError(file.path, error) ?? error
+  }
+}
+
+function getTable(tables: ReadonlyMap<string, Table>, name: string): Table {
+  const table = tables.get(name)
+  if (!table) throw new Error(`There is no table ${name}`)
+  return table
+}

@@ -1,0 +1,91 @@
+/**
+ * Compacts the log.
+ *
+ *     commit the database -> write a snapshot marker to the log, synced -> drop entries from memory
+ *     and segments from disk
+ *
+ * The marker records that the database contains all entries up to its index. It is therefore
+ * written after the database has committed, and segments are deleted once the marker is durable.
+ */
+
+import type { Log } from '../../../client/host/log.js'
+import type { Wal } from '../../storage/wal.js'
+import type { MemberState } from '../member-state.js'
+import type { RaftDriver } from '../raft-driver.js'
+
+/** Options for {@link LogCompactor}. */
+export interface LogCompactorOptions {
+  readonly raft: Pick<RaftDriver, 'status' | 'compact'>
+  readonly wal: Wal
+  readonly log: Log
+  /** Number of applied entries between two compactions. */
+  readonly snapshotCount: number
+  /**
+   * Number of entries before the snapshot marker that stay in memory, so that slow members do not
+   * need a snapshot.
+   */
+  readonly catchUpEntries: number
+  readonly state: MemberState
+  /** The log is compacted early if more entry bytes than this are in memory. */
+  readonly logBytesMax: number
+  readonly onFatal: (reason: Error) => void
+}
+
+/** Compacts the log after a number of applied entries or bytes. Runs one compaction at a time. */
+export class LogCompactor {
+  readonly #options: LogCompactorOptions
+  #compactedIndex: number
+  /** Entry bytes applied since the last compaction. */
+  #appliedBytes = 0
+  #isCompacting = false
+  #isStopped = false
+
+  constructor(options: LogCompactorOptions, lastIndex: number) {
+    this.#options = options
+    this.#compactedIndex = lastIndex
+  }
+
+  /** Counts an applied entry, and compacts the log if a compaction is due. */
+  onApplied(index: number, bytes: number): void {
+    this.#appliedBytes += bytes
+    const { snapshotCount, logBytesMax } = this.#options
+    const isDue = index - this.#compactedIndex >= snapshotCount || this.#appliedBytes > logBytesMax
+    if (isDue && !this.#isCompacting && !this.#isStopped) void this.#compact()
+  }
+
+  /** Restarts the count of applied entries and bytes, because a snapshot has replaced the log. */
+  reset(index: number): void {
+    this.#compactedIndex = index
+    this.#appliedBytes = 0
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  async #compact(): Promise<void> {
+    const { raft, wal, state, catchUpEntries, log, onFatal } = this.#options
+    this.#isCompacting = true
+    const isTooLarge = this.#appliedBytes > this.#options.logBytesMax
+    const { point } = state
+    this.#compactedIndex = point.index
+    this.#appliedBytes = 0
+    try {
+      await state.commit()
+      // A snapshot that was installed in the meantime has replaced the log.
+      if (this.#isStopped || raft.status.firstIndex > point.index + 1) return
+      await new Promise<void>((resolve) => {
+        wal.append({ snapshot: point, mustSync: true }, resolve)
+      })
+      if (this.#isStopped) return
+      const keepFrom = isTooLarge ? point.index : point.index - catchUpEntries
+      if (keepFrom >= raft.status.firstIndex) raft.compact(keepFrom)
+      await wal.release(point.index)
+      log.debug('compacted the log', { index: point.index, keptFrom: keepFrom })
+    } catch (error) {
+      if (!this.#isStopped) onFatal(error instanceof Error ? error : new Error(String(error)))
+    } finally {
+      this.#isCompacting = false
+    }
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Compiles and runs every example in the documentation.
+ *
+ * Examples are the blocks marked `ts` or `js` in README.md, docs/*.md and docs/recipes/*.md; those
+ * marked `ts compile-only` are not run. Examples in the doc comments of public exports are only
+ * compiled. They can use exports of the package and a `client` without declaring them.
+ */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { describe, expect, test } from '@jest/globals'
+import { ENTRY_POINTS, type Export, examplesIn, exportsOf } from '../support/docs/entry-points.js'
+import { type Example, examplesOf, testExamples } from '../support/docs/run-examples.js'
+
+const root = resolve('.')
+
+/** Exported names by entry point. */
+const exportsByEntryPoint = new Map(
+  Object.entries(ENTRY_POINTS).map(
+    ([entryPoint, file]) => [entryPoint, exportsOf(root, file)] as const,
+  ),
+)
+
+/** Returns the examples in the doc comments of a file, and adds missing imports to them. */
+function commentExamples(file: string): Example[] {
+  const text = readFileSync(join(root, file), 'utf8')
+  // Prefer the entry point that the file belongs to, if several export the same name.
+  const entryPoints = [...exportsByEntryPoint.keys()].sort((a, b) => rank(a, file) - rank(b, file))
+  return examplesIn(text).map(({ index, code }) => ({
+    at: `${file}:${text.slice(0, index).split('\n').length}`,
+    code: `${importsFor(code, entryPoints)}${code}`,
+    runs: false,
+  }))
+}
+
+function rank(entryPoint: string, file: string): number {
+  return dirname(ENTRY_POINTS[entryPoint]!).split('/')[0] === file.split('/')[0] ? 0 : 1
+}
+
+/** Creates imports for names that are used but not declared, on one line to keep line numbers. */
+function importsFor(code: string, entryPoints: readonly string[]): string {
+  const declared = new Set(
+    [...code.matchAll(/\b(?:const|let|class|function) (\w+)/g)].map(([, name]) => name),
+  )
+  for (const [, names] of code.matchAll(/^import [^{]*\{([^}]*)\}/gm))
+    for (const name of names!.split(',')) declared.add(name.replace(/^\s*type /, '').trim())
+  const imports = entryPoints.map((entryPoint) => {
+    const isMissing = ({ name }: Export) =>
+      !declared.has(name) && new RegExp(`\\b${name}\\b`).test(code)
+    const names = exportsByEntryPoint
+      .get(entryPoint)!
+      .filter(isMissing)
+      .map(({ name }) => name)
+    for (const name of names) declared.add(name)
+    return names.length === 0 ? '' : `import { ${names.join(', ')} } from '${entryPoint}'; `
+  })
+  return imports.join('')
+}
+
+const documents = [
+  'README.md',
+  'docs/testing-your-code.md',
+  'docs/members.md',
+  'docs/lock-service.md',
+  'docs/client.md',
+  'docs/embedding.md',
+  'docs/raft.md',
+  'docs/migrating.md',
+  ...readdirSync(join(root, 'docs/use-cases')).map((name) => `docs/use-cases/${name}`),
+  ...readdirSync(join(root, 'docs/recipes')).map((name) => `docs/recipes/${name}`),
+]
+const commented = new Set([...exportsByEntryPoint.values()].flat().map(({ file }) => file))
+const examples = [
+  ...documents.filter((name) => name.endsWith('.md')).flatMap(examplesOf),
+  ...[...commented].sort().flatMap(commentExamples),
+]
+
+describe('documentation examples', () => {
+  test('are found', () => {
+    expect(examples.length).toBeGreaterThan(5)
+    for (const file of ['README.md', 'client/client.ts', 'client/opentelemetry.ts'])
+      expect(examples.some(({ at }) => at.startsWith(file))).toBe(true)
+  })
+
+  testExamples(examples)
+})

@@ -1,0 +1,192 @@
+/**
+ * Parses the command line of `npm run sim`.
+ *
+ * The flags determine the command: `--shrink`, `--print-plan`, `--seed` or `--plan` for a single
+ * run, or `--canary`, in this order of precedence. Without any of them, it runs a batch of seeds.
+ */
+
+import { availableParallelism } from 'node:os'
+import {
+  type Values as FlagValues,
+  parseFlags,
+  positiveNumber,
+  UsageError,
+  wholeNumber,
+} from '../../support/command-line.js'
+
+/** A seed, or a file with a plan. */
+export type Subject = { readonly seed: number } | { readonly file: string }
+
+/** Limits for the commands that execute many runs. */
+export interface ExecutionLimits {
+  /** Number of processes. Default: number of CPU cores. */
+  readonly jobs: number
+  /** No run starts after this time. Undefined if the option is not set. */
+  readonly minutes: number | undefined
+}
+
+/** Runs the seeds `from`, `from + 1`, and so on. */
+export interface BatchCommand extends ExecutionLimits {
+  readonly kind: 'batch'
+  readonly from: number
+  readonly seeds: number
+  /** Whether to measure the branch coverage of the server. */
+  readonly coverage: boolean
+  /** Whether to print the branches that were not taken. */
+  readonly misses: boolean
+  /** Path of the JSON report. */
+  readonly json: string | undefined
+}
+
+/** A single seed or stored plan. */
+export interface OneCommand {
+  readonly kind: 'one'
+  readonly subject: Subject
+  /** Whether to print the event log during the run. */
+  readonly trace: boolean
+  /** Name of the canary to insert. */
+  readonly canary: string | undefined
+}
+
+/** A parsed command. */
+export type Command =
+  | BatchCommand
+  | OneCommand
+  | { readonly kind: 'print-plan'; readonly subject: Subject }
+  | (ExecutionLimits & { readonly kind: 'shrink'; readonly subject: Subject })
+  | (ExecutionLimits & {
+      readonly kind: 'canary'
+      /** Name of a canary, or `all`. */
+      readonly name: string
+      readonly from: number
+      /** Maximum number of seeds for each canary. Default: `seedsMax` of the canary. */
+      readonly seeds: number | undefined
+    })
+  | { readonly kind: 'help' }
+
+/** Output of `--help`. */
+export const USAGE = `npm run sim -- [options]
+
+  --seeds N --from S     run N seeds, starting at S (default: 100, starting at 1);
+                         every tenth seed runs twice
+    --jobs J             number of processes (default: ${availableParallelism()})
+    --minutes M          start no new seeds after M minutes
+    --json FILE          also write the report as JSON
+    --coverage           measure the branch coverage of the server
+    --coverage-misses    same, and print the branches that were not taken
+
+  --seed S [--trace]     run one seed; --trace prints its event log
+  --plan FILE [--trace]  run a stored plan
+    --canary NAME        insert this known bug
+    --print-plan         print the plan instead of running it
+
+  --shrink SEED|FILE     reduce a plan that fails and store it in test/sim/seeds/;
+                         stops after --minutes (default: 10)
+
+  --canary NAME|all      insert a known bug and run seeds until one finds it;
+                         --seeds and --minutes limit the search for each bug
+`
+
+const FLAGS = {
+  seeds: { type: 'string' },
+  from: { type: 'string' },
+  jobs: { type: 'string' },
+  minutes: { type: 'string' },
+  json: { type: 'string' },
+  coverage: { type: 'boolean', default: false },
+  'coverage-misses': { type: 'boolean', default: false },
+  seed: { type: 'string' },
+  trace: { type: 'boolean', default: false },
+  plan: { type: 'string' },
+  'print-plan': { type: 'boolean', default: false },
+  shrink: { type: 'string' },
+  canary: { type: 'string' },
+  help: { type: 'boolean', short: 'h', default: false },
+} as const
+
+/** Flags of each command. Other flags are usage errors. */
+const FLAGS_BY_COMMAND: Readonly<Record<Command['kind'], readonly string[]>> = {
+  help: Object.keys(FLAGS),
+  batch: ['seeds', 'from', 'jobs', 'minutes', 'json', 'coverage', 'coverage-misses'],
+  one: ['seed', 'plan', 'trace', 'canary'],
+  'print-plan': ['print-plan', 'seed', 'plan'],
+  shrink: ['shrink', 'jobs', 'minutes'],
+  canary: ['canary', 'seeds', 'from', 'jobs', 'minutes'],
+}
+
+const SEEDS_DEFAULT = 100
+
+/**
+ * Parses the arguments after the program's name.
+ *
+ * @throws UsageError if a flag is unknown, does not apply to the command, or has an invalid value.
+ */
+export function readOptions(argv: readonly string[]): Command {
+  const values = parseFlags(argv, FLAGS)
+  const kind = kindOf(values)
+  for (const flag of Object.keys(FLAGS))
+    if (isGiven(values, flag) && !FLAGS_BY_COMMAND[kind].includes(flag))
+      throw new UsageError(`--${flag} does not apply to this command; see --help`)
+  const limits: ExecutionLimits = {
+    jobs: wholeNumber('jobs', values.jobs, availableParallelism(), 1),
+    minutes: values.minutes === undefined ? undefined : positiveNumber('minutes', values.minutes),
+  }
+  const from = wholeNumber('from', values.from, 1)
+  switch (kind) {
+    case 'help':
+      return { kind }
+    case 'one':
+      return { kind, subject: readSubject(values), trace: values.trace, canary: values.canary }
+    case 'print-plan':
+      return { kind, subject: readSubject(values) }
+    case 'shrink':
+      return { kind, subject: seedOrFile(values.shrink!), ...limits }
+    case 'canary': {
+      const seeds =
+        values.seeds === undefined
+          ? undefined
+          : wholeNumber('seeds', values.seeds, SEEDS_DEFAULT, 1)
+      return { kind, name: values.canary!, seeds, from, ...limits }
+    }
+    case 'batch':
+      return {
+        kind,
+        from,
+        seeds: wholeNumber('seeds', values.seeds, SEEDS_DEFAULT, 1),
+        coverage: values.coverage || values['coverage-misses'],
+        misses: values['coverage-misses'],
+        json: values.json,
+        ...limits,
+      }
+  }
+}
+
+type Values = FlagValues<typeof FLAGS>
+
+function isGiven(values: Values, flag: string): boolean {
+  const value = values[flag as keyof Values]
+  return value !== undefined && value !== false
+}
+
+function kindOf(values: Values): Command['kind'] {
+  const single = values.seed !== undefined || values.plan !== undefined
+  if (values.help) return 'help'
+  if (values.shrink !== undefined) return 'shrink'
+  if (values['print-plan']) return 'print-plan'
+  if (values.trace && !single)
+    throw new UsageError('--trace needs a single run: add --seed S or --plan FILE')
+  if (single) return 'one'
+  return values.canary === undefined ? 'batch' : 'canary'
+}
+
+function readSubject({ seed, plan }: Values): Subject {
+  if (seed !== undefined && plan !== undefined)
+    throw new UsageError('--seed and --plan are mutually exclusive')
+  if (seed !== undefined) return { seed: wholeNumber('seed', seed, 0) }
+  if (plan !== undefined) return { file: plan }
+  throw new UsageError('--print-plan needs --seed S or --plan FILE')
+}
+
+function seedOrFile(text: string): Subject {
+  return /^\d+$/.test(text) ? { seed: wholeNumber('shrink', text, 0) } : { file: text }
+}

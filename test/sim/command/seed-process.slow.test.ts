@@ -1,0 +1,92 @@
+/**
+ * Tests that a seed fails if its worker process crashes, hangs or runs out of memory, and that the
+ * process is then replaced.
+ */
+
+import { pathToFileURL } from 'node:url'
+import { afterEach, describe, expect, test } from '@jest/globals'
+import { SeedProcess, type SeedProcessOptions, StartError } from './seed-process.js'
+import { STUB_SEEDS } from './stub-seeds.js'
+
+const program = pathToFileURL('dist/test/sim/command/stub-worker.js')
+const started: SeedProcess[] = []
+
+function startStub(options: SeedProcessOptions = {}): SeedProcess {
+  const stub = new SeedProcess({ program, ...options })
+  started.push(stub)
+  return stub
+}
+
+afterEach(() => {
+  for (const stub of started.splice(0)) stub.kill()
+})
+
+/** Returns the rule that a seed violates. */
+async function ruleOf(stub: SeedProcess, seed: number): Promise<string | undefined> {
+  return (await stub.run({ subject: { seed } }))?.result.violation?.rule
+}
+
+describe('a worker process', () => {
+  test('returns the result and the cost of a run', async () => {
+    const outcome = await startStub().run({ subject: { seed: 5 } })
+    expect(outcome?.result).toMatchObject({
+      seed: 5,
+      simulatedMs: 60_000,
+      faults: { partition: 5 },
+    })
+    expect(outcome?.result.violation).toBeUndefined()
+    expect(outcome?.cost.memoryBytes).toBeGreaterThan(1e6)
+  })
+
+  test('that exits is replaced, and its seed fails', async () => {
+    const stub = startStub()
+    expect(await ruleOf(stub, STUB_SEEDS.dies)).toBe('died')
+    expect(await ruleOf(stub, 1)).toBeUndefined()
+  })
+
+  test('that does not respond is killed and replaced', async () => {
+    const stub = startStub({ runTimeoutMs: 1_500 })
+    const outcome = await stub.run({ subject: { seed: STUB_SEEDS.hangs } })
+    expect(outcome?.result.violation).toEqual({
+      rule: 'hung',
+      message: 'The process did not respond within 1.5 s',
+    })
+    expect(await ruleOf(stub, 1)).toBeUndefined()
+  })
+
+  test('that runs out of memory is replaced, and its seed violates the rule `memory`', async () => {
+    const stub = startStub({ execArgv: ['--max-old-space-size=40'] })
+    expect(await ruleOf(stub, STUB_SEEDS.eats)).toBe('memory')
+    expect(await ruleOf(stub, 1)).toBeUndefined()
+  })
+
+  test('turns an error in a run into a violation', async () => {
+    const outcome = await startStub().run({ subject: { seed: STUB_SEEDS.throws } })
+    expect(outcome?.result.violation?.rule).toBe('crash')
+    expect(outcome?.result.violation?.message).toMatch(/simulated crash/)
+  })
+
+  test('that uses too much memory is replaced after its run', async () => {
+    const stub = startStub({ memoryBytesMax: 1 })
+    const first = await stub.run({ subject: { seed: STUB_SEEDS.differs } })
+    const second = await stub.run({ subject: { seed: STUB_SEEDS.differs } })
+    // The line contains the process id and the number of its runs.
+    expect(first?.result.lastEvents[1]).toMatch(/ 1$/)
+    expect(second?.result.lastEvents[1]).toMatch(/ 1$/)
+  })
+
+  test('returns no outcome after kill()', async () => {
+    const stub = startStub()
+    const running = stub.run({ subject: { seed: STUB_SEEDS.hangs } })
+    stub.kill()
+    expect(await running).toBeUndefined()
+    expect(await stub.run({ subject: { seed: 1 } })).toBeUndefined()
+  })
+
+  test('that cannot be started causes an error, not a failed seed', async () => {
+    const stub = startStub({ program: pathToFileURL('dist/test/sim/command/no-such-program.js') })
+    const run = stub.run({ subject: { seed: 1 } })
+    await expect(run).rejects.toThrow(StartError)
+    await expect(run).rejects.toThrow(/failed to start: [\s\S]*no-such-program/)
+  })
+})

@@ -1,0 +1,68 @@
+/**
+ * The code of a worker process that executes requests from `npm run sim`, one at a time.
+ *
+ * Real time, randomness and timers are banned once the simulation is loaded, so this module first
+ * stores references to the functions that it needs.
+ */
+
+import type { Plan } from '../plans/plan.js'
+import type { SimulationOptions, SimulationResult } from '../runs/run-plan.js'
+import type { Job, WorkerRequest, WorkerResponse } from './job.js'
+import { createFailedResult } from './job.js'
+import { startCoverage } from './precise-coverage.js'
+import { openTrace } from './trace.js'
+
+/** The module that runs seeds: the simulation, or a stub in tests. */
+export interface SimulationModule {
+  drawPlan(seed: number): Plan
+  runPlan(plan: Plan, options?: SimulationOptions): Promise<SimulationResult>
+  banGlobals(): void
+}
+
+/** Command-line argument that tells the process to measure coverage. */
+export const COVERAGE_FLAG = '--coverage'
+
+/**
+ * Serves requests until the parent process kills this process or exits.
+ *
+ * @param open imports the module. Called after coverage has been enabled.
+ */
+export async function serve(open: () => Promise<SimulationModule>): Promise<void> {
+  const cpuUsage = process.cpuUsage.bind(process)
+  const memoryUsage = process.memoryUsage.rss.bind(process.memoryUsage)
+  const coverage = process.argv.includes(COVERAGE_FLAG) ? startCoverage() : undefined
+  const simulation = await open()
+  simulation.banGlobals()
+
+  // Ctrl-C signals the whole process group; the parent decides what to do.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {})
+  process.on('disconnect', () => process.exit(0))
+  process.on('message', (request: WorkerRequest) => {
+    if ('end' in request) return sendResponse({ coverage: coverage?.() ?? [] })
+    const before = cpuUsage()
+    void runJob(simulation, request.job).then((result) => {
+      const { user, system } = cpuUsage(before)
+      sendResponse({ result, cost: { cpuMs: (user + system) / 1000, memoryBytes: memoryUsage() } })
+    })
+  })
+  sendResponse({ ready: true })
+}
+
+/** Runs one job. An uncaught error counts as a violation. */
+async function runJob(simulation: SimulationModule, job: Job): Promise<SimulationResult> {
+  const trace = job.trace === undefined ? undefined : openTrace(job.trace)
+  const seed = 'plan' in job.subject ? job.subject.plan.seed : job.subject.seed
+  try {
+    const plan = 'plan' in job.subject ? job.subject.plan : simulation.drawPlan(job.subject.seed)
+    return await simulation.runPlan(plan, trace === undefined ? {} : { onLine: trace.write })
+  } catch (error) {
+    return createFailedResult(seed, 'crash', String((error as Error).stack ?? error))
+  } finally {
+    trace?.close()
+  }
+}
+
+function sendResponse(message: WorkerResponse): void {
+  if (process.send === undefined) throw new Error('This program must be started by npm run sim')
+  process.send(message)
+}

@@ -1,0 +1,12 @@
+/** Worker process of `npm run sim`. */
+
+import { serve } from './serve.js'
+
+await serve(async () => {
+  const [{ drawPlan }, { runPlan }, { banGlobals }] = await Promise.all([
+    import('../plans/plan.js'),
+    import('../runs/run-plan.js'),
+    import('../../support/simulator/banned.js'),
+  ])
+  return { drawPlan, runPlan, banGlobals }
+})

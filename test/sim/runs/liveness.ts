@@ -1,0 +1,297 @@
+/**
+ * Checks that a cluster recovers once there are no more faults. Within a deadline, there must be
+ *
+ *     a leader that all members follow
+ *     a new write, applied by every member
+ *     a linearizable read from every voter
+ *     all events delivered to every watcher
+ *     no expired lease (checked in the log, see lease-rules.ts)
+ *
+ * This applies to the core: the members that still have their data. If the core does not include a
+ * majority of the voters, nothing has to recover.
+ */
+
+import { PutRequest, RangeRequest } from '../../../client/wire/generated/rpc.js'
+import { LEASE_EXPIRY_INTERVAL_MS } from '../../../server/config/limits.js'
+import { DEFAULT_TUNING } from '../../../server/config/tuning.js'
+import type { CalmPeriod } from '../../support/checkers/lease-rules.js'
+import type { Answer } from '../../support/checkers/operation.js'
+import type { Call } from '../../support/model/call.js'
+import type { Workloads } from '../../support/workloads/workloads.js'
+import { clockRates } from '../faults/clocks.js'
+import type { Plan } from '../plans/plan.js'
+import type { Fleet } from './fleet.js'
+import type { ManagedMachine } from './managed-machine.js'
+import { isReadable, type MembershipView, readMembership } from './membership-view.js'
+
+/** Time in which the core must recover, in election timeouts, on top of {@link SETTLING_MS}. */
+const ELECTIONS_MAX = 10
+/** Time for restarts, reconnects, pending requests and snapshots, in milliseconds. */
+const SETTLING_MS = 20_000
+/** Time in which watchers must catch up, in milliseconds. */
+const WATCHERS_MS = 5_000
+/** Time in which expired leases must be revoked, in milliseconds. Time for elections is added. */
+const LEASE_BOUND_MS = 3_000
+/** Steps in which time advances, in milliseconds. */
+const STEP_MS = 50
+/** Timeout for one attempt at an operator's request, in milliseconds. */
+const REQUEST_MS = 5_000
+/** Key that is written and read to test the recovery. */
+const MARKER = 'operator/calm'
+
+/** Thrown if a part of the recovery times out. The message describes the members. */
+export class LivenessError extends Error {}
+
+/** Runs the check. */
+export class LivenessCheck {
+  readonly #fleet: Fleet
+  readonly #plan: Plan
+  readonly #workloads: Workloads
+  readonly #hasViolation: () => boolean
+  #writes = 0
+
+  /** @param hasViolation whether another rule is violated, which ends the check early. */
+  constructor(fleet: Fleet, plan: Plan, workloads: Workloads, hasViolation: () => boolean) {
+    this.#fleet = fleet
+    this.#plan = plan
+    this.#workloads = workloads
+    this.#hasViolation = hasViolation
+  }
+
+  /**
+   * Runs the check. Resolves with the period without faults, or undefined if nothing has to
+   * recover.
+   *
+   * @throws {LivenessError}
+   */
+  async run(): Promise<CalmPeriod | undefined> {
+    const { simulation } = this.#fleet
+    const settlingMs = ELECTIONS_MAX * this.#plan.member.electionTimeoutMs + SETTLING_MS
+    const untilMs = simulation.clock.now() + settlingMs
+    if (!(await this.#runUntil(() => this.#coreIsUp(), untilMs))) {
+      if (this.#hasCoreQuorum()) throw this.#createError('all members to start')
+      simulation.log.add('simulation', 'too many voters lost their data: nothing has to recover')
+      return undefined
+    }
+    const fromMs = simulation.clock.now()
+    const leases = this.#leaseCount
+    const endMs = fromMs + settlingMs
+    await this.#requireCondition('a leader that all members follow', () => this.#isLed(), endMs)
+    const revision = await this.#write(endMs)
+    await this.#requireCondition(
+      'the write on every member',
+      () => this.#allHaveRevision(revision),
+      endMs,
+    )
+    for (const managed of this.#voters()) await this.#read(managed, endMs)
+    this.#workloads.stop()
+    await this.#waitFor(
+      'the workloads to end',
+      this.#workloads.settled,
+      simulation.clock.now() + settlingMs,
+    )
+    await this.#waitForWatchers()
+    const boundMs = this.#leaseBoundMs(Math.max(leases, this.#leaseCount))
+    await this.#waitForLeaseEnd(boundMs)
+    return { fromMs, toMs: simulation.clock.now(), boundMs }
+  }
+
+  /** Members that still have their data. */
+  get #core(): ManagedMachine[] {
+    return this.#fleet.memberMachines.filter((managed) => !managed.isLost)
+  }
+
+  #voters(): ManagedMachine[] {
+    const { voters } = this.#fleet.membership
+    return this.#core.filter(({ memberId }) => memberId !== undefined && voters.includes(memberId))
+  }
+
+  /**
+   * Whether the core includes a majority of the voters.
+   *
+   * This must also hold for the voters according to the core itself: a membership change does not
+   * help the core to elect a leader if only lost members know that the change is committed.
+   */
+  #hasCoreQuorum(): boolean {
+    const core = new Set(this.#core.map(({ memberId }) => memberId))
+    return [this.#fleet.membership, ...this.#knownToCore()].every(({ voters }) => {
+      // Without a known voter, the cluster has never run. That is a failure, not a loss of data.
+      return voters.length === 0 || voters.filter((id) => core.has(id)).length * 2 > voters.length
+    })
+  }
+
+  /** The membership according to the core's most advanced member; empty if none can be read. */
+  #knownToCore(): MembershipView[] {
+    return this.#core
+      .flatMap(({ machine: { member } }) =>
+        member !== undefined && isReadable(member) ? [readMembership(member)] : [],
+      )
+      .sort((a, b) => b.index - a.index)
+      .slice(0, 1)
+  }
+
+  #coreIsUp(): boolean {
+    return this.#hasCoreQuorum() && this.#core.every(({ isUp }) => isUp)
+  }
+
+  #isLed(): boolean {
+    const leaders = new Set(this.#core.map(({ machine }) => machine.member?.raft.leader ?? 0n))
+    const [leader] = leaders
+    const leads = this.#core.some(({ memberId, machine }) => {
+      return memberId === leader && machine.member?.isLeader
+    })
+    return leaders.size === 1 && leads
+  }
+
+  #allHaveRevision(revision: number): boolean {
+    return this.#core.every(({ machine: { member } }) => {
+      return member !== undefined && isReadable(member) && member.machine.store.revision >= revision
+    })
+  }
+
+  /** Retries a write until it is acknowledged. @returns its revision. */
+  async #write(endMs: number): Promise<number> {
+    for (;;) {
+      const value = utf8(`calm ${++this.#writes}`)
+      const request = PutRequest.create({ key: utf8(MARKER), value })
+      const answer = await this.#sendRequest({ kind: 'put', request }, endMs)
+      if (answer?.kind === 'ok') return answer.response.header!.revision
+      if (this.#shouldStop(endMs)) throw this.#createError('a new write')
+      await this.#fleet.simulation.run(STEP_MS)
+    }
+  }
+
+  /**
+   * Retries a read from a voter until it succeeds. Stops if the member is no longer a voter,
+   * because its removal may complete late.
+   */
+  async #read(managed: ManagedMachine, endMs: number): Promise<void> {
+    while (this.#voters().includes(managed)) {
+      const request = RangeRequest.create({ key: utf8(MARKER) })
+      const answer = await this.#sendRequest({ kind: 'range', request }, endMs, [
+        managed.machine.clientUrl,
+      ])
+      if (answer?.kind === 'ok') return
+      if (this.#shouldStop(endMs))
+        throw this.#createError(`a linearizable read from ${managed.name}`)
+      await this.#fleet.simulation.run(STEP_MS)
+    }
+  }
+
+  async #sendRequest(
+    call: Call,
+    endMs: number,
+    endpoints?: readonly string[],
+  ): Promise<Answer | undefined> {
+    const client = this.#fleet.operatorClient(endpoints)
+    const { recorder } = this.#workloads
+    const operator = { process: 'operator', client }
+    const response = recorder.perform(operator, call, { timeoutMs: REQUEST_MS })
+    const { answer } = await this.#waitFor('a response', response, endMs + 2 * REQUEST_MS)
+    client.close()
+    return answer
+  }
+
+  async #waitForWatchers(): Promise<void> {
+    const { simulation } = this.#fleet
+    const revision = Math.max(
+      ...this.#core.map(({ machine }) => machine.member!.machine.store.revision),
+    )
+    let behind: string[] = []
+    const level = () => {
+      behind = this.#workloads.findLaggingWatchers(revision)
+      return behind.length === 0
+    }
+    // With a tiny budget for uncommitted entries, the leader drops most forwarded writes, as under
+    // overload. A client's backlog then drains slowly, and the reads of its caches wait behind it.
+    const backlogMs = this.#plan.tuning.uncommittedBytesMax === undefined ? 0 : SETTLING_MS
+    if (await this.#runUntil(level, simulation.clock.now() + WATCHERS_MS + backlogMs)) return
+    throw this.#createError(`watchers to reach revision ${revision}: ${behind.join()}`)
+  }
+
+  /**
+   * Waits for the last leases to expire. The lease checker decides whether they expired in time.
+   */
+  async #waitForLeaseEnd(boundMs: number): Promise<void> {
+    const { electionTimeoutMs } = this.#plan.member
+    const least = Math.ceil((1.5 * electionTimeoutMs) / 1000)
+    const ttlMs = 1000 * Math.max(least, this.#plan.work.leaseTtlSecondsMax)
+    const { rateMin } = clockRates(this.#plan)
+    const untilMs = this.#fleet.simulation.clock.now() + ttlMs / rateMin + boundMs
+    await this.#runUntil(() => this.#leaseCount === 0, untilMs)
+  }
+
+  /** Largest number of leases on a member of the core; at least 1 while a member cannot be read. */
+  get #leaseCount(): number {
+    const counts = this.#core.map(({ machine: { member } }) =>
+      member === undefined || !isReadable(member) ? 1 : member.machine.lessor.size,
+    )
+    return Math.max(0, ...counts)
+  }
+
+  /**
+   * Returns the maximum time between the expiry of a lease and its revocation, in milliseconds. It
+   * depends on the number of leases: all may expire at once, and a leader revokes only a limited
+   * number per check.
+   */
+  #leaseBoundMs(leases: number): number {
+    const { member, tuning } = this.#plan
+    const { leaseRevokesMax } = { ...DEFAULT_TUNING, ...tuning }
+    const checks = Math.ceil(leases / leaseRevokesMax)
+    return LEASE_BOUND_MS + 2 * member.electionTimeoutMs + checks * LEASE_EXPIRY_INTERVAL_MS
+  }
+
+  async #requireCondition(goal: string, condition: () => boolean, untilMs: number): Promise<void> {
+    if (!(await this.#runUntil(condition, untilMs)) && !this.#hasViolation())
+      throw this.#createError(goal)
+  }
+
+  async #waitFor<T>(goal: string, promise: Promise<T>, untilMs: number): Promise<T> {
+    let isOver = false
+    const end = () => {
+      isOver = true
+    }
+    promise.then(end, end)
+    if (!(await this.#runUntil(() => isOver, untilMs))) throw this.#createError(goal)
+    return promise
+  }
+
+  /** Advances time until the condition holds. @returns false if it does not hold in time. */
+  async #runUntil(condition: () => boolean, untilMs: number): Promise<boolean> {
+    const { simulation } = this.#fleet
+    await simulation.run(0)
+    while (!condition()) {
+      if (this.#shouldStop(untilMs)) return false
+      await simulation.run(STEP_MS)
+    }
+    return true
+  }
+
+  #shouldStop(untilMs: number): boolean {
+    return this.#hasViolation() || this.#fleet.simulation.clock.now() >= untilMs
+  }
+
+  #createError(goal: string): LivenessError {
+    const { members, voters } = this.#fleet.membership
+    const managedMachines = members.map(({ ID }) => describeMember(ID, this.#fleet.findMachine(ID)))
+    return new LivenessError(
+      `timed out waiting for ${goal}; voters ${voters.map(hex).join()}; ${managedMachines.join('; ')}`,
+    )
+  }
+}
+
+function describeMember(id: bigint, managed: ManagedMachine | undefined): string {
+  if (managed === undefined) return `${hex(id)} has no machine`
+  const { member } = managed.machine
+  if (member === undefined) return `${managed.name} ${hex(id)} ${managed.isLost ? 'lost' : 'down'}`
+  const { role, term, leader, commit, applied, lastIndex } = member.raft
+  return `${managed.name} ${hex(id)} ${role} term ${term} leader ${hex(leader)} commit ${commit} applied ${applied} last ${lastIndex}`
+}
+
+function hex(id: bigint): string {
+  return id.toString(16)
+}
+
+function utf8(text: string): Uint8Array {
+  return Buffer.from(text)
+}

@@ -1,0 +1,162 @@
+/**
+ * Runs the client's tests for one subject, such as watches, against every selected server.
+ *
+ * Each test file in this directory passes its tests to {@link subject}. A server is started once
+ * per file; ours is used both with the pipeline and with unary calls. A test that kills a server or
+ * fills its store has to restore it.
+ */
+
+import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from '@jest/globals'
+import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
+import { ProcessCluster, type ServerProgram } from '../processes/process-cluster.js'
+import { type Difference, type ServerKind, selectServerKinds } from './server-kind.js'
+
+const START_TIMEOUT_MS = 60_000
+
+/** How the servers of a subject are started. */
+export interface SubjectOptions {
+  /** The number of members. Default 1. */
+  readonly size?: number
+  /** Additional server flags, or a function that returns them for a member's endpoint. */
+  readonly flags?: readonly string[] | ((endpoint: string, kind: ServerKind) => readonly string[])
+}
+
+/** Registers a test. */
+export type Register = (name: string, run: () => Promise<void> | void, timeoutMs?: number) => void
+
+/** The server that a test runs against. Only `kind` is available before `beforeAll` has run. */
+export class ServerUnderTest {
+  readonly kind: ServerKind
+  /** The prefix of all keys of the current test. */
+  keyPrefix = ''
+  readonly #extraClients: Client[] = []
+  #cluster: ProcessCluster | undefined
+  #client: Client | undefined
+  #testCount = 0
+  #isPaused = false
+
+  constructor(kind: ServerKind) {
+    this.kind = kind
+  }
+
+  get cluster(): ProcessCluster {
+    return this.#cluster!
+  }
+
+  get endpoints(): string[] {
+    return this.cluster.endpoints
+  }
+
+  /** The client that the tests share. */
+  get client(): Client {
+    return this.#client!
+  }
+
+  /** Creates another client, which is closed after the test. */
+  connect(options: Partial<ConnectOptions> = {}): Client {
+    const one = connect({ endpoints: this.endpoints, ...this.kind.options, ...options })
+    this.#extraClients.push(one)
+    return one
+  }
+
+  /**
+   * Pauses members: connections stay open, but no request gets a response. They are resumed after
+   * the test.
+   */
+  async pause(members = this.cluster.members): Promise<void> {
+    this.#isPaused = true
+    await Promise.all(members.map((member) => member.pause()))
+  }
+
+  /** Ends a {@link pause} early. */
+  resume(): void {
+    if (!this.#isPaused) return
+    this.#isPaused = false
+    for (const member of this.cluster.members) member.signal('SIGCONT')
+  }
+
+  /**
+   * Registers tests that need a feature which some servers will never have. They are listed as
+   * differences there.
+   */
+  testWithDifference(difference: Difference): Register {
+    if (!this.kind.differences.includes(difference)) return test
+    return (name) => test.todo(`differs, no ${difference}: ${name}`)
+  }
+
+  /** @internal */
+  begin(cluster: ProcessCluster): void {
+    this.#cluster = cluster
+    this.#client = connect({ endpoints: cluster.endpoints, ...this.kind.options })
+  }
+
+  /** @internal */
+  beginTest(): void {
+    this.keyPrefix = `${this.kind.name}/${++this.#testCount}/`
+  }
+
+  /** @internal */
+  async endTest(): Promise<void> {
+    if (this.#isPaused) {
+      this.resume()
+      await this.cluster.leader()
+    }
+    for (const one of this.#extraClients.splice(0)) one.close()
+  }
+
+  /** @internal */
+  end(): void {
+    this.#client?.close()
+  }
+}
+
+/** Defines a subject: registers its tests for each selected server. */
+export function subject(
+  name: string,
+  define: (server: ServerUnderTest) => void,
+  options: SubjectOptions = {},
+): void {
+  describe(name, () => {
+    const running = new Map<ServerProgram, Promise<ProcessCluster>>()
+    const clusterOf = (kind: ServerKind, program: ServerProgram) => {
+      const { flags: more = [] } = options
+      const flags = (endpoint: string) => [
+        ...kind.flags,
+        ...(typeof more === 'function' ? more(endpoint, kind) : more),
+      ]
+      const cluster =
+        running.get(program) ?? ProcessCluster.start(options.size ?? 1, { flags, server: program })
+      running.set(program, cluster)
+      return cluster
+    }
+    afterAll(async () => {
+      const clusters = await Promise.allSettled(running.values())
+      for (const started of clusters) if (started.status === 'fulfilled') await started.value.stop()
+    }, START_TIMEOUT_MS)
+
+    for (const kind of selectServerKinds()) {
+      const { program } = kind
+      describe(`on ${kind.name}`, () => {
+        if (program === undefined) return reportMissingServer(kind)
+        const server = new ServerUnderTest(kind)
+        beforeAll(async () => server.begin(await clusterOf(kind, program)), START_TIMEOUT_MS)
+        beforeEach(() => server.beginTest())
+        afterEach(() => server.endTest())
+        afterAll(() => server.end())
+        define(server)
+      })
+    }
+  })
+}
+
+/**
+ * Reports a server that is not installed: in continuous integration as a failure, otherwise as a
+ * skipped test.
+ */
+function reportMissingServer({ name }: ServerKind): void {
+  if (process.env['CI'] === 'true')
+    test(`${name} is installed`, () => {
+      throw new Error(`no ${name}: put it on the PATH, or set ETCD_BIN`)
+    })
+  else test.skip(`skipped: no ${name} on the PATH, and no ETCD_BIN`, () => {})
+}

@@ -1,0 +1,248 @@
+/**
+ * Test fixture: a cluster in one process, with virtual time, simulated disks, in-memory databases
+ * and a network whose links can be cut.
+ */
+
+import { silentLog } from '../../../client/host/log.js'
+import type { Channel } from '../../../client/host/transport.js'
+import type { Init } from '../../../client/wire/codec.js'
+import type {
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+} from '../../../client/wire/generated/rpc.js'
+import { KV } from '../../../client/wire/methods.js'
+import { createClientServices } from '../../../server/api/services.js'
+import { createPeerService } from '../../../server/cluster/peer-service.js'
+import { type MemberOptions, resolveConfig } from '../../../server/config/config.js'
+import { MemoryDatabases } from '../../../server/host/database/memory.js'
+import type { Host } from '../../../server/host/host.js'
+import { Member } from '../../../server/member/member.js'
+import { fastPasswords } from '../../../server/testing/fast-passwords.js'
+import { MemberClock } from '../../../server/testing/member-clock.js'
+import { MemberNetwork } from '../../../server/testing/member-network.js'
+import { VirtualClock } from '../clock/virtual-clock.js'
+import { FaultDisk } from '../disk/fault-disk.js'
+import { SeededRandom } from '../random.js'
+
+/** A machine and the member that runs on it. The machine outlives the member. */
+export interface MemberMachine {
+  readonly name: string
+  readonly disk: FaultDisk
+  readonly databases: MemoryDatabases
+  readonly clientUrl: string
+  /** Peer URL, which may change. */
+  peerUrl: string
+  /** Options for this member only. Options for the whole cluster take precedence. */
+  readonly options: MemberOptions
+  /** Size of the heap at the next boot. Default: unlimited. */
+  heapBytes?: number
+  member: Member | undefined
+  clock: MemberClock | undefined
+  /** The fatal error that stopped the last member, if any. */
+  failure: Error | undefined
+  close: () => Promise<void>
+}
+
+/** A cluster of members with virtual time. */
+export class ClusterSimulation {
+  readonly clock = new VirtualClock()
+  readonly network = new MemberNetwork(this.clock)
+  readonly machines: MemberMachine[]
+  readonly #random: SeededRandom
+  readonly #seed: number
+  readonly #options: MemberOptions
+
+  constructor(size: number, options: MemberOptions = {}, seed = 1) {
+    this.#options = options
+    this.#random = new SeededRandom(seed)
+    this.#seed = seed
+    const initialCluster: Record<string, string[]> = {}
+    this.machines = Array.from({ length: size }, (_, i) => this.#machine(i, { initialCluster }))
+    for (const { name, peerUrl } of this.machines) initialCluster[name] = [peerUrl]
+  }
+
+  /** Adds an empty machine. Make it a member of the cluster before you boot it. */
+  addMachine(): MemberMachine {
+    const initialCluster: Record<string, string[]> = {}
+    const options = { initialCluster, initialClusterState: 'existing' } as const
+    this.machines.push(this.#machine(this.machines.length, options))
+    for (const { name, peerUrl } of this.machines) initialCluster[name] = [peerUrl]
+    return this.machines.at(-1)!
+  }
+
+  #machine(i: number, options: MemberOptions): MemberMachine {
+    return {
+      name: `m${i + 1}`,
+      disk: new FaultDisk({ seed: this.#seed * 10 + i }),
+      databases: new MemoryDatabases(),
+      clientUrl: `http://127.0.0.1:${1000 + i}`,
+      peerUrl: `http://127.0.0.1:${2000 + i}`,
+      options: { initialAdvertisePeerUrls: [`http://127.0.0.1:${2000 + i}`], ...options },
+      member: undefined,
+      clock: undefined,
+      failure: undefined,
+      close: async () => {},
+    }
+  }
+
+  /** Starts all members and waits for a leader. */
+  static async start(
+    size: number,
+    options: MemberOptions = {},
+    seed = 1,
+  ): Promise<ClusterSimulation> {
+    const sim = new ClusterSimulation(size, options, seed)
+    for (const machine of sim.machines) await sim.boot(machine)
+    await sim.leader()
+    return sim
+  }
+
+  /** Starts or restarts the member on a machine. */
+  async boot(machine: MemberMachine): Promise<void> {
+    const clock = new MemberClock(this.clock)
+    const network = this.network.createView(machine.name)
+    machine.failure = undefined
+    const host: Host = {
+      clock,
+      random: this.#random,
+      disk: machine.disk.mount(),
+      databases: machine.databases,
+      heap: { bytesMax: machine.heapBytes ?? Number.POSITIVE_INFINITY, data: new Set() },
+      transport: network,
+      listener: network,
+      log: silentLog,
+      passwords: fastPasswords,
+      exit: (reason) => {
+        machine.failure ??= reason
+        machine.member?.abandon()
+        clock.end()
+      },
+    }
+    const config = resolveConfig({
+      name: machine.name,
+      dataDir: '/data',
+      listenClientUrls: [machine.clientUrl],
+      advertiseClientUrls: [machine.clientUrl],
+      listenPeerUrls: [machine.peerUrl],
+      ...machine.options,
+      ...this.#options,
+    })
+    const opening = Member.open(host, config)
+    const member = await this.#settle(opening)
+    machine.member = member
+    machine.clock = clock
+    const requestBytesMax = 1 << 24
+    const peers = await network.listen(
+      { url: machine.peerUrl, requestBytesMax },
+      createPeerService(member.peerTarget),
+    )
+    const clients = await network.listen(
+      { url: machine.clientUrl, requestBytesMax },
+      createClientServices(member, host),
+    )
+    machine.close = async () => {
+      await peers.close(0)
+      await clients.close(0)
+    }
+  }
+
+  /** Kills a member, like SIGKILL. With `powerLoss`, unsynced data is lost as well. */
+  async kill(machine: MemberMachine, powerLoss = false): Promise<void> {
+    machine.clock?.end()
+    if (powerLoss) machine.disk.crash()
+    else machine.disk.kill()
+    machine.databases.crash()
+    machine.member?.abandon()
+    machine.member = undefined
+    await machine.close()
+    this.network.breakConnections(machine.name)
+  }
+
+  /** Advances the time. */
+  async run(ms: number): Promise<void> {
+    await this.clock.run(ms)
+  }
+
+  /**
+   * Advances the time until the condition holds. @throws if it does not hold within `maxMs` of
+   * virtual time.
+   */
+  async until(goal: string, condition: () => boolean, maxMs = 60_000): Promise<void> {
+    const end = this.clock.now() + maxMs
+    while (!condition()) {
+      if (this.clock.now() >= end)
+        throw new Error(`Timed out after ${maxMs} ms of virtual time waiting for ${goal}`)
+      await this.clock.run(10)
+    }
+  }
+
+  /** Waits for a leader among these machines. */
+  async leader(among: readonly MemberMachine[] = this.machines): Promise<MemberMachine> {
+    const found = () =>
+      among.find(({ member }) => member?.isLeader && member.machine.lessor.leading)
+    await this.until('a leader', () => found() !== undefined)
+    return found()!
+  }
+
+  /** Returns a channel to a member. Cut links do not affect it. */
+  client(machine: MemberMachine): Channel {
+    return this.network.createView('client').connect(machine.clientUrl)
+  }
+
+  /** Advances the time until the call settles. */
+  async runUntilSettled<T>(call: Promise<T>): Promise<T> {
+    return this.#settle(call)
+  }
+
+  put(machine: MemberMachine, key: string, value: string, lease = 0n): Promise<PutResponse> {
+    const request = { key: Buffer.from(key), value: Buffer.from(value), lease }
+    return this.#settle(this.client(machine).call(KV.put, request))
+  }
+
+  async get(
+    machine: MemberMachine,
+    key: string,
+    options: Init<RangeRequest> = {},
+  ): Promise<string | undefined> {
+    const response = await this.range(machine, { key: Buffer.from(key), ...options })
+    const value = response.kvs[0]?.value
+    return value === undefined ? undefined : Buffer.from(value).toString()
+  }
+
+  range(machine: MemberMachine, request: Init<RangeRequest>): Promise<RangeResponse> {
+    return this.#settle(this.client(machine).call(KV.range, request))
+  }
+
+  /**
+   * Waits until all running members have applied the same index, then returns the distinct
+   * fingerprints of their states.
+   */
+  async fingerprints(): Promise<Set<string>> {
+    const up = this.machines.flatMap(({ member }) => (member === undefined ? [] : [member]))
+    const level = () => new Set(up.map((member) => member.machine.appliedIndex)).size === 1
+    await this.until('equal applied indexes', level)
+    return new Set(
+      await this.#settle(Promise.all(up.map((member) => member.machine.fingerprint()))),
+    )
+  }
+
+  async stop(): Promise<void> {
+    for (const machine of this.machines) if (machine.member !== undefined) await this.kill(machine)
+    this.clock.stop()
+  }
+
+  async #settle<T>(promise: Promise<T>): Promise<T> {
+    let settled = false
+    const done = promise.finally(() => {
+      settled = true
+    })
+    done.catch(() => {})
+    for (let i = 0; !settled; i++) {
+      if (i > 20_000)
+        throw new Error('Timed out after 200 s of virtual time waiting for a response')
+      await this.clock.run(i < 20 ? 0 : 10)
+    }
+    return done
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * A member process on a simulated machine, from its start until it is killed, stopped, or fails.
+ *
+ *     open the member on its disk -> listen for peers -> listen for clients -> ended
+ *
+ * Once the process has ended, its clock, disk and listeners do nothing, so code that still runs has
+ * no effect.
+ */
+
+import { createClientServices } from '../../../server/api/services.js'
+import { createPeerService } from '../../../server/cluster/peer-service.js'
+import type { MemberConfig } from '../../../server/config/config.js'
+import { PEER_MESSAGE_BYTES_MAX, REQUEST_OVERHEAD_BYTES } from '../../../server/config/limits.js'
+import type { Databases } from '../../../server/host/database/database.js'
+import type { Host } from '../../../server/host/host.js'
+import type { ListeningServer } from '../../../server/host/network/listener.js'
+import { Member, type MemberHooks } from '../../../server/member/member.js'
+import { fastPasswords } from '../../../server/testing/fast-passwords.js'
+import type { FaultDisk } from '../disk/fault-disk.js'
+import type { SeededRandom } from '../random.js'
+import type { EventLog } from './event-log.js'
+import type { SimNetwork } from './network.js'
+import { createProcessLog } from './process-log.js'
+import type { SimClock } from './sim-clock.js'
+
+/** Maximum time for requests in flight during a graceful shutdown, in milliseconds. */
+const STOP_GRACE_MS = 5_000
+
+/** Dependencies of a {@link MemberProcess}. */
+export interface MemberProcessDependencies {
+  readonly name: string
+  readonly clock: SimClock
+  readonly random: SeededRandom
+  readonly network: SimNetwork
+  readonly disk: FaultDisk
+  readonly databases: Databases
+  readonly log: EventLog
+  readonly hooks: MemberHooks
+  readonly application: Host['application']
+  /** Called once when the process has ended. `reason` is set if it failed or could not start. */
+  readonly onEnded: (reason: Error | undefined) => void
+}
+
+/** A running member with its listeners. */
+export class MemberProcess {
+  /** Resolves when the process has ended. */
+  readonly ended: Promise<void>
+  readonly #deps: MemberProcessDependencies
+  #member: Member | undefined
+  #isUp = false
+  #isOver = false
+  #clients: ListeningServer | undefined
+  #peers: ListeningServer | undefined
+  #end!: () => void
+
+  constructor(deps: MemberProcessDependencies) {
+    this.#deps = deps
+    this.ended = new Promise((resolve) => {
+      this.#end = resolve
+    })
+  }
+
+  /** The member, while it serves requests. */
+  get member(): Member | undefined {
+    return this.#isUp ? this.#member : undefined
+  }
+
+  /** Resolves once the member serves requests or has failed to start. */
+  async start(options: () => MemberConfig): Promise<void> {
+    try {
+      await this.#open(options())
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  /** Ends the process with a fatal error. */
+  fail(error: unknown): void {
+    if (this.#isOver) return
+    const reason = error instanceof Error ? error : new Error(String(error))
+    this.#deps.log.add(this.#deps.name, `exits: ${reason.message}`)
+    this.kill(reason)
+  }
+
+  /** Ends the process at once. */
+  kill(reason?: Error): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    const { clock, network, disk } = this.#deps
+    clock.end()
+    network.disconnect(clock)
+    disk.kill()
+    this.#deps.onEnded(reason)
+    this.#member?.abandon()
+    this.#end()
+  }
+
+  /** Shuts the member down, like SIGTERM. */
+  async stop(): Promise<void> {
+    const member = this.#member
+    if (!this.#isUp || member === undefined) return this.kill()
+    const closing = this.#clients?.close(STOP_GRACE_MS)
+    await member.drain(STOP_GRACE_MS)
+    try {
+      await member.stop()
+    } catch (error) {
+      this.fail(error)
+      return
+    }
+    await closing
+    await this.#peers?.close(0)
+    this.kill()
+  }
+
+  async #open(config: MemberConfig): Promise<void> {
+    const { name, clock, random, network, disk, databases, log } = this.#deps
+    const node = network.attach(name, clock)
+    const host: Host = {
+      clock,
+      random,
+      disk: disk.mount(),
+      databases,
+      transport: node,
+      listener: node,
+      log: createProcessLog(log, name, clock),
+      passwords: fastPasswords,
+      application: this.#deps.application,
+      exit: (reason) => this.fail(reason),
+    }
+    const member = await Member.open(host, config, this.#deps.hooks)
+    this.#member = member
+    if (this.#isOver) {
+      member.abandon()
+      return
+    }
+    const { listenPeerUrls, listenClientUrls, maxRequestBytes } = config
+    const requestBytesMax = maxRequestBytes + REQUEST_OVERHEAD_BYTES
+    this.#peers = await node.listen(
+      { url: listenPeerUrls[0]!, requestBytesMax: PEER_MESSAGE_BYTES_MAX },
+      createPeerService(member.peerTarget),
+    )
+    this.#clients = await node.listen(
+      { url: listenClientUrls[0]!, requestBytesMax },
+      createClientServices(member, host),
+    )
+    this.#isUp = true
+    log.add(name, 'up')
+  }
+}
