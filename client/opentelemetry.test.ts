@@ -1,6 +1,6 @@
 /** Tests OpenTelemetry spans and metrics, with OpenTelemetry's SDK and a fake meter. */
 
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import {
   type Attributes,
   createNoopMeter,
@@ -13,19 +13,15 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base'
+import { cleanups } from '../test/support/cleanups.js'
 import { createFakeMembers } from '../test/support/client/fake-members.js'
 import { type InstrumentOptions, instrument } from './opentelemetry.js'
 import { RpcError, Status } from './wire/status.js'
 
-const stops: (() => void)[] = []
-afterEach(() => {
-  for (const stop of stops.splice(0)) stop()
-})
-
 /** Calls `instrument`, and stops recording after the test. */
 function startRecording(options: InstrumentOptions): () => void {
   const stop = instrument(options)
-  stops.push(stop)
+  cleanups.push(stop)
   return stop
 }
 

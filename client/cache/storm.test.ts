@@ -4,18 +4,14 @@
  * the store.
  */
 
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { startTestCluster, type TestCluster } from '../../server/testing/index.js'
+import { cleanups } from '../../test/support/cleanups.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { type Client, ConclaveError, connect, op, type WatchEvent } from '../index.js'
 
-const cleanUps: (() => unknown)[] = []
 /** How often caches and watches listed their range again after a compaction, in all tests. */
 const relists = { cache: 0, watch: 0 }
-
-afterEach(async () => {
-  for (const cleanUp of cleanUps.splice(0).reverse()) await cleanUp()
-})
 
 const PREFIX = 'k/'
 const KEYS = 24
@@ -95,12 +91,12 @@ async function injectFault(cluster: TestCluster, random: SeededRandom): Promise<
 async function runScenario(seed: number): Promise<void> {
   const random = new SeededRandom(seed)
   const cluster = await startTestCluster({ size: 3 })
-  cleanUps.push(() => cluster.stop())
+  cleanups.push(() => cluster.stop())
   const { endpoints } = cluster
   const writer = connect({ endpoints, transport: cluster.transport, timeoutMs: 2_000 })
   const { transport } = cluster.process('watching')
   const client = connect({ endpoints, transport, timeoutMs: 1_000 })
-  cleanUps.push(
+  cleanups.push(
     () => writer.close(),
     () => client.close(),
   )

@@ -1,8 +1,9 @@
 /** Tests a client's metrics, traces and notices. */
 
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel'
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { startCluster } from '../../server/index.js'
+import { cleanups } from '../../test/support/cleanups.js'
 import {
   createFakeMembers,
   flushPromises,
@@ -18,17 +19,12 @@ import type { Calls } from './calls.js'
 import { ObservedCalls } from './observed-calls.js'
 import { Telemetry } from './telemetry.js'
 
-const cleanUp: (() => void)[] = []
-afterEach(() => {
-  for (const undo of cleanUp.splice(0)) undo()
-})
-
 /** Records the messages published on a channel. */
 function received(name: string): unknown[] {
   const messages: unknown[] = []
   const listener = (message: unknown) => messages.push(message)
   subscribe(name, listener)
-  cleanUp.push(() => unsubscribe(name, listener))
+  cleanups.push(() => unsubscribe(name, listener))
   return messages
 }
 
@@ -45,7 +41,7 @@ function traced(): { readonly step: string; readonly trace: CallTrace }[] {
   }
   const channel = tracingChannel<unknown, CallTrace>('conclave:call')
   channel.subscribe(subscribers)
-  cleanUp.push(() => channel.unsubscribe(subscribers))
+  cleanups.push(() => channel.unsubscribe(subscribers))
   return steps
 }
 
@@ -162,7 +158,7 @@ describe('traced calls', () => {
 
   test('name the pipeline as their transport', async () => {
     const cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
-    cleanUp.push(() => void cluster.stop())
+    cleanups.push(() => void cluster.stop())
     const { endpoints, transport } = cluster
     const client = connect({ endpoints, transport, pipeline: 'require' })
     const steps = traced()

@@ -13,6 +13,7 @@ import {
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { connect, type Client as StoreClient } from '../../client/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
+import { cleanups } from '../../test/support/cleanups.js'
 import { type NewInstance, Registry } from '../index.js'
 import { createInstance } from '../registry/instance.js'
 import { createEndpoints } from './grpc-endpoints.js'
@@ -23,7 +24,6 @@ let store: StoreClient
 let registry: Registry
 let resolver: ConclaveResolver
 let grpc: typeof Grpc
-const closers: (() => unknown)[] = []
 
 beforeEach(async () => {
   cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
@@ -31,7 +31,6 @@ beforeEach(async () => {
   registry = new Registry(store, 'services', { ttlSeconds: 2 })
 })
 afterEach(async () => {
-  for (const close of closers.splice(0).reverse()) await close()
   await registry.close()
   store.close()
   await cluster.stop()
@@ -61,7 +60,7 @@ async function serve(id: string, more: Partial<NewInstance> = {}, onCall?: () =>
       error === null ? resolve(bound) : reject(error),
     )
   })
-  closers.push(() => server.forceShutdown())
+  cleanups.push(() => server.forceShutdown())
   const given = { name: 'echo', id, address: '127.0.0.1', port, ...more }
   return { server, port, registration: await registry.register(given) }
 }
@@ -82,7 +81,7 @@ function ask(client: Client, waitMs = 5_000): Promise<string> {
 
 function channel(target = resolver.target('echo'), options = {}) {
   const client = new grpc.Client(target, grpc.credentials.createInsecure(), options)
-  closers.push(() => client.close())
+  cleanups.push(() => client.close())
   return client
 }
 
@@ -114,7 +113,7 @@ describe.each(['grpc-js-oldest', 'grpc-js-1.10', '@grpc/grpc-js'])('a channel of
   beforeEach(() => {
     grpc = createRequire(import.meta.url)(name)
     resolver = registerConclaveResolver(registry, { grpc })
-    closers.push(resolver.close)
+    cleanups.push(resolver.close)
   })
 
   test('distributes calls among the current instances', async () => {
@@ -217,7 +216,7 @@ describe.each(['grpc-js-oldest', 'grpc-js-1.10', '@grpc/grpc-js'])('a channel of
     await untilServedBy(client, 'a')
     await cluster.stop()
     // Otherwise the registry would wait for the store when it closes.
-    closers.push(() => store.close())
+    cleanups.push(() => store.close())
     for (let i = 0; i < 20; i++) expect(await ask(client)).toBe('a')
   })
 
@@ -254,7 +253,7 @@ describe.each(['grpc-js-oldest', 'grpc-js-1.10', '@grpc/grpc-js'])('a channel of
   test('uses the registry that is registered for its authority', async () => {
     const other = new Registry(store, 'other')
     const eu = registerConclaveResolver(other, { authority: 'eu', grpc })
-    closers.push(() => other.close(), eu.close)
+    cleanups.push(() => other.close(), eu.close)
     expect(eu.target('echo')).toBe('conclave://eu/echo')
     const { port } = await serve('a')
     await other.register({ name: 'echo', address: '127.0.0.1', port })

@@ -14,6 +14,7 @@ import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
 import { type Cluster, startCluster } from '../../server/index.js'
+import { cleanups } from '../../test/support/cleanups.js'
 import { type NewInstance, Registry } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 import { type RegistryDispatcherOptions, registryDispatcher } from './undici-dispatcher.js'
@@ -23,7 +24,6 @@ let store: Client
 let registry: Registry
 let closedPort: number
 let warnings: string[]
-const closers: (() => unknown)[] = []
 
 beforeEach(async () => {
   cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
@@ -34,7 +34,6 @@ beforeEach(async () => {
   ;[closedPort] = (await findFreePorts(1)) as [number]
 })
 afterEach(async () => {
-  for (const close of closers.splice(0).reverse()) await close()
   await registry.close()
   store.close()
   await cluster.stop()
@@ -48,7 +47,7 @@ async function serve(id: string, listener?: RequestListener, more: Partial<NewIn
   const server = createServer(listener ?? ((_, response) => response.end(id)))
   server.keepAliveTimeout = 0
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  closers.push(() => {
+  cleanups.push(() => {
     server.closeAllConnections()
     server.close()
   })
@@ -57,7 +56,7 @@ async function serve(id: string, listener?: RequestListener, more: Partial<NewIn
 
 function dispatcherFor(options: RegistryDispatcherOptions = {}): Dispatcher {
   const dispatcher = registryDispatcher(registry, options)
-  closers.push(() => dispatcher.close())
+  cleanups.push(() => dispatcher.close())
   return dispatcher
 }
 
@@ -67,7 +66,7 @@ let nowMs: number
 function stopClock(): void {
   nowMs = store.clock.now()
   const now = jest.spyOn(store.clock, 'now').mockImplementation(() => nowMs)
-  closers.push(() => now.mockRestore())
+  cleanups.push(() => now.mockRestore())
 }
 
 const ECHO_URL = 'http://echo.conclave/'
@@ -121,7 +120,7 @@ describe('a request to a service', () => {
     await register('g', closedPort, { protocol: 'grpc' })
     expect(await ask(dispatcher)).toBe('unavailable')
     const silent = connect({ endpoints: [`http://127.0.0.1:${closedPort}`] })
-    closers.push(() => silent.close())
+    cleanups.push(() => silent.close())
     const elsewhere = new Registry(silent, 'services')
     expect(await ask(registryDispatcher(elsewhere, { readyTimeoutMs: 200 }))).toBe(
       'deadline-exceeded',
@@ -301,7 +300,7 @@ describe.each(CALLERS)('%s', (_, get) => {
         setImmediate(abort)
     }
     subscribe('undici:request:headers', onHeaders)
-    closers.push(() => unsubscribe('undici:request:headers', onHeaders))
+    cleanups.push(() => unsubscribe('undici:request:headers', onHeaders))
     const dispatcher = dispatcherFor()
     for (let i = 0; i < 20; i++) {
       controller = new AbortController()

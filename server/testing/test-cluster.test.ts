@@ -1,17 +1,12 @@
 /** Tests `conclave/testing` the way users' tests use it, with the real client and recipes. */
 
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { Status } from '../../client/wire/status.js'
 import { Mutex, Session } from '../../recipes/index.js'
+import { cleanups } from '../../test/support/cleanups.js'
 import { expectFailure } from '../../test/support/outcome.js'
 import { startTestCluster, type TestCluster, type TestClusterOptions } from './index.js'
-
-const cleanups: (() => unknown)[] = []
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 async function start(options: TestClusterOptions = {}): Promise<TestCluster> {
   const cluster = await startTestCluster(options)

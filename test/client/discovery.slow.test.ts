@@ -1,17 +1,12 @@
 /** Discovery through SRV records, with a real resolver, real DNS messages and a real member. */
 
-import { afterEach, expect, test } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { NodeServiceRecords } from '../../client/host/dns-node.js'
 import { type Client, connect, type ServiceRecord } from '../../client/index.js'
 import { startCluster } from '../../server/index.js'
+import { cleanups } from '../support/cleanups.js'
 import { expectFailure } from '../support/outcome.js'
 import { type DnsResponse, DnsServer, ResponseCode } from './dns-server.js'
-
-const cleanups: (() => unknown)[] = []
-
-afterEach(async () => {
-  for (const end of cleanups.splice(0).reverse()) await end()
-})
 
 async function clientOf(table: Readonly<Record<string, DnsResponse>>, name?: string) {
   const dns = await DnsServer.start(table)

@@ -5,20 +5,19 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
 import { takeEvents } from '../support/outcome.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { etcdServer, ProcessCluster } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 
 const START_MS = 60_000
 const etcd = findEtcd()
 
-describe('through a grpc-proxy', () => {
-  if (etcd === undefined)
-    return test.skip('skipped: no etcd on the PATH, and no ETCD_BIN', () => {})
+describeWithTools({ etcd }, 'through a grpc-proxy', () => {
   let [cluster, proxy] = [
     undefined as ProcessCluster | undefined,
     undefined as ChildProcess | undefined,
@@ -26,11 +25,11 @@ describe('through a grpc-proxy', () => {
   let client: Client
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1, { server: etcdServer(etcd) })
+    cluster = await ProcessCluster.start(1, { server: etcdServer(etcd!) })
     const [port] = await findFreePorts(1)
     const address = `127.0.0.1:${port}`
     const flags = [`--endpoints=${cluster.endpoints[0]}`, `--listen-addr=${address}`]
-    proxy = spawn(etcd, ['grpc-proxy', 'start', ...flags], { stdio: 'ignore' })
+    proxy = spawn(etcd!, ['grpc-proxy', 'start', ...flags], { stdio: 'ignore' })
     endWithParent(proxy)
     client = connect({ endpoints: [`http://${address}`] })
     await client.ready({ timeoutMs: START_MS })

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { subject } from '../support/client/subject.js'
 import { expectFailure } from '../support/outcome.js'
+import { testWithTools } from '../support/skip.js'
 import { run, type Tool } from '../support/tools/command-run.js'
 import { findTool } from '../support/tools/find-tool.js'
 
@@ -62,12 +63,8 @@ subject('maintenance', (server) => {
     })
     afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-    test('can be restored by etcdctl', async () => {
-      if (etcdctl === undefined) {
-        if (process.env['CI'] === 'true') throw new Error('no etcdctl on the PATH')
-        return
-      }
-      const tool: Tool = { program: etcdctl, first: ['snapshot'] }
+    testWithTools({ etcdctl }, 'can be restored by etcdctl', async () => {
+      const tool: Tool = { program: etcdctl!, first: ['snapshot'] }
       const { kv, maintenance } = server.client
       let written = 0
       for (let i = 0; i < 200; i++)

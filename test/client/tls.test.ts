@@ -6,6 +6,7 @@ import type { ServerKind } from '../support/client/server-kind.js'
 import { subject } from '../support/client/subject.js'
 import { addUser, enableAuth, ROOT, removeAuth } from '../support/client/users.js'
 import { expectFailure, takeEvents } from '../support/outcome.js'
+import { describeWithTools } from '../support/skip.js'
 import {
   type Certificate,
   type Certificates,
@@ -29,9 +30,9 @@ function flagsWith(of: () => Certificate, more: () => readonly string[] = () => 
   ]
 }
 
-if (openssl !== undefined) {
+describeWithTools({ openssl }, 'with certificates', () => {
   beforeAll(async () => {
-    certificates = makeCertificates(openssl)
+    certificates = makeCertificates(openssl!)
     ports = await findFreePorts(2)
   })
   afterAll(() => certificates.remove())
@@ -161,8 +162,4 @@ if (openssl !== undefined) {
     },
     { flags: flagsWith(() => certificates.expired) },
   )
-} else if (process.env['CI'] === 'true')
-  test('openssl is installed', () => {
-    throw new Error('no openssl: put it on the PATH, or set OPENSSL_BIN')
-  })
-else test.skip('skipped: no openssl on the PATH, and no OPENSSL_BIN', () => {})
+})

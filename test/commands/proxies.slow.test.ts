@@ -6,8 +6,9 @@ import { Election, KV, Lease, Lock, Maintenance } from '../../client/wire/method
 import { Http2Transport } from '../../server/host/http2/client/transport.js'
 import { Http2Listener } from '../../server/host/http2/server/listener.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
+import { cleanups } from '../support/cleanups.js'
 import { waitFor } from '../support/processes/process-cluster.js'
-import { cleanups, connectTo, run, start, startMember } from '../support/processes/tool-commands.js'
+import { connectTo, run, start, startMember } from '../support/processes/tool-commands.js'
 import { clientFiles, describeTls } from '../support/tools/tls-setup.js'
 
 const key = Buffer.from('a')

@@ -3,17 +3,16 @@
  * client with a configured user.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import type { Method } from '../../client/wire/method.js'
 import { Auth } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
+import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
 
 const etcd = findEtcd()
-const describeWithEtcd =
-  etcd === undefined && process.env['CI'] !== 'true' ? describe.skip : describe
 const USER = { name: 'app', password: 'secret' }
 const key = Buffer.from('k')
 
@@ -38,7 +37,7 @@ const CALLS: readonly (readonly [name: keyof typeof Auth, request?: object])[] =
   ['roleAdd'],
 ]
 
-describeWithEtcd('the Auth service without users (needs etcd)', () => {
+describeWithTools({ etcd }, 'the Auth service without users', () => {
   let pair: RunningPair
   beforeAll(async () => {
     pair = await startPair(etcd!, 'memory')

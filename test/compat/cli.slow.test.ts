@@ -8,6 +8,7 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import {
   type CommandResult,
   normalizeOutput,
@@ -20,7 +21,6 @@ import { type ComparedCluster, ComparedClusters, endpointsFlag } from './compare
 const conclave: Tool = { program: process.execPath, first: [COMMAND] }
 const program = findTool('etcdctl', 'ETCDCTL_BIN')
 const etcdctl: Tool = { program: program ?? '', first: [] }
-const describeWithEtcdctl = program === undefined ? describe.skip : describe
 
 // Some tests start dozens of processes.
 jest.setTimeout(120_000)
@@ -53,7 +53,7 @@ function ourRun(args: readonly string[], env?: NodeJS.ProcessEnv): Promise<Comma
   return run(conclave, [endpointsFlag(ours.urls), ...args], env === undefined ? {} : { env })
 }
 
-describeWithEtcdctl('the same as etcdctl', () => {
+describeWithTools({ etcdctl: program }, 'the same as etcdctl', () => {
   /**
    * Runs each command with both tools and compares the results. An object is a command with its
    * standard input.

@@ -4,11 +4,12 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../client/index.js'
 import { selectServerPrograms } from '../support/client/server-kind.js'
 import { expectFailure, takeEvents } from '../support/outcome.js'
 import { ProcessCluster, type RunningCluster } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import {
   type Certificate,
   type Certificates,
@@ -17,7 +18,6 @@ import {
 import { findTool } from '../support/tools/find-tool.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
-const describeWithTools = openssl === undefined ? describe.skip : describe
 
 /**
  * Timeout for calls. It is longer than a test may take, so a client that retries endlessly fails
@@ -25,9 +25,8 @@ const describeWithTools = openssl === undefined ? describe.skip : describe
  */
 const TIMEOUT_MS = 120_000
 
-describeWithTools.each(selectServerPrograms())(
-  'TLS against %s (needs openssl)',
-  (_name, server) => {
+for (const [name, server] of selectServerPrograms())
+  describeWithTools({ openssl }, `TLS against ${name}`, () => {
     let certificates: Certificates
     /** Separate clusters, because their certificates differ. */
     let plain: RunningCluster
@@ -170,5 +169,4 @@ describeWithTools.each(selectServerPrograms())(
         expect(event?.kv.text()).toBe('v')
       }
     })
-  },
-)
+  })

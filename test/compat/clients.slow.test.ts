@@ -3,16 +3,16 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from '@jest/globals'
+import { afterAll, expect } from '@jest/globals'
 import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
 import { JwtFiles } from '../support/auth/jwt-files.js'
 import { etcdServer, OUR_COMMAND, ProcessCluster } from '../support/processes/process-cluster.js'
+import { testWithTools } from '../support/skip.js'
 import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { buildClient, type Command, clientPrograms, runCommand } from './clients/client-programs.js'
 import { startPair } from './pair-of-servers.js'
 
 const TEST_MS_MAX = 300_000
-const isCi = process.env['CI'] === 'true'
 const etcd = findEtcd()
 const files = new JwtFiles()
 afterAll(() => files.remove())
@@ -46,15 +46,9 @@ async function compareAsUser(command: Command, language: string, tokens: string)
 
 for (const program of clientPrograms) {
   const { language, tools } = program
-  const missing = tools.filter((tool) => findTool(tool, `${tool.toUpperCase()}_BIN`) === undefined)
-  if (etcd === undefined) missing.push('etcd')
-  if (missing.length > 0) {
-    const text = `test/compat/clients: ${language} needs ${missing.join(' and ')} on the PATH`
-    if (isCi) throw new Error(text)
-    console.info(`${text}; skipped`)
-  }
-  const testWithTools = missing.length > 0 ? test.skip : test
+  const paths = tools.map((tool) => [tool, findTool(tool, `${tool.toUpperCase()}_BIN`)])
   testWithTools(
+    { ...Object.fromEntries(paths), etcd },
     `the client in ${language} sees the same on both servers`,
     async () => {
       const directory = await mkdtemp(join(tmpdir(), `conclave-client-${language}-`))

@@ -4,7 +4,8 @@
  * --from S`.
  */
 
-import { describe, expect, test } from '@jest/globals'
+import { describe, expect } from '@jest/globals'
+import { testWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunResult, runDifferential } from './differential-run.js'
 import { knownDifferences } from './known-differences.js'
@@ -15,20 +16,18 @@ const TIMEOUT_MS = 15 * 60_000
 const etcd = findEtcd()
 
 describe('compared with etcd', () => {
-  if (etcd === undefined && process.env['CI'] !== 'true')
-    test.skip('skipped: no etcd; set ETCD_BIN or put etcd on the PATH', () => {})
-  else
-    test(
-      `${SEQUENCES} sequences get the same responses`,
-      async () => {
-        if (etcd === undefined) throw new Error('no etcd: set ETCD_BIN or put etcd on the PATH')
-        const result = await runDifferential({ etcd, from: 0, seeds: SEQUENCES })
-        expect(result.differences.map(({ report }) => report).join('\n\n')).toBe('')
-        expect(result.sequences).toBe(SEQUENCES)
-        expectFullCoverage(result)
-      },
-      TIMEOUT_MS,
-    )
+  testWithTools(
+    { etcd },
+    `${SEQUENCES} sequences get the same responses`,
+    async () => {
+      if (etcd === undefined) throw new Error('no etcd: set ETCD_BIN or put etcd on the PATH')
+      const result = await runDifferential({ etcd, from: 0, seeds: SEQUENCES })
+      expect(result.differences.map(({ report }) => report).join('\n\n')).toBe('')
+      expect(result.sequences).toBe(SEQUENCES)
+      expectFullCoverage(result)
+    },
+    TIMEOUT_MS,
+  )
 })
 
 /**

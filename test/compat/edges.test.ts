@@ -15,6 +15,7 @@ import {
 import { Cluster, KV, Lease, Maintenance, Watch } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { bytesOf } from '../support/model/requests.js'
+import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
 import { RequestResponseStream } from './request-response-stream.js'
@@ -23,8 +24,6 @@ const KiB = 1024
 const ACTIVATE = 1
 const DEACTIVATE = 2
 const etcd = findEtcd()
-const describeWithEtcd =
-  etcd === undefined && process.env['CI'] !== 'true' ? describe.skip : describe
 
 let pair: RunningPair
 
@@ -98,7 +97,7 @@ async function currentRevision(channel: Channel): Promise<number> {
   return header!.revision
 }
 
-describeWithEtcd('compared with etcd', () => {
+describeWithTools({ etcd }, 'compared with etcd', () => {
   beforeAll(async () => {
     if (etcd === undefined) throw new Error('no etcd: set ETCD_BIN or put etcd on the PATH')
     pair = await startPair(etcd, 'memory')

@@ -9,6 +9,7 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { etcdServer, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import { run, type Tool } from '../support/tools/command-run.js'
 import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { type ComparedCluster, ComparedClusters, endpointsFlag } from './compared-clusters.js'
@@ -20,14 +21,7 @@ const etcd = findEtcd()
 let both: ComparedClusters
 const stops: (() => Promise<void>)[] = []
 
-const describeEtcdctl = program === undefined ? describe.skip : describe
-
-if (program === undefined && process.env['CI'] === 'true')
-  test('etcdctl is installed', () => {
-    throw new Error('no etcdctl: set ETCDCTL_BIN or put etcdctl on the PATH')
-  })
-
-describeEtcdctl('etcdctl', () => {
+describeWithTools({ etcdctl: program }, 'etcdctl', () => {
   beforeAll(async () => {
     const ours = await ProcessCluster.start(3)
     stops.push(() => ours.stop())

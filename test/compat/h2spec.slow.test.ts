@@ -5,19 +5,15 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { Http2Listener } from '../../server/host/http2/server/listener.js'
+import { describeWithTools } from '../support/skip.js'
 import { type Certificates, makeCertificates } from '../support/tools/certificates.js'
 import { findTool } from '../support/tools/find-tool.js'
 
 const [h2spec, openssl] = [findTool('h2spec', 'H2SPEC_BIN'), findTool('openssl', 'OPENSSL_BIN')]
-const isMissing = h2spec === undefined || openssl === undefined
-if (isMissing && process.env['CI'] === 'true') throw new Error('h2spec or openssl is missing')
-if (isMissing) console.info('test/compat/h2spec: skipped, needs h2spec and openssl on the PATH')
 
-const describeWithTools = isMissing ? describe.skip : describe
-
-describeWithTools('h2spec', () => {
+describeWithTools({ h2spec, openssl }, 'h2spec', () => {
   let certificates: Certificates
   let directory: string
 

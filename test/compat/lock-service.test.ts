@@ -1,6 +1,6 @@
 /** Makes the same Lock and Election calls on our server and on etcd, and compares the outcomes. */
 
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import type { CallOptions, Channel } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
 import { Type } from '../../client/wire/generated/auth.js'
@@ -8,12 +8,11 @@ import type { Method } from '../../client/wire/method.js'
 import { Auth, Election, KV, Lease, Lock, Maintenance } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { bytesOf } from '../support/model/requests.js'
+import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
 
 const etcd = findEtcd()
-const describeWithEtcd =
-  etcd === undefined && process.env['CI'] !== 'true' ? describe.skip : describe
 const name = bytesOf('q')
 const QUEUE = { key: bytesOf('q/'), rangeEnd: bytesOf('q0') }
 
@@ -185,7 +184,7 @@ const SCENARIOS: Record<string, (server: Recorder) => Promise<void>> = {
   },
 }
 
-describeWithEtcd('the Lock and Election services (needs etcd)', () => {
+describeWithTools({ etcd }, 'the Lock and Election services', () => {
   let pair: RunningPair
   beforeAll(async () => {
     pair = await startPair(etcd!, 'memory')

@@ -21,6 +21,7 @@ import {
   type ProcessMember,
   waitFor,
 } from '../support/processes/process-cluster.js'
+import { testWithTools } from '../support/skip.js'
 import { normalizeOutput, run, type Tool } from '../support/tools/command-run.js'
 import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { endpointsFlag } from './compared-clusters.js'
@@ -30,7 +31,6 @@ jest.setTimeout(120_000)
 const etcd = findEtcd()
 const program = findTool('etcdctl', 'ETCDCTL_BIN')
 const etcdctl: Tool = { program: program ?? '', first: [] }
-const testEtcdctl = program === undefined ? test.skip : test
 
 /** A cluster, its leader, and two followers. */
 class Side {
@@ -259,7 +259,7 @@ describe('membership changes', () => {
     })
   })
 
-  testEtcdctl('etcdctl prints the same output', async () => {
+  testWithTools({ etcdctl: program }, 'etcdctl prints the same output', async () => {
     const answers = await runOnEach(async (side) => {
       const { leader, followers } = side
       const taken = followers[0]!.peerUrl

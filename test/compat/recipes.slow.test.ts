@@ -19,6 +19,7 @@ import {
   ProcessCluster,
   type RunningCluster,
 } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import { findEtcd, findTool } from '../support/tools/find-tool.js'
 import { EtcdctlProcess } from './etcdctl-process.js'
 
@@ -254,13 +255,7 @@ function suite(title: string, start: () => Promise<RunningCluster>, binary: stri
   })
 }
 
-if (etcdctl === undefined)
-  describe('together with etcdctl', () => {
-    test.skip('skipped: no etcdctl; set ETCDCTL_BIN or put etcdctl on the PATH', () => {})
-  })
-else {
-  suite('on our server', startOurs, etcdctl)
-  if (etcd !== undefined)
-    suite('on etcd', () => ProcessCluster.start(1, { server: etcdServer(etcd) }), etcdctl)
-  else test.skip('on etcd: skipped: no etcd; set ETCD_BIN or put etcd on the PATH', () => {})
-}
+describeWithTools({ etcdctl }, 'conclave', () => suite('on our server', startOurs, etcdctl!))
+describeWithTools({ etcd, etcdctl }, 'etcd', () =>
+  suite('on etcd', () => ProcessCluster.start(1, { server: etcdServer(etcd!) }), etcdctl!),
+)

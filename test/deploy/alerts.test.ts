@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { stringify } from 'yaml'
+import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
-import { requireTool } from '../support/tools/required-tool.js'
+import { findCommand } from '../support/tools/find-tool.js'
 import { RULES, RULES_PATH } from './monitoring-files.js'
 
-const promtool = requireTool('promtool', 'PROMTOOL_BIN')
+const promtool = findCommand('promtool', 'PROMTOOL_BIN')
 
 /** A series with one value per minute, in promtool's notation. */
 type Input = [series: string, good: string, bad: string]
@@ -98,7 +99,7 @@ test('every alert has inputs here and a row in the documentation', () => {
   )
 })
 
-promtool.describe('promtool', () => {
+describeWithTools({ promtool: promtool.program }, 'promtool', () => {
   test.each([
     ['rules', RULES_PATH],
     ['config', 'deploy/prometheus/prometheus.yaml'],

@@ -5,14 +5,14 @@
 
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { waitFor } from '../support/processes/process-cluster.js'
+import { describeWithTools, REGISTRY } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { buildImage, type Image } from './dockerfile.js'
 import { LocalMachine, type Variables } from './local-machine.js'
 
 const BUILD_MS_MAX = 600_000
-const describeInCi = process.env['CI'] === 'true' ? describe : describe.skip
 
 let machines: LocalMachine[]
 let container: LocalMachine
@@ -37,7 +37,7 @@ function start(variables: Variables = {}): void {
   })
 }
 
-describeInCi('the image', () => {
+describeWithTools(REGISTRY, 'the image', () => {
   beforeAll(async () => {
     machines = await LocalMachine.create('container', 'other')
     container = machines[0]!

@@ -13,12 +13,13 @@ import { KV, Maintenance } from '../../client/wire/methods.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
-import { requireTool } from '../support/tools/required-tool.js'
+import { findCommand } from '../support/tools/find-tool.js'
 import { DASHBOARD, RULES, RULES_PATH } from './monitoring-files.js'
 
-const prometheus = requireTool('prometheus', 'PROMETHEUS_BIN')
-const promtool = requireTool('promtool', 'PROMTOOL_BIN')
+const prometheus = findCommand('prometheus', 'PROMETHEUS_BIN')
+const promtool = findCommand('promtool', 'PROMTOOL_BIN')
 
 interface Sample {
   readonly metric: Record<string, string>
@@ -86,7 +87,7 @@ const expectAlert = (name: string) =>
     RULES.find(({ alert }) => alert === name)!.annotations.summary,
   )
 
-prometheus.describe('a cluster that Prometheus scrapes', () => {
+describeWithTools({ prometheus: prometheus.program }, 'a cluster that Prometheus scrapes', () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'conclave-prometheus-'))
     cluster = await ProcessCluster.start(3)

@@ -4,11 +4,12 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { COMMAND } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
-import { requireTool } from '../support/tools/required-tool.js'
+import { findCommand } from '../support/tools/find-tool.js'
 import { LocalMachine, parseVariables } from './local-machine.js'
 
-const analyze = requireTool('systemd-analyze', 'SYSTEMD_ANALYZE_BIN')
+const analyze = findCommand('systemd-analyze', 'SYSTEMD_ANALYZE_BIN')
 const read = (name: string) => readFileSync(`deploy/systemd/${name}`, 'utf8')
 const readSettings = (name: string) => parseVariables(read(name).match(/^\w+=.*/gm)!)
 const unit = readSettings('conclave.service')
@@ -26,7 +27,7 @@ beforeAll(async () => {
 })
 afterAll(() => machine.remove())
 
-analyze.describe('systemd-analyze', () => {
+describeWithTools({ 'systemd-analyze': analyze.program }, 'systemd-analyze', () => {
   test('verifies the unit without a warning', async () => {
     const result = await run(analyze, ['verify', '--recursive-errors=no', unitPath])
     expect(result).toEqual({ code: 0, stdout: '', stderr: '' })

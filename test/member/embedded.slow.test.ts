@@ -20,16 +20,15 @@ import { InProcessNetwork } from '../../server/host/network/network-inprocess.js
 import { Member } from '../../server/member/member.js'
 import { startCluster } from '../../server/start-cluster.js'
 import { type Server, type ServerOptions, startServer } from '../../server/start-server.js'
+import { cleanups } from '../support/cleanups.js'
 
 let directory: string
-const cleanups: (() => unknown)[] = []
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'conclave-embedded-'))
 })
 
 afterEach(async () => {
-  for (const end of cleanups.splice(0).reverse()) await end()
   await rm(directory, { recursive: true, force: true })
 })
 

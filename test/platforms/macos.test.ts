@@ -2,8 +2,9 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { describe, expect, test } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { LmdbDatabases } from '../../server/host/database/lmdb.js'
+import { describeWithTools } from '../support/skip.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
 
 const NODE = [process.execPath, '--import', resolve('dist/test/platforms/macos-preload.js')]
@@ -17,9 +18,7 @@ const lock = (directory: string) =>
     const locked = new NodeDisk(console).lock(${JSON.stringify(directory)})
     console.log(await locked.then((release) => release()).then(() => 'held', (error) => error.code))`)
 
-const describeOnLinux = process.platform === 'linux' ? describe : describe.skip
-
-describeOnLinux('on macOS', () => {
+describeWithTools({ Linux: process.platform === 'linux' }, 'on macOS', () => {
   test('a member keeps its data through defragmentations, a restart and a snapshot', async () => {
     expect(await runDiskProgram([...NODE, DISK_PROGRAM])).toEqual({ status: 0, output: 'ok\n' })
   })

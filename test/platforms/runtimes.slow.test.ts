@@ -5,13 +5,14 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { Packed } from '../support/packed.js'
-import { requireTool } from '../support/tools/required-tool.js'
+import { describeWithTools } from '../support/skip.js'
+import { findCommand } from '../support/tools/find-tool.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
 
-const deno = requireTool('deno', 'DENO_BIN')
-const yarn = requireTool('yarn4', 'YARN4_BIN')
+const deno = findCommand('deno', 'DENO_BIN')
+const yarn = findCommand('yarn4', 'YARN4_BIN')
 
-deno.describe('with Deno', () => {
+describeWithTools({ deno: deno.program }, 'with Deno', () => {
   test('a member keeps its data through defragmentations, a restart and a snapshot', async () => {
     const env = { ...process.env, DENO_NO_UPDATE_CHECK: '1' }
     const argv = [deno.program, 'run', '--allow-all', '--no-lock', DISK_PROGRAM]
@@ -19,7 +20,7 @@ deno.describe('with Deno', () => {
   })
 })
 
-yarn.describe("with Yarn Plug'n'Play", () => {
+describeWithTools({ YARN4_BIN: yarn.program }, "with Yarn Plug'n'Play", () => {
   test('a member keeps its data through defragmentations, a restart and a snapshot', async () => {
     const cwd = createDirectory()
     const env = {

@@ -4,6 +4,7 @@ import { describe, expect, test } from '@jest/globals'
 import { KV } from '../../client/wire/methods.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
 import { startMember } from '../support/processes/tool-commands.js'
+import { testWithTools } from '../support/skip.js'
 import { RunningCommand, run } from '../support/tools/command-run.js'
 
 const conclave = { program: process.execPath, first: [COMMAND] }
@@ -57,8 +58,7 @@ describe('bytes that are not UTF-8', () => {
     expect(output).toContain('\\xff\\x31\n')
   })
 
-  const testOnLinux = process.platform === 'linux' ? test : test.skip
-  testOnLinux('stay intact in arguments', async () => {
+  testWithTools({ Linux: process.platform === 'linux' }, 'stay intact in arguments', async () => {
     const { url, readAll } = await start()
     const script = String.raw`a=$(printf '\377'); b=$(printf '\376'); "$@" put $a $b; "$@" put $b $a; "$@" del $a --prev-kv`
     const shell = { program: 'sh', first: ['-c', script, 'sh', process.execPath, COMMAND] }

@@ -1,6 +1,7 @@
 /** Runs the examples `embedded` and `with-etcd`, which share an application. */
 
 import { describe, expect, test } from '@jest/globals'
+import { testWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { runProgram } from './run-program.js'
 
@@ -11,8 +12,8 @@ describe('the example application', () => {
     expect(code).toBe(0)
   }, 60_000)
 
-  const testWithEtcd = findEtcd() === undefined ? test.skip : test
-  testWithEtcd(
+  testWithTools(
+    { etcd: findEtcd() },
     'runs unchanged on etcd',
     async () => {
       const env = { CONCLAVE_ENDPOINTS: '' }

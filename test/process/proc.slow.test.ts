@@ -2,13 +2,12 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, describe, expect, jest, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
-import { closeProcSessions, createProcSession } from '../support/processes/proc-session.js'
+import { createProcSession } from '../support/processes/proc-session.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(60_000)
-afterEach(closeProcSessions)
 
 /** Runs for a minute. Short sleeps let the shell run its traps. */
 const IDLE = 'echo up; i=0; while [ $((i += 1)) -lt 600 ]; do sleep 0.1; done'

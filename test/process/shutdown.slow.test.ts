@@ -6,18 +6,14 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, describe, expect, jest, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
 import { encodeRequestHeaders, FrameType, frame, PREFACE } from '../support/bytes/http2-bytes.js'
+import { cleanups } from '../support/cleanups.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(60_000)
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 const WATCH = Buffer.concat([
   PREFACE,

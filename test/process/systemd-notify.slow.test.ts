@@ -5,13 +5,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { findFreePorts } from '../../server/host/network/free-port.js'
+import { cleanups } from '../support/cleanups.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
-import { cleanups, connectTo, startMember } from '../support/processes/tool-commands.js'
+import { connectTo, startMember } from '../support/processes/tool-commands.js'
+import { describeWithTools } from '../support/skip.js'
 import { RunningCommand } from '../support/tools/command-run.js'
-import { requireTool } from '../support/tools/required-tool.js'
+import { findCommand } from '../support/tools/find-tool.js'
 
-const python = requireTool('python3', 'PYTHON_BIN')
-const systemdNotify = requireTool('systemd-notify', 'SYSTEMD_NOTIFY_BIN')
+const python = findCommand('python3', 'PYTHON_BIN')
+const systemdNotify = findCommand('systemd-notify', 'SYSTEMD_NOTIFY_BIN')
 
 /** Stands in for systemd: prints the first message and the id of the process that sent it. */
 const MANAGER = `
@@ -52,7 +54,7 @@ async function planMember() {
   return { url, args: ['--storage=memory', '--listen-peer-urls=http://127.0.0.1:0', ...urls] }
 }
 
-python.describe('READY=1', () => {
+describeWithTools({ python3: python.program }, 'READY=1', () => {
   test('comes from the main process of a member, once it is ready', async () => {
     const { url, args } = await planMember()
     const { pid, message } = await startService(args)
@@ -72,7 +74,7 @@ python.describe('READY=1', () => {
     expect((await service.ended).code).toBe(0)
   })
 
-  systemdNotify.describe('with systemd-notify', () => {
+  describeWithTools({ 'systemd-notify': systemdNotify.program }, 'with systemd-notify', () => {
     test('reaches an abstract socket', async () => {
       const { message } = await startService((await planMember()).args, { isAbstract: true })
       expect(message).toMatch(/^READY=1 /)

@@ -16,6 +16,7 @@ import {
   type ProcessClusterOptions,
   waitFor,
 } from '../support/processes/process-cluster.js'
+import { testWithTools } from '../support/skip.js'
 import { makeCertificates } from '../support/tools/certificates.js'
 import { findTool } from '../support/tools/find-tool.js'
 
@@ -24,9 +25,6 @@ jest.setTimeout(120_000)
 const files = new JwtFiles()
 const JWT = files.createOption('HS256')
 const openssl = findTool('openssl', 'OPENSSL_BIN')
-if (openssl === undefined && process.env['CI'] === 'true')
-  throw new Error('openssl is not on the PATH')
-const testWithOpenssl = openssl === undefined ? test.skip : test
 
 let cluster: ProcessCluster
 let tls: Pick<ProcessClusterOptions, 'tls'>
@@ -112,7 +110,8 @@ test('a client continues when its JSON web token is outdated or expires, until i
   await expect(takeEvents(last, 1)).rejects.toThrow(/permission denied/)
 })
 
-testWithOpenssl(
+testWithTools(
+  { openssl },
   'the common name of a certificate is the user of calls, streams and pipelines',
   async () => {
     const { ca, server, client, remove } = makeCertificates(openssl!)

@@ -5,9 +5,9 @@ import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { describe } from '@jest/globals'
 import { build } from 'esbuild'
 import type { ServerProgram } from '../support/processes/process-cluster.js'
+import { describeWithTools } from '../support/skip.js'
 
 /** The released commits, by the format of their data directories. */
 export const RELEASES = { format1: 'ce6282c', format2: 'a67ecdd5' } as const
@@ -27,12 +27,14 @@ function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`]).status === 0
 }
 
-/** `describe`, or `describe.skip` in a clone without the released commits. */
-export const describeReleased: (name: string, tests: () => void) => void = Object.values(
-  RELEASES,
-).every(hasCommit)
-  ? describe
-  : describe.skip
+/** Declares tests that are skipped in a clone without the released commits. */
+export function describeReleased(title: string, declare: () => void): void {
+  describeWithTools(
+    { 'the released commits': Object.values(RELEASES).every(hasCommit) },
+    title,
+    declare,
+  )
+}
 
 /** Compiles a released commit. It uses the installed dependencies. */
 export async function buildRelease(commit: string): Promise<ReleasedBuild> {

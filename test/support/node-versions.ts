@@ -1,6 +1,6 @@
 /** Finds newer versions of Node for tests. `npm install node@22` has a binary of one. */
 
-import { test } from '@jest/globals'
+import { testWithTools } from './skip.js'
 
 /** Returns the path in `NODE22` or `NODE24`, or that of this process if it has the version. */
 export function findNode(major: 22 | 24): string | undefined {
@@ -11,6 +11,5 @@ export function findNode(major: 22 | 24): string | undefined {
 /** Declares a test that gets the path of Node, or is skipped if that version is missing. */
 export function testWithNode(major: 22 | 24, title: string, run: (node: string) => Promise<void>) {
   const node = findNode(major)
-  if (node === undefined) test.skip(`${title} (set NODE${major} to run this test)`, () => {})
-  else test(title, () => run(node))
+  testWithTools({ [`NODE${major}`]: node }, title, () => run(node!))
 }

@@ -1,18 +1,13 @@
 /** Tests how `conclave proc` reads Procfiles, `.env` files and flags. */
 
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import {
-  closeProcSessions,
-  createProcSession,
-} from '../../../test/support/processes/proc-session.js'
+import { createProcSession } from '../../../test/support/processes/proc-session.js'
 import { applyEnvFile } from './env-file.js'
 import { loadProcesses } from './load-processes.js'
 import { readProcOptions } from './proc-options.js'
 import { parseProcfile } from './procfile.js'
 import { resolveCommand } from './resolve-command.js'
-
-afterEach(closeProcSessions)
 
 test.each<[string, (text: string) => string | Buffer]>([
   ['a BOM and CRLF', (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`],

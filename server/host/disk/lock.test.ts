@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { transform } from '@swc/core'
+import { testWithTools } from '../../../test/support/skip.js'
 import { LmdbDatabases } from '../database/lmdb.js'
 import { NodeDisk } from './node.js'
 
@@ -150,8 +151,7 @@ describe('the lock of a directory', () => {
     }
   })
 
-  const inContainers = hasContainers ? test : test.skip
-  inContainers('excludes processes in other containers', async () => {
+  testWithTools({ unshare: hasContainers }, 'excludes processes in other containers', async () => {
     const directory = await newDirectory()
     const first = await start(directory, { inContainer: true })
     expect(first.output).toBe('held')

@@ -1,10 +1,10 @@
 /** Our command and etcdctl, each on a server of its own, manage users and log in. */
 
-import { afterEach, beforeEach, describe, jest, test } from '@jest/globals'
+import { afterEach, beforeEach, jest, test } from '@jest/globals'
+import { describeWithTools } from '../../support/skip.js'
 import { conclave, findEtcdctl, isVersion34, Side, type Step, startMember, walk } from './walk.js'
 
 const etcdctl = findEtcdctl()
-const describeWithEtcdctl = etcdctl === undefined ? describe.skip : describe
 
 jest.setTimeout(300_000)
 
@@ -12,7 +12,7 @@ const OK = 'exit 0'
 /** etcdctl 3.4 prints its help for `auth status`, which it does not have. */
 const NO_STATUS = { in34: 'USAGE' }
 
-describeWithEtcdctl('conclave prints what etcdctl prints (needs etcdctl)', () => {
+describeWithTools({ etcdctl }, 'conclave prints what etcdctl prints', () => {
   let ours: Side
   let theirs: Side
   const compare = async (...steps: Step[]) =>

@@ -9,6 +9,7 @@ import {
   ProcessCluster,
   waitFor,
 } from '../../support/processes/process-cluster.js'
+import { describeWithTools } from '../../support/skip.js'
 import { type Certificates, makeCertificates } from '../../support/tools/certificates.js'
 import { RunningCommand, type RunOptions, run } from '../../support/tools/command-run.js'
 import { findEtcd, findTool } from '../../support/tools/find-tool.js'
@@ -19,8 +20,6 @@ const script = process.platform === 'linux' ? findTool('script', 'SCRIPT_BIN') :
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 const etcd = findEtcd()
 const etcdctl = findEtcdctl()
-const describeWithScript = script === undefined ? describe.skip : describe
-const describeWithTools = openssl && etcd && etcdctl ? describe : describe.skip
 
 jest.setTimeout(120_000)
 
@@ -44,7 +43,7 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
-describeWithScript('on a terminal (needs script)', () => {
+describeWithTools({ script }, 'on a terminal', () => {
   /** Types an answer after each prompt. Resolves with the screen, which ends with the echo mode. */
   async function type(line: string, ...answers: string[]): Promise<string> {
     const command = `"$NODE" "$COMMAND" ${endpointsFlag(cluster.endpoints)} ${line}`
@@ -120,7 +119,7 @@ test('the client refuses a malformed token without showing it, and a token with 
   expect(() => connect({ endpoints, auth: { token: 'a', username: 'b' } })).toThrow('Set either')
 })
 
-describeWithTools('flags with the same effect as in etcdctl (needs it, etcd and openssl)', () => {
+describeWithTools({ openssl, etcd, etcdctl }, 'flags with the same effect as in etcdctl', () => {
   let certificates: Certificates
   let secure: ProcessCluster
 

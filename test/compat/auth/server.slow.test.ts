@@ -1,13 +1,13 @@
 /** etcdctl manages and uses users, roles and permissions on our server and on etcd. */
 
-import { afterEach, beforeEach, describe, jest, test } from '@jest/globals'
+import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { etcdServer } from '../../support/processes/process-cluster.js'
+import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
 import { findEtcdctl, isVersion34, Side, type Step, startMember, walk } from './walk.js'
 
 const etcd = findEtcd()
 const etcdctl = findEtcdctl()
-const describeWithTools = etcd === undefined || etcdctl === undefined ? describe.skip : describe
 
 jest.setTimeout(300_000)
 
@@ -37,7 +37,7 @@ const SET_UP = allowed(
   ...['put r/1 one', 'put w/1 one', 'put secret one', 'auth enable'],
 )
 
-describeWithTools('etcdctl gets the same results as from etcd (needs both)', () => {
+describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd', () => {
   let ours: Side
   let theirs: Side
   const compare = async (...steps: Step[]) =>

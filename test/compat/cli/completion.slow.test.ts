@@ -5,8 +5,9 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { COMMAND, waitFor } from '../../support/processes/process-cluster.js'
+import { testWithTools } from '../../support/skip.js'
 import { RunningCommand, run } from '../../support/tools/command-run.js'
-import { requireTool } from '../../support/tools/required-tool.js'
+import { findCommand } from '../../support/tools/find-tool.js'
 import { conclave, succeed, Workspace } from '../snapshot/workspace.js'
 
 jest.setTimeout(120_000)
@@ -123,8 +124,8 @@ for (const [name, flags, setup] of [
     'set fish_autosuggestion_enabled 0; function fish_prompt; echo REA"DY"; end',
   ],
 ] as const) {
-  const tool = requireTool(name, `${name.toUpperCase()}_BIN`)
-  const script = requireTool('script', 'SCRIPT_BIN')
+  const tool = findCommand(name, `${name.toUpperCase()}_BIN`)
+  const script = findCommand('script', 'SCRIPT_BIN')
   const testShell = async () => {
     const home = workspace.path('')
     writeFileSync(workspace.path('script'), await succeed(conclave('completion', name)))
@@ -164,7 +165,9 @@ for (const [name, flags, setup] of [
       await shell.ended
     }
   }
-  tool.describe(name, () =>
-    script.describe('on a terminal', () => test('keys stay text', testShell)),
+  testWithTools(
+    { [name]: tool.program, script: script.program },
+    `${name} on a terminal: keys stay text`,
+    testShell,
   )
 }

@@ -4,16 +4,15 @@
  */
 
 import { createHash } from 'node:crypto'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
+import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
 import { type RunningPair, startPair } from '../pair-of-servers.js'
 import { curl, curlPath, curlStream, openWebSocket } from './clients.js'
 import { INVALID_REQUESTS, VALID_RANGES } from './json-cases.js'
 
 const etcd = findEtcd()
-const describeWithTools =
-  (etcd && curlPath) || process.env['CI'] === 'true' ? describe : describe.skip
 
 /** Fields whose values differ between any two servers. */
 const VARYING =
@@ -92,7 +91,7 @@ function openStreams(path: string, body: string) {
   return urls.map((url) => curlStream(`${url}/v3/${path}`, '-X', 'POST', '-d', body))
 }
 
-describeWithTools('the JSON gateway responds like etcd', () => {
+describeWithTools({ etcd, curl: curlPath }, 'the JSON gateway responds like etcd', () => {
   beforeAll(async () => {
     pair = await startPair(etcd!, 'disk')
     urls = [pair.addresses.ours, pair.addresses.etcd]

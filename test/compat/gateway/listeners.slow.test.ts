@@ -223,5 +223,5 @@ describeTls(
       expect(await webSocket.closed).toBe(1000)
     })
   },
-  [curlPath],
+  { curl: curlPath },
 )

@@ -5,7 +5,7 @@
 
 import { rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../../client/index.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../../client/wire/methods.js'
@@ -16,6 +16,7 @@ import {
   type ProcessMember,
   waitFor,
 } from '../../support/processes/process-cluster.js'
+import { describeWithTools } from '../../support/skip.js'
 import { run } from '../../support/tools/command-run.js'
 import { findTool } from '../../support/tools/find-tool.js'
 import { Operator } from './operator.js'
@@ -23,8 +24,6 @@ import { Operator } from './operator.js'
 jest.setTimeout(120_000)
 
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')
-const describeEtcdctl =
-  etcdctl === undefined && process.env['CI'] !== 'true' ? describe.skip : describe
 
 /** Runs our command, for what etcdctl 3.4 cannot do. */
 async function conclave(...args: string[]): Promise<string> {
@@ -33,7 +32,7 @@ async function conclave(...args: string[]): Promise<string> {
   return stdout
 }
 
-describeEtcdctl('a cluster under load', () => {
+describeWithTools({ etcdctl }, 'a cluster under load', () => {
   let cluster: ProcessCluster
   let operator: Operator
   let load: CheckedLoad

@@ -3,7 +3,7 @@
  * with unary calls, and etcd.
  */
 
-import { afterAll, afterEach, beforeAll, describe, test } from '@jest/globals'
+import { afterAll, afterEach, beforeAll, describe } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
 import { startCluster } from '../../../server/index.js'
 import {
@@ -11,6 +11,7 @@ import {
   ProcessCluster,
   type RunningCluster,
 } from '../../support/processes/process-cluster.js'
+import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
 
 /** The server that a test runs on. */
@@ -33,9 +34,9 @@ export function onServers(tests: (server: OnServer) => void): void {
   suite('on our server, with the pipeline', startOurs, 'auto', tests)
   suite('on our server, with unary calls', startOurs, 'off', tests)
   const etcd = findEtcd()
-  if (etcd !== undefined)
-    suite('on etcd', () => ProcessCluster.start(1, { server: etcdServer(etcd) }), 'auto', tests)
-  else test.skip('on etcd: skipped: no etcd; set ETCD_BIN or put etcd on the PATH', () => {})
+  describeWithTools({ etcd }, 'etcd', () =>
+    suite('on etcd', () => ProcessCluster.start(1, { server: etcdServer(etcd!) }), 'auto', tests),
+  )
 }
 
 function suite(

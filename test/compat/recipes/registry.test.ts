@@ -6,6 +6,7 @@
 import { expect, test } from '@jest/globals'
 import type { Client } from '../../../client/index.js'
 import { Registry, type Service } from '../../../recipes/index.js'
+import { testWithTools } from '../../support/skip.js'
 import { run, type Tool } from '../../support/tools/command-run.js'
 import { findTool } from '../../support/tools/find-tool.js'
 import { onServers } from './on-servers.js'
@@ -62,18 +63,14 @@ onServers((server) => {
       expect(await client.kv.count(`${registry.prefix}/`)).toBe(0)
     }))
 
-  if (etcdctl === undefined) {
-    test.skip('skipped: no etcdctl; set ETCDCTL_BIN or put etcdctl on the PATH', () => {})
-    return
-  }
   const ctl = async (...args: string[]) => {
-    const tool: Tool = { program: etcdctl, first: ['--endpoints', server.endpoints.join(',')] }
+    const tool: Tool = { program: etcdctl!, first: ['--endpoints', server.endpoints.join(',')] }
     const { stdout, stderr, code } = await run(tool, args)
     expect({ stderr, code }).toEqual({ stderr: '', code: 0 })
     return stdout
   }
 
-  test('entries that Go has written appear as instances', () =>
+  testWithTools({ etcdctl }, 'entries that Go has written appear as instances', () =>
     use(async (registry, service) => {
       const put = (id: string, value: string) =>
         ctl('put', `${registry.prefix}/orders/${id}`, value)
@@ -88,17 +85,22 @@ onServers((server) => {
       ])
       await ctl('del', `${registry.prefix}/orders/zzz`)
       await until(service, () => service.instances().length === 2)
-    }))
+    }),
+  )
 
-  test('a registered instance is an entry that Go can read, with a lease', () =>
-    use(async (registry) => {
-      const given = { name: 'orders', id: 'a', address: '10.0.0.7', port: 8080 }
-      await registry.register({ ...given, metadata: { zone: 'b' }, version: '1.4.0' })
-      const printed = await ctl('get', '--print-value-only', `${registry.prefix}/orders/a`)
-      expect(printed).toBe(
-        '{"Op":0,"Addr":"10.0.0.7:8080","Metadata":null,"name":"orders","id":"a","protocol":"",' +
-          '"version":"1.4.0","weight":1,"status":"up","meta":{"zone":"b"}}\n',
-      )
-      expect(await ctl('lease', 'list')).toMatch(/found [1-9]/)
-    }))
+  testWithTools(
+    { etcdctl },
+    'a registered instance is an entry that Go can read, with a lease',
+    () =>
+      use(async (registry) => {
+        const given = { name: 'orders', id: 'a', address: '10.0.0.7', port: 8080 }
+        await registry.register({ ...given, metadata: { zone: 'b' }, version: '1.4.0' })
+        const printed = await ctl('get', '--print-value-only', `${registry.prefix}/orders/a`)
+        expect(printed).toBe(
+          '{"Op":0,"Addr":"10.0.0.7:8080","Metadata":null,"name":"orders","id":"a","protocol":"",' +
+            '"version":"1.4.0","weight":1,"status":"up","meta":{"zone":"b"}}\n',
+        )
+        expect(await ctl('lease', 'list')).toMatch(/found [1-9]/)
+      }),
+  )
 })

@@ -2,9 +2,10 @@
 
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { Auth, KV, Lease, Maintenance } from '../../../client/wire/methods.js'
 import { enableUsers, ROOT, USER } from '../../support/auth/enable-users.js'
+import { describeWithTools } from '../../support/skip.js'
 import { run } from '../../support/tools/command-run.js'
 import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
 import { findTool } from '../../support/tools/find-tool.js'
@@ -21,8 +22,6 @@ const oldEtcd: Programs = {
   etcd: findTool('etcd', 'ETCD_V2_BIN') ?? '',
   etcdctl: findTool('etcdctl', 'ETCDCTL_V2_BIN') ?? '',
 }
-const describeWithOldEtcd =
-  (oldEtcd.etcd && oldEtcd.etcdctl) || process.env['CI'] === 'true' ? describe : describe.skip
 
 const AS_ROOT = `--user=${ROOT.username}:${ROOT.password}`
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
@@ -151,7 +150,7 @@ function testBothDirections(version: Programs): void {
   })
 }
 
-describeWithOldEtcd('etcd 3.4', () => testBothDirections(oldEtcd))
+describeWithTools({ ...oldEtcd }, 'etcd 3.4', () => testBothDirections(oldEtcd))
 
 describeWithCurrentEtcd('etcd 3.7', () => {
   testBothDirections(currentEtcd)

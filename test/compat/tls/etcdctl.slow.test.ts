@@ -162,4 +162,4 @@ function declareTests(certificates: Certificates): void {
   })
 }
 
-describeTls('etcdctl with TLS', declareTests, [etcd, etcdctl])
+describeTls('etcdctl with TLS', declareTests, { etcd, etcdctl })

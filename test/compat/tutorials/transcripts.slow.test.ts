@@ -3,8 +3,9 @@
  * transcripts run on etcd 3.4, which shows that they expect what etcd prints.
  */
 
-import { describe, expect, test } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import { etcdServer, OUR_COMMAND, ProcessCluster } from '../../support/processes/process-cluster.js'
+import { describeWithTools } from '../../support/skip.js'
 import { findTool } from '../../support/tools/find-tool.js'
 import { Workspace } from '../snapshot/workspace.js'
 import { CONCLAVE, Replay } from './replay.js'
@@ -14,10 +15,6 @@ import { readTranscript } from './transcript.js'
 const etcd = findTool('etcd', 'ETCD_V2_BIN')
 const etcdctl = findTool('etcdctl', 'ETCDCTL_V2_BIN')
 const curl = findTool('curl', 'CURL_BIN')
-const hasTools = [etcd, etcdctl, curl].every((path) => path !== undefined)
-if (!hasTools && process.env['CI'] === 'true')
-  throw new Error('test/compat/tutorials needs etcd 3.4, etcdctl 3.4 and curl on the PATH')
-const describeWithTools = hasTools ? describe : describe.skip
 
 const TOOLS = {
   conclave: CONCLAVE,
@@ -25,7 +22,7 @@ const TOOLS = {
   curl: { program: curl!, first: ['-q', '-sSN', '--dump-header', '-', '--noproxy', '*'] },
 }
 
-describeWithTools('the transcript', () => {
+describeWithTools({ etcd, etcdctl, curl }, 'the transcript', () => {
   test.each<[string, keyof typeof TOOLS, string]>([
     ['v3.txt', 'etcdctl', 'etcd'],
     ['v3.txt', 'etcdctl', 'conclave'],

@@ -1,9 +1,10 @@
 /** Compares etcdctl on etcd with etcdctl on conclave, and with our commands without `--enable-v2`. */
 
 import { PassThrough, Readable } from 'node:stream'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { startCluster } from '../../../server/index.js'
+import { describeWithTools } from '../../support/skip.js'
 import {
   type CommandResult,
   normalizeOutput,
@@ -39,8 +40,7 @@ async function runOurs(url: string, line: string): Promise<CommandResult> {
   return { stdout: `${stdout.read() ?? ''}`, stderr: `${stderr.read() ?? ''}`, code }
 }
 
-const suite = (etcd && etcdctl) || process.env['CI'] ? describe : describe.skip
-suite('compared with etcd', () => {
+describeWithTools({ etcd, etcdctl }, 'compared with etcd', () => {
   let servers: Awaited<ReturnType<typeof startCompared>>
   beforeAll(async () => {
     servers = await startCompared(etcd!, [true, false])

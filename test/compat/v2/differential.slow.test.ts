@@ -1,7 +1,8 @@
 /** Sends the same v2 requests to etcd 3.4 and to conclave. `V2_SEEDS` sets the number of seeds. */
 
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { SeededRandom } from '../../support/random.js'
+import { describeWithTools } from '../../support/skip.js'
 import { findTool } from '../../support/tools/find-tool.js'
 import { call, hideTimes, open, startCompared } from './v2-client.js'
 
@@ -49,8 +50,7 @@ async function readUntil(response: Response, end: string): Promise<string[]> {
   return hideTimes(text).split('\n')
 }
 
-const suite = etcd !== undefined || process.env['CI'] ? describe : describe.skip
-suite('the v2 API responds like etcd', () => {
+describeWithTools({ etcd }, 'the v2 API responds like etcd', () => {
   let servers: Awaited<ReturnType<typeof startCompared>>
   beforeAll(async () => {
     servers = await startCompared(etcd!, [true])

@@ -9,6 +9,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
 import { ProcessCluster, type ServerProgram } from '../processes/process-cluster.js'
+import { describeWithTools } from '../skip.js'
 import { type Difference, type ServerKind, selectServerKinds } from './server-kind.js'
 
 const START_TIMEOUT_MS = 60_000
@@ -136,10 +137,9 @@ export function subject(
 
     for (const kind of selectServerKinds()) {
       const { program } = kind
-      describe(`on ${kind.name}`, () => {
-        if (program === undefined) return reportMissingServer(kind)
+      describeWithTools({ [kind.name]: program }, `on ${kind.name}`, () => {
         const server = new ServerUnderTest(kind)
-        beforeAll(async () => server.begin(await clusterOf(kind, program)), START_TIMEOUT_MS)
+        beforeAll(async () => server.begin(await clusterOf(kind, program!)), START_TIMEOUT_MS)
         beforeEach(() => server.beginTest())
         afterEach(() => server.endTest())
         afterAll(() => server.end())
@@ -147,16 +147,4 @@ export function subject(
       })
     }
   })
-}
-
-/**
- * Reports a server that is not installed: in continuous integration as a failure, otherwise as a
- * skipped test.
- */
-function reportMissingServer({ name }: ServerKind): void {
-  if (process.env['CI'] === 'true')
-    test(`${name} is installed`, () => {
-      throw new Error(`no ${name}: put it on the PATH, or set ETCD_BIN`)
-    })
-  else test.skip(`skipped: no ${name} on the PATH, and no ETCD_BIN`, () => {})
 }

@@ -3,17 +3,12 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach } from '@jest/globals'
 import type { Channel } from '../../../client/host/transport.js'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { connect } from '../../../client/index.js'
 import { Auth } from '../../../client/wire/methods.js'
 import { type ClusterOptions, startCluster } from '../../../server/start-cluster.js'
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanUp of cleanups.splice(0).reverse()) await cleanUp()
-})
+import { cleanups } from '../cleanups.js'
 
 /** Creates a directory that is removed after the test. */
 export async function createDirectory(): Promise<string> {

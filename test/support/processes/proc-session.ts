@@ -10,16 +10,10 @@ import { text } from 'node:stream/consumers'
 import { procCommand } from '../../../server/cli/proc/proc-command.js'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
+import { cleanups } from '../cleanups.js'
 import type { CommandResult } from '../tools/command-run.js'
 import { endWithParent } from './end-with-parent.js'
 import { COMMAND, waitFor } from './process-cluster.js'
-
-const cleanups: (() => Promise<unknown>)[] = []
-
-/** Stops all managers and deletes their directories. Pass it to `afterEach`. */
-export async function closeProcSessions(): Promise<void> {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-}
 
 /** Creates a directory with these files, and the functions that run commands on it. */
 export async function createProcSession(files: Readonly<Record<string, string | Buffer>>) {

@@ -2,15 +2,11 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { afterEach, expect, test } from '@jest/globals'
+import { expect, test } from '@jest/globals'
+import { cleanups } from '../cleanups.js'
 import { Link } from './link.js'
 import { TcpProxy } from './proxy.js'
 import { findSocketOwner } from './socket-owner.js'
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 /** Collects the text that a socket receives. */
 class Receiver {

@@ -1,20 +1,15 @@
 /** Runs members and commands in the test's process, on loopback ports. */
 
 import { Readable, Writable } from 'node:stream'
-import { afterEach, jest } from '@jest/globals'
+import { jest } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import { type ConnectOptions, connect } from '../../../client/index.js'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type ServerOptions, startServer } from '../../../server/start-server.js'
-
-/** Functions to run after the test, last first. */
-export const cleanups: (() => unknown)[] = []
+import { cleanups } from '../cleanups.js'
 
 jest.setTimeout(60_000)
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 /** Creates a client that closes after the test. */
 export function connectTo(url: string, options: ConnectOptions = {}) {

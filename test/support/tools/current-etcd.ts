@@ -1,7 +1,7 @@
 /** The programs of etcd 3.7, which conclave follows. Debian has only those of 3.4. */
 
 import { join } from 'node:path'
-import { describe } from '@jest/globals'
+import { describeWithTools } from '../skip.js'
 
 const directory = process.env['ETCD37_DIR']
 const find = (name: string) => join(directory ?? 'ETCD37_DIR is not set', name)
@@ -13,6 +13,7 @@ export const currentEtcd = {
   etcdutl: find('etcdutl'),
 }
 
-/** Groups tests that need these programs. Without `ETCD37_DIR` they are skipped, or fail in CI. */
-export const describeWithCurrentEtcd: (title: string, body: () => void) => void =
-  directory === undefined && process.env['CI'] !== 'true' ? describe.skip : describe
+/** Groups tests that need these programs. Without `ETCD37_DIR` they are skipped. */
+export function describeWithCurrentEtcd(title: string, declare: () => void): void {
+  describeWithTools({ ETCD37_DIR: directory }, title, declare)
+}

@@ -29,3 +29,8 @@ export function findTool(name: string, variable: string): string | undefined {
 export function findEtcd(): string | undefined {
   return findTool('etcd', 'ETCD_BIN')
 }
+
+/** Like {@link findTool}, as a command that tests can run. Its program is '' if there is none. */
+export function findCommand(name: string, variable: string): { program: string; first: [] } {
+  return { program: findTool(name, variable) ?? '', first: [] }
+}

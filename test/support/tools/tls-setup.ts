@@ -1,34 +1,27 @@
 /** Certificates, servers and calls for the TLS tests. */
 
-import { afterAll, afterEach, describe, test } from '@jest/globals'
+import { afterAll } from '@jest/globals'
 import { type Log, silentLog } from '../../../client/host/log.js'
 import type { Channel, TlsOptions } from '../../../client/host/transport.js'
 import { KV, Peer } from '../../../client/wire/methods.js'
 import { Http2Transport } from '../../../server/host/http2/client/transport.js'
 import { type ServerOptions, startServer } from '../../../server/index.js'
+import { cleanups } from '../cleanups.js'
 import { waitFor } from '../processes/process-cluster.js'
+import { describeWithTools, type Tools } from '../skip.js'
 import { type Certificate, type Certificates, makeCertificates } from './certificates.js'
 import { findTool } from './find-tool.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
-const cleanups: (() => unknown)[] = []
 
-/** Declares tests that need certificates. Without one of the tools they are skipped, or fail in CI. */
+/** Declares tests that need certificates. Without one of the tools they are skipped. */
 export function describeTls(
   name: string,
   declare: (certificates: Certificates) => void,
-  tools: readonly (string | undefined)[] = [],
+  tools: Tools = {},
 ): void {
-  describe(name, () => {
-    if ([openssl, ...tools].includes(undefined)) {
-      const testInCi = process.env['CI'] === 'true' ? test : test.skip
-      testInCi('needs tools', () => Promise.reject(new Error('Install openssl, etcd and etcdctl')))
-      return
-    }
+  describeWithTools({ openssl, ...tools }, name, () => {
     const certificates = makeCertificates(openssl!)
-    afterEach(async () => {
-      for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-    })
     afterAll(() => certificates.remove())
     declare(certificates)
   })

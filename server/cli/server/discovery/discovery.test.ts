@@ -3,19 +3,16 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, describe, expect, jest, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../../../../client/host/log.js'
 import { connect } from '../../../../client/index.js'
+import { cleanups } from '../../../../test/support/cleanups.js'
 import { findFreePorts } from '../../../host/network/free-port.js'
 import { type Server, type ServerOptions, startServer } from '../../../start-server.js'
 import { parseServerCommand } from '../server-options.js'
 import { discoverInDns, type SrvResolver } from './dns-discovery.js'
 
 jest.setTimeout(60_000)
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 async function start(name: string, options: ServerOptions, peerPort?: number): Promise<Server> {
   const peerUrls = [`http://127.0.0.1:${peerPort ?? (await findFreePorts(1))[0]}`]

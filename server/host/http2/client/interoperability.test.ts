@@ -21,6 +21,7 @@ import type {
 import { KV, Watch } from '../../../../client/wire/methods.js'
 import { type RpcError, Status } from '../../../../client/wire/status.js'
 import { etcdServer, ProcessCluster } from '../../../../test/support/processes/process-cluster.js'
+import { describeWithTools } from '../../../../test/support/skip.js'
 import { type Certificates, makeCertificates } from '../../../../test/support/tools/certificates.js'
 import { findEtcd, findTool } from '../../../../test/support/tools/find-tool.js'
 import { Http2Transport } from './transport.js'
@@ -147,8 +148,7 @@ describe.each(KINDS)('a grpc-js server over %s', (kind) => {
   })
 })
 
-const describeWithEtcd = etcd === undefined ? describe.skip : describe
-describeWithEtcd('etcd, which uses grpc-go (needs etcd)', () => {
+describeWithTools({ etcd }, 'etcd, which uses grpc-go', () => {
   let cluster: ProcessCluster
   let channel: Channel
 

@@ -1,6 +1,6 @@
 /** The transport between members: how it handles what servers of all kinds may send. */
 
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { unary } from '../../../../client/host/service.js'
 import type { Channel, ChannelOptions } from '../../../../client/host/transport.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
@@ -8,15 +8,11 @@ import { PutResponse } from '../../../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../../../client/wire/methods.js'
 import { type RpcError, Status } from '../../../../client/wire/status.js'
 import { FrameType, frame } from '../../../../test/support/bytes/http2-bytes.js'
+import { cleanups } from '../../../../test/support/cleanups.js'
 import { ErrorCode, encodeUint32, Setting } from '../frames/frames.js'
 import { Http2Listener } from '../server/listener.js'
 import { headers, RawServer, response, settings } from './raw-server.test.fixture.js'
 import { Http2Transport } from './transport.js'
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 function connect(url: string, options?: ChannelOptions): Channel {
   const channel = new Http2Transport().connect(url, options)

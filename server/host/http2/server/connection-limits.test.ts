@@ -1,12 +1,13 @@
 /** The limits that protect a member's memory from its clients. */
 
-import { afterEach, expect, jest, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { type ServiceTable, streaming, unary } from '../../../../client/host/service.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { PutRequest } from '../../../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../../../client/wire/methods.js'
 import { Status } from '../../../../client/wire/status.js'
 import { FrameType, frame, grpcMessage } from '../../../../test/support/bytes/http2-bytes.js'
+import { cleanups } from '../../../../test/support/cleanups.js'
 import type { ListenOptions } from '../../network/listener.js'
 import { ErrorCode } from '../frames/frames.js'
 import { decodeSettings } from '../frames/settings.js'
@@ -15,10 +16,6 @@ import { OPENING, RawClient, type ReceivedFrame, request } from './raw-client.te
 
 const MiB = 2 ** 20
 const EMPTY = Buffer.alloc(0)
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 async function listen(services: ServiceTable, options: Partial<ListenOptions> = {}) {
   const server = await new Http2Listener().listen(

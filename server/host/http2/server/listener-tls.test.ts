@@ -3,13 +3,15 @@
 import { once } from 'node:events'
 import { connect as connectTcp, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Log, type LogFields, silentLog } from '../../../../client/host/log.js'
 import { unary } from '../../../../client/host/service.js'
 import type { TlsOptions } from '../../../../client/host/transport.js'
 import { GrpcTransport } from '../../../../client/host/transport-grpc.js'
 import { KV } from '../../../../client/wire/methods.js'
+import { cleanups } from '../../../../test/support/cleanups.js'
 import { waitFor } from '../../../../test/support/processes/process-cluster.js'
+import { describeWithTools } from '../../../../test/support/skip.js'
 import { type Certificates, makeCertificates } from '../../../../test/support/tools/certificates.js'
 import { findTool } from '../../../../test/support/tools/find-tool.js'
 import type { ListenOptions } from '../../network/listener.js'
@@ -17,17 +19,12 @@ import { createTlsContext } from '../../tls/context.js'
 import { Http2Listener } from './listener.js'
 
 const openssl = findTool('openssl', 'OPENSSL_BIN')
-const describeWithOpenssl = openssl === undefined ? describe.skip : describe
 
-describeWithOpenssl('a listener with TLS (needs openssl)', () => {
+describeWithTools({ openssl }, 'a listener with TLS', () => {
   let certificates: Certificates
-  const cleanups: (() => unknown)[] = []
 
   beforeAll(() => {
     certificates = makeCertificates(openssl!)
-  })
-  afterEach(async () => {
-    for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
   })
   afterAll(() => certificates?.remove())
 

@@ -4,7 +4,7 @@
  */
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { parseAddress } from '../../../../client/host/address-grpc.js'
 import { unary } from '../../../../client/host/service.js'
 import type { Channel, Transport } from '../../../../client/host/transport.js'
@@ -17,13 +17,9 @@ import {
   frame,
   PREFACE,
 } from '../../../../test/support/bytes/http2-bytes.js'
+import { cleanups } from '../../../../test/support/cleanups.js'
 import { Http2Transport } from '../client/transport.js'
 import { Http2Listener } from './listener.js'
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 const TRANSPORTS = [
   ['the client', new GrpcTransport()],

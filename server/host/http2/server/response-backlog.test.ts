@@ -1,12 +1,13 @@
 /** A client that requests more than it reads: its calls wait, and the server's memory stays flat. */
 
-import { afterEach, expect, jest, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { type ServiceTable, streaming, unary } from '../../../../client/host/service.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../../client/wire/encoded-message.js'
 import { RangeRequest, type RangeResponse } from '../../../../client/wire/generated/rpc.js'
 import { KV, Lease } from '../../../../client/wire/methods.js'
 import { frame } from '../../../../test/support/bytes/http2-bytes.js'
+import { cleanups } from '../../../../test/support/cleanups.js'
 import { settings } from '../client/raw-server.test.fixture.js'
 import { ErrorCode, encodeUint32, Flag, FrameType, Setting } from '../frames/frames.js'
 import { Http2Listener } from './listener.js'
@@ -19,11 +20,6 @@ const EMPTY = Buffer.alloc(0)
 const FULL = 16
 /** The `limit` of a call whose handler never returns. */
 const ENDLESS = 1_000_000
-
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
 
 /** Starts a server whose range responses have one size. It records the `limit` of each request. */
 async function listen(responseBytes = 256 * KiB) {
