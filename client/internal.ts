@@ -1,7 +1,9 @@
 /** Parts of the client that the recipes share. The package does not export this file. */
 
+export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
 export { describeValue } from './describe-value.js'
 export { invalidArgument } from './errors.js'
+export { nextTurn, sleep } from './host/clock.js'
 export { loadHttp } from './host/http-module.js'
 export { randomId } from './host/random.js'
 export { stringifiable } from './kv/json-form.js'

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../client/index.js'
+import { sleep } from '../client/internal.js'
 import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
 import {
   Barrier,
@@ -17,7 +18,6 @@ import {
   type Transaction,
   WorkerIds,
 } from './index.js'
-import { pause } from './retry/pause.js'
 
 const CALLERS = 200
 
@@ -160,7 +160,7 @@ const CALLS: [string, number, (client: Client, all: CallAll) => Promise<unknown[
     (client, all) =>
       all(
         () => {},
-        (_, i) => stm(client, (tx) => increment(tx, () => pause(client, i % 7))),
+        (_, i) => stm(client, (tx) => increment(tx, () => sleep(client.clock, i % 7))),
       ),
   ],
   [

@@ -11,7 +11,6 @@ import { listenersMax } from '../../test/support/client/listeners-max.js'
 import { expectFailure } from '../../test/support/outcome.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { RpcError, Status } from '../wire/status.js'
-import { computeBackoffMs } from './backoff.js'
 import { computeAttemptTimeoutMs, mayRetry } from './retry.js'
 
 const unavailable = () => {
@@ -219,15 +218,5 @@ describe('retry rules', () => {
     expect(computeAttemptTimeoutMs('read', 6_000, 4_000, 1)).toBe(4_000)
     expect(computeAttemptTimeoutMs('read', 6_000, 4_000, 3)).toBe(2_000)
     expect(computeAttemptTimeoutMs('read', 6_000, 1_000, 3)).toBe(1_000)
-  })
-
-  test('the back-off doubles up to its bound, with jitter', () => {
-    const at = (failures: number, chance: number) =>
-      computeBackoffMs(failures, { next: () => chance, bytes: () => new Uint8Array(0) })
-    expect([1, 2, 3, 100].map((failures) => at(failures, 0))).toEqual([25, 50, 100, 1_000])
-    expect([1, 100].map((failures) => at(failures, 0.999))).toEqual([
-      expect.closeTo(50, 0),
-      expect.closeTo(2_000, -1),
-    ])
   })
 })

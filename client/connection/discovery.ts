@@ -1,5 +1,6 @@
 /** Looks up a client's endpoints in DNS SRV records when the client is first used. */
 
+import { computeBackoffMs } from '../backoff.js'
 import { ConclaveError } from '../errors.js'
 import { type FoundRecords, type ServiceRecords, ServiceRecordsError } from '../host/dns.js'
 import { failedStream } from '../host/failed-stream.js'
@@ -7,8 +8,8 @@ import type { Log } from '../host/log.js'
 import type { Random } from '../host/random.js'
 import type { Channel, Transport } from '../host/transport.js'
 import { RpcError, Status } from '../wire/status.js'
-import { computeBackoffMs } from './backoff.js'
 import type { Endpoints } from './endpoints.js'
+import { RETRY_DEFAULT } from './retry.js'
 import type { Closable } from './waits.js'
 
 /** Which SRV records to look up. */
@@ -115,7 +116,9 @@ export class Discovery {
           domain: this.#options.domain,
           error: error.message,
         })
-        await connection.sleep(computeBackoffMs(failures, connection.random))
+        await connection.sleep(
+          computeBackoffMs(RETRY_DEFAULT, failures - 1, 'half', connection.random),
+        )
       }
     }
   }

@@ -1,5 +1,6 @@
 /** One of a client's endpoints: its channel and its health. */
 
+import { type BackoffBounds, computeBackoffMs } from '../backoff.js'
 import type { Telemetry } from '../calls/telemetry.js'
 import type { Clock, Timer } from '../host/clock.js'
 import type { Random } from '../host/random.js'
@@ -8,8 +9,7 @@ import type { Channel, ChannelOptions, Transport } from '../host/transport.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { Maintenance } from '../wire/methods.js'
 import { RpcError, Status } from '../wire/status.js'
-import { type BackoffBounds, computeBackoffMs } from './backoff.js'
-import { isEndpointFailure, isNoLeaderRefusal } from './retry.js'
+import { isEndpointFailure, isNoLeaderRefusal, RETRY_DEFAULT } from './retry.js'
 
 /**
  * Time without a response after which an endpoint with pending calls is checked, in milliseconds.
@@ -162,10 +162,11 @@ export class Endpoint {
     if (isNoLeaderRefusal(error)) this.#lacksLeader = true
     else if (error.neverSent) this.#lacksLeader = false
     if (this.waitMs > 0) return
-    const { clock, random, telemetry, backoff } = this.#options
+    const { clock, random, telemetry, backoff = RETRY_DEFAULT } = this.#options
     telemetry.recordEndpointFailure(this.address, error.details)
     this.#failureCount++
-    this.#blockedUntilMs = clock.now() + computeBackoffMs(this.#failureCount, random, backoff)
+    this.#blockedUntilMs =
+      clock.now() + computeBackoffMs(backoff, this.#failureCount - 1, 'half', random)
   }
 
   /**

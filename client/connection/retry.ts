@@ -1,9 +1,9 @@
 /** Decides which requests may be retried after a failure. */
 
+import type { BackoffBounds } from '../backoff.js'
 import type { Intent } from '../errors.js'
 import { findEtcdErrorName, resolveStatus } from '../wire/etcd-errors.js'
 import { type RpcError, Status } from '../wire/status.js'
-import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, type BackoffBounds } from './backoff.js'
 
 /**
  * Whether the request may be retried. For a read, that is the case if the member is unavailable. A
@@ -57,8 +57,8 @@ export interface RetryBounds extends BackoffBounds {
 /** Default limits: as many attempts as the call's timeout allows. */
 export const RETRY_DEFAULT: RetryBounds = {
   attemptsMax: Number.POSITIVE_INFINITY,
-  minMs: BACKOFF_MS_MIN,
-  maxMs: BACKOFF_MS_MAX,
+  minMs: 50,
+  maxMs: 2_000,
 }
 
 /** A read's timeout is divided by the number of endpoints, but at most by this number. */

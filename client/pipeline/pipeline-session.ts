@@ -3,8 +3,9 @@
  * server uses them to apply a write only once, even if it is sent again.
  */
 
-import { computeBackoffMs } from '../connection/backoff.js'
+import { computeBackoffMs } from '../backoff.js'
 import type { Connection } from '../connection/connection.js'
+import { RETRY_DEFAULT } from '../connection/retry.js'
 import type { ConclaveError, ErrorCode } from '../errors.js'
 import { randomId } from '../host/random.js'
 import type { Channel } from '../host/transport.js'
@@ -175,7 +176,9 @@ export class PipelineSessionManager {
           return
         }
         listener.onSessionDelayed(error)
-        await connection.sleep(computeBackoffMs(failures, connection.random))
+        await connection.sleep(
+          computeBackoffMs(RETRY_DEFAULT, failures - 1, 'half', connection.random),
+        )
       }
     } catch {
       // Only `sleep` rejects, and only when the client is closed.

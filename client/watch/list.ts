@@ -6,7 +6,6 @@ import type { WireRange } from '../kv/range.js'
 import { RangeCursor } from '../kv/range-cursor.js'
 import { nextPageSize } from '../kv/range-pieces.js'
 import type { RangeResult } from '../kv/requests.js'
-import type { RequestOptions } from '../options/request-options.js'
 
 /** Dependencies of {@link listPages}. */
 export interface ListDependencies {
@@ -48,30 +47,19 @@ export async function* listPages(
 ): AsyncGenerator<RangeResult, void, undefined> {
   const cursor = new RangeCursor(range, { revision, keysOnly })
   let keys = PAGE_KEYS
-  do {
-    const page = await retryUntilSettled(deps, signal, onRetry, (options) =>
-      cursor.readPage(deps.calls, keys, options),
-    )
-    keys = nextPageSize(keys, page.kvs)
-    yield page
-  } while (cursor.hasMore)
-}
-
-/** Retries a read until it succeeds or fails permanently. */
-export async function retryUntilSettled<T>(
-  deps: ListDependencies,
-  signal: AbortSignal,
-  onRetry: (error: ConclaveError) => void,
-  run: (options: RequestOptions) => Promise<T>,
-): Promise<T> {
   for (;;) {
+    let page: RangeResult
     try {
-      return await run({ signal })
+      page = await cursor.readPage(deps.calls, keys, { signal })
     } catch (error) {
       const failure = ConclaveError.from(error)
       if (signal.aborted || !failure.transient) throw failure
       onRetry(failure)
+      await deps.sleep(RETRY_MS, signal)
+      continue
     }
-    await deps.sleep(RETRY_MS, signal)
+    keys = nextPageSize(keys, page.kvs)
+    yield page
+    if (!cursor.hasMore) return
   }
 }

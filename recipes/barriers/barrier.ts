@@ -1,12 +1,12 @@
 /** A barrier that blocks all waiting clients until it is released. */
 
 import { compare, type Keyspace, op, type RequestOptions } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
 import { type CommitResult, ConfirmedCommits } from '../retry/confirmed-commits.js'
-import { pause } from '../retry/pause.js'
 import type { Session } from '../session/session.js'
 import { checkSessionBase, type SessionBase, SessionRunner } from '../session/session-runner.js'
 import { SessionSource } from '../session/source.js'
@@ -161,7 +161,7 @@ export class Barrier implements AsyncDisposable {
         if (isOutcomeUnknown(error)) throw error
         waiting.throwIfEnded()
         if (!isTransient(error)) throw error
-        await pause(this.#client, RETRY_MS, waiting.signal)
+        await sleep(this.#client.clock, RETRY_MS, waiting.signal)
       }
     }
   }

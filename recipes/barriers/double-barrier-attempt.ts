@@ -1,11 +1,10 @@
 /** One attempt to enter a double barrier. */
 
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
-import { randomId } from '../../client/internal.js'
+import { randomId, sleep } from '../../client/internal.js'
 import { isTransient, LostError } from '../errors.js'
 import type { WaitContext } from '../locks/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
-import { pause } from '../retry/pause.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { deleteKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
@@ -167,7 +166,7 @@ export class DoubleBarrierAttempt {
       if (ownKey !== undefined) return ownKey
     }
     if (!isTransient(error)) throw error
-    await pause(client, RETRY_MS, this.#waiting.signal)
+    await sleep(client.clock, RETRY_MS, this.#waiting.signal)
     return undefined
   }
 

@@ -7,14 +7,13 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkOptionNames, type Known } from '../../client/internal.js'
+import { checkOptionNames, type Known, sleep } from '../../client/internal.js'
 import { checkName, checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient } from '../checks/values.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { retryWhileWaiting } from '../locks/wait-for-change.js'
-import { pause } from '../retry/pause.js'
 import { generateOwner } from '../session/options.js'
 
 /** Options for a {@link Latch}. */
@@ -196,7 +195,7 @@ export class Latch {
         waiting.throwIfEnded()
         if (!isTransient(error)) throw error
         mayBeCounted ||= isOutcomeUnknown(error)
-        await pause(this.#client, RETRY_MS, waiting.signal)
+        await sleep(this.#client.clock, RETRY_MS, waiting.signal)
       }
     }
   }
@@ -250,7 +249,7 @@ export class Latch {
     } catch (error) {
       waiting.throwIfEnded()
       if (!hasCode(error, 'compacted') && !isTransient(error)) throw error
-      await pause(this.#client, RETRY_MS, signal)
+      await sleep(this.#client.clock, RETRY_MS, signal)
     }
     return false
   }

@@ -1,6 +1,6 @@
 /** Backoff options, which have the same names in all recipes and in the client. */
 
-import { invalidArgument } from '../../client/internal.js'
+import { type BackoffBounds, invalidArgument } from '../../client/internal.js'
 import { checkPositive } from './numbers.js'
 
 /** Bounds on a retry delay that doubles with each failure. */
@@ -9,12 +9,6 @@ export interface BackoffOptions {
   readonly backoffMinMs?: number | undefined
   /** Longest delay, in milliseconds. */
   readonly backoffMaxMs?: number | undefined
-}
-
-/** Checked {@link BackoffOptions}. */
-export interface BackoffBounds {
-  readonly minMs: number
-  readonly maxMs: number
 }
 
 /**

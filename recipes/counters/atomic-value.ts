@@ -10,6 +10,7 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
+import { computeBackoffMs, sleep } from '../../client/internal.js'
 import type { WaitContext } from '../locks/wait-context.js'
 import {
   type CommitResult,
@@ -17,7 +18,6 @@ import {
   commitWithoutMarker,
   type TransactionSpec,
 } from '../retry/confirmed-commits.js'
-import { pause } from '../retry/pause.js'
 import { ConflictError } from '../stm/stm.js'
 
 /** State of the key at some point in time. */
@@ -46,8 +46,7 @@ export interface AtomicValueChange {
 export type NextValue = string | { readonly text: string; readonly lease: bigint }
 
 const ATTEMPTS_MAX = 100
-const BACK_OFF_MS_MIN = 2
-const BACK_OFF_MS_MAX = 200
+const BACKOFF = { minMs: 2, maxMs: 200 }
 
 /**
  * Reads and changes one key.
@@ -194,8 +193,8 @@ export class AtomicValue {
   }
 
   async #backOff(attempt: number, waiting: WaitContext): Promise<void> {
-    const mostMs = Math.min(BACK_OFF_MS_MAX, BACK_OFF_MS_MIN * 2 ** attempt)
-    await pause(this.client, this.client.random.next() * mostMs, waiting.signal)
+    const { clock, random } = this.client
+    await sleep(clock, computeBackoffMs(BACKOFF, attempt, 'full', random), waiting.signal)
     waiting.throwIfEnded()
   }
 }

@@ -1,6 +1,7 @@
 /** Counters: values, round trips, and lost responses. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { sleep } from '../../client/internal.js'
 import { checkLinearizability } from '../../test/support/checkers/linearizability/check-linearizability.js'
 import {
   type CounterInput,
@@ -14,7 +15,6 @@ import {
   type Worker,
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Counter, CounterOverflowError } from '../index.js'
-import { pause } from '../retry/pause.js'
 
 let sim: RecipeSimulation
 let worker: Worker
@@ -152,7 +152,7 @@ test('every add counts exactly once, even if many processes lose responses', asy
   const work = async (one: Worker) => {
     const mine = new Counter(one.client, 'c')
     for (let i = 0; i < 25; i++) {
-      await pause(one.client, random.between(0, 5))
+      await sleep(one.client.clock, random.between(0, 5))
       if (random.chance(0.2))
         void one.injectFault('Txn', random.pick(['answerLost', 'arrivesLate']))
       const [began, amount] = [++time, random.between(0, 3)]

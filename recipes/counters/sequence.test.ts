@@ -1,13 +1,13 @@
 /** Sequences: unique and ascending numbers, and gaps as documented. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { sleep } from '../../client/internal.js'
 import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,
   type Worker,
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Sequence } from '../index.js'
-import { pause } from '../retry/pause.js'
 
 let sim: RecipeSimulation
 let worker: Worker
@@ -121,7 +121,7 @@ test('numbers are unique, and ascending in each process, even if many processes 
     const sequence = new Sequence(one.client, 's', { blockSize: i })
     let last = 0
     for (let turn = 0; turn < 30; turn++) {
-      await pause(one.client, random.between(0, 5))
+      await sleep(one.client.clock, random.between(0, 5))
       if (random.chance(0.2))
         void one.injectFault('Txn', random.pick(['answerLost', 'arrivesLate']))
       const count = random.between(1, 4)

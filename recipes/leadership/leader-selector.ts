@@ -2,12 +2,15 @@
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import {
+  type BackoffBounds,
   checkOptionNames,
   checkSignal,
+  computeBackoffMs,
   describeValue,
   invalidArgument,
   type Known,
   readProperty,
+  sleep,
   TypedEvents,
 } from '../../client/internal.js'
 import { checkBoolean, checkBytes, checkFunction } from '../checks/values.js'
@@ -19,7 +22,6 @@ import {
   type Recovered,
 } from '../failure-reporter.js'
 import { onAbort } from '../retry/abort.js'
-import { applyJitter, pause } from '../retry/pause.js'
 import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
 import type { Session } from '../session/session.js'
 import { SessionSource } from '../session/source.js'
@@ -118,8 +120,7 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #observer: ElectionObserver
   readonly #options: LeaderSelectorOptions
   readonly #stopTimeoutMs: number
-  readonly #backoffMinMs: number
-  readonly #backoffMaxMs: number
+  readonly #backoff: BackoffBounds
   readonly #events: TypedEvents<LeaderSelectorEvents>
   readonly #failureReporter: FailureReporter
   readonly #closeController = new AbortController()
@@ -156,16 +157,11 @@ export class LeaderSelector implements AsyncDisposable {
       options.stopTimeoutMs ?? STOP_TIMEOUT_MS,
       'stopTimeoutMs',
     )
-    this.#backoffMinMs = checkPositiveFinite(
-      options.backoffMinMs ?? BACK_OFF_MS_MIN,
-      'backoffMinMs',
-    )
-    const backoffMaxMs = options.backoffMaxMs ?? Math.max(BACK_OFF_MS_MAX, this.#backoffMinMs)
-    this.#backoffMaxMs = checkPositiveFinite(backoffMaxMs, 'backoffMaxMs')
-    if (this.#backoffMaxMs < this.#backoffMinMs)
-      throw invalidArgument(
-        `backoffMaxMs must not be less than backoffMinMs: ${this.#backoffMaxMs} < ${this.#backoffMinMs}.`,
-      )
+    const minMs = checkPositiveFinite(options.backoffMinMs ?? BACK_OFF_MS_MIN, 'backoffMinMs')
+    const maxMs = options.backoffMaxMs ?? Math.max(BACK_OFF_MS_MAX, minMs)
+    if (checkPositiveFinite(maxMs, 'backoffMaxMs') < minMs)
+      throw invalidArgument(`backoffMaxMs must not be less than backoffMinMs: ${maxMs} < ${minMs}.`)
+    this.#backoff = { minMs, maxMs }
   }
 
   /** Adds a listener. If `error` has no listener, errors are logged. */
@@ -393,8 +389,8 @@ export class LeaderSelector implements AsyncDisposable {
 
   /** Waits before the next campaign. */
   async #backOff(failures: number, stopping: AbortSignal): Promise<void> {
-    const backOffMs = Math.min(this.#backoffMaxMs, this.#backoffMinMs * 2 ** failures)
-    await pause(this.#client, applyJitter(this.#client, backOffMs), stopping)
+    const { clock, random } = this.#client
+    await sleep(clock, computeBackoffMs(this.#backoff, failures, 'half', random), stopping)
   }
 }
 

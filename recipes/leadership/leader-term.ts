@@ -2,11 +2,10 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, type Keyspace } from '../../client/index.js'
-import { readProperty } from '../../client/internal.js'
+import { readProperty, sleep } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import type { LostError } from '../errors.js'
 import { onAbort, waitForAbort } from '../retry/abort.js'
-import { pause } from '../retry/pause.js'
 import type { ElectionValue, Leadership } from './election.js'
 
 /** Callback that runs while this process leads. It must finish when `term.signal` aborts. */
@@ -155,7 +154,7 @@ async function waitWithStopTimeout(
 ): Promise<void> {
   const controller = new AbortController()
   try {
-    await Promise.race([ended, pause(client, stopTimeoutMs, controller.signal)])
+    await Promise.race([ended, sleep(client.clock, stopTimeoutMs, controller.signal)])
   } finally {
     controller.abort()
   }

@@ -13,6 +13,7 @@ import {
   checkSignal,
   type Known,
   leavable,
+  sleep,
   stringifiable,
   toError,
 } from '../../client/internal.js'
@@ -21,7 +22,6 @@ import { hasCode, isTransient } from '../errors.js'
 import { FailureReporter, getConnectionReporter } from '../failure-reporter.js'
 import { LockQueue } from '../locks/lock-queue.js'
 import { BackOff } from '../retry/back-off.js'
-import { pause } from '../retry/pause.js'
 
 /** The leader of an election, or a waiting candidate. */
 export class Candidate {
@@ -204,7 +204,7 @@ export class ElectionObserver {
   /** Waits before a retry. @throws the error, if it is not transient. */
   async #pauseIfTransient(error: unknown, signal: AbortSignal): Promise<void> {
     if (signal.aborted || !isTransient(error)) throw error
-    await pause(this.#client, RETRY_MS, signal)
+    await sleep(this.#client.clock, RETRY_MS, signal)
   }
 }
 

@@ -8,8 +8,8 @@ import {
   type Timer,
   type Watcher,
 } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
-import { pause } from '../retry/pause.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { deleteKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
@@ -168,7 +168,7 @@ export class KeyOwnership {
         if (found === undefined) return
         if (found.kv?.createRevision !== this.fencingToken) this.lose('deleted')
         startRevision = found.revision + 1
-        await pause(this.session.client, WATCH_AFTER_MS, this.signal)
+        await sleep(this.session.client.clock, WATCH_AFTER_MS, this.signal)
       }
     }
   }

@@ -1,7 +1,7 @@
 /** Mutual exclusion between callers in this process that need the same key on the same session. */
 
 import { ConclaveError } from '../../client/index.js'
-import { pause } from '../retry/pause.js'
+import { sleep } from '../../client/internal.js'
 import { deleteLeftoverKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
 import type { KeyOwnership } from './key-ownership.js'
@@ -205,7 +205,7 @@ export class LocalLock {
         if (!(error instanceof ConclaveError) || error.code !== 'compacted') return
         from = error.compactRevision + 1
         void this.#sweep()
-        await pause(client, SWEEP_RETRY_DELAY_MS, signal)
+        await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
       }
     }
   }
@@ -218,7 +218,7 @@ export class LocalLock {
     this.#isSweeping = true
     const { client, signal } = this.session
     while (!(await this.#trySweep()) && this.session.alive)
-      await pause(client, SWEEP_RETRY_DELAY_MS, signal)
+      await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
   }
 
   /** Returns false if a stray key may remain. */

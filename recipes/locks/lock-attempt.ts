@@ -8,8 +8,8 @@ import {
   op,
   type TxnResult,
 } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { isTransient, LostError } from '../errors.js'
-import { pause } from '../retry/pause.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
 import { deleteKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
@@ -217,7 +217,7 @@ export class LockAttempt {
       this.#localLock.watchForStrayKey(found?.revision ?? 0)
     }
     if (!isTransient(error)) throw error
-    await pause(this.#session.client, RETRY_MS, this.#waiting.signal)
+    await sleep(this.#session.client.clock, RETRY_MS, this.#waiting.signal)
     return false
   }
 
@@ -246,7 +246,7 @@ export class LockAttempt {
       } catch (error) {
         this.#waiting.throwIfEnded()
         if (!isTransient(error)) throw error
-        await pause(session.client, RETRY_MS, this.#waiting.signal)
+        await sleep(session.client.clock, RETRY_MS, this.#waiting.signal)
       } finally {
         settle()
       }

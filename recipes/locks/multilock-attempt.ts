@@ -1,8 +1,8 @@
 /** An attempt to acquire several mutexes in one transaction. */
 
 import { ConclaveError, op } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
-import { pause } from '../retry/pause.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
 import { deleteLeftoverKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
@@ -116,7 +116,7 @@ export class MultiLockAttempt {
       for (const { localLock } of this.#mutexes) localLock.watchForStrayKey(found?.revision ?? 0)
     }
     if (!isTransient(error)) throw error
-    await pause(this.#session.client, RETRY_MS, this.#waiting.signal)
+    await sleep(this.#session.client.clock, RETRY_MS, this.#waiting.signal)
   }
 
   /** Deletes the keys and releases the local locks. */

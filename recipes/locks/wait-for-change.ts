@@ -1,8 +1,8 @@
 /** Waits for changes to keys, for recipes that check a condition after each change. */
 
 import type { Watcher } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
-import { pause } from '../retry/pause.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import type { WatchTarget } from './grant-policy.js'
 import type { WaitContext } from './wait-context.js'
@@ -54,7 +54,7 @@ export async function waitForChange(
   } catch (error) {
     waiting.throwIfEnded()
     if (!hasCode(error, 'compacted') && !isTransient(error)) throw error
-    await pause(client, RETRY_MS, signal)
+    await sleep(client.clock, RETRY_MS, signal)
   } finally {
     for (const watcher of watchers) watcher.close()
   }

@@ -13,10 +13,10 @@
 
 import { ConclaveError, compare, op } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
+import { applyJitter, sleep } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
 import type { WaitContext } from '../locks/wait-context.js'
-import { pause } from '../retry/pause.js'
 import { SharedBatches } from '../shared-batches.js'
 import {
   type Floor,
@@ -106,7 +106,7 @@ export class Publisher {
       } catch (error) {
         const isFinal = waiting.hasEnded || client.closed || error instanceof MessageDroppedError
         if (isFinal || !isTransient(error)) throw toPublishError(error, doubtRevision !== undefined)
-        await pause(client, RETRY_MS * (0.5 + client.random.next()), waiting.signal)
+        await sleep(client.clock, applyJitter(RETRY_MS, 'centered', client.random), waiting.signal)
       }
     }
   }

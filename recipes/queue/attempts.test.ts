@@ -2,12 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { json } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import {
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { type ConsumeOptions, type ItemHandler, Queue } from '../index.js'
-import { pause } from '../retry/pause.js'
 
 let sim: QueueSimulation
 let observer: QueueUser
@@ -37,8 +37,8 @@ async function runUntilEmpty(attemptsMax: number, options: ConsumeOptions, names
     const handler: ItemHandler<string> = async ({ value, attempt }) => {
       if (isKilled) return hang()
       starts.push(`${value} ${attempt}`)
-      if (!value.startsWith('bomb')) return pause(worker.client, 300)
-      await pause(worker.client, 100)
+      if (!value.startsWith('bomb')) return sleep(worker.client.clock, 300)
+      await sleep(worker.client.clock, 100)
       isKilled = true
       sim.kill(worker)
       return hang()
@@ -156,7 +156,7 @@ describe('an orderly close spends no attempt', () => {
     const { queue, worker } = sim.createUser('a')
     await sim.enqueue(observer, 'page 1', 'other')
     queue.consume(async () => {
-      await pause(worker.client, 1_000)
+      await sleep(worker.client.clock, 1_000)
       await queue.enqueue('page 2')
       await (await queue.receive()).ack()
     })
@@ -234,7 +234,7 @@ describe('a worker that survives the loss of its session spends no attempt', () 
       runs++
       worker.clock.pause()
       sim.members.clock.after(15_000, () => worker.clock.resume())
-      return pause(worker.client, 1)
+      return sleep(worker.client.clock, 1)
     })
     await sim.enqueue(observer, 'x')
     await sim.run(90_000)
@@ -254,7 +254,7 @@ describe('a value that a consumer cannot decode', () => {
     const { queue, worker } = sim.createUser('new', { attemptsMax: 1 })
     const attempts: number[] = []
     for (const old of olds) old.queue.consume(hang, { concurrency: 4 })
-    queue.consume(({ attempt }) => attempts.push(attempt) && pause(worker.client, 3_000))
+    queue.consume(({ attempt }) => attempts.push(attempt) && sleep(worker.client.clock, 3_000))
     await sim.run(500)
     await sim.enqueue(observer, ...'abcdefghij')
     await sim.until('all items have started', () => attempts.length === 10)

@@ -7,10 +7,10 @@
  */
 
 import { type Keyspace, op, type TxnResult } from '../../client/index.js'
+import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
 import type { WaitContext } from '../locks/wait-context.js'
 import { onAbort } from '../retry/abort.js'
-import { pause } from '../retry/pause.js'
 import { SortedList } from '../sorted-list.js'
 import { QueueFullError } from './errors.js'
 import { createDoubtError } from './guarded.js'
@@ -126,7 +126,7 @@ export class BoundedProducer {
     busyProducers.set(client, busy.set(this.#id, this))
     for (let failures = 0; this.#calls.first !== undefined; ) {
       failures = (await this.#step()) ? 0 : failures + 1
-      if (failures > 1) await pause(client, RETRY_MS * client.random.next())
+      if (failures > 1) await sleep(client.clock, applyJitter(RETRY_MS, 'full', client.random))
     }
     this.#countedSequence = 0
     this.isFull = false
@@ -230,7 +230,7 @@ export class BoundedProducer {
         if (!inDoubt) for (const call of sent) call.state = 'waiting'
         if (!inDoubt || !isTransient(error) || client.closed || sent.length === 0) throw error
       }
-      await pause(client, RETRY_MS * client.random.next())
+      await sleep(client.clock, applyJitter(RETRY_MS, 'full', client.random))
     }
   }
 

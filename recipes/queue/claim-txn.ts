@@ -16,8 +16,8 @@ import {
   type OpResult,
   op,
 } from '../../client/index.js'
+import { applyJitter, sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
-import { pause } from '../retry/pause.js'
 import type { Session } from '../session/session.js'
 import type { PlannedAttempt } from './attempts.js'
 import { limitToSession } from './item-claim.js'
@@ -95,8 +95,8 @@ export class ClaimTxn {
         if (error.code === 'lease-not-found') this.#session.lose('expired', error)
         else if (!isTransient(error)) throw error
       }
-      const pauseMs = RETRY_MS * (0.5 + client.random.next())
-      await pause(client, pauseMs, this.#session.signal)
+      const pauseMs = applyJitter(RETRY_MS, 'centered', client.random)
+      await sleep(client.clock, pauseMs, this.#session.signal)
     }
     return undefined
   }

@@ -8,7 +8,14 @@
 
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type ErrorCode, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, checkSignal, type Known, TypedEvents } from '../../client/internal.js'
+import {
+  checkOptionNames,
+  checkSignal,
+  computeBackoffMs,
+  type Known,
+  sleep,
+  TypedEvents,
+} from '../../client/internal.js'
 import { checkInteger, checkNotNegative, checkPositive } from '../checks/numbers.js'
 import { checkFunction, checkInternalCall } from '../checks/values.js'
 import { LostError, NotHeldError } from '../errors.js'
@@ -18,7 +25,6 @@ import {
   FailureReporter,
   type Recovered,
 } from '../failure-reporter.js'
-import { applyJitter, pause } from '../retry/pause.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import type { DeadLetter } from './dead-letters.js'
 import { HandlerAttempt } from './handler-attempt.js'
@@ -91,8 +97,7 @@ const DRAIN_MS = 10_000
 /** An item is logged once closes have interrupted it this often. */
 const LOGGED_CLOSE_COUNT_MIN = 3
 /** Bounds on the delay before a rejected request is retried, in milliseconds. */
-const RETRY_MS_MIN = 200
-const RETRY_MS_MAX = 10_000
+const BACKOFF = { minMs: 200, maxMs: 10_000 }
 
 const CLOSE_NAMES: Known<'drainMs'> = { drainMs: true }
 
@@ -329,8 +334,8 @@ export class Consumer<T> implements AsyncDisposable {
   }
 
   #backOff(rejections: number, signal: AbortSignal): Promise<void> {
-    const maxMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** rejections)
-    return pause(this.#client, applyJitter(this.#client, maxMs), signal)
+    const { clock, random } = this.#client
+    return sleep(clock, computeBackoffMs(BACKOFF, rejections, 'half', random), signal)
   }
 
   #waitForFreePlace(): Promise<void> {

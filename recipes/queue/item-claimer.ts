@@ -14,12 +14,12 @@
 
 import { types } from 'node:util'
 import type { Keyspace, Timer } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
 import { recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
 import type { WaitOptions } from '../locks/wait-context.js'
 import { RequestQueue } from '../rate-limiter/request-queue.js'
-import { pause } from '../retry/pause.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import type { SessionOptions } from '../session/options.js'
 import type { Session } from '../session/session.js'
@@ -273,7 +273,7 @@ export class ItemClaimer<T> {
       else await Promise.all(exhausted.map((entry) => this.#moveToDeadLetters(entry)))
     } catch (error) {
       if (!isTransient(error)) this.#requests.rejectAll(error)
-      await pause(this.#client, RETRY_MS, this.#controller.signal)
+      await sleep(this.#client.clock, RETRY_MS, this.#controller.signal)
     }
   }
 

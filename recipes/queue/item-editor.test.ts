@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { op } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import {
@@ -9,7 +10,6 @@ import {
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { Queue, type QueueItem } from '../index.js'
-import { pause } from '../retry/pause.js'
 
 let sim: QueueSimulation
 let user: QueueUser
@@ -292,7 +292,7 @@ describe('a paused queue', () => {
 
   test('lets running handlers finish, and takes prefetched items back', async () => {
     for (const id of ['x', 'y']) await enqueue(id)
-    queue.consume(() => pause(user.worker.client, 3_000), { prefetch: 1 })
+    queue.consume(() => sleep(user.worker.client.clock, 3_000), { prefetch: 1 })
     await sim.run(500)
     await sim.settle(sim.createUser('operator').queue.pause())
     await sim.run(500)

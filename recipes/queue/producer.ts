@@ -4,10 +4,10 @@
  */
 
 import type { Keyspace, Lease } from '../../client/index.js'
+import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
 import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
 import { runOperation } from '../operation.js'
-import { pause } from '../retry/pause.js'
 import { BoundedProducer } from './bounded-producer.js'
 import { createDoubtError } from './guarded.js'
 import {
@@ -108,7 +108,8 @@ export class Producer {
         if (isOutcomeUnknown(error)) doubtLease = lease
         this.#throwUnlessRetryable(waiting.endError ?? error, waiting, doubtLease !== undefined)
       }
-      if (tries > 0) await pause(client, RETRY_MS * client.random.next(), waiting.signal)
+      if (tries > 0)
+        await sleep(client.clock, applyJitter(RETRY_MS, 'full', client.random), waiting.signal)
     }
   }
 

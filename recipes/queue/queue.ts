@@ -18,6 +18,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  nextTurn,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
@@ -226,7 +227,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     let [count, bytes] = [0, 0]
     for (const [i, item] of [...items].entries()) {
       if (++count > ENCODED_ITEMS_MAX || bytes > ENCODED_BYTES_MAX) {
-        await new Promise<void>((resolve) => this.client.clock.soon(resolve))
+        await nextTurn(this.client.clock)
         ;[count, bytes] = [0, 0]
       }
       newItems.push(createNewItem(this.client, this.#codec, item, `items[${i}]`))

@@ -1,13 +1,18 @@
 /** Decides when a failed item is delivered again, and when it becomes a dead letter. */
 
 import type { Keyspace } from '../../client/index.js'
-import { describeValue, invalidArgument, messageOf } from '../../client/internal.js'
-import { type BackoffBounds, type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
+import {
+  type BackoffBounds,
+  computeBackoffMs,
+  describeValue,
+  invalidArgument,
+  messageOf,
+} from '../../client/internal.js'
+import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkOptionalFunction } from '../checks/values.js'
 import { formatFailure, recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
-import { applyJitter } from '../retry/pause.js'
 import { toReturnedRecord } from './attempts.js'
 import { isUnrecoverable } from './errors.js'
 import type { NackOptions } from './item.js'
@@ -59,7 +64,8 @@ export class RetryRule {
     this.#client = client
     this.#name = name
     this.attemptsMax = attemptsMax
-    this.#backoff = resolveBackoff(options, BACKOFF)
+    const { minMs, maxMs } = resolveBackoff(options, BACKOFF)
+    this.#backoff = { minMs, maxMs: Math.min(maxMs, DELAY_MS_MAX) }
     this.#backoffMs = backoffMs
   }
 
@@ -68,9 +74,7 @@ export class RetryRule {
     const count = Math.max(1, attempts)
     const customMs = this.#callBackoffMs(count)
     if (customMs !== undefined) return Math.ceil(Math.min(Math.max(0, customMs), DELAY_MS_MAX))
-    const { minMs, maxMs } = this.#backoff
-    const delayMs = Math.min(maxMs, minMs * 2 ** (count - 1), DELAY_MS_MAX)
-    return Math.ceil(applyJitter(this.#client, delayMs))
+    return Math.ceil(computeBackoffMs(this.#backoff, count - 1, 'half', this.#client.random))
   }
 
   /** Settles an item whose attempt failed. Returns whether it became a dead letter. */

@@ -1,13 +1,12 @@
 /** Distributed rate limiter: one token bucket that all processes share. */
 
 import type { Keyspace, RequestOptions } from '../../client/index.js'
-import { checkOptionNames, type Known } from '../../client/internal.js'
+import { applyJitter, checkOptionNames, type Known, sleep } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient, checkObject } from '../checks/values.js'
 import { type WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { runOperation } from '../operation.js'
-import { pause } from '../retry/pause.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
 import { RequestQueue } from './request-queue.js'
@@ -292,8 +291,11 @@ export class RateLimiter {
     this.#spareTokens += taken
     this.#isExhausted = this.#spareTokens < firstPermits
     if (!this.#isExhausted || isAbandoned()) return
-    const pollMs = this.#computeWaitMs(firstPermits) * (1 + this.client.random.next() / 10)
-    await pause(this.client, Math.min(POLL_INTERVAL_MS_MAX, Math.max(POLL_INTERVAL_MS_MIN, pollMs)))
+    const pollMs = applyJitter(this.#computeWaitMs(firstPermits), 'above', this.client.random)
+    await sleep(
+      this.client.clock,
+      Math.min(POLL_INTERVAL_MS_MAX, Math.max(POLL_INTERVAL_MS_MIN, pollMs)),
+    )
   }
 
   /** Returns how many tokens it has taken from the bucket. */

@@ -9,12 +9,15 @@
 
 import type { Random } from '../../client/index.js'
 import {
+  applyJitter,
+  type BackoffBounds,
   checkOptionNames,
+  computeBackoffMs,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { type BackoffBounds, type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
+import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
 import { checkInteger, checkPositive } from '../checks/numbers.js'
 import { checkObject } from '../checks/values.js'
 
@@ -145,11 +148,9 @@ export class Ejection {
   }
 
   #eject(nowMs: number): void {
-    const { minMs, maxMs } = this.#rules.backoff
-    this.#durationMs = Math.min(minMs * 2 ** Math.min(this.#ejectionCount, 30), maxMs)
-    this.#ejectionCount++
+    this.#durationMs = computeBackoffMs(this.#rules.backoff, this.#ejectionCount++)
     // The jitter keeps clients from returning at the same time.
-    this.#untilMs = nowMs + this.#durationMs * (1 + this.#random.next() / 10)
+    this.#untilMs = nowMs + applyJitter(this.#durationMs, 'above', this.#random)
     this.#trialUntilMs = 0
     this.#failures = 0
     this.#epoch++

@@ -13,18 +13,19 @@
 import { Readable } from 'node:stream'
 import type { Keyspace, Timer } from '../../client/index.js'
 import {
+  applyJitter,
   checkOptionNames,
   describeValue,
   invalidArgument,
   isError,
   type Known,
   readProperty,
+  sleep,
 } from '../../client/internal.js'
 import { checkPositive } from '../checks/numbers.js'
 import { checkFunction } from '../checks/values.js'
 import { formatFailure, recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
-import { pause } from '../retry/pause.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import type { Registration } from './registration.js'
 import type { Service } from './service.js'
@@ -191,7 +192,7 @@ class HealthChecker implements Checking {
     this.#instances.set(id, checked)
     // The first check starts after a random delay, so that many instances are not checked at the
     // same time.
-    this.#scheduleCheck(id, checked, this.#rules.everyMs * this.#client.random.next())
+    this.#scheduleCheck(id, checked, applyJitter(this.#rules.everyMs, 'full', this.#client.random))
   }
 
   remove(id: string): void {
@@ -265,7 +266,7 @@ class HealthChecker implements Checking {
       .then(() => this.#check(instance, signal))
       .then(findProblem)
       .catch((error) => formatFailure(recordFailure(error)))
-    const timeout = pause(this.#client, timeoutMs, signal).then(
+    const timeout = sleep(this.#client.clock, timeoutMs, signal).then(
       () => `the check did not finish within ${timeoutMs} ms`,
     )
     const problem = await Promise.race([result, timeout])

@@ -18,6 +18,7 @@ import {
   type Known,
   type Listener,
   randomId,
+  sleep,
 } from '../../client/internal.js'
 import { checkNotNegative, checkPositive } from '../checks/numbers.js'
 import { checkInternalCall, checkOptionalFunction } from '../checks/values.js'
@@ -25,7 +26,6 @@ import { formatFailure, recordFailure } from '../failure-record.js'
 import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
-import { pause } from '../retry/pause.js'
 import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
 import { SessionSource } from '../session/source.js'
 import {
@@ -228,7 +228,7 @@ export class Registration implements AsyncDisposable {
         () => false,
       )
       // If the write failed, waiting is pointless: clients notice when requests fail.
-      if (isWritten) await pause(this.client, waitMs, signal)
+      if (isWritten) await sleep(this.client.clock, waitMs, signal)
       if (idle !== undefined) await this.#waitUntilIdle(idle, timeoutMs, signal)
     }
     await this.close()
@@ -247,7 +247,7 @@ export class Registration implements AsyncDisposable {
         () => undefined,
         (error) => `failed: ${formatFailure(recordFailure(error))}`,
       )
-    const timeout = pause(this.client, timeoutMs, isOver).then(() =>
+    const timeout = sleep(this.client.clock, timeoutMs, isOver).then(() =>
       signal?.aborted ? undefined : `did not finish within ${timeoutMs} ms`,
     )
     const problem = await Promise.race([requests, timeout])

@@ -9,12 +9,11 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, type Known } from '../../client/internal.js'
+import { checkOptionNames, type Known, sleep } from '../../client/internal.js'
 import { checkName, checkSegment } from '../checks/names.js'
 import { checkClient, checkObject } from '../checks/values.js'
 import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import { runOperation } from '../operation.js'
-import { pause } from '../retry/pause.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { SessionSource } from '../session/source.js'
 import { findAddressProblem } from './address.js'
@@ -114,7 +113,7 @@ export class Registry implements AsyncDisposable {
       // Report the first error soon, even if the cleanup takes longer.
       const closed = registration.close().catch(() => {})
       const done = new AbortController()
-      await Promise.race([closed, pause(this.client, WITHDRAW_TIMEOUT_MS, done.signal)])
+      await Promise.race([closed, sleep(this.client.clock, WITHDRAW_TIMEOUT_MS, done.signal)])
       done.abort()
       throw error
     }

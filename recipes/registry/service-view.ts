@@ -16,6 +16,7 @@ import {
 } from '../../client/index.js'
 import {
   checkOptionNames,
+  computeBackoffMs,
   describeValue,
   invalidArgument,
   TypedEvents,
@@ -30,7 +31,6 @@ import {
   logListenerErrors,
 } from '../failure-reporter.js'
 import type { WaitOptions } from '../locks/wait-context.js'
-import { applyJitter } from '../retry/pause.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
 import { readInstance } from './instance-format.js'
@@ -42,8 +42,7 @@ import {
   type ServiceOptions,
 } from './service-options.js'
 
-const BACK_OFF_MS_MIN = 500
-const BACK_OFF_MS_MAX = 30_000
+const BACKOFF = { minMs: 500, maxMs: 30_000 }
 
 /** Value of a key: an instance, why the value is invalid, or `rejected` by `accepts`. */
 type ServiceEntry = Instance | { readonly error: Error } | 'rejected'
@@ -66,7 +65,7 @@ export class ServiceView {
   /** Reports keys whose value is not an instance. */
   readonly #invalid: FailureReporter
   #cache: Cache<ServiceEntry>
-  #backOffMs = BACK_OFF_MS_MIN
+  #restartCount = 0
   #isReady = false
   #isConnected = true
   #isClosed = false
@@ -185,7 +184,7 @@ export class ServiceView {
   }
 
   #handleSync(cache: Cache<ServiceEntry>): void {
-    this.#backOffMs = BACK_OFF_MS_MIN
+    this.#restartCount = 0
     this.#isReady = true
     const removedIds = new Set(this.knownInstances.storedIds)
     for (const [key, entry] of cache.entries()) {
@@ -264,9 +263,8 @@ export class ServiceView {
     this.events.emit('error', error)
     if (error.code === 'closed') return
     this.#handleDisconnect(error)
-    const { clock } = this.client
-    const delayMs = applyJitter(this.client, this.#backOffMs)
-    this.#backOffMs = Math.min(2 * this.#backOffMs, BACK_OFF_MS_MAX)
+    const { clock, random } = this.client
+    const delayMs = computeBackoffMs(BACKOFF, this.#restartCount++, 'half', random)
     this.#restartTimer = clock.after(delayMs, () => {
       if (this.client.closed) this.close()
       else this.#cache = this.#openCache()

@@ -1,7 +1,7 @@
 /** Exponential backoff between consecutive failures. */
 
 import type { Keyspace } from '../../client/index.js'
-import { applyJitter, pause } from './pause.js'
+import { applyJitter, computeBackoffMs, sleep } from '../../client/internal.js'
 
 const BACKOFF_MS_MIN = 100
 const BACKOFF_MS_MAX = 5_000
@@ -27,12 +27,12 @@ export class BackOff {
    * @param firstMs upper bound on the delay after the first failure, in milliseconds.
    */
   async wait(firstMs: number): Promise<void> {
-    const { clock } = this.#client
+    const { clock, random } = this.#client
     const isFirst = clock.now() - this.#endedAtMs > RESET_AFTER_MS
-    const doubledMs = Math.min(Math.max(BACKOFF_MS_MIN, 2 * this.#delayMs), BACKOFF_MS_MAX)
-    this.#delayMs = isFirst ? firstMs : doubledMs
+    const doubledMs = computeBackoffMs({ minMs: this.#delayMs, maxMs: BACKOFF_MS_MAX }, 1)
+    this.#delayMs = isFirst ? firstMs : Math.max(BACKOFF_MS_MIN, doubledMs)
     if (this.#delayMs > 0)
-      await pause(this.#client, applyJitter(this.#client, this.#delayMs), this.#signal)
+      await sleep(clock, applyJitter(this.#delayMs, 'half', random), this.#signal)
     this.#endedAtMs = clock.now()
   }
 }

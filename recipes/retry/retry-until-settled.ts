@@ -1,19 +1,12 @@
 /** Retries idempotent requests while the cluster is unavailable. */
 
 import type { Keyspace } from '../../client/index.js'
-import { toError } from '../../client/internal.js'
+import { type BackoffBounds, computeBackoffMs, sleep, toError } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
 import { getConnectionReporter } from '../failure-reporter.js'
-import { applyJitter, pause } from './pause.js'
 import { trackRequest } from './unanswered-requests.js'
 
-/** Upper bounds on the first delay and on all later ones, in milliseconds. */
-export interface RetryDelays {
-  readonly firstMs: number
-  readonly mostMs: number
-}
-
-const DEFAULT_RETRY_DELAYS: RetryDelays = { firstMs: 50, mostMs: 1_000 }
+const BACKOFF: BackoffBounds = { minMs: 50, maxMs: 1_000 }
 
 /**
  * Retries `run` until it succeeds or fails with an error that is not transient.
@@ -23,7 +16,7 @@ const DEFAULT_RETRY_DELAYS: RetryDelays = { firstMs: 50, mostMs: 1_000 }
  *
  * @param shouldStop checked after each failure. Must return true eventually.
  * @param signal ends a delay early, to check `shouldStop` again.
- * @param delays between attempts. They double from the first to the maximum. Default: 50 ms to 1 s.
+ * @param backoff bounds on the delays between attempts. Default: 50 ms to 1 s.
  * @param reporter receives the failures. Default: the client's reporter for outages.
  * @returns the result, or undefined if `shouldStop` returned true.
  */
@@ -32,10 +25,10 @@ export async function retryUntilSettled<T>(
   shouldStop: () => boolean,
   run: () => Promise<T>,
   signal?: AbortSignal,
-  { firstMs, mostMs } = DEFAULT_RETRY_DELAYS,
+  backoff = BACKOFF,
   reporter = getConnectionReporter(client),
 ): Promise<T | undefined> {
-  for (let delayMs = firstMs; ; delayMs = Math.min(2 * delayMs, mostMs)) {
+  for (let retries = 0; ; retries++) {
     const startedAtMs = client.clock.now()
     const settle = trackRequest(client)
     try {
@@ -49,7 +42,7 @@ export async function retryUntilSettled<T>(
     } finally {
       settle()
     }
-    await pause(client, applyJitter(client, delayMs), signal)
+    await sleep(client.clock, computeBackoffMs(backoff, retries, 'half', client.random), signal)
     if (shouldStop()) return undefined
   }
 }

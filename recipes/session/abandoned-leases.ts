@@ -6,7 +6,7 @@
  */
 
 import type { Keyspace } from '../../client/index.js'
-import { pause } from '../retry/pause.js'
+import { sleep } from '../../client/internal.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 
 /** Upper bound on abandoned leases per client. */
@@ -68,7 +68,7 @@ async function revoke(
 ): Promise<void> {
   const { clock } = client
   const isAbandoned = () => abandonedLeases.get(client)?.has(id) === true
-  if (clock.now() < endsAtMs) await pause(client, endsAtMs - clock.now())
+  if (clock.now() < endsAtMs) await sleep(client.clock, endsAtMs - clock.now())
   if (moves.length > 0) await waitForMoves(client, moves)
   const untilMs = clock.now() + REVOKE_TIMEOUT_MS
   const shouldStop = () => client.closed || !isAbandoned() || clock.now() >= untilMs
@@ -85,6 +85,6 @@ async function revoke(
 
 async function waitForMoves(client: Keyspace, moves: readonly Promise<void>[]): Promise<void> {
   const moved = new AbortController()
-  await Promise.race([Promise.all(moves), pause(client, MOVE_TIMEOUT_MS, moved.signal)])
+  await Promise.race([Promise.all(moves), sleep(client.clock, MOVE_TIMEOUT_MS, moved.signal)])
   moved.abort()
 }

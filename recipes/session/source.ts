@@ -16,7 +16,7 @@ import {
 import { Session } from './session.js'
 
 const GET_NAMES: Known<'signal'> = { signal: true }
-const RETRY_DELAYS = { firstMs: 100, mostMs: 5_000 }
+const BACKOFF = { minMs: 100, maxMs: 5_000 }
 
 /**
  * A sequence of sessions with the same options, for work that must survive the loss of a session.
@@ -99,7 +99,7 @@ export class SessionSource implements AsyncDisposable {
       () => this.#isClosed,
       create,
       signal,
-      RETRY_DELAYS,
+      BACKOFF,
       this.failureReporter,
     )
     if (session === undefined) throw createClosedError()

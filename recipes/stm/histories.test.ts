@@ -4,6 +4,7 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
+import { sleep } from '../../client/internal.js'
 import { checkLinearizability } from '../../test/support/checkers/linearizability/check-linearizability.js'
 import type { SequentialSpec, TimedCall } from '../../test/support/checkers/linearizability/spec.js'
 import { SeededRandom } from '../../test/support/random.js'
@@ -13,7 +14,6 @@ import {
   type Worker,
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { stm, type Transaction } from '../index.js'
-import { pause } from '../retry/pause.js'
 
 const CLIENTS = 5
 const TRANSFERS = 12
@@ -65,7 +65,7 @@ class Bank {
       const from = this.random.between(0, this.accounts - 1)
       const to = (from + this.random.between(1, this.accounts - 1)) % this.accounts
       const transfer = { from, to, amount: this.random.between(1, 9) }
-      await pause(worker.client, this.random.between(0, THINK_MS_MAX))
+      await sleep(worker.client.clock, this.random.between(0, THINK_MS_MAX))
       if (this.hasFaults && this.random.chance(0.3)) this.#injectFault(worker)
       const began = ++this.#clock
       const id = this.calls.length
@@ -93,7 +93,7 @@ class Bank {
   async #move(worker: Worker, tx: Transaction, { from, to, amount }: Transfer): Promise<Balances> {
     const seen = await Promise.all([tx.get<number>(key(from)), tx.get<number>(key(to))])
     const [a, b] = [seen[0] ?? START_BALANCE, seen[1] ?? START_BALANCE]
-    await pause(worker.client, this.random.between(0, THINK_MS_MAX))
+    await sleep(worker.client.clock, this.random.between(0, THINK_MS_MAX))
     tx.put(key(from), a - amount)
     tx.put(key(to), b + amount)
     return [a, b]

@@ -21,9 +21,11 @@
 import { ConclaveError, json, type Keyspace } from '../../client/index.js'
 import {
   checkOptionNames,
+  computeBackoffMs,
   describeValue,
   invalidArgument,
   type Known,
+  sleep,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkInteger } from '../checks/numbers.js'
@@ -39,7 +41,6 @@ import {
   MARKER_OPS,
   type TransactionSpec,
 } from '../retry/confirmed-commits.js'
-import { pause } from '../retry/pause.js'
 import { Turn } from '../turn.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
@@ -107,8 +108,7 @@ const OPS_MAX = 128
 const MARK_PREFIX = 'stm-marks'
 /** How often an attempt runs the body again because of other commits of the same client. */
 const LOCAL_RERUNS_MAX = 3
-const BACK_OFF_MS_MIN = 5
-const BACK_OFF_MS_MAX = 250
+const BACKOFF = { minMs: 5, maxMs: 250 }
 
 /**
  * Runs a transaction. The body may run several times, so it must only read, compute and write
@@ -372,9 +372,8 @@ class TransactionRunner<T> {
   }
 
   async #backOff(attempt: number): Promise<void> {
-    const maxMs = Math.min(BACK_OFF_MS_MAX, BACK_OFF_MS_MIN * 2 ** (attempt / 2))
     const { client, signal } = this.#waiting
-    await pause(client, client.random.next() * maxMs, signal)
+    await sleep(client.clock, computeBackoffMs(BACKOFF, attempt / 2, 'full', client.random), signal)
     this.#waiting.throwIfEnded()
   }
 }

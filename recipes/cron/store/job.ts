@@ -196,11 +196,3 @@ export const DEFAULTS = {
   historyMax: 100,
   historyAgeMs: 7 * DAY_MS,
 } as const satisfies Partial<CronJob>
-
-const RETRY_MIN_MS = 1_000
-const RETRY_MAX_MS = 60_000
-/** Returns the delay before an attempt, without jitter, in milliseconds. */
-export function backOffMs({ minMs, maxMs }: RetryPolicy, attempt: number): number {
-  const doubled = (minMs ?? RETRY_MIN_MS) * 2 ** Math.min(attempt - 2, 30)
-  return Math.min(doubled, maxMs ?? RETRY_MAX_MS)
-}

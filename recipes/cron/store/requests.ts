@@ -1,8 +1,8 @@
 /** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
 
 import { type Keyspace, type Op, op, type RequestOptions } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../errors.js'
-import { pause } from '../../retry/pause.js'
 
 const ATTEMPTS_MAX = 10
 const RETRY_MS = 100
@@ -48,7 +48,7 @@ export async function retryUnknownOutcome<T>(
       if (!isOutcomeUnknown(error)) throw unknown ?? error
       unknown = error
     }
-    await pause(client, RETRY_MS, options.signal)
+    await sleep(client.clock, RETRY_MS, options.signal)
     const leftMs = Math.floor(endMs - clock.now())
     if (leftMs <= 0 || options.signal?.aborted) break
     if (Number.isFinite(leftMs)) request = { ...request, timeoutMs: leftMs }

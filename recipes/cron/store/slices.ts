@@ -1,6 +1,7 @@
 /** Divides long work into slices, so that timers and network I/O run in between. */
 
 import type { Clock } from '../../../client/index.js'
+import { nextTurn } from '../../../client/internal.js'
 
 /** A slice ends after this time, in milliseconds, or after this many items. */
 const SLICE_MS = 4
@@ -33,7 +34,7 @@ export class Slices {
 
   /** Starts the next slice in a later turn of the event loop. */
   async next(): Promise<void> {
-    await new Promise<void>((resolve) => this.#clock.soon(resolve))
+    await nextTurn(this.#clock)
     this.#items = 0
     this.#endMs = this.#clock.now() + SLICE_MS
   }

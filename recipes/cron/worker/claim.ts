@@ -16,9 +16,8 @@
  */
 
 import { type Compare, compare, type Op, op } from '../../../client/index.js'
-import { randomId } from '../../../client/internal.js'
+import { randomId, sleep } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../errors.js'
-import { pause } from '../../retry/pause.js'
 import type { Session } from '../../session/session.js'
 import { WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
@@ -78,7 +77,7 @@ export async function commitStep(
       if (hasCode(error, 'lease-not-found')) session.lose('expired', error)
       else if (!isTransient(error) && !isOutcomeUnknown(error)) throw error
     }
-    await pause(client, RETRY_MS, session.signal)
+    await sleep(client.clock, RETRY_MS, session.signal)
   }
   return undefined
 }

@@ -8,10 +8,10 @@
  */
 
 import { compare, type Op, op } from '../../../client/index.js'
+import { computeBackoffMs, sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../errors.js'
 import { isUnrecoverable } from '../../queue/errors.js'
-import { pause } from '../../retry/pause.js'
-import { backOffMs, DEFAULTS, type JobRecord } from '../store/job.js'
+import { DEFAULTS, type JobRecord } from '../store/job.js'
 import { createPauseRecord } from '../store/pause-record.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import { nestOps } from '../store/requests.js'
@@ -26,8 +26,9 @@ export interface RunResult {
   readonly retryAtMs?: number
 }
 
-const RETRY_DELAY_MS_MIN = 100
-const RETRY_DELAY_MS_MAX = 5_000
+const COMMIT_BACKOFF = { minMs: 100, maxMs: 5_000 }
+/** Default delays between the attempts of a run. */
+const BACKOFF = { minMs: 1_000, maxMs: 60_000 }
 const FOREVER = Number.POSITIVE_INFINITY
 
 /** Records the end of a run. Never rejects. */
@@ -61,7 +62,7 @@ async function commitEnd(
   const marker = keys.marker(open, open.run)
   const isHeld = compare(marker).createRevision('=', fencingToken)
   let inDoubt = false
-  for (let ms = RETRY_DELAY_MS_MIN; session.alive; ms = Math.min(2 * ms, RETRY_DELAY_MS_MAX)) {
+  for (let retries = 0; session.alive; retries++) {
     try {
       const end = await client
         .txn()
@@ -82,7 +83,7 @@ async function commitEnd(
       if (isOutcomeUnknown(error)) inDoubt = true
       else reports.reportError(error)
     }
-    await pause(client, ms, session.signal)
+    await sleep(client.clock, computeBackoffMs(COMMIT_BACKOFF, retries), session.signal)
   }
   return 'lost'
 }
@@ -92,7 +93,7 @@ function createRetry(
   { retry, recover }: JobRecord,
   open: OpenRunRecord,
   { outcome, endedMs, error, failure }: RunRecord,
-  random: number,
+  draw: number,
 ): OpenRunRecord | undefined {
   const attemptsMax = retry === undefined ? 1 : (retry.attempts ?? FOREVER)
   // Closing a node is not a failure of the run, so the same attempt starts again.
@@ -102,7 +103,9 @@ function createRetry(
   if (retry === undefined || failures >= attemptsMax) return undefined
   if (outcome !== 'failure' && outcome !== 'timeout') return undefined
   if (isUnrecoverable(failure)) return undefined
-  const dueMs = endedMs + Math.round(backOffMs(retry, failures + 1) * (0.5 + random / 2))
+  const bounds = { minMs: retry.minMs ?? BACKOFF.minMs, maxMs: retry.maxMs ?? BACKOFF.maxMs }
+  const delayMs = computeBackoffMs(bounds, failures - 1, 'half', { next: () => draw })
+  const dueMs = endedMs + Math.round(delayMs)
   const next = { ...toWaitingRun(open), attempt: open.attempt + 1, dueMs }
   return { ...next, ...(error !== undefined && { error }) }
 }

@@ -6,8 +6,8 @@
  */
 
 import type { Keyspace, WatchEvent } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../errors.js'
-import { pause } from '../../retry/pause.js'
 import type { CronKeys, KeyParts } from '../store/keys.js'
 import { LiveIndex } from '../store/live-index.js'
 import { readGroup } from '../store/read-group.js'
@@ -84,7 +84,7 @@ export class LiveView {
         // The session reports an outage.
         else if (!isTransient(error)) this.#listener.failed(error)
         if (this.#client.closed) return
-        await pause(this.#client, isTransient(error) ? TRANSIENT_RETRY_MS : RETRY_MS, signal)
+        await sleep(this.#client.clock, isTransient(error) ? TRANSIENT_RETRY_MS : RETRY_MS, signal)
       }
     }
   }

@@ -7,8 +7,8 @@
  */
 
 import { compare, op } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
 import { waitForAbort } from '../../retry/abort.js'
-import { pause } from '../../retry/pause.js'
 import { retryUntilSettled } from '../../retry/retry-until-settled.js'
 import type { Session } from '../../session/session.js'
 import type { SessionSource } from '../../session/source.js'
@@ -71,7 +71,7 @@ export class NodeRegistration {
         if (signal.aborted) return
         if (!this.#wasRegistered || this.#sessionSource.client.closed) throw error
         this.#listener.failed(error)
-        await pause(this.#sessionSource.client, RETRY_MS, signal)
+        await sleep(this.#sessionSource.client.clock, RETRY_MS, signal)
       }
     }
   }

@@ -10,7 +10,7 @@
  */
 
 import { ConclaveError, type Keyspace, type StoreReset, type Timer } from '../../../client/index.js'
-import { pause } from '../../retry/pause.js'
+import { sleep } from '../../../client/internal.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../session/closing.js'
 import type { Session } from '../../session/session.js'
 import { SessionSource } from '../../session/source.js'
@@ -349,11 +349,11 @@ export class Worker {
     this.#isRestoring = true
     try {
       const isDone = await restoreGroup(this.#context, snapshot, this.#options.ownJobs)
-      if (!isDone) await pause(this.#client, RESTORE_CONFLICT_MS)
+      if (!isDone) await sleep(this.#client.clock, RESTORE_CONFLICT_MS)
       else if (this.#groupSnapshot === snapshot) this.#groupSnapshot = undefined
     } catch (error) {
       this.#options.reports.reportError(error)
-      await pause(this.#client, RESTORE_FAILURE_MS)
+      await sleep(this.#client.clock, RESTORE_FAILURE_MS)
     } finally {
       this.#isRestoring = false
       this.#scheduleCycle()

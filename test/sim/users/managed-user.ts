@@ -6,7 +6,7 @@
  */
 
 import { type Client, ConclaveError } from '../../../client/index.js'
-import { pause } from '../../../recipes/retry/pause.js'
+import { sleep } from '../../../client/internal.js'
 import { fastPasswords } from '../../../server/testing/fast-passwords.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
@@ -152,13 +152,13 @@ export class ManagedUser {
     const { name, environment, signal } = this.#options
     while (!signal.aborted) {
       if (await tryAuthChange(request)) return environment.log.add(`${name}-admin`, description)
-      await pause(this.#admin, RETRY_MS, signal)
+      await sleep(this.#admin.clock, RETRY_MS, signal)
     }
   }
 
   #wait(): Promise<void> {
     const { plan, signal } = this.#options
-    return pause(this.#admin, exponentialMs(this.#random, plan.changeEveryMs), signal)
+    return sleep(this.#admin.clock, exponentialMs(this.#random, plan.changeEveryMs), signal)
   }
 }
 

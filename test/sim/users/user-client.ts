@@ -4,7 +4,7 @@
  */
 
 import { type Client, ConclaveError } from '../../../client/index.js'
-import { pause } from '../../../recipes/retry/pause.js'
+import { sleep } from '../../../client/internal.js'
 import type { AccessRecord } from '../../support/checkers/access-rules.js'
 import { isSerializable } from '../../support/checkers/call-parts.js'
 import { listNeeds } from '../../support/checkers/replay-access.js'
@@ -68,7 +68,7 @@ export class UserClient {
           revision: operation.answer.response.header!.revision,
           beganMs: isSerializable(call) ? undefined : operation.beganMs,
         })
-      await pause(client, exponentialMs(random, 1_000 / callsPerSecond), signal)
+      await sleep(client.clock, exponentialMs(random, 1_000 / callsPerSecond), signal)
     }
   }
 
@@ -103,7 +103,7 @@ export class UserClient {
       } catch (error) {
         if (!(error instanceof ConclaveError)) throw error
       }
-      await pause(client, WATCH_RETRY_MS, signal)
+      await sleep(client.clock, WATCH_RETRY_MS, signal)
     }
   }
 

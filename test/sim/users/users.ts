@@ -1,7 +1,7 @@
 /** Enables authentication in a simulated cluster, and runs its users. */
 
 import type { Client } from '../../../client/index.js'
-import { pause } from '../../../recipes/retry/pause.js'
+import { sleep } from '../../../client/internal.js'
 import type { WorkloadEnvironment, Workloads } from '../../support/workloads/workloads.js'
 import { type AuthPlan, ROOT_CREDENTIALS } from './auth-plan.js'
 import { ManagedUser, tryAuthChange } from './managed-user.js'
@@ -17,7 +17,7 @@ export async function enableAuth(client: Client): Promise<void> {
     () => client.auth.users.grantRole(username, 'root'),
     () => client.auth.enable(),
   ])
-    while (!(await tryAuthChange(request))) await pause(client, RETRY_MS, signal)
+    while (!(await tryAuthChange(request))) await sleep(client.clock, RETRY_MS, signal)
   client.close()
 }
 

@@ -7,7 +7,7 @@
  */
 
 import type { Client } from '../../../client/index.js'
-import { pause } from '../../../recipes/retry/pause.js'
+import { sleep } from '../../../client/internal.js'
 import type { Answer, Operation } from '../checkers/operation.js'
 import type { PerformOptions, RecordedClient, Recorder } from '../checkers/recorder.js'
 import type { Call } from '../model/call.js'
@@ -142,7 +142,7 @@ export class Worker implements RecordedClient {
    * Resolves after `ms` on the process's clock, or when the signal is aborted. Default: `stopping`.
    */
   sleep(ms: number, signal: AbortSignal = this.stopping): Promise<void> {
-    return pause(this.client, ms, signal)
+    return sleep(this.client.clock, ms, signal)
   }
 
   /** Tracks work that continues after its step, and ends soon after `stopping` is aborted. */
