@@ -16,6 +16,7 @@ import { WalFailed } from '../server/storage/wal-failed.js'
 import { createFakeMembers, flushPromises } from '../test/support/client/fake-members.js'
 import { createError } from './errors.js'
 import { ConclaveError, SchemaError, ServiceRecordsError } from './index.js'
+import { KeyValue } from './kv/key-value.js'
 import { etcdErrors } from './wire/etcd-errors.js'
 import { RpcError, Status } from './wire/status.js'
 
@@ -168,5 +169,48 @@ describe("an error forwarded by etcd's grpc-proxy with status UNKNOWN", () => {
     await clock.run(1_000)
     expect(await got).toBeNull()
     client.close()
+  })
+})
+
+describe('an error that programs catch by its built-in class', () => {
+  const capture = (run: () => unknown): unknown => {
+    try {
+      return run()
+    } catch (error) {
+      return error
+    }
+  }
+
+  test('from a second reader of a watcher is a TypeError with a code', () => {
+    const watcher = createFakeMembers(1).client.watch('a')
+    void watcher[Symbol.asyncIterator]().next()
+    const error = capture(() => watcher.on('put', () => {}))
+    watcher.close()
+    expect(error).toBeInstanceOf(TypeError)
+    expect(error).toBeInstanceOf(ConclaveError)
+    expect(error).toMatchObject({
+      name: 'TypeError',
+      code: 'failed-precondition',
+      transient: false,
+    })
+  })
+
+  test('from json() is a SyntaxError with a code, and names the key', () => {
+    const [key, value] = [Buffer.from('limits'), Buffer.from('{')]
+    const kv = new KeyValue({
+      key,
+      value,
+      createRevision: 1,
+      modRevision: 1,
+      version: 1,
+      lease: 0n,
+    })
+    const error = capture(() => kv.json())
+    expect(error).toBeInstanceOf(SyntaxError)
+    expect(error).toBeInstanceOf(ConclaveError)
+    expect(JSON.parse(JSON.stringify(error))).toMatchObject({
+      code: 'invalid-value',
+      message: expect.stringContaining("'limits'"),
+    })
   })
 })

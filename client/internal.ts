@@ -2,7 +2,7 @@
 
 export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
 export { describeValue } from './describe-value.js'
-export { invalidArgument } from './errors.js'
+export { asBuiltIn, invalidArgument } from './errors.js'
 export { nextTurn, sleep } from './host/clock.js'
 export { loadHttp } from './host/http-module.js'
 export { randomId } from './host/random.js'

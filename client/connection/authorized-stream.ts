@@ -1,5 +1,6 @@
 /** A stream that carries the client's auth token. */
 
+import { ConclaveError } from '../errors.js'
 import type { MessageStream, Receiver } from '../host/stream.js'
 import { messageOf } from '../thrown-value.js'
 import type { Init } from '../wire/codec.js'
@@ -71,7 +72,8 @@ export class AuthorizedStream<In, Out> implements MessageStream<In, Init<Out>> {
   }
 
   receive(receiver: Receiver<In>): void {
-    if (this.#receiver !== undefined) throw new Error('receive() has already been called')
+    if (this.#receiver !== undefined)
+      throw new ConclaveError('internal', 'receive() has already been called')
     this.#receiver = receiver
     if (this.#inner !== undefined) this.#listen(this.#inner, receiver)
     else if (this.#outcome !== undefined) this.#notifyClose()

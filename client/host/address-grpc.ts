@@ -1,5 +1,7 @@
 /** Parses endpoint addresses. */
 
+import { asBuiltIn, invalidArgument } from '../errors.js'
+
 /** Parsed address. */
 export interface GrpcAddress {
   /** Name under which grpc-js connects to the address. */
@@ -50,8 +52,11 @@ export function parseAddress(address: string): GrpcAddress {
   const tcp = TCP.exec(address.replace(/^(https?:\/\/)?(?=:\d)/, '$1localhost'))
   const name = tcp === null ? '' : addDefaultPort(tcp[2]!)
   if (tcp === null || readPort(name) > PORT_MAX)
-    throw new TypeError(
-      `'${withoutUser(address)}' is not a valid address. Use http://host:port, https://host:port, host:port or unix:///path, with IPv6 addresses in brackets.`,
+    throw asBuiltIn(
+      TypeError,
+      invalidArgument(
+        `'${withoutUser(address)}' is not a valid address. Use http://host:port, https://host:port, host:port or unix:///path, with IPv6 addresses in brackets.`,
+      ),
     )
   const host = name.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
   return {

@@ -1,5 +1,6 @@
 /** Base class for both ends of a gRPC stream, with flow control in both directions. */
 
+import { ConclaveError } from '../errors.js'
 import type { Codec, Init } from '../wire/codec.js'
 import type { RpcError } from '../wire/status.js'
 import type { MessageStream, Receiver } from './stream.js'
@@ -80,7 +81,8 @@ export abstract class GrpcStream<In, Out> implements MessageStream<In, Init<Out>
   }
 
   receive(receiver: Receiver<In>): void {
-    if (this.#receiver !== undefined) throw new Error('receive() has already been called')
+    if (this.#receiver !== undefined)
+      throw new ConclaveError('internal', 'receive() has already been called')
     this.#receiver = receiver
     queueMicrotask(() => this.#deliver())
   }

@@ -1,5 +1,6 @@
 /** A stream within one process, which behaves like a gRPC stream. */
 
+import { ConclaveError } from '../errors.js'
 import type { Codec, Init } from '../wire/codec.js'
 import { RpcError, Status } from '../wire/status.js'
 import { cancelled } from './failure.js'
@@ -102,7 +103,8 @@ class StreamEnd<In, Out> implements MessageStream<In, Init<Out>> {
   }
 
   receive(receiver: Receiver<In>): void {
-    if (this.#receiver !== undefined) throw new Error('receive() has already been called')
+    if (this.#receiver !== undefined)
+      throw new ConclaveError('internal', 'receive() has already been called')
     this.#receiver = receiver
     this.#schedule()
   }

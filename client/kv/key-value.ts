@@ -1,7 +1,9 @@
 /** The key-value pairs that the client returns. */
 
+import { asBuiltIn, ConclaveError } from '../errors.js'
+import { messageOf } from '../thrown-value.js'
 import type { KeyValue as WireKeyValue } from '../wire/generated/kv.js'
-import { toText } from './bytes.js'
+import { describeKey, toText } from './bytes.js'
 import { decodeValue, type ValueCodec } from './value-codec.js'
 
 /**
@@ -42,9 +44,18 @@ export class KeyValue {
     return toText(this.value)
   }
 
-  /** Parses the value as JSON. @throws {SyntaxError} if the value is not JSON. */
+  /**
+   * Parses the value as JSON.
+   *
+   * @throws {ConclaveError} `invalid-value`, which is also a `SyntaxError`.
+   */
   json<T = unknown>(): T {
-    return JSON.parse(this.text()) as T
+    try {
+      return JSON.parse(this.text()) as T
+    } catch (cause) {
+      const message = `The value of the key ${describeKey(this.key)} is not JSON: ${messageOf(cause)}`
+      throw asBuiltIn(SyntaxError, new ConclaveError('invalid-value', message, { cause }))
+    }
   }
 
   /**

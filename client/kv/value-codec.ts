@@ -156,8 +156,8 @@ export function encodeValue<T>(codec: Pick<ValueCodec<unknown, T>, 'encode'>, va
     const encoded = codec.encode(value)
     if (typeof encoded === 'string' || encoded instanceof Uint8Array) return encoded
     Promise.resolve(encoded).catch(() => {})
-    throw new Error(
-      `the codec must return a string or a Uint8Array, not ${describeValue(encoded)}.`,
+    throw invalidArgument(
+      `Could not encode the value: the codec must return a string or a Uint8Array, not ${describeValue(encoded)}.`,
     )
   } catch (cause) {
     if (needsNoWrapping(cause)) throw cause
@@ -196,7 +196,8 @@ export function schemaCheck<Out>(schema: StandardSchema<unknown, Out>): (value: 
     }
     if (result?.issues !== undefined) throw new SchemaError(result.issues)
     if ('value' in Object(result)) return result.value
-    throw new Error(`validate() must return { value } or { issues }, not ${describeValue(result)}.`)
+    const message = `validate() must return { value } or { issues }, not ${describeValue(result)}.`
+    throw new SchemaError([{ message }])
   }
 }
 

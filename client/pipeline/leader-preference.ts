@@ -2,6 +2,7 @@
 
 import type { Connection } from '../connection/connection.js'
 import { type Endpoint, STATUS_TIMEOUT_MS } from '../connection/endpoint.js'
+import { createError } from '../errors.js'
 import type { PipelineResponse } from '../wire/generated/pipeline.js'
 import { Maintenance } from '../wire/methods.js'
 
@@ -65,7 +66,7 @@ export class LeaderPreference {
         const options = { timeoutMs: STATUS_TIMEOUT_MS }
         const { header, leader } = await endpoint.channel.call(Maintenance.status, {}, options)
         if (header?.clusterId !== clusterId || header.memberId !== leaderId || leader !== leaderId)
-          throw new Error(`${endpoint.address} is not the leader`)
+          throw createError('not-leader')
         return { endpoint, memberId: leaderId }
       })
     return Promise.any(checks).catch(() => undefined)

@@ -1,6 +1,6 @@
 /** A watch, which the program reads by iterating over it or with listeners. */
 
-import { ConclaveError, createAbortError, createError } from '../errors.js'
+import { asBuiltIn, ConclaveError, createAbortError, createError } from '../errors.js'
 import type { Known } from '../options/known-names.js'
 import { checkListener, type Listener, TypedEvents, throwLater } from '../typed-events.js'
 import type { Event } from '../wire/generated/kv.js'
@@ -225,8 +225,12 @@ export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDispos
   #claimReader(reader: 'iterator' | 'listeners'): void {
     if (this.#reader === 'listeners' && reader === 'listeners') return
     if (this.#reader !== 'none')
-      throw new TypeError(
-        'A watcher can have only one reader: a single iteration, or listeners. Create another watcher.',
+      throw asBuiltIn(
+        TypeError,
+        new ConclaveError(
+          'failed-precondition',
+          'A watcher can have only one reader: a single iteration, or listeners. Create another watcher.',
+        ),
       )
     this.#reader = reader
     if (reader === 'listeners') queueMicrotask(() => this.#emitBuffered())

@@ -4,6 +4,7 @@
  * The request and the response have one field each, so they are encoded and decoded here by hand.
  */
 
+import { ConclaveError } from '../../client/index.js'
 import '../../client/host/bundled-require.js'
 
 import * as ownGrpc from '@grpc/grpc-js'
@@ -69,7 +70,13 @@ export function grpcCheck(options: GrpcCheckOptions = {}): Check {
         client.close()
         if (error !== null) reject(error)
         else if (response?.[0] === STATUS_TAG && response[1] === SERVING) resolve()
-        else reject(new Error(`${hostPort(instance)} does not report '${service}' as serving`))
+        else
+          reject(
+            new ConclaveError(
+              'unavailable',
+              `${hostPort(instance)} does not report '${service}' as serving`,
+            ),
+          )
       })
       const onAbort = () => call.cancel()
       signal.addEventListener('abort', onAbort, { once: true })

@@ -7,6 +7,7 @@
  * interface that are the same from version 1.9 on.
  */
 
+import { invalidArgument } from '../../client/internal.js'
 import '../../client/host/bundled-require.js'
 
 import {
@@ -54,7 +55,7 @@ export class RegistryPolicyConfig {
 
   static createFromJson(config: unknown): RegistryPolicyConfig {
     if (config instanceof RegistryPolicyConfig) return config
-    throw new Error('Only the resolver of conclave can select this policy.')
+    throw invalidArgument('Only the resolver of conclave can select this policy.')
   }
 
   getLoadBalancerName(): string {

@@ -2,6 +2,7 @@
 
 import { request as requestHttps } from 'node:https'
 import { connect } from 'node:net'
+import { ConclaveError } from '../../client/index.js'
 import {
   checkOptionNames,
   describeValue,
@@ -71,6 +72,7 @@ export function httpCheck(options: HttpCheckOptions = {}): Check {
       request.on('error', reject)
       request.end()
     })
-    if (!(await isHealthy(status))) throw new Error(`${url} returned status ${status}`)
+    if (!(await isHealthy(status)))
+      throw new ConclaveError('unavailable', `${url} returned status ${status}`)
   }
 }

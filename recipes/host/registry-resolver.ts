@@ -5,6 +5,7 @@
  * endpoints is an object with two methods; since 1.14, it is a function. Both are supported.
  */
 
+import { invalidArgument } from '../../client/internal.js'
 import '../../client/host/bundled-require.js'
 
 import { domainToASCII } from 'node:url'
@@ -136,7 +137,7 @@ export class RegistryResolver {
   /** Returns the name that TLS certificates must match, unless the channel sets another. */
   static getDefaultAuthority({ path }: GrpcTarget): string {
     if (path.includes('/'))
-      throw new Error(
+      throw invalidArgument(
         `The target must have the form ${SCHEME}://<authority>/<service>, and '${path}' is not a service.`,
       )
     if (/^[\w.~-]+(:\d+)?$/.test(path)) return path

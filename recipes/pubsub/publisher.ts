@@ -201,9 +201,9 @@ export class Publisher {
 }
 
 /** The message may have been published, and then dropped before this could be checked. */
-class MessageDroppedError extends Error {
+class MessageDroppedError extends ConclaveError {
   constructor() {
-    super('the topic has already dropped the messages from around that time.')
+    super('compacted', 'the topic has already dropped the messages from around that time.')
   }
 }
 

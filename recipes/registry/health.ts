@@ -12,6 +12,7 @@
 
 import { Readable } from 'node:stream'
 import type { Keyspace, Timer } from '../../client/index.js'
+import { ConclaveError } from '../../client/index.js'
 import {
   applyJitter,
   checkOptionNames,
@@ -252,7 +253,10 @@ class HealthChecker implements Checking {
       const { name, id } = checked.instance()
       if (!isHealthy)
         this.#failureReporter.reportSingleFailure(
-          new Error(`the instance '${id}' of the service '${name}' is unhealthy: ${problem}`),
+          new ConclaveError(
+            'unavailable',
+            `the instance '${id}' of the service '${name}' is unhealthy: ${problem}`,
+          ),
         )
     }
     checked.report(checked.healthy)

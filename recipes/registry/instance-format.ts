@@ -13,6 +13,8 @@
  * taken from the key, and the other fields get their defaults.
  */
 
+import { ConclaveError } from '../../client/index.js'
+import { asBuiltIn, messageOf } from '../../client/internal.js'
 import { hostPort, type Instance, isMetadata, isStatus, isWeight } from './instance.js'
 
 /** Fields of the stored JSON. */
@@ -41,12 +43,17 @@ export function writeInstance(instance: Instance): string {
  *
  * @param name the service, from the key.
  * @param id the rest of the key.
- * @throws {Error} if the value is not JSON or has no valid `Addr`.
+ * @throws {ConclaveError} `invalid-value` if the value is not JSON or has no valid `Addr`.
  */
 export function readInstance(name: string, id: string, text: string): Instance {
-  const parsed: unknown = JSON.parse(text)
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(text)
+  } catch (cause) {
+    throw asBuiltIn(SyntaxError, new ConclaveError('invalid-value', messageOf(cause), { cause }))
+  }
   if (typeof parsed !== 'object' || parsed === null)
-    throw new Error('the value is not a JSON object')
+    throw new ConclaveError('invalid-value', 'the value is not a JSON object')
   const fields = parsed as Fields
   const { weight, status } = fields
   const metadata = fields['meta'] ?? findValues(fields, 'Metadata').at(-1)
@@ -78,11 +85,11 @@ function toText(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** Parses `host:port`. @throws {Error} if the value is in any other format. */
+/** Parses `host:port`. @throws {ConclaveError} `invalid-value` if the value is in any other format. */
 function parseAddress(value: unknown): { readonly address: string; readonly port: number } {
   const found = /^(?:\[([^\s/[\]]+)\]|([^\s/:[\]]+)):(\d{1,5})$/.exec(toText(value))
   const port = Number(found?.[3])
   if (found === null || port < 1 || port > 65_535)
-    throw new Error(`Addr must be host:port, not ${JSON.stringify(value)}`)
+    throw new ConclaveError('invalid-value', `Addr must be host:port, not ${JSON.stringify(value)}`)
   return { address: (found[1] ?? found[2])!, port }
 }

@@ -1,0 +1,66 @@
+/** Checks that the client and the recipes have one way to fail, to wait and to back off. */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path/posix'
+import { expect, test } from '@jest/globals'
+
+/** The code of every source file without its comments, by path. */
+const SOURCES = new Map(
+  ['client', 'recipes']
+    .flatMap((folder) =>
+      readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) =>
+        join(folder, path.replaceAll('\\', '/')),
+      ),
+    )
+    .filter((path) => path.endsWith('.ts') && !/\.test\.|\/generated\//.test(path))
+    .map((path) => [path, readFileSync(path, 'utf8').replace(/\/\*[\s\S]*?\*\//g, '')]),
+)
+
+interface Rule {
+  readonly rule: string
+  readonly pattern: RegExp
+  /** Code that the pattern must find. */
+  readonly examples: readonly string[]
+  /** Files in which the pattern may occur. */
+  readonly except: RegExp
+}
+
+const RULES: readonly Rule[] = [
+  {
+    rule: 'errors are ConclaveErrors',
+    pattern: /(new|extends) (Aggregate|Range|Syntax|Type)?Error\b(?! implements ConclaveError)/,
+    examples: ["throw new TypeError('no')", 'class Full extends Error {'],
+    // The errors of the wire format and of TLS become the `cause` of a ConclaveError.
+    // `bundled-require.ts` fails like `require`, and `toError` wraps what a callback has thrown.
+    except:
+      /^client\/(errors|thrown-value|wire\/.*|host\/(.*\/)?(x509\/.*|tls-.*|credentials-grpc|bundled-require))\.ts/,
+  },
+  {
+    rule: 'waits use sleep() and nextTurn()',
+    pattern: /new Promise(<void>)?\(\((\w+)\) =>\s*\{?\s*[\w.#]*\.(after|soon)\([^\n]*\b\2\)/,
+    examples: ['new Promise<void>((resolve) => this.#clock.after(10, resolve))'],
+    except: /^client\/host\/clock\.ts/,
+  },
+  {
+    rule: 'delays grow through computeBackoffMs()',
+    pattern: /(Ms|MS\w*) \* 2 \*\*|Math\.min\((2 \* [\w.#]+|[\w.#]+ \* 2),|[mM]s \*= 2/,
+    examples: ['minMs * 2 ** failures', 'ms = Math.min(2 * ms, MS_MAX)', 'delayMs *= 2'],
+    // These files lengthen time limits and intervals between checks; they retry nothing.
+    except:
+      /^client\/(backoff|connection\/endpoint|lease\/keep-alive|pipeline\/(leader-preference|response-timeout))\.ts/,
+  },
+  {
+    rule: 'delays are randomized through applyJitter()',
+    pattern: /(Ms|MS\w*|\bms)\)? \* \(?[^\n]*random\.next\(\)|random\.next\(\) \* [\w.#]*(Ms|MS)/,
+    examples: ['RETRY_MS * (0.5 + client.random.next())', 'random.next() * maxMs'],
+    except: /^client\/backoff\.ts/,
+  },
+]
+
+test.each(RULES)('$rule', ({ pattern, examples, except }) => {
+  for (const example of examples) expect(example).toMatch(pattern)
+  const found = [...SOURCES]
+    .filter(([path, code]) => !except.test(path) && pattern.test(code))
+    .map(([path, code]) => `${path}: ${pattern.exec(code)![0]}`)
+  expect(found).toEqual([])
+})
