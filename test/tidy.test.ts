@@ -38,10 +38,11 @@ const SERVER_SIDE = [
   'server/cli',
 ] as const
 
-/** Errors and option checks that every layer may import. */
+/** Errors, option checks and parsers that every layer may import. */
 const SHARED_BY_ALL = [
   'client/describe-value.ts',
   'client/errors.ts',
+  'client/options/go-values.ts',
   'client/options/known-names.ts',
   'client/thrown-value.ts',
 ]

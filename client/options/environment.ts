@@ -5,7 +5,7 @@
 
 import { type ConclaveError, invalidArgument } from '../errors.js'
 import type { Environment } from '../host/environment-node.js'
-import { goDurationMs, NO_LIMIT_MS } from './go-duration.js'
+import { goDurationMs, NO_LIMIT_MS, readGoBoolean } from './go-values.js'
 
 const PREFIXES = ['CONCLAVE_', 'ETCDCTL_']
 
@@ -40,8 +40,8 @@ export class EnvironmentVariables {
   readBoolean(name: string): boolean | undefined {
     const setting = this.find(name)
     if (setting === undefined) return undefined
-    if (/^(1|t|true)$/i.test(setting.value)) return true
-    if (/^(0|f|false)$/i.test(setting.value)) return false
+    const isOn = readGoBoolean(setting.value.toLowerCase())
+    if (isOn !== undefined) return isOn
     throw invalidVariable(setting, 'set it to true or false')
   }
 
@@ -49,7 +49,7 @@ export class EnvironmentVariables {
   readDurationMs(name: string): number | undefined {
     const setting = this.find(name)
     if (setting === undefined) return undefined
-    const ms = setting.value === '0' ? 0 : goDurationMs(setting.value)
+    const ms = goDurationMs(setting.value)
     if (ms !== undefined) return ms || NO_LIMIT_MS
     throw invalidVariable(
       setting,

@@ -15,6 +15,8 @@ export const ExitCode = {
   /** A flag has a value that is not supported, such as an unknown output format. */
   BAD_FEATURE: 4,
   INTERRUPTED: 5,
+  /** etcdctl reports every failure to save a snapshot as an interruption, even a wrong endpoint. */
+  SNAPSHOT_NOT_SAVED: 5,
   BAD_ARGUMENTS: 128,
 } as const
 

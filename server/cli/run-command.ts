@@ -5,7 +5,6 @@ import { CONCLAVE_VERSION } from '../config/version.js'
 import type { Terminal } from './cli-context.js'
 import { CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './commands/client-commands.js'
-import { addHelpCommands } from './completion/commands.js'
 import { type CommandLine, readCommandLine } from './flags/command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './flags/global-options.js'
 import { addOfflineCommands } from './offline/commands.js'
@@ -112,6 +111,34 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
   addOfflineCommands(program, run)
   addToolCommands(program, run)
   return program
+}
+
+/** Adds `completion` and `options`, which describe the command line. */
+function addHelpCommands(program: Command, { stdout }: Terminal): void {
+  program.commandsGroup('Shell:')
+  program
+    .command('completion')
+    .usage('<bash|zsh|fish>')
+    .description('Print a script that completes commands, flags and keys')
+    .argument('[words...]')
+    .action(async (words: string[]) => {
+      const shell = words.join(' ')
+      const script = (await import('./completion/scripts.js')).SCRIPTS.get(shell)
+      if (script === undefined)
+        throw new CliError(ExitCode.ERROR, `the shell must be bash, zsh or fish, not '${shell}'`)
+      stdout.write(script)
+    })
+  program
+    .command('options')
+    .description('List the flags that all client commands accept')
+    .action(() => {
+      const help = program.createHelp()
+      const width = help.longestOptionTermLength(program, help)
+      const lines = program.options.map(
+        (option) => `  ${option.flags.padEnd(width)}  ${help.optionDescription(option)}\n`,
+      )
+      stdout.write(lines.join(''))
+    })
 }
 
 function setOutput(command: Command, terminal: Terminal): void {

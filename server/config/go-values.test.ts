@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
+import { goDurationMs } from '../../client/options/go-values.js'
 import {
   formatDuration,
   parseBool,
@@ -90,7 +91,15 @@ describe('durations', () => {
     ['1500µs', 1.5],
     ['1500μs', 1.5],
     ['.5s', 500],
-  ])('%s', (text, ms) => expect(parseDurationMs(text)).toBe(ms))
+    ['+5s', 5000],
+  ])('%s, for the server and the client', (text, ms) => {
+    expect(parseDurationMs(text)).toBe(ms)
+    expect(goDurationMs(text)).toBe(ms < 0 ? undefined : ms)
+  })
+
+  test('goDurationMs has no upper limit', () => {
+    expect(goDurationMs('9999999h')).toBe(9_999_999 * 3_600_000)
+  })
 
   test.each([
     ['x', 'time: invalid duration "x"'],

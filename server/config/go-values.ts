@@ -3,6 +3,8 @@
  * messages.
  */
 
+import { readGoBoolean, readGoDuration } from '../../client/options/go-values.js'
+
 const INT64_MAX = 2n ** 63n - 1n
 const INT64_MIN = -(2n ** 63n)
 
@@ -66,51 +68,33 @@ export function parseHex64(text: string): bigint {
 
 /** Parses a revision or count like {@link parseInt64}, and clamps it to the safe integers. */
 export function parseCount(text: string): number {
-  const value = parseInt64(text)
+  return toSafeInteger(parseInt64(text))
+}
+
+/** Clamps an integer to the range that a JavaScript number can represent exactly. */
+export function toSafeInteger(value: bigint): number {
   if (value > BigInt(Number.MAX_SAFE_INTEGER)) return Number.MAX_SAFE_INTEGER
   return value < BigInt(Number.MIN_SAFE_INTEGER) ? Number.MIN_SAFE_INTEGER : Number(value)
 }
 
 /** `strconv.ParseBool(text)`. @throws {GoSyntaxError} */
 export function parseBool(text: string): boolean {
-  if (/^(1|t|T|true|TRUE|True)$/.test(text)) return true
-  if (/^(0|f|F|false|FALSE|False)$/.test(text)) return false
+  const value = readGoBoolean(text)
+  if (value !== undefined) return value
   throw new GoSyntaxError(formatParseError('ParseBool', text, 'invalid syntax'))
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  // The Greek letter mu; the one above is the micro sign.
-  μs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-}
-
 /** Longest duration that Go can represent, about 292 years. */
-const DURATION_MS_MAX = 2 ** 63 / 1e6
+export const DURATION_MS_MAX = 2 ** 63 / 1e6
 
 /** `time.ParseDuration(text)`, in milliseconds. @throws {GoSyntaxError} */
 export function parseDurationMs(text: string): number {
-  const unsigned = text.replace(/^[+-]/, '')
-  if (unsigned === '0') return 0
-  const part = /^(\d+\.?\d*|\.\d+)([^\d.]*)/
-  let rest = unsigned
-  let ms = 0
-  do {
-    const [all, number, unit] = part.exec(rest) ?? []
-    if (all === undefined) throw new GoSyntaxError(`time: invalid duration ${quote(text)}`)
-    if (unit === '') throw new GoSyntaxError(`time: missing unit in duration ${quote(text)}`)
-    if (!Object.hasOwn(UNIT_MS, unit!))
-      throw new GoSyntaxError(`time: unknown unit ${quote(unit!)} in duration ${quote(text)}`)
-    ms += Number(number) * UNIT_MS[unit!]!
-    rest = rest.slice(all.length)
-  } while (rest !== '')
-  if (ms >= DURATION_MS_MAX) throw new GoSyntaxError(`time: invalid duration ${quote(text)}`)
-  return text.startsWith('-') ? -ms : ms
+  const result = readGoDuration(text)
+  if (typeof result === 'number' && Math.abs(result) < DURATION_MS_MAX) return result
+  const unit = typeof result === 'number' ? undefined : result.unit
+  if (unit === undefined) throw new GoSyntaxError(`time: invalid duration ${quote(text)}`)
+  const problem = unit === '' ? 'missing unit' : `unknown unit ${quote(unit)}`
+  throw new GoSyntaxError(`time: ${problem} in duration ${quote(text)}`)
 }
 
 /** Formats a duration as Go does: `1.5ms`, `2m0s`. */

@@ -1,16 +1,35 @@
 /** `conclave benchmark`: connects the clients and runs a workload. */
 
-import { Cluster, Maintenance } from '../../../client/wire/methods.js'
+import { Cluster, Lease, Maintenance } from '../../../client/wire/methods.js'
 import type { CliContext } from '../cli-context.js'
 import { ExitCode } from '../cli-error.js'
 import { createInterruptSignal } from '../interruption.js'
-import { leaseKeepAlive } from './lease.js'
 import { createLoadClients } from './load.js'
 import { range } from './range.js'
-import { type BenchmarkFlags, BenchmarkRun, benchmarkError } from './run.js'
+import {
+  type BenchmarkFlags,
+  BenchmarkRun,
+  benchmarkError,
+  type LoadFlags,
+  type Workload,
+} from './run.js'
 import { transactions } from './stm.js'
 import { watch, watchGet, watchLatency } from './watch.js'
 import { put, txnMixed, txnPut } from './writes.js'
+
+const TTL_SECONDS = 100
+
+/** Measures renewals, with one lease for each client. */
+const leaseKeepAlive: Workload<LoadFlags> = async (run, flags) => {
+  const leases = await Promise.all(
+    run.clients.map((client) => client.rpc(Lease.leaseGrant, { TTL: TTL_SECONDS })),
+  )
+  const measurements = await run.measure(flags, (client, _, worker) =>
+    client.lease.keepAliveOnce(leases[worker]!.ID),
+  )
+  run.report('lease-keepalive', measurements)
+  await Promise.allSettled(run.clients.map((client, i) => client.lease.revoke(leases[i]!.ID)))
+}
 
 const WORKLOADS = {
   put,

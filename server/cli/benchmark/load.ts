@@ -1,6 +1,6 @@
 /** Sends requests from many concurrent clients, optionally at a fixed rate. */
 
-import type { Clock } from '../../../client/host/clock.js'
+import { type Clock, sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import type { Client, ConnectOptions } from '../../../client/index.js'
 import { Http2Transport } from '../../host/http2/client/transport.js'
@@ -39,7 +39,7 @@ export async function runLoad(load: Load, send: SendRequest): Promise<void> {
   let turn = Promise.resolve()
   const pace = async () => {
     const waitMs = dueMs - clock.now()
-    if (waitMs > 0 && !isOver()) await new Promise<void>((resolve) => clock.after(waitMs, resolve))
+    if (waitMs > 0 && !isOver()) await sleep(clock, waitMs)
     dueMs = Math.max(dueMs, clock.now() - CATCH_UP_MS) + 1000 / rate
   }
   const work = async (client: Client, worker: number) => {

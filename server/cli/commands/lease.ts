@@ -3,18 +3,19 @@
 import { ConclaveError } from '../../../client/errors.js'
 import type { ResponseHeader } from '../../../client/wire/generated/rpc.js'
 import { Lease } from '../../../client/wire/methods.js'
-import { GoSyntaxError, parseCount, parseInt64 } from '../../config/go-values.js'
+import { parseCount, parseInt64 } from '../../config/go-values.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode, formatError } from '../cli-error.js'
+import { parseOrThrow } from '../flags/flag-values.js'
 
 type NoFlags = Readonly<Record<never, never>>
 
 /** Runs `lease grant`. */
 export const leaseGrant: Action<NoFlags> = async (context, args) => {
   if (args.length !== 1) throw badArguments('lease grant command needs TTL argument')
-  const TTL = parseArgument(
+  const TTL = parseOrThrow(
     () => parseCount(args[0]!),
-    (text) => `bad TTL (${text})`,
+    (problem) => badArguments(`bad TTL (${problem})`),
   )
   const { printer } = context
   const request = context.client.rpc(Lease.leaseGrant, { TTL })
@@ -111,20 +112,12 @@ async function headerFor(context: CliContext, id: bigint): Promise<ResponseHeade
   return response.header
 }
 
-function parseLeaseId(text: string): bigint {
-  return parseArgument(
+/** Parses a lease id. @param label what etcdctl's message calls it. @throws {CliError} */
+export function parseLeaseId(text: string, label = 'lease ID arg'): bigint {
+  return parseOrThrow(
     () => parseInt64(text, 16),
-    (problem) => `bad lease ID arg (${problem}), expecting ID in Hex`,
+    (problem) => badArguments(`bad ${label} (${problem}), expecting ID in Hex`),
   )
-}
-
-function parseArgument<T>(parse: () => T, message: (problem: string) => string): T {
-  try {
-    return parse()
-  } catch (error) {
-    if (!(error instanceof GoSyntaxError)) throw error
-    throw badArguments(message(error.message))
-  }
 }
 
 async function withErrorPrefix<T>(prefix: string, request: Promise<T>): Promise<T> {

@@ -2,9 +2,10 @@
 
 import type { MemberAddResponse } from '../../../client/wire/generated/rpc.js'
 import { Cluster } from '../../../client/wire/methods.js'
-import { GoSyntaxError, parseHex64 } from '../../config/go-values.js'
+import { parseHex64 } from '../../config/go-values.js'
 import type { Action } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { parseOrThrow } from '../flags/flag-values.js'
 
 type NoFlags = Readonly<Record<never, never>>
 
@@ -89,12 +90,10 @@ export const memberPromote: Action<NoFlags> = async (context, args) => {
 
 function parseMemberId(args: readonly string[]): bigint {
   if (args.length !== 1) throw badArguments('member ID is not provided')
-  try {
-    return parseHex64(args[0]!)
-  } catch (error) {
-    if (!(error instanceof GoSyntaxError)) throw error
-    throw badArguments(`bad member ID arg (${error.message}), expecting ID in Hex`)
-  }
+  return parseOrThrow(
+    () => parseHex64(args[0]!),
+    (problem) => badArguments(`bad member ID arg (${problem}), expecting ID in Hex`),
+  )
 }
 
 function parsePeerUrls(text: string): string[] {

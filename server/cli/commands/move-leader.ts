@@ -2,15 +2,16 @@
 
 import { ConclaveError } from '../../../client/errors.js'
 import { Maintenance } from '../../../client/wire/methods.js'
-import { GoSyntaxError, parseHex64 } from '../../config/go-values.js'
+import { parseHex64 } from '../../config/go-values.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, ExitCode, toCliError } from '../cli-error.js'
 import { createClient } from '../connection/create-client.js'
+import { parseOrThrow } from '../flags/flag-values.js'
 
 /** Runs `move-leader`. The leader must be one of the endpoints. */
 export const moveLeader: Action<Readonly<Record<never, never>>> = async (context, args) => {
   if (args.length !== 1) throw badArguments('move-leader command needs 1 argument')
-  const targetID = parseTargetId(args[0]!)
+  const targetID = parseOrThrow(() => parseHex64(args[0]!), badArguments)
   const printer = context.membershipPrinter
   const from = await findLeaderEndpoint(context)
   const client = createClient(context.options, [from.endpoint])
@@ -21,15 +22,6 @@ export const moveLeader: Action<Readonly<Record<never, never>>> = async (context
   }
   context.print(printer.moveLeader(from.id, targetID))
   return ExitCode.SUCCESS
-}
-
-function parseTargetId(text: string): bigint {
-  try {
-    return parseHex64(text)
-  } catch (error) {
-    if (!(error instanceof GoSyntaxError)) throw error
-    throw badArguments(error.message)
-  }
 }
 
 /** Finds the leader's endpoint. Ignores unreachable endpoints if another one is the leader. */

@@ -4,10 +4,10 @@ import type { Command } from 'commander'
 import type { Init } from '../../../client/wire/codec.js'
 import type { PutRequest } from '../../../client/wire/generated/rpc.js'
 import { KV } from '../../../client/wire/methods.js'
-import { GoSyntaxError, parseInt64 } from '../../config/go-values.js'
 import type { Action } from '../cli-context.js'
 import { badArguments, type CliError, ExitCode } from '../cli-error.js'
 import { encodeWord, restoreArguments } from '../flags/word-bytes.js'
+import { parseLeaseId } from './lease.js'
 
 /** The flags of `put`. */
 export interface PutFlags {
@@ -44,7 +44,7 @@ export async function createPutRequest(
   return {
     key: encodeWord(key),
     value: flags.ignoreValue ? Buffer.alloc(0) : await readValue(value, readInput),
-    lease: parseLeaseId(flags.lease ?? '0'),
+    lease: parseLeaseId(flags.lease ?? '0', 'lease ID'),
     prevKv: flags.prevKv ?? false,
     ignoreValue: flags.ignoreValue ?? false,
     ignoreLease: flags.ignoreLease ?? false,
@@ -64,15 +64,6 @@ async function readValue(value: string | undefined, readInput: () => Promise<Uin
   const input = await readInput()
   if (input.length === 0) throw createMissingArgumentError()
   return input
-}
-
-function parseLeaseId(text: string): bigint {
-  try {
-    return parseInt64(text, 16)
-  } catch (error) {
-    if (!(error instanceof GoSyntaxError)) throw error
-    throw badArguments(`bad lease ID (${error.message}), expecting ID in Hex`)
-  }
 }
 
 function createMissingArgumentError(): CliError {

@@ -2,8 +2,9 @@
 
 import type { Init } from '../../../client/wire/codec.js'
 import { type Compare, CompareResult, CompareTarget } from '../../../client/wire/generated/rpc.js'
-import { GoSyntaxError, parseCount, parseInt64, quote, unquote } from '../../config/go-values.js'
+import { parseCount, parseInt64, quote, unquote } from '../../config/go-values.js'
 import { CliError, ExitCode } from '../cli-error.js'
+import { parseOrThrow } from '../flags/flag-values.js'
 import { encodeWord } from '../flags/word-bytes.js'
 
 const RESULTS: ReadonlyMap<string, CompareResult> = new Map([
@@ -63,12 +64,10 @@ export function parseCompare(line: string): Init<Compare> {
   if (createCompare === undefined) throw malformed(line, `unknown target ${target}`)
   const result = RESULTS.get(operator)
   if (result === undefined) throw malformed(line, `unknown operator ${operator}`)
-  try {
-    return { ...createCompare(valueBytes), key: keyBytes, result }
-  } catch (error) {
-    if (!(error instanceof GoSyntaxError)) throw error
-    throw invalid(`invalid txn compare request: ${line}`)
-  }
+  return parseOrThrow(
+    () => ({ ...createCompare(valueBytes), key: keyBytes, result }),
+    () => invalid(`invalid txn compare request: ${line}`),
+  )
 }
 
 function malformed(line: string, reason: string): CliError {

@@ -1,21 +1,32 @@
 /** Parsers for the values of client flags, with etcdctl's error messages. */
 
 import { Option } from 'commander'
-import { NO_LIMIT_MS } from '../../../client/options/go-duration.js'
+import { NO_LIMIT_MS } from '../../../client/options/go-values.js'
 import { GoSyntaxError, parseBool, parseDurationMs } from '../../config/go-values.js'
 import { CliError, ExitCode } from '../cli-error.js'
 
+/** Calls a parser of Go's values. If the text is invalid, throws the result of `toError`. */
+export function parseOrThrow<T>(
+  parse: () => T,
+  toError: (problem: string, cause: Error) => Error,
+): T {
+  try {
+    return parse()
+  } catch (error) {
+    throw error instanceof GoSyntaxError ? toError(error.message, error) : error
+  }
+}
+
 /** Wraps a parser so that its errors name the flag and the value. */
 export function createFlagParser<T>(name: string, parse: (text: string) => T): (text: string) => T {
-  return (text) => {
-    try {
-      return parse(text)
-    } catch (error) {
-      if (!(error instanceof GoSyntaxError)) throw error
-      const message = `invalid argument "${text}" for "--${name}" flag: ${error.message}`
-      throw new CliError(ExitCode.ERROR, message, { cause: error })
-    }
-  }
+  return (text) =>
+    parseOrThrow(
+      () => parse(text),
+      (problem, cause) => {
+        const message = `invalid argument "${text}" for "--${name}" flag: ${problem}`
+        return new CliError(ExitCode.ERROR, message, { cause })
+      },
+    )
 }
 
 /**

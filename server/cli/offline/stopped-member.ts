@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import { NodeDisk } from '../../host/disk/node.js'
 import { DataDirectory, DataDirectoryError } from '../../storage/data-directory.js'
@@ -46,7 +46,7 @@ async function lock(dataDir: string, deadlineMs: number): Promise<DataDirectory>
         error instanceof DataDirectoryError &&
         (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ELOCKED'
       if (!isInUse || nodeClock.now() >= deadlineMs) throw error
-      await sleep(LOCK_RETRY_MS)
+      await sleep(nodeClock, LOCK_RETRY_MS)
     }
   }
 }

@@ -1,6 +1,8 @@
 /** Reads the options of `conclave proc` from flags in Go's style, `.goreman` and the environment. */
 
 import { existsSync } from 'node:fs'
+import { readGoBoolean } from '../../../client/options/go-values.js'
+import { readGoFlags } from '../flags/go-flags.js'
 import { DEFAULT_CONTROL_PORT } from './control.js'
 import { procError, withPath } from './proc-error.js'
 import { EXIT_POLICIES, STOP_TIMEOUT_MS } from './process-manager.js'
@@ -60,17 +62,18 @@ export async function readProcOptions(
   }
   const words: string[] = []
   const given = new Set<Flag>()
-  for (let index = 0; index < args.length; index++) {
-    const [, name, inline] = /^--?([^=]+)(?:=(.*))?$/s.exec(args[index]!) ?? []
-    if (name === undefined) words.push(args[index]!)
-    else if (name === 'h' || name === 'help') words.unshift('help')
-    else if (Object.hasOwn(FLAGS, name)) {
-      const flag = name as Flag
-      const text = inline ?? (typeof FLAGS[flag][0] === 'boolean' ? 'true' : args[++index])
-      if (text === undefined) throw procError(`flag needs an argument: -${flag}`)
-      values[flag] = parseValue(flag, text, `-${flag}`)
+  const isSwitch = (name: string) => typeof values[name] === 'boolean'
+  for (const argument of readGoFlags(args, isSwitch)) {
+    if ('name' in argument) {
+      const flag = argument.name as Flag
+      if (!Object.hasOwn(FLAGS, flag))
+        throw procError(`flag provided but not defined: -${flag}. See 'conclave proc help'.`)
+      if (argument.value === undefined) throw procError(`flag needs an argument: -${flag}`)
+      values[flag] = parseValue(flag, argument.value, `-${flag}`)
       given.add(flag)
-    } else throw procError(`flag provided but not defined: -${name}. See 'conclave proc help'.`)
+    } else if (argument.type === 'word') words.push(argument.word)
+    else if (argument.type === 'help') words.unshift('help')
+    else throw procError(`bad flag syntax: ${argument.word}`)
   }
   return { ...values, words, given } as unknown as ProcOptions
 }
@@ -102,9 +105,11 @@ async function readConfigFile(): Promise<Record<string, unknown>> {
 function parseValue(flag: Flag, text: string, source: string): string | number | boolean {
   const invalid = (expected: string) => procError(`${source} must be ${expected}, not '${text}'`)
   switch (typeof FLAGS[flag][0]) {
-    case 'boolean':
-      if (!/^(1|t|true|0|f|false)$/i.test(text)) throw invalid('true or false')
-      return /^[1t]/i.test(text)
+    case 'boolean': {
+      const isOn = readGoBoolean(text.toLowerCase())
+      if (isOn === undefined) throw invalid('true or false')
+      return isOn
+    }
     case 'number':
       if (!/^\d+$/.test(text) || Number(text) > 65_535) throw invalid('a number from 0 to 65535')
       return Number(text)

@@ -38,6 +38,8 @@ test.each([
   ['-b 65500 check', {}, 'b would get port 65600'],
   ['-p x check', {}, "-p must be a number from 0 to 65535, not 'x'"],
   ['-x check', {}, 'not defined: -x'],
+  ['---f check', {}, 'bad flag syntax: ---f'],
+  ['start -- -x', {}, 'unknown proc: -x'],
   ['start c', {}, 'unknown proc: c'],
   ['run stop', {}, 'needs the name of a process'],
 ])("'%s' with %j fails: %s", async (line, files, message) => {

@@ -2,7 +2,8 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { Writable } from 'node:stream'
-import { setTimeout as delay } from 'node:timers/promises'
+import { sleep } from '../../../client/host/clock.js'
+import { nodeClock } from '../../../client/host/clock-node.js'
 import { STOP_AT_END_OF_INPUT } from '../interruption.js'
 import { forwardLines } from './output-lines.js'
 import { hasShell, SHELL } from './shell.js'
@@ -119,7 +120,7 @@ export class ProcessGroup {
     const exit = { status, wasRequested: this.#killTimer !== undefined, wasKilled: this.#wasKilled }
     // The program may have left processes in the background.
     this.stop('SIGTERM')
-    while (!this.#wasKilled && this.#signal(0)) await delay(POLL_INTERVAL_MS)
+    while (!this.#wasKilled && this.#signal(0)) await sleep(nodeClock, POLL_INTERVAL_MS)
     clearTimeout(this.#killTimer)
     this.#watchdog?.cancel()
     return exit

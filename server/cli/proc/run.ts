@@ -1,6 +1,7 @@
 /** `conclave proc run`: controls the processes of a running manager. */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { sleep } from '../../../client/host/clock.js'
+import { nodeClock } from '../../../client/host/clock-node.js'
 import { sendRequest } from './control.js'
 import type { ProcessStatus } from './managed-process.js'
 import { procError } from './proc-error.js'
@@ -85,7 +86,7 @@ async function waitUntilReady(names: readonly string[], options: ProcOptions): P
           `not ready after ${options['wait-timeout']} s: ${pending.join(', ')}. See the log, or raise -wait-timeout.`,
         )
     } else if (hasConnected || isLastAttempt) throw noManager(options.p)
-    await delay(POLL_INTERVAL_MS)
+    await sleep(nodeClock, POLL_INTERVAL_MS)
   }
 }
 

@@ -1,6 +1,12 @@
 /** Parses the values of server flags the way Go's flag package does. */
 
-import { parseBool, parseDurationMs, parseInteger, quote } from '../../config/go-values.js'
+import {
+  parseBool,
+  parseDurationMs,
+  parseInteger,
+  quote,
+  toSafeInteger,
+} from '../../config/go-values.js'
 import { parseMemberUrl } from '../../config/urls.js'
 
 /** Type of a flag's value, or a list of the accepted values. */
@@ -59,12 +65,6 @@ function parseScalar(kind: keyof typeof ACCEPTED, text: string): boolean | numbe
     const bound = kind === 'uint' && text.startsWith('-') ? ' of 0 or more' : ''
     throw new FlagValueError(`must be ${ACCEPTED[kind]}${bound}, not ${quoteForMessage(text)}`)
   }
-}
-
-/** Clamps an integer to the range that a JavaScript number can represent exactly. */
-function toSafeInteger(value: bigint): number {
-  if (value > BigInt(Number.MAX_SAFE_INTEGER)) return Number.MAX_SAFE_INTEGER
-  return value < BigInt(Number.MIN_SAFE_INTEGER) ? Number.MIN_SAFE_INTEGER : Number(value)
 }
 
 /** Sorts the URLs and removes duplicates, like etcd. */

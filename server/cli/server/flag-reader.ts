@@ -3,8 +3,9 @@
  * environment.
  */
 
+import { readGoBoolean } from '../../../client/options/go-values.js'
 import { ConfigError } from '../../config/config.js'
-import { stripInvisibleCharacters, stripQuotes } from '../flags/clean-value.js'
+import { readGoFlags } from '../flags/go-flags.js'
 import {
   FEATURE_GATES,
   FLAGS_WITHOUT_EFFECT,
@@ -91,26 +92,20 @@ export class FlagReader {
       .map(stripInvisibleCharacters)
       .filter((word, i) => word !== '' || args[i] === '')
     let previous: string | undefined
-    while (words.length > 0) {
-      const word = words.shift()!
-      if (word === '--' && words.length === 0) break
-      if (!word.startsWith('-') || word === '-' || word === '--')
-        throw createNotAFlagError(word === '--' ? words[0]! : word, previous)
-      const [, name, inline] = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(word) ?? []
-      if (name === undefined)
-        throw new CommandLineError(`bad flag syntax: ${quoteForMessage(word)}`)
-      if (name === 'help' || name === 'h') return { asksFor: 'help' }
+    for (const argument of readGoFlags(words, (name) => findFlag(name)?.kind === 'bool')) {
+      if (argument.type === 'help') return { asksFor: 'help' }
+      if (argument.type === 'word') throw createNotAFlagError(argument.word, previous)
+      if (!('name' in argument))
+        throw new CommandLineError(`bad flag syntax: ${quoteForMessage(argument.word)}`)
+      const { type, name, value } = argument
       const known = findFlag(name)
       if (known === undefined)
         throw new CommandLineError(
           `unknown flag: --${quoteForMessage(name).slice(1, -1)} (see 'conclave server --help')`,
         )
-      // As in Go, a switch takes a value only after an equals sign.
-      const isSwitch = known.kind === 'bool'
-      if (inline === undefined && !isSwitch && words.length === 0)
-        throw new CommandLineError(`--${name} needs a value`)
-      this.set(known, `--${name}`, inline ?? (isSwitch ? 'true' : words.shift()!), 2)
-      previous = isSwitch && inline === undefined ? name : undefined
+      if (value === undefined) throw new CommandLineError(`--${name} needs a value`)
+      this.set(known, `--${name}`, value, 2)
+      previous = type === 'switch' ? name : undefined
     }
     return this.getFlag('version') === true ? { asksFor: 'version' } : {}
   }
@@ -229,7 +224,25 @@ function createNotAFlagError(word: string, previousSwitch: string | undefined): 
   let hint = ''
   if (LONG_DASH.test(word))
     hint = `: it starts with a dash instead of a hyphen; write --${word.replace(LONG_DASH, '')}`
-  else if (previousSwitch !== undefined && /^(true|false|[01tf])$/i.test(word))
+  else if (previousSwitch !== undefined && readGoBoolean(word.toLowerCase()) !== undefined)
     hint = `: write --${previousSwitch}=${word}`
   return new CommandLineError(`${quoteForMessage(word)} is not a valid flag${hint}`, 1)
+}
+
+/** Carriage returns, no-break and zero-width spaces, and byte order marks at both ends. */
+const INVISIBLE_CHARACTERS = /^[\r\u00a0\u200b\u2060\ufeff]+|[\r\n\u00a0\u200b\u2060\ufeff]+$/g
+
+const QUOTES: readonly string[] = ['""', "''", '“”', '„“', '‘’']
+
+/** Removes invisible characters from both ends of a text. */
+function stripInvisibleCharacters(text: string): string {
+  return text.replace(INVISIBLE_CHARACTERS, '')
+}
+
+/**
+ * Removes the quotation marks around a value, which `docker run --env-file` passes to the process.
+ */
+function stripQuotes(text: string): string {
+  const isQuoted = text.length >= 2 && QUOTES.includes(text[0]! + text.at(-1)!)
+  return isQuoted ? text.slice(1, -1) : text
 }

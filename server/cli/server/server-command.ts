@@ -1,5 +1,6 @@
 /** `conclave server`: runs a member until a signal arrives or the member fails. */
 
+import { sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import type { Log } from '../../../client/host/log.js'
 import { createLog } from '../../host/log/log-pino.js'
@@ -86,9 +87,7 @@ async function runUntilStopped(server: Server, shutdown: AbortSignal): Promise<n
 
 /** Stops the server. Resolves with false if that takes longer than {@link STOP_TIMEOUT_MS}. */
 async function stop(server: Server): Promise<boolean> {
-  const timeout = new Promise<false>((resolve) => {
-    nodeClock.after(STOP_TIMEOUT_MS, () => resolve(false))
-  })
+  const timeout = sleep(nodeClock, STOP_TIMEOUT_MS).then(() => false)
   const isStopped = await Promise.race([server.stop().then(() => true), timeout])
   if (!isStopped)
     process.stderr.write(

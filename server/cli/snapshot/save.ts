@@ -21,7 +21,7 @@ export async function save(
   const { endpoints, commandTimeout } = context.options
   if (endpoints.length > 1)
     throw new CliError(
-      ExitCode.INTERRUPTED,
+      ExitCode.SNAPSHOT_NOT_SAVED,
       `snapshot must be requested to one selected node, not multiple [${endpoints.join(' ')}]`,
     )
   const path = args[0]!
@@ -49,7 +49,7 @@ export async function download(
   const existing = await lstat(path).catch(() => undefined)
   if (existing?.isDirectory())
     throw new CliError(
-      ExitCode.INTERRUPTED,
+      ExitCode.SNAPSHOT_NOT_SAVED,
       `could not save the snapshot: ${path} is a directory. Give the path of a file.`,
     )
   const finished = new AbortController()
@@ -63,7 +63,7 @@ export async function download(
         progress.update(receivedBytes, receivedBytes + remainingBytes),
     })
   } catch (error) {
-    throw new CliError(ExitCode.INTERRUPTED, toCliError(error).message)
+    throw new CliError(ExitCode.SNAPSHOT_NOT_SAVED, toCliError(error).message)
   } finally {
     finished.abort()
   }

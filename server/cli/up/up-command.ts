@@ -6,12 +6,15 @@
  * `conclave proc run` stops and starts single members.
  */
 
+import type { Writable } from 'node:stream'
 import pRetry from 'p-retry'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { Maintenance } from '../../../client/wire/methods.js'
 import { isPortFree } from '../../host/network/free-port.js'
 import { DEFAULT_CONTROL_PORT, listenForControl } from '../proc/control.js'
+import type { ProcessLog } from '../proc/managed-process.js'
 import { readControlPort } from '../proc/proc-options.js'
+import { describeExit } from '../proc/process-group.js'
 import { ProcessManager, STOP_TIMEOUT_MS } from '../proc/process-manager.js'
 import { CONCLAVE_ARGV } from '../proc/resolve-command.js'
 import {
@@ -21,7 +24,6 @@ import {
   type LocalClusterOptions,
   type LocalMember,
 } from './local-cluster.js'
-import { createUpLog } from './up-log.js'
 
 /** Options for {@link upCommand}. */
 export interface UpOptions extends LocalClusterOptions {
@@ -164,4 +166,34 @@ async function waitForLeader(
   } finally {
     for (const channel of channels) channel.close()
   }
+}
+
+/** Creates a log with lines such as `infra1 | 12:00:05 warn: message key=value`. */
+function createUpLog(output: Writable): ProcessLog {
+  const print = (name: string, text: string) => output.write(`${name} | ${text}\n`)
+  return {
+    output,
+    onStart: () => {},
+    onLine: (name, line) => print(name, formatRecord(line)),
+    onExit: (name, exit) => {
+      if (!exit.wasRequested || exit.wasKilled) print(name, `exited (${describeExit(exit)})`)
+    },
+  }
+}
+
+/** Formats a JSON log record. Other lines, such as stack traces, stay as they are. */
+function formatRecord(line: string): string {
+  try {
+    const { time, ts, level, msg, ...fields } = JSON.parse(line)
+    if (![time, level, msg].every((value) => typeof value === 'string')) return line
+    const message = /\p{Cc}/u.test(msg) ? JSON.stringify(msg) : msg
+    const pairs = Object.entries(fields).map(([key, value]) => `${key}=${formatValue(value)}`)
+    return [new Date(time).toTimeString().slice(0, 8), `${level}:`, message, ...pairs].join(' ')
+  } catch {
+    return line
+  }
+}
+
+function formatValue(value: unknown): string {
+  return typeof value === 'string' && /^[\w.:/-]+$/.test(value) ? value : JSON.stringify(value)
 }

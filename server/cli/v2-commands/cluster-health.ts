@@ -1,6 +1,7 @@
 /** `conclave cluster-health`: the check of `endpoint health --cluster`, with the output of v2. */
 
-import { setTimeout } from 'node:timers/promises'
+import { sleep } from '../../../client/host/clock.js'
+import { nodeClock } from '../../../client/host/clock-node.js'
 import type { Client } from '../../../client/index.js'
 import type { Member } from '../../../client/wire/generated/rpc.js'
 import { Cluster, Maintenance } from '../../../client/wire/methods.js'
@@ -28,7 +29,7 @@ export async function clusterHealth(context: CliContext, isForever = false): Pro
     ])
     if (!isForever) return isHealthy ? ExitCode.SUCCESS : UNHEALTHY_EXIT_CODE
     context.print(['', 'next check after 10 second...', ''])
-    await setTimeout(INTERVAL_MS)
+    await sleep(nodeClock, INTERVAL_MS)
   }
 }
 

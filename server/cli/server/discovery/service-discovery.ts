@@ -6,7 +6,8 @@
  */
 
 import { posix } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep } from '../../../../client/host/clock.js'
+import { nodeClock } from '../../../../client/host/clock-node.js'
 import { type Client, ConclaveError } from '../../../../client/index.js'
 import { computeMemberId } from '../../../cluster/identity.js'
 import {
@@ -48,7 +49,7 @@ export async function discoverInService(
         member.log.warn('the discovery service is not available, retrying', {
           error: cause.message,
         })
-        await sleep(RETRY_MS)
+        await sleep(nodeClock, RETRY_MS)
       }
     }
   } finally {
