@@ -60,10 +60,15 @@ export function connect(options: ConnectOptions = {}): Client {
 
 /** Client for a cluster. Create one per process; all methods may be called concurrently. */
 export class Client implements Keyspace, AsyncDisposable {
+  /** Reads and writes keys. */
   readonly kv: KvClient
+  /** Grants, renews and revokes leases. */
   readonly lease: LeaseClient
+  /** Lists and changes the members. */
   readonly cluster: ClusterClient
+  /** Manages users, roles and permissions. */
   readonly auth: AuthClient
+  /** Status, alarms, defragmentation and snapshots. */
   readonly maintenance: MaintenanceClient
   readonly #connection: Connection
   /** Sends many calls on one stream. Undefined with `pipeline: 'off'`. */

@@ -134,6 +134,7 @@ export class Users {
     )
   }
 
+  /** Deletes a user. */
   async delete(name: string, options: RequestOptions = {}): Promise<void> {
     await this.#calls.call(
       Auth.userDelete,
@@ -167,6 +168,7 @@ export class Users {
     return { roles }
   }
 
+  /** Sets the password of a user, and invalidates its tokens. */
   async changePassword(
     name: string,
     password: string,
@@ -181,6 +183,7 @@ export class Users {
     )
   }
 
+  /** Gives a user a role. */
   async grantRole(name: string, role: string, options: RequestOptions = {}): Promise<void> {
     const request = { user: toName(name, 'user'), role: toName(role, 'role') }
     await this.#calls.call(
@@ -191,6 +194,7 @@ export class Users {
     )
   }
 
+  /** Takes a role from a user. */
   async revokeRole(name: string, role: string, options: RequestOptions = {}): Promise<void> {
     const request = { name: toName(name, 'user'), role: toName(role, 'role') }
     await this.#calls.call(
@@ -216,6 +220,7 @@ export class Roles {
     this.#calls = calls
   }
 
+  /** Adds a role without permissions. */
   async add(name: string, options: RequestOptions = {}): Promise<void> {
     await this.#calls.call(
       Auth.roleAdd,
@@ -225,6 +230,7 @@ export class Roles {
     )
   }
 
+  /** Deletes a role, and takes it from all users. */
   async delete(name: string, options: RequestOptions = {}): Promise<void> {
     await this.#calls.call(
       Auth.roleDelete,

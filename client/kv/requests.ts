@@ -51,9 +51,13 @@ export interface RangeOptions extends ReadOptions {
   readonly keysOnly?: boolean
   /** Whether to return only the number of keys. */
   readonly countOnly?: boolean
+  /** Leaves out keys that were last put before this revision. */
   readonly minModRevision?: number
+  /** Leaves out keys that were last put after this revision. */
   readonly maxModRevision?: number
+  /** Leaves out keys that were created before this revision. */
   readonly minCreateRevision?: number
+  /** Leaves out keys that were created after this revision. */
   readonly maxCreateRevision?: number
 }
 

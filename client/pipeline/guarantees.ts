@@ -10,7 +10,7 @@ export type PipelineMode = 'auto' | 'off' | 'require'
  * Guarantees for gets, puts, deletes, transactions and compactions, and for granting and revoking
  * leases.
  *
- * All other calls are unary requests and have the guarantees of {@link UNARY}: serializable reads,
+ * All other calls are unary requests, at most once and in no fixed order: serializable reads,
  * physical compactions, calls with their own metadata, and all other methods.
  */
 export interface Guarantees {

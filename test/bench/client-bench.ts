@@ -19,7 +19,7 @@ import {
   wholeNumbers,
 } from '../support/command-line.js'
 import { type BenchmarkCluster, type BenchmarkServer, findServers } from './benchmark-cluster.js'
-import { type ClientRow, clientTable, compareWithGoals } from './client-report.js'
+import { type ClientRow, clientTable, compareWithEtcd } from './client-report.js'
 import type { Preparation, Slice, WorkerReport } from './client-worker.js'
 import { type DriverName, OPERATIONS, type Operation } from './driver.js'
 import { readUsage } from './process-usage.js'
@@ -104,7 +104,7 @@ export async function benchClient(argv: readonly string[]): Promise<void> {
       await Promise.all([...clusters.values()].map((cluster) => cluster.stop()))
     }
   }
-  process.stdout.write(clientTable(rows) + compareWithGoals(rows))
+  process.stdout.write(clientTable(rows) + compareWithEtcd(rows))
   if (values.json !== undefined) {
     const machine = { cores: cpus().length, cpu: cpus()[0]?.model, node: process.version }
     const report = { machine, servers: kinds.map(({ name }) => name), rows }

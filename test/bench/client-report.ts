@@ -1,4 +1,4 @@
-/** Formats the results of `npm run bench -- client` and compares them with the goals. */
+/** Formats the results of `npm run bench -- client`. */
 
 import type { Operation } from './driver.js'
 import { markdown } from './report.js'
@@ -88,8 +88,8 @@ function findRow(rows: readonly ClientRow[], place: RowKey): ClientMeasured | un
   )
 }
 
-/** Compares the results with the goals. Skips goals for which there are no measurements. */
-export function compareWithGoals(rows: readonly ClientRow[]): string {
+/** Compares the results with those on etcd, where both were measured. */
+export function compareWithEtcd(rows: readonly ClientRow[]): string {
   const lines: string[] = []
   const members = [...new Set(rows.map((row) => row.members))]
   for (const size of members)
@@ -99,12 +99,12 @@ export function compareWithGoals(rows: readonly ClientRow[]): string {
       const [ours, theirs] = [at('conclave', 1000), at(BASELINE_WAY, 1000)]
       if (ours && theirs)
         lines.push(
-          `${operation}, 1000 callers, ${size} members: ${(ours.perSecond / theirs.perSecond).toFixed(1)} times etcd3 on etcd (goal 10)`,
+          `${operation}, 1000 callers, ${size} members: ${(ours.perSecond / theirs.perSecond).toFixed(1)} times etcd3 on etcd`,
         )
       const [alone, etcdAlone] = [at('conclave', 1), at('conclave-on-etcd', 1)]
       if (alone && etcdAlone)
         lines.push(
-          `${operation}, 1 caller, ${size} members: p50 ${alone.p50Ms.toFixed(2)} ms, on etcd ${etcdAlone.p50Ms.toFixed(2)} ms (goal: not above)`,
+          `${operation}, 1 caller, ${size} members: p50 ${alone.p50Ms.toFixed(2)} ms, on etcd ${etcdAlone.p50Ms.toFixed(2)} ms`,
         )
       const best = bestOnEtcd(rows, size, operation)
       if (ours && best)

@@ -95,6 +95,7 @@ export interface CronJob {
    * false.
    */
   readonly removeWhenDone?: boolean
+  /** Runs the job each time another job ends, for at most 1000 jobs after one run. */
   readonly after?: JobAfter
   /** Name of the handler. Default: the job's name. */
   readonly handler?: string

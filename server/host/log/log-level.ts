@@ -4,7 +4,7 @@ import type { Log } from '../../../client/host/log.js'
 
 /** Values of `--log-level`. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'panic', 'fatal'] as const
-/** One of {@link LOG_LEVELS}. */
+/** Lowest level that is logged: `debug`, `info`, `warn`, `error`, `panic` or `fatal`. */
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
 const LEVEL_ALIASES: ReadonlyMap<string, LogLevel> = new Map([

@@ -1,0 +1,37 @@
+/** Settings of `npm run docs`, which writes the API reference of all entry points to dist/api. */
+
+import { readFileSync } from 'node:fs'
+import { Converter, ReflectionKind } from 'typedoc'
+
+const { name, exports } = JSON.parse(readFileSync('../package.json', 'utf8'))
+
+/** Import name by source file, without its extension: `recipes/index` is `conclave/recipes`. */
+const importNames = new Map(
+  Object.entries(exports).flatMap(([subpath, target]) => {
+    const file = target['conclave-source'] ?? target.types
+    const source = file?.replace(/^\.\/(dist\/)?|(\.d)?\.ts$/g, '')
+    return source === undefined ? [] : [[source, name + subpath.slice(1)]]
+  }),
+)
+
+/** Names each module as users import it. TypeDoc names it after its file. */
+function useImportNames(app) {
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    for (const module of project.getChildrenByKind(ReflectionKind.Module))
+      module.name = importNames.get(module.name) ?? importNames.get(`${module.name}/index`)
+  })
+}
+
+export default {
+  name,
+  entryPoints: [...importNames.keys()].map((source) => `../${source}.ts`),
+  plugin: [useImportNames],
+  out: '../dist/api',
+  readme: 'none',
+  disableSources: true,
+  excludeInternal: true,
+  excludeProtected: true,
+  validation: { notExported: false },
+  // `npm run check` does that, with the repository's own compiler.
+  skipErrorChecking: true,
+}
