@@ -25,13 +25,6 @@ const RETRY_MS = 100
  * {@link wait} returns only if the barrier was open at some point during the call. It does not
  * return just because the connection was lost.
  *
- * | | round trips |
- * | --- | --- |
- * | `hold` | 1 |
- * | `wait` on an open barrier | 1 |
- * | `wait` on a closed barrier | 1, then a watch on one key |
- * | `release` | 2 |
- *
  * @example
  * const barrier = new Barrier(client, 'migration')
  * await barrier.hold()

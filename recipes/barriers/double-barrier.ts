@@ -39,13 +39,6 @@ const WITHDRAW_TIMEOUT_MS = 1_000
  * {@link enter} returns once enough participants have arrived. {@link leave} returns once all
  * participants in the round have left or lost their sessions. Each session is one participant.
  *
- * | | round trips |
- * | --- | --- |
- * | `enter`, last participant | 2 |
- * | `enter`, other participants | 1, then a watch on two keys, then 1 |
- * | `leave`, oldest participant | 3, plus a watch and 1 more for each participant it waits for |
- * | `leave`, other participants | 2, then a watch on one key, then 1 |
- *
  * @example
  * const barrier = new DoubleBarrier(client, 'load-test', 3)
  * const round = await barrier.enter({ timeoutMs: 60_000 })

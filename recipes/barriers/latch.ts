@@ -45,13 +45,6 @@ const RETRY_MS = 100
  * generation, which lasts until {@link reset}. Each caller that has counted down has a key
  * `<name>/down/<id>`. The keys have no lease, so a caller that crashes stays counted.
  *
- * | | round trips |
- * | --- | --- |
- * | `countDown` | 1, or 2 the first time |
- * | `count`, `wait` on an open latch | 1 |
- * | `wait` on a closed latch | 1, then a watch on the callers' keys |
- * | `reset` | 2 |
- *
  * @example
  * const latch = new Latch(client, 'imports/monday', 3, { id: 'part-1' })
  * await latch.countDown()

@@ -40,13 +40,6 @@ const UPDATE_TRIES_MAX = 64
  * never replaces it. Writes fail with `conflict` instead of overwriting a value that this process
  * has not read.
  *
- * | | round trips |
- * | --- | --- |
- * | `ready` | 1, then a watch |
- * | `get` | 0 |
- * | `set` | 1, then waits until the watch reports the write |
- * | `update` | 1; 2 more for each conflict |
- *
  * @example
  * const limits = new Config(client, 'config/limits', { default: { perSecond: 100 } })
  * limits.on('change', ({ value }) => console.log('new limit:', value.perSecond))

@@ -46,12 +46,6 @@ type PendingChange = PendingRequest<Change, number>
  * counter through one client are combined into one write. Every call counts once, even if its
  * response is lost.
  *
- * | | round trips |
- * | --- | --- |
- * | `add`, `set` | 1, or 2 the first time; 1 more for each conflict |
- * | 100 concurrent calls | 1 or 2 |
- * | `get` | 1 |
- *
  * @example
  * const visits = new Counter(client, 'visits')
  * console.log(await visits.add(1))

@@ -47,11 +47,6 @@ interface Claim {
  * Numbers can be skipped: when a response is lost, when a process exits before it has used its
  * block, or when `next(count)` needs more numbers than the block has left.
  *
- * | | round trips |
- * | --- | --- |
- * | `next`, if the block has enough numbers left | 0 |
- * | `next`, otherwise | 1 for all concurrent calls, or 2 the first time; 1 more for each conflict |
- *
  * @example
  * const orders = new Sequence(client, 'orders', { blockSize: 100 })
  * console.log(await orders.next())

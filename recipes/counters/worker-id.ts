@@ -72,11 +72,6 @@ const NONCE_BYTES = 8
  * All clients should use the same `bits` or `max`. A client holds the mutex while it waits for a
  * free id. If its range is full, clients with a larger range therefore cannot acquire an id either.
  *
- * | | round trips |
- * | --- | --- |
- * | `acquire` | 4, or 5 with a quarantine |
- * | `release` | 1, or 0 with a quarantine |
- *
  * @example
  * await using worker = await new WorkerIds(client, 'orders').acquire()
  * console.log(worker.id)

@@ -26,12 +26,6 @@ export type ElectionValue = string | Uint8Array
  *
  * Campaigns on the same session also wait for each other.
  *
- * | | round trips |
- * | --- | --- |
- * | `campaign`, if there is no leader | 1 |
- * | `campaign`, otherwise | 1, then a watch on one key, then 1 |
- * | `proclaim`, `release` | 1 |
- * | leading for more than a second | a watch on the leader's key |
  * @example
  * const election = new Election(client, 'scheduler')
  * const leadership = await election.campaign('10.0.0.7:9000')

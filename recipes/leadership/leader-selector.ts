@@ -103,11 +103,6 @@ const EVENTS: Known<keyof LeaderSelectorEvents> = {
  * A process never runs the callback more than once at the same time. If the callback ignores its
  * signal, it can still be running while the next leader is active: use the fencing token.
  *
- * | | round trips |
- * | --- | --- |
- * | becoming the leader | 1 for the session, then the same as `Election.campaign` |
- * | campaigning again | 1, then the same as `Election.campaign` |
- * | `close` | 1 |
  * @example
  * const selector = new LeaderSelector(client, 'scheduler', { ttlSeconds: 5 })
  * selector.on('error', (error) => console.error(error))

@@ -43,14 +43,6 @@ type Part = KeyOwnership | Lock
  * can lock too. If all are free, one transaction acquires them. Otherwise they are acquired one at
  * a time, in alphabetical order, so that two multi-locks never deadlock.
  *
- * | | round trips |
- * | --- | --- |
- * | `tryAcquire` | 1; 0 if this session holds one of them or waits for it |
- * | `acquire`, all are free | 1 |
- * | `acquire`, some are not | 1, then the same as `Mutex.acquire` for each |
- * | `release` | 1 for each, concurrently |
- * | held for more than a second | a watch on each key |
- *
  * @example
  * const accounts = new MultiLock(client, ['account/7', 'account/3'])
  * await accounts.using((locks) =>

@@ -47,14 +47,6 @@ export interface Participant {
  * notice the abort too late. To be safe, make the protected resource reject tokens lower than the
  * highest one it has seen, or use `lock.guard()`.
  *
- * | | round trips |
- * | --- | --- |
- * | `acquire`, the lock is free | 1 |
- * | `acquire`, it is held | 1, then a watch on one key, then 1 |
- * | `tryAcquire` | 1; 0 if this session holds the lock or waits for it |
- * | `release` | 1 |
- * | held for more than a second | a watch on the holder's key |
- *
  * @example
  * const mutex = new Mutex(client, 'reports/nightly')
  * await mutex.using(async (lock) => {

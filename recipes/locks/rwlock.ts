@@ -33,14 +33,6 @@ export interface RWParticipant extends Participant {
  * A write lock can be downgraded. A read lock cannot be upgraded, since two readers could then wait
  * for each other: requesting the write lock inside `read.using` throws an {@link UpgradeError}.
  *
- * | | round trips |
- * | --- | --- |
- * | `acquire`, nothing is in front | 1 |
- * | `acquire`, otherwise | 1, then a watch on one key and 1 more |
- * | `write.acquire` behind several readers | 1, then at most a watch and 1 more for each reader |
- * | `tryAcquire`, `release`, `downgrade` | 1 |
- * | held for more than a second | a watch on the holder's key |
- *
  * @example
  * const catalogue = new RWLock(client, 'catalogue')
  * await catalogue.read.using(() => client.kv.getAll('items/'))

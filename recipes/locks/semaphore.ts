@@ -63,14 +63,6 @@ export interface PermitParticipant extends Participant {
  * A request for many permits blocks later, smaller ones, which would otherwise starve it. The
  * permits of a crashed holder become free when its lease expires.
  *
- * | | round trips |
- * | --- | --- |
- * | `acquire`, enough permits are free | 1 |
- * | `acquire`, otherwise | 1, then a watch and 1 more; another per release that frees too few |
- * | `acquire`, first use of a limit | 2 more |
- * | `tryAcquire` | 2; 1 if not enough permits are free. Concurrent calls share the first |
- * | `release`, `setLimit`, `limit` | 1 |
- *
  * @example
  * const uploads = new Semaphore(client, 'uploads', { limit: 3 })
  * await uploads.using((permit) => client.kv.put('upload', 'started', { signal: permit.signal }))

@@ -73,13 +73,6 @@ const EVENTS: Known<keyof GroupEvents<unknown>> = {
  * Each listener gets every change once, in revision order. A member whose key is replaced before
  * its old lease expires has not left, and no event is emitted.
  *
- * | | round trips |
- * | --- | --- |
- * | `join` | 1, and 1 for a session |
- * | `update`, `leave` | 1 |
- * | `ready` | the list, then a watch |
- * | `members()` | 0; with `consistent` 1 for all concurrent calls |
- *
  * @example
  * const group = new GroupMembership<{ zone: string }>(client, 'workers', { memberId: 'w-1' })
  * group.on('join', ({ member }) => console.log(member.id, 'joined with', member.payload))

@@ -50,14 +50,6 @@ const EVENTS: Known<keyof PersistentNodeEvents> = {
  * deleted. After a lost session, a key that still exists on the old lease is replaced in one
  * transaction, so other clients see an update and not a deletion.
  *
- * | | round trips |
- * | --- | --- |
- * | `start` | 1 (persistent: 2), 1 for a session of its own, and a watch on the key |
- * | `update` | 1 |
- * | put back after a deletion | 1 |
- * | put back after a lost session | 1 for the new session, then 1 or 2 |
- * | `pause`, `close` | 1 (persistent `close`: 2) |
- *
  * @example
  * const node = new PersistentNode(client, 'workers/7', { address: '10.0.0.7:80' })
  * node.on('absent', ({ reason }) => console.log('key missing:', reason))

@@ -1,8 +1,8 @@
 /**
- * CRC-32C (Castagnoli), the checksum used in the log and in snapshots.
+ * CRC-32C (Castagnoli), the checksum of the log, of snapshots and of HashKV.
  *
- * Reflected polynomial 0x82f63b78 (RFC 3720, appendix B.4). It detects more multi-bit errors in
- * records of this size than the CRC-32 of `node:zlib`.
+ * Reflected polynomial 0x82f63b78 (RFC 3720, appendix B.4). HashKV must return the same number as
+ * etcd, which uses this polynomial. `node:zlib` has only CRC-32.
  *
  * Processes eight bytes per step ("slicing by 8", Kounavis and Berry 2005): table k gives the
  * effect of a byte followed by k zero bytes, so the eight lookups are independent.
