@@ -10,6 +10,7 @@ import { ObservedStream } from './calls/observed-stream.js'
 import type { ClientMetrics } from './calls/telemetry.js'
 import { Connection } from './connection/connection.js'
 import { MemberSync } from './connection/member-sync.js'
+import { recognizeCopies } from './copies.js'
 import { describeValue } from './describe-value.js'
 import { type ConclaveError, type Intent, invalidArgument } from './errors.js'
 import type { Clock } from './host/clock.js'
@@ -326,6 +327,7 @@ export class Client implements Keyspace, AsyncDisposable {
     }
   }
 }
+recognizeCopies({ Client })
 
 /**
  * Checks that `method` is an object that describes a method, such as `LockService.lock`.

@@ -1,5 +1,6 @@
 /** The base class of all errors thrown by the client, the recipes and the server. */
 
+import { recognizeCopies } from './copies.js'
 import {
   ADVICE,
   type AdvisedCode,
@@ -48,12 +49,6 @@ export interface ConclaveErrorOptions {
   readonly timeoutReason?: TimeoutReason
   readonly heldBy?: Holder | undefined
 }
-
-/**
- * Property that marks errors as belonging to this package, even if another copy of the package or
- * another realm created them.
- */
-const BRAND = Symbol.for('conclave.error')
 
 /**
  * Error with a stable code.
@@ -116,17 +111,6 @@ export class ConclaveError extends Error {
     return { ...toJsonObject(this), name, message, transient, cause: reason }
   }
 
-  static {
-    Object.defineProperty(ConclaveError.prototype, BRAND, { value: true })
-  }
-
-  /** True for errors from any copy of this package. Subclasses match only their own instances. */
-  static override [Symbol.hasInstance](value: unknown): boolean {
-    // biome-ignore lint/complexity/noThisInStatic: `this` is the class to the right of instanceof
-    if (this !== ConclaveError) return super[Symbol.hasInstance](value)
-    return readProperty(value, BRAND) === true
-  }
-
   /**
    * Converts any thrown value to a {@link ConclaveError}.
    *
@@ -144,6 +128,7 @@ export class ConclaveError extends Error {
     })
   }
 }
+recognizeCopies({ error: ConclaveError })
 
 /** Creates an `invalid-argument` error. */
 export function invalidArgument(message: string, cause?: unknown): ConclaveError {

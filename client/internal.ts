@@ -1,6 +1,7 @@
 /** Parts of the client that the recipes share. The package does not export this file. */
 
 export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
+export { recognizeCopies, shareWithCopies } from './copies.js'
 export { describeValue } from './describe-value.js'
 export { asBuiltIn, invalidArgument } from './errors.js'
 export { nextTurn, sleep } from './host/clock.js'

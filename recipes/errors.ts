@@ -1,6 +1,7 @@
 /** Errors thrown by the recipes. Each is a {@link ConclaveError}. */
 
 import { ConclaveError, type ErrorCode, type KeyValue } from '../client/index.js'
+import { recognizeCopies } from '../client/internal.js'
 
 /**
  * Why a session, or something held with it, was lost.
@@ -120,6 +121,7 @@ export class LimitError extends ConclaveError {
     this.stored = stored
   }
 }
+recognizeCopies({ LostError, NotHeldError, TakenError, UpgradeError, LimitError })
 
 /** Whether a retry can succeed without any other change; see {@link ConclaveError.transient}. */
 export function isTransient(error: unknown): boolean {

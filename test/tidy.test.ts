@@ -40,6 +40,7 @@ const SERVER_SIDE = [
 
 /** Errors, option checks and parsers that every layer may import. */
 const SHARED_BY_ALL = [
+  'client/copies.ts',
   'client/describe-value.ts',
   'client/errors.ts',
   'client/options/go-values.ts',

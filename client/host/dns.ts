@@ -1,5 +1,6 @@
 /** The interface for looking up DNS SRV records, which name the members of a cluster. */
 
+import { recognizeCopies } from '../copies.js'
 import { ConclaveError } from '../errors.js'
 
 /** SRV record. */
@@ -42,6 +43,7 @@ export class ServiceRecordsError extends ConclaveError {
     return !this.isLasting
   }
 }
+recognizeCopies({ ServiceRecordsError })
 
 /** Looks up SRV records. */
 export interface ServiceRecords {

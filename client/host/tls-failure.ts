@@ -3,6 +3,7 @@
  * connection errors.
  */
 
+import { recognizeCopies } from '../copies.js'
 import { ConclaveError } from '../errors.js'
 import { RpcError, Status } from '../wire/status.js'
 
@@ -17,6 +18,7 @@ export class TlsFailure extends ConclaveError {
     super('tls', reason)
   }
 }
+recognizeCopies({ TlsFailure })
 
 /** Creates the error for a connection that has failed because of TLS. */
 export function createTlsFailure(reason: string): RpcError {

@@ -1,5 +1,6 @@
 /** Conditions for transactions, on a key or on every key in a range. */
 
+import { recognizeCopies } from '../copies.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
 import type { Lease } from '../lease/granted-lease.js'
@@ -34,6 +35,7 @@ export class Compare {
     this.wire = wire
   }
 }
+recognizeCopies({ Compare })
 
 /**
  * Properties of a key, or of every key in a range, that a condition can compare.

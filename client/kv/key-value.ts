@@ -1,5 +1,6 @@
 /** The key-value pairs that the client returns. */
 
+import { recognizeCopies } from '../copies.js'
 import { asBuiltIn, ConclaveError } from '../errors.js'
 import { messageOf } from '../thrown-value.js'
 import type { KeyValue as WireKeyValue } from '../wire/generated/kv.js'
@@ -86,6 +87,7 @@ export class KeyValue {
     return `KeyValue ${inspect({ ...this.toJSON(), lease: this.lease }, options)}`
   }
 }
+recognizeCopies({ KeyValue })
 
 /** Returns UTF-8 as text, and other bytes as base64. */
 function toJsonText(name: string, bytes: Uint8Array): Record<string, string> {

@@ -1,5 +1,6 @@
 /** An operation in a transaction, and the type of its result. */
 
+import { recognizeCopies } from '../copies.js'
 import type { Init } from '../wire/codec.js'
 import type { RequestOp } from '../wire/generated/rpc.js'
 import type { OpResult } from './op-result.js'
@@ -26,6 +27,7 @@ export class Op<out Result extends OpResult = OpResult> {
     this.wire = wire
   }
 }
+recognizeCopies({ Op })
 
 /** Result types of a list of operations, in order. */
 export type ResultsOf<Ops extends readonly Op[]> = {

@@ -1,6 +1,7 @@
 /** Transactions: conditions, and the operations to execute if they hold and if they do not. */
 
 import type { Calls } from '../calls/calls.js'
+import { recognizeCopies } from '../copies.js'
 import { describeValue } from '../describe-value.js'
 import { type Intent, invalidArgument } from '../errors.js'
 import { type Known, rejectUnknownOptions } from '../options/known-names.js'
@@ -100,6 +101,7 @@ export class Txn<
     return toTxnResult(response) as TxnResult<Then, Else>
   }
 }
+recognizeCopies({ Txn })
 
 const PARTS: Known<keyof TxnParts> = { compare: true, success: true, failure: true }
 

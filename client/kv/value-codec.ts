@@ -1,6 +1,7 @@
 /** Codecs that convert values to and from bytes. */
 
 import { types } from 'node:util'
+import { recognizeCopies } from '../copies.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import { messageOf } from '../thrown-value.js'
@@ -67,6 +68,7 @@ export class SchemaError extends ConclaveError {
     this.issues = issues
   }
 }
+recognizeCopies({ SchemaError })
 
 /** Codec for raw bytes. */
 export const bytes: ValueCodec<Uint8Array, Bytes> = {

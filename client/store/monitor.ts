@@ -2,6 +2,7 @@
  * Detects when the cluster's store has been replaced, for example by an empty or an older one.
  */
 
+import { recognizeCopies } from '../copies.js'
 import { ConclaveError } from '../errors.js'
 import type { Clock } from '../host/clock.js'
 import type { Log } from '../host/log.js'
@@ -280,3 +281,4 @@ export class StoreResetError extends ConclaveError implements StoreReset {
     this.current = reset.current
   }
 }
+recognizeCopies({ StoreResetError })

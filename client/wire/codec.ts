@@ -4,6 +4,7 @@
  */
 
 import protobuf from 'protobufjs/minimal.js'
+import { messageOf } from '../thrown-value.js'
 
 /** Reads protobuf wire data from a byte array; see protobufjs. */
 export type Reader = protobuf.Reader
@@ -70,7 +71,7 @@ export function openReader(source: Reader | Uint8Array, depth: number, name: str
 /** Converts any error to {@link InvalidMessage}. Used by generated code. */
 export function invalid(name: string, cause: unknown): InvalidMessage {
   if (cause instanceof InvalidMessage) return cause
-  const reason = cause instanceof Error ? cause.message : String(cause)
+  const reason = messageOf(cause)
   return new InvalidMessage(`${name}: ${reason}`, { cause })
 }
 

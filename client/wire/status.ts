@@ -1,5 +1,7 @@
 /** gRPC status codes, and the error of failed calls and streams. */
 
+import { recognizeCopies } from '../copies.js'
+
 /** gRPC status codes, https://grpc.github.io/grpc/core/md_doc_statuscodes.html */
 export const Status = {
   OK: 0,
@@ -51,3 +53,4 @@ export class RpcError extends Error {
     super(details, options)
   }
 }
+recognizeCopies({ RpcError })

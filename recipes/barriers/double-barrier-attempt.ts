@@ -1,7 +1,7 @@
 /** One attempt to enter a double barrier. */
 
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
-import { randomId, sleep } from '../../client/internal.js'
+import { randomId, recognizeCopies, sleep } from '../../client/internal.js'
 import { isTransient, LostError } from '../errors.js'
 import type { WaitContext } from '../locks/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
@@ -26,6 +26,7 @@ export class BarrierFullError extends ConclaveError {
     )
   }
 }
+recognizeCopies({ BarrierFullError })
 
 /** A round that this participant has entered. */
 export interface EnteredRound {

@@ -1,7 +1,7 @@
 /** A distributed counter. */
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
-import { describeValue, invalidArgument } from '../../client/internal.js'
+import { describeValue, invalidArgument, recognizeCopies } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
@@ -32,6 +32,7 @@ export class CounterOverflowError extends RangeError implements ConclaveError {
     super(`${label} is ${value}. Adding ${amount} would exceed the range of safe integers.`)
   }
 }
+recognizeCopies({ CounterOverflowError })
 
 /** Returns the new value, or undefined to leave the value as it is. */
 type Change = (current: number) => number | undefined

@@ -7,7 +7,7 @@
  * interface that are the same from version 1.9 on.
  */
 
-import { invalidArgument } from '../../client/internal.js'
+import { invalidArgument, recognizeCopies } from '../../client/internal.js'
 import '../../client/host/bundled-require.js'
 
 import {
@@ -75,6 +75,7 @@ export class RegistryPolicyConfig {
     return new Connections(this.#service, this.#options, helper, options)
   }
 }
+recognizeCopies({ RegistryPolicyConfig })
 
 /** The policy, as grpc-js creates it for a channel. */
 export class RegistryLoadBalancer {

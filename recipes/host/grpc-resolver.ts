@@ -20,6 +20,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  shareWithCopies,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { Balancer } from '../registry/balancer.js'
@@ -66,7 +67,7 @@ export interface ConclaveResolver extends Disposable {
 
 const OUTDATED_MESSAGE = `The program's @grpc/grpc-js is too old to resolve ${SCHEME}:/// targets. Install version 1.9 or later.`
 
-const registeredCopies = new WeakSet<object>()
+const registeredCopies = shareWithCopies('grpc-modules', new WeakSet<object>())
 
 /**
  * Registers a resolver, so that grpc-js clients can connect to the services in a registry by name.

@@ -5,7 +5,7 @@
  * endpoints is an object with two methods; since 1.14, it is a function. Both are supported.
  */
 
-import { invalidArgument } from '../../client/internal.js'
+import { invalidArgument, shareWithCopies } from '../../client/internal.js'
 import '../../client/host/bundled-require.js'
 
 import { domainToASCII } from 'node:url'
@@ -111,7 +111,7 @@ export class ServicePool {
  * Services of each registry, keyed by the authority in their targets,
  * `conclave://<authority>/<service>`.
  */
-export const servicePools = new Map<string, ServicePool>()
+export const servicePools = shareWithCopies('grpc-service-pools', new Map<string, ServicePool>())
 
 /** Resolver of one channel. */
 export class RegistryResolver {

@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, type Keyspace } from '../../client/index.js'
-import { readProperty, sleep } from '../../client/internal.js'
+import { readProperty, recognizeCopies, sleep } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import type { LostError } from '../errors.js'
 import { onAbort, waitForAbort } from '../retry/abort.js'
@@ -88,6 +88,7 @@ export class WorkStuckError extends ConclaveError {
     super('deadline-exceeded', text)
   }
 }
+recognizeCopies({ WorkStuckError })
 
 /** Whether any thrown value is a {@link WorkStuckError}. A bare `instanceof` fails on some. */
 export function isStuckError(thrown: unknown): thrown is WorkStuckError {

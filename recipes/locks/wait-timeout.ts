@@ -6,6 +6,7 @@ import {
   type Keyspace,
   type RequestOptions,
 } from '../../client/index.js'
+import { isError } from '../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
 import { findOutage } from '../retry/unanswered-requests.js'
 
@@ -32,7 +33,7 @@ const OUTAGE_MS = 1_000
 /** Creates the error from what the client knows. */
 export function createTimeoutError(client: Keyspace, wait: TimedOutWait): ConclaveError {
   const { message, elapsedMs, obstacle } = wait
-  if (obstacle instanceof Error)
+  if (isError(obstacle))
     return new ConclaveError('deadline-exceeded', `${message}: ${obstacle.message}`, {
       cause: obstacle,
       timeoutReason: hasCode(obstacle, 'taken') ? 'busy' : 'unavailable',

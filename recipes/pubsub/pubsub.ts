@@ -21,6 +21,7 @@ import {
   invalidArgument,
   type Known,
   leavable,
+  recognizeCopies,
 } from '../../client/internal.js'
 import { checkInteger } from '../checks/numbers.js'
 import { checkClient, checkCodec, checkInternalCall, checkObject } from '../checks/values.js'
@@ -260,3 +261,4 @@ export class TopicCursor {
     await this.#client.kv.delete(this.#key, options)
   }
 }
+recognizeCopies({ TopicCursor })

@@ -1,7 +1,7 @@
 /** The errors of queues. */
 
 import { ConclaveError } from '../../client/index.js'
-import { checkOptionNames, readProperty } from '../../client/internal.js'
+import { checkOptionNames, readProperty, recognizeCopies } from '../../client/internal.js'
 
 /** The queue has `lengthMax` items. Nothing was enqueued. */
 export class QueueFullError extends ConclaveError {
@@ -37,6 +37,7 @@ export class UnrecoverableError extends ConclaveError {
     super('unrecoverable', message, { cause: options.cause })
   }
 }
+recognizeCopies({ QueueFullError, UnrecoverableError })
 
 /** Whether this is an {@link UnrecoverableError}, possibly from another copy of the package. */
 export function isUnrecoverable(thrown: unknown): boolean {

@@ -2,7 +2,12 @@
 
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type KeepAlive, type Keyspace, type Timer } from '../../client/index.js'
-import { checkOptionNames, describeValue, invalidArgument } from '../../client/internal.js'
+import {
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  shareWithCopies,
+} from '../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { type LossReason, LostError } from '../errors.js'
 import { LocalLock } from '../locks/local-lock.js'
@@ -19,7 +24,7 @@ import {
 } from './options.js'
 
 /** Leases that the live sessions of a client renew. */
-const renewedLeases = new WeakMap<Keyspace, Set<bigint>>()
+const renewedLeases = shareWithCopies('renewed-leases', new WeakMap<Keyspace, Set<bigint>>())
 
 /**
  * A lease that is kept alive. Everything that recipes hold depends on a session.

@@ -1,7 +1,12 @@
 /** Provides a live session, and creates a new one if the last one was lost. */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, checkSignal, type Known } from '../../client/internal.js'
+import {
+  checkOptionNames,
+  checkSignal,
+  type Known,
+  recognizeCopies,
+} from '../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { BackOff } from '../retry/back-off.js'
@@ -115,6 +120,7 @@ export class SessionSource implements AsyncDisposable {
     if (this.#isClosed) throw createClosedError()
   }
 }
+recognizeCopies({ SessionSource })
 
 function createClosedError(): ConclaveError {
   return new ConclaveError('closed', 'The session source is closed. Create a new one.')

@@ -25,6 +25,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  recognizeCopies,
   sleep,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
@@ -102,6 +103,7 @@ export class ConflictError extends ConclaveError {
     this.attempts = attempts
   }
 }
+recognizeCopies({ ConflictError })
 
 const ATTEMPTS_MAX = 64
 const OPS_MAX = 128

@@ -1,5 +1,6 @@
 /** Asks running members for the membership of their cluster. */
 
+import { messageOf } from '../../client/thrown-value.js'
 import type { DescribeResponse } from '../../client/wire/generated/peer.js'
 import { Peer } from '../../client/wire/methods.js'
 import { PEER_CALL_TIMEOUT_MS, PEER_RETRY_MS } from '../config/limits.js'
@@ -73,7 +74,7 @@ async function describePeer(
   try {
     return await channel.call(Peer.describe, {}, { timeoutMs })
   } catch (error) {
-    return error instanceof Error ? error.message : String(error)
+    return messageOf(error)
   } finally {
     channel.close()
   }

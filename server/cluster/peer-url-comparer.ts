@@ -4,6 +4,7 @@
  */
 
 import type { Log } from '../../client/host/log.js'
+import { toError } from '../../client/thrown-value.js'
 import { isIpAddress, type MemberUrl, parseMemberUrl } from '../config/urls.js'
 import type { Host } from '../host/host.js'
 
@@ -105,9 +106,7 @@ export class PeerUrlComparer {
         timer.cancel()
         resolve(result)
       }
-      address.then(settle, (error) =>
-        settle(error instanceof Error ? error : new Error(`${error}`)),
-      )
+      address.then(settle, (error) => settle(toError(error)))
     })
   }
 }

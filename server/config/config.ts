@@ -3,6 +3,7 @@
  * etcd's where etcd has the same check.
  */
 
+import { recognizeCopies } from '../../client/copies.js'
 import { ConclaveError } from '../../client/errors.js'
 import { parseDurationMs } from './go-values.js'
 import * as limits from './limits.js'
@@ -178,6 +179,7 @@ export class ConfigError extends ConclaveError {
     super('CONFIG_INVALID', message, options)
   }
 }
+recognizeCopies({ ConfigError })
 
 const ELECTION_TIMEOUT_MS_MAX = 50_000
 const HEARTBEATS_PER_ELECTION_MIN = 5

@@ -10,6 +10,7 @@
  * one counts as empty, so if the first start crashes, the next one starts over.
  */
 
+import { recognizeCopies } from '../../client/copies.js'
 import { ConclaveError } from '../../client/errors.js'
 import type { MemberRecord } from '../../client/wire/generated/command.js'
 import type { DescribeResponse } from '../../client/wire/generated/peer.js'
@@ -49,6 +50,7 @@ export class BootError extends ConclaveError {
     super('BOOT_REFUSED', message, options)
   }
 }
+recognizeCopies({ BootError })
 
 /** The opened data of a member. */
 export interface BootResult {

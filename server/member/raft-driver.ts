@@ -11,6 +11,7 @@
 import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import type { Random } from '../../client/host/random.js'
+import { toError } from '../../client/thrown-value.js'
 import type {
   ConfigChange,
   ConfState,
@@ -195,7 +196,7 @@ export class RaftDriver {
       work()
       this.#schedulePass()
     } catch (error) {
-      this.#options.onFatal(asError(error))
+      this.#options.onFatal(toError(error))
     }
   }
 
@@ -293,7 +294,7 @@ export class RaftDriver {
 
   #fail(error: unknown): void {
     this.#isStopped = true
-    this.#options.onFatal(asError(error))
+    this.#options.onFatal(toError(error))
   }
 }
 
@@ -326,8 +327,4 @@ function createRaft({ random, log, config, tuning, booted }: RaftDriverOptions):
       confState: state.machine.confState,
     },
   )
-}
-
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error))
 }

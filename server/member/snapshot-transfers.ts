@@ -9,6 +9,7 @@
 
 import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
+import { messageOf } from '../../client/thrown-value.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { SnapshotHeader } from '../../client/wire/generated/peer.js'
 import type { Message, SnapshotMetadata } from '../../client/wire/generated/raft.js'
@@ -112,7 +113,7 @@ export class SnapshotTransfers {
     } catch (error) {
       log.warn('could not send a snapshot, Raft will request it again', {
         to: message.to.toString(16),
-        error: error instanceof Error ? error.message : String(error),
+        error: messageOf(error),
       })
       endMeasure?.(false)
       report(message.to, false)

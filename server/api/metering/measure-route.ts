@@ -6,6 +6,7 @@ import type {
   StreamHandler,
   UnaryHandler,
 } from '../../../client/host/service.js'
+import { isError } from '../../../client/thrown-value.js'
 import { EncodedMessage } from '../../../client/wire/encoded-message.js'
 import type { TxnRequest } from '../../../client/wire/generated/rpc.js'
 import { KV } from '../../../client/wire/methods.js'
@@ -83,6 +84,6 @@ function measureUnaryCalls(
 
 /** @param outcome a response, or the error of a handler. */
 function toStatus(outcome: unknown): Status {
-  if (!(outcome instanceof Error)) return Status.OK
+  if (!isError(outcome)) return Status.OK
   return outcome instanceof RpcError ? outcome.code : Status.UNKNOWN
 }

@@ -3,6 +3,7 @@
  * real result even if the caller has timed out, disconnected or repeated the call.
  */
 
+import { isError } from '../../../client/thrown-value.js'
 import { AlarmAction } from '../../../client/wire/generated/rpc.js'
 import type { RpcError } from '../../../client/wire/status.js'
 import type { AuditFile } from '../../host/log/audit-file.js'
@@ -58,7 +59,7 @@ export class AuditLog implements WriteObserver {
 
   /** Appends a record, without the values, passwords and tokens in the request and the response. */
   record({ user, operation, request, outcome, index, internal, remote }: AuditEvent): void {
-    const error = outcome instanceof Error ? outcome : undefined
+    const error = isError(outcome) ? outcome : undefined
     const response = error ? undefined : (outcome as AuditedResponse | undefined)
     this.file.append({
       user: user.slice(0, LOGGED_BYTES_MAX),

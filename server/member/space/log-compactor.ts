@@ -9,6 +9,7 @@
  */
 
 import type { Log } from '../../../client/host/log.js'
+import { toError } from '../../../client/thrown-value.js'
 import type { Wal } from '../../storage/wal.js'
 import type { MemberState } from '../member-state.js'
 import type { RaftDriver } from '../raft-driver.js'
@@ -83,7 +84,7 @@ export class LogCompactor {
       await wal.release(point.index)
       log.debug('compacted the log', { index: point.index, keptFrom: keepFrom })
     } catch (error) {
-      if (!this.#isStopped) onFatal(error instanceof Error ? error : new Error(String(error)))
+      if (!this.#isStopped) onFatal(toError(error))
     } finally {
       this.#isCompacting = false
     }

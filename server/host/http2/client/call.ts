@@ -2,6 +2,7 @@
 
 import { cancelOnTimeoutOrAbort } from '../../../../client/host/call-limits.js'
 import type { CallOptions, Metadata } from '../../../../client/host/transport.js'
+import { messageOf } from '../../../../client/thrown-value.js'
 import type { Method } from '../../../../client/wire/method.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import type { OutgoingStream, UnsentBytes } from '../frames/data-sender.js'
@@ -112,6 +113,6 @@ export function withNeverSent(error: RpcError): RpcError {
 
 /** Creates the error for a response that cannot be decoded. */
 export function createDecodeError(error: unknown): RpcError {
-  const reason = error instanceof Error ? error.message : String(error)
+  const reason = messageOf(error)
   return new RpcError(Status.INTERNAL, `could not decode the response: ${reason}`)
 }

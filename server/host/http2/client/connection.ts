@@ -9,6 +9,7 @@
  */
 
 import type { Socket } from 'node:net'
+import { messageOf } from '../../../../client/thrown-value.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import type { FlushScheduler } from '../frames/flush-scheduler.js'
 import { FrameReader } from '../frames/frame-reader.js'
@@ -250,7 +251,7 @@ export class ClientConnection implements CallOpener {
   #fail(error: unknown): void {
     const isProtocolError = error instanceof ConnectionError
     const code = isProtocolError ? error.code : ErrorCode.INTERNAL_ERROR
-    const message = error instanceof Error ? error.message : String(error)
+    const message = messageOf(error)
     this.#failure ??= this.#hasSettings
       ? `the server violated the HTTP/2 protocol: ${message}`
       : 'the server does not speak HTTP/2'
