@@ -3,8 +3,8 @@
  * define in any version.
  *
  * Each rule converts a response from etcd 3.4 to the one that etcd 3.7 would send, but only where
- * its reason applies. All other differences are reported. `docs/divergence.md` describes these
- * differences for operators.
+ * its reason applies. All other differences are reported. `docs/divergence.md` names those that
+ * programs may notice.
  */
 
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
