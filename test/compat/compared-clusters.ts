@@ -26,9 +26,6 @@ export interface ComparedCluster {
  * Time that a watch has to print its marker before the marker is written again, in milliseconds.
  */
 const MARKER_INTERVAL_MS = 200
-const MARKER = 'from-here-on'
-/** The marker as text, and as `--hex` prints it. */
-const MARKER_FORMS = [MARKER, MARKER.replace(/./g, (c) => `\\x${c.charCodeAt(0).toString(16)}`)]
 
 /** Runs commands on one cluster, or on two, of which the second is the reference. */
 export class ComparedClusters {
@@ -166,7 +163,7 @@ export class ComparedClusters {
       const seen = await Promise.all(running.map((one, i) => one.waitForLines(skipped[i]! + lines)))
       const texts = seen.map((text, i) => text.split('\n').slice(skipped[i]).join('\n'))
       const shown = texts.map((text) =>
-        toRelativeRevisions(normalizeOutput(text), firstRevision(text)),
+        toRelativeRevisions(normalizeOutput(text), findMarkerRevision(text)),
       )
       if (shown[1] !== undefined) expect(shown[0]).toBe(shown[1])
       return texts[0]!
@@ -215,21 +212,25 @@ export class ComparedClusters {
       const pause = new Promise((done) => setTimeout(done, MARKER_INTERVAL_MS))
       await Promise.race([one.waitForLines(1), pause, ended])
     }
-    // Re-create the marker, so that its version does not depend on the number of attempts.
-    for (const words of [
-      ['del', marker],
-      ['put', marker, MARKER],
-    ]) {
+    const write = async (...words: string[]) => {
       const { stderr, code } = await this.#run(side, words)
       if (code !== 0) throw new Error(`${words.join(' ')}: ${stderr}`)
     }
-    for (let count = 1; ; count++) {
-      const text = await Promise.race([one.waitForLines(count), ended])
-      const at = text
-        .split('\n')
-        .findIndex((line) => MARKER_FORMS.some((form) => line.includes(form)))
-      if (at >= 0) return at + 1
+    const putAndWait = async (value: string) => {
+      await write('put', marker, value)
+      const forms = [value, value.replace(/./g, (c) => `\\x${c.charCodeAt(0).toString(16)}`)]
+      for (let count = 1; ; count++) {
+        const lines = (await Promise.race([one.waitForLines(count), ended])).split('\n')
+        const at = lines.findIndex((line) => forms.some((form) => line.includes(form)))
+        if (at >= 0) return at + 1
+      }
     }
+    // Re-create the marker, so that its version does not depend on the number of attempts.
+    await write('del', marker)
+    // A server may send several events in one response, and `watch -- command` then prints them all
+    // before it runs the command for each. Waiting here leaves the last event alone in its response.
+    await putAndWait('caught-up')
+    return putAndWait('from-here-on')
   }
 
   #run(
@@ -255,9 +256,9 @@ export class ComparedClusters {
   }
 }
 
-/** The revision before the first one in the output of `-w fields`. */
-function firstRevision(text: string): number {
-  return Number(/^"Revision" : (\d+)/m.exec(text)?.[1] ?? 1) - 1
+/** The revision that created the marker, two before the first one in the output of `-w fields`. */
+function findMarkerRevision(text: string): number {
+  return Number(/^"Revision" : (\d+)/m.exec(text)?.[1] ?? 2) - 2
 }
 
 /** Makes revisions relative to the base. Lower revisions, such as 0, are not changed. */
