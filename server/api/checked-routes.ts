@@ -17,14 +17,12 @@ import {
   unary,
 } from '../../client/host/service.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { RangeRequest } from '../../client/wire/generated/rpc.js'
 import type { Method, MethodKind } from '../../client/wire/method.js'
-import { KV, Maintenance } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { withCloseCallback } from '../host/network/with-close-callback.js'
 import type { Member } from '../member/member.js'
-import { getAccessRule } from './access-rules.js'
 import { authorizeRead } from './authorize-read.js'
+import { getRpc } from './rpc-table.js'
 
 /** A stream that requires a leader fails after this many election timeouts without one. */
 const LEADERLESS_ELECTION_TIMEOUTS_MAX = 3
@@ -35,7 +33,7 @@ export function createCheckedUnaryRoute<Request, Response>(
   method: Method<Request, Response, 'unary'>,
   handler: UnaryHandler<Request, Response>,
 ): Route {
-  const access = getAccessRule(method)
+  const { access, onLearner } = getRpc<Request>(method)
   const authorize = async (request: Request, context: CallContext) => {
     const effects = typeof access === 'function' ? access(request, member) : access
     return typeof effects === 'object' ? authorizeRead(member, context, effects) : undefined
@@ -44,7 +42,7 @@ export function createCheckedUnaryRoute<Request, Response>(
     member.calls.begin()
     try {
       member.assertReadable()
-      assertSupportedOnLearner(member, method.path, request)
+      if (member.isLearner && !onLearner?.(request)) throw etcdErrors.notSupportedForLearner.error()
       if (requiresLeader(context) && member.raft.leader === 0n) await member.waitForElection()
       const { authentication } = member
       const permit = authentication.isEnabled ? await authorize(request, context) : undefined
@@ -70,7 +68,7 @@ export function createCheckedStreamRoute<Request, Response>(
   method: Method<Request, Response, Exclude<MethodKind, 'unary'>>,
   handler: StreamHandler<Request, Response>,
 ): Route {
-  const access = getAccessRule(method)
+  const { access, onLearner } = getRpc(method)
   const effects = typeof access === 'object' ? access : undefined
   if (effects === undefined && access !== 'by message')
     throw new Error(`${method.path} is a stream: its access rule must be 'by message' or a list`)
@@ -78,7 +76,7 @@ export function createCheckedStreamRoute<Request, Response>(
     const needsLeader = requiresLeader(context)
     try {
       member.assertReadable()
-      assertSupportedOnLearner(member, method.path)
+      if (member.isLearner && !onLearner?.({})) throw etcdErrors.notSupportedForLearner.error()
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       stream.fail(error)
@@ -115,20 +113,6 @@ export function createCheckedStreamRoute<Request, Response>(
         },
       )
   })
-}
-
-/** Methods that a learner serves, as in etcd. */
-const LEARNER_PATHS = new Set<string>([Maintenance.status.path, Maintenance.snapshot.path])
-
-/**
- * Rejects calls that a learner does not serve, because its data may be stale.
- *
- * @throws notSupportedForLearner
- */
-function assertSupportedOnLearner(member: Member, path: string, request?: unknown): void {
-  if (!member.isLearner || LEARNER_PATHS.has(path)) return
-  const isLocalRead = path === KV.range.path && (request as RangeRequest).serializable
-  if (!isLocalRead) throw etcdErrors.notSupportedForLearner.error()
 }
 
 function requiresLeader(context: CallContext): boolean {

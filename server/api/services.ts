@@ -3,7 +3,6 @@
 import type { ServiceTable } from '../../client/host/service.js'
 import type { Host } from '../host/host.js'
 import type { Member } from '../member/member.js'
-import { getAccessRule } from './access-rules.js'
 import { createAuthService } from './auth.js'
 import { createClusterService } from './cluster.js'
 import { createConcurrencyServices } from './concurrency/routes.js'
@@ -16,11 +15,7 @@ import { createPipelineService } from './pipeline.js'
 import { createSnapshotRoute } from './snapshot.js'
 import { createWatchService } from './watch.js'
 
-/**
- * Creates the routes for all services. The listener rejects other paths with UNIMPLEMENTED.
- *
- * @throws {Error} if a method has no access rule.
- */
+/** Creates the routes for all services. The listener rejects other paths with UNIMPLEMENTED. */
 export function createClientServices(
   member: Member,
   host: Pick<Host, 'clock' | 'random'>,
@@ -41,6 +36,5 @@ export function createClientServices(
     ...createPipelineService(member, clock),
     ...createHealthService(member),
   ]
-  for (const { method } of routes) getAccessRule(method)
   return routes.map((route) => measureRoute(member, route))
 }

@@ -1,20 +1,10 @@
 /** The gRPC methods and HTTP paths that the gRPC proxy serves. */
 
 import type { Log } from '../../client/host/log.js'
-import type { Route, ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/service.js'
 import type { MemberListResponse } from '../../client/wire/generated/rpc.js'
-import {
-  Auth,
-  Cluster,
-  Election,
-  Health,
-  KV,
-  Lease,
-  Lock,
-  Maintenance,
-  Pipeline,
-  Watch,
-} from '../../client/wire/methods.js'
+import { Cluster, Pipeline } from '../../client/wire/methods.js'
+import { RPCS } from '../api/rpc-table.js'
 import type { HttpHandler, HttpResponse } from '../host/network/http.js'
 import { JSON_HEADERS, send } from '../http/responses.js'
 import { createRouter, type HttpExchange } from '../http/router.js'
@@ -23,8 +13,6 @@ import { createForwardingRoute, type Translation } from './forward.js'
 import { createNamespaceTranslations } from './namespace.js'
 import type { ProxyList } from './proxy-list.js'
 import type { Upstream } from './upstream.js'
-
-const ETCD_SERVICES = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election, Health]
 
 /** Creates the handlers of a proxy. An empty `namespace` leaves keys unchanged. */
 export function createProxyServices(
@@ -42,17 +30,17 @@ export function createProxyServices(
     },
   })
   // The keys in a pipeline are not translated. Without the service, clients use unary calls.
-  const services = namespace === '' ? [...ETCD_SERVICES, Pipeline] : ETCD_SERVICES
+  const methods = RPCS.map(({ method }) => method).filter(
+    ({ path }) => namespace === '' || path !== Pipeline.open.path,
+  )
   const calls = new Map<string, number>()
-  const grpc = services
-    .flatMap((service) => Object.values(service) as Route['method'][])
-    .map((method) => {
-      const onStart = () => {
-        calls.set(method.path, (calls.get(method.path) ?? 0) + 1)
-        log.debug('forwarding a call', { method: method.path })
-      }
-      return createForwardingRoute(method, upstream, onStart, translations.get(method))
-    })
+  const grpc = methods.map((method) => {
+    const onStart = () => {
+      calls.set(method.path, (calls.get(method.path) ?? 0) + 1)
+      log.debug('forwarding a call', { method: method.path })
+    }
+    return createForwardingRoute(method, upstream, onStart, translations.get(method))
+  })
   const health = ({ response }: HttpExchange) => sendHealth(response, upstream)
   const metrics = ({ response }: HttpExchange) => sendMetrics(response, upstream, calls)
   const routes = ['', '/proxy'].flatMap((prefix) => [

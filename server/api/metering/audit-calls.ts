@@ -6,23 +6,11 @@
 import type { CallContext } from '../../../client/host/service.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { AuthenticateRequest } from '../../../client/wire/generated/rpc.js'
-import { Auth, Cluster, Maintenance } from '../../../client/wire/methods.js'
+import { Auth } from '../../../client/wire/methods.js'
 import { RpcError } from '../../../client/wire/status.js'
 import type { Credentials } from '../../member/auth/authentication.js'
 import type { Member } from '../../member/member.js'
-
-/** Methods whose calls are recorded even if they succeed. */
-const AUDITED_PATHS = [
-  Auth.authenticate,
-  Cluster.memberAdd,
-  Cluster.memberRemove,
-  Cluster.memberUpdate,
-  Cluster.memberPromote,
-  Maintenance.defragment,
-  Maintenance.downgrade,
-  Maintenance.moveLeader,
-  Maintenance.snapshot,
-].map(({ path }) => path)
+import { getRpc } from '../rpc-table.js'
 
 const DENIALS = [etcdErrors.userEmpty, etcdErrors.invalidAuthToken, etcdErrors.permissionDenied]
 
@@ -34,7 +22,7 @@ export function createCallAuditor(member: Member, path: string): CallAuditor | u
   const { audit } = member.monitor
   if (audit === undefined) return undefined
   const operation = path.slice(path.lastIndexOf('/') + 1)
-  const isAudited = AUDITED_PATHS.includes(path)
+  const { isAudited } = getRpc({ path })
   const identify = async (request: object, context: CallContext): Promise<string> => {
     if (path !== Auth.authenticate.path) return findUsername(member, context)
     // An unknown name may be a password that was typed in the wrong field.

@@ -1,14 +1,11 @@
 /** Measures requests that get one response: unary calls, and the calls in pipelines. */
 
-import { Election, Lock } from '../../../client/wire/methods.js'
 import { formatStatus, Status } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import { describeFirstKey } from '../../member/monitoring/describe-request.js'
 import type { MethodStats } from '../../metrics/call-stats.js'
 import type { OutcomeDurations } from '../../metrics/histogram.js'
-
-/** These methods wait for other clients, so a long call is normal. */
-const WAITING_PATHS = [Lock.lock.path, Election.campaign.path]
+import { getRpc } from '../rpc-table.js'
 
 /** Measures one type of request. */
 export class RequestMeter {
@@ -24,7 +21,7 @@ export class RequestMeter {
     this.#member = member
     this.#stats = member.monitor.calls.forMethod(method)
     this.#type = type
-    this.slowMs = WAITING_PATHS.includes(method.path)
+    this.slowMs = getRpc(method).acquires
       ? Number.POSITIVE_INFINITY
       : member.config.warningUnaryRequestDurationMs
   }

@@ -5,8 +5,8 @@
 
 import { unimplemented } from '../../../client/host/failure.js'
 import type { ServiceTable } from '../../../client/host/service.js'
-import { Election, Lock } from '../../../client/wire/methods.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
+import { GATEWAY_METHODS, getRpc } from '../../api/rpc-table.js'
 import type { MemberConfig } from '../../config/config.js'
 import { REQUEST_OVERHEAD_BYTES } from '../../config/limits.js'
 import type { Host } from '../../host/host.js'
@@ -15,13 +15,9 @@ import type { HttpExchange, HttpRoute } from '../router.js'
 import { readCaller } from './caller.js'
 import { GatewayCall } from './gateway-call.js'
 import { JsonResponder } from './json-responder.js'
-import { METHODS_BY_PATH } from './paths.js'
 
 /** Total size in bytes of all incomplete requests, in addition to one of the largest size. */
 const INCOMPLETE_BYTES_MAX = 256 * 1024 * 1024
-
-/** Calls that must not succeed for a client that may be gone: it would never release the lock. */
-const ACQUIRING_PATHS: readonly string[] = [Lock.lock.path, Election.campaign.path]
 
 /** Creates the handler for the paths below `/v3/` and `/v3beta/`. */
 export function createGateway(
@@ -44,15 +40,14 @@ export function createGateway(
     const target = findTarget(services, exchange)
     if (target instanceof RpcError) return new JsonResponder(output, clock).sendError(target)
     const call = new GatewayCall({ clock, log, limits }, target.route, socket ?? request, output)
-    if (ACQUIRING_PATHS.includes(target.route.method.path))
-      request.onHalfClose?.(() => call.cancel())
+    if (getRpc(target.route.method).acquires) request.onHalfClose?.(() => call.cancel())
     await call.start(readCaller(request, config.cors), target.timeoutMs)
   }
 }
 
 /** Returns the route and the timeout of a request, or the reason to reject it. */
 function findTarget(services: ServiceTable, { request, path }: HttpExchange) {
-  const method = METHODS_BY_PATH[path.replace(/^\/v3beta\//, '/v3/')]
+  const method = GATEWAY_METHODS.get(path.replace(/^\/v3beta\//, '/v3/'))
   if (method === undefined) return new RpcError(Status.NOT_FOUND, 'Not Found')
   if (request.method !== 'POST' && request.acceptWebSocket === undefined)
     return new RpcError(Status.UNIMPLEMENTED, 'Method Not Allowed')

@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
+import { GATEWAY_METHODS } from '../../../server/api/rpc-table.js'
 import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
 import { type RunningPair, startPair } from '../pair-of-servers.js'
@@ -259,7 +259,7 @@ describeWithTools({ etcd, curl: curlPath }, 'the JSON gateway responds like etcd
   }, 60_000)
 
   test('on all its paths', () => {
-    const paths = Object.keys(METHODS_BY_PATH)
+    const paths = [...GATEWAY_METHODS.keys()]
     expect(paths).toHaveLength(51)
     expect(paths.filter((path) => !comparedPaths.has(path))).toEqual([])
   })

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { METHODS_BY_PATH } from '../../../server/http/gateway/paths.js'
+import { GATEWAY_METHODS } from '../../../server/api/rpc-table.js'
 import type { ServerOptions } from '../../../server/index.js'
 import {
   canWrite,
@@ -148,7 +148,7 @@ describeTls(
       await enableAuth(url)
       const body = '{"key":"YQ==","name":"root","password":"p","TTL":9,"compare":[{"key":"YQ=="}]}'
       const served: string[] = []
-      for (const path of Object.keys(METHODS_BY_PATH).filter((each) => each !== '/v3/watch')) {
+      for (const path of [...GATEWAY_METHODS.keys()].filter((each) => each !== '/v3/watch')) {
         const response = await fetch(url + path, { method: 'POST', body })
         // Like etcd, Observe ends without a message or an error if its caller may not read.
         if ((await response.text()) !== '' && response.ok) served.push(path)
