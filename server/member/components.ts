@@ -268,15 +268,14 @@ export class MemberComponents {
       timeoutError,
       calls: this.calls,
     })
+    const tokens = this.#createTokenProvider()
     this.authentication = new Authentication({
       random: host.random,
       passwords: host.passwords,
-      tokens: this.#createTokenProvider(),
+      tokens,
       auth: () => this.machine.auth,
       readBarrier,
       bcryptCost: config.bcryptCost,
-      onChanged: () => void this.watchHub.checkPermissions(),
-      onEnabled: () => this.pipelines.detach(etcdErrors.userEmpty.error()),
     })
     this.reconfiguration = new Reconfiguration({
       clock,
@@ -326,6 +325,12 @@ export class MemberComponents {
       queueResponsesMax: tuning.watchQueueResponses,
       fragmentBytes: config.maxRequestBytes + limits.REQUEST_OVERHEAD_BYTES,
     })
+    this.machine.writeObserver = this.monitor
+    this.machine.onPermissionsChanged = (wasEnabled) => {
+      if (!this.machine.auth.isEnabled) tokens.clear?.()
+      else if (!wasEnabled) this.pipelines.detach(etcdErrors.userEmpty.error())
+      void this.watchHub.checkPermissions()
+    }
   }
 
   get clusterId(): bigint {

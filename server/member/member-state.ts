@@ -158,7 +158,9 @@ export class MemberState {
     const { database, backend, machine } = await openBackendAndMachine(this.#deps)
     this.#database = database
     this.#backend = backend
+    const replaced = this.#machine
     this.#machine = machine
+    machine.takeOverFrom(replaced)
   }
 
   /**

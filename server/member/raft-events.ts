@@ -38,8 +38,6 @@ export class MemberRaftEvents implements RaftEvents {
     const { machine, raft, deps, reconfiguration, logCompactor } = this.#components
     const { leaderTracker, proposals, monitor } = this.#components
     const startedAtMs = monitor.now()
-    // Set for each entry, because a snapshot replaces the state machine.
-    machine.writeObserver = monitor
     const isChange = entry.type === EntryType.CONFIG_CHANGE
     const { learners } = machine.confState
     const applied = isChange
@@ -59,17 +57,11 @@ export class MemberRaftEvents implements RaftEvents {
     if (applied === undefined) return
     if (applied.raiseNoSpace) this.#components.space.raise()
     if (applied.login !== undefined) this.#components.authentication.onLogin(applied.login)
-    // Watches that have lost their permission must not get the events of the next entry.
-    this.#components.authentication.onApplied()
     proposals.settle(applied)
   }
 
-  /**
-   * Continues the reads, pipelines and membership changes that were waiting for applied entries, and
-   * reports changes to users.
-   */
+  /** Continues the reads, pipelines and membership changes that were waiting for applied entries. */
   onApplied(): void {
-    this.#components.authentication.onApplied()
     this.#components.reads.onApplied()
     this.#components.pipelines.resume()
     this.#components.reconfiguration.retryChanges()
@@ -104,8 +96,6 @@ export class MemberRaftEvents implements RaftEvents {
     await deps.booted.state.install(snapshots.findReceivedFile(metadata))
     if (!deps.isRunning()) return
     watchHub.attach(this.#components.machine.store)
-    // Watches that have lost their permission must not get the events in the snapshot.
-    this.#components.authentication.onApplied()
     deps.observer?.installed?.(metadata.index)
     logCompactor.reset(metadata.index)
     this.#components.eventLog.onMembersChanged()

@@ -280,3 +280,24 @@ describe('the writes of a pipeline', () => {
     expect(describeResult(session.batch([]))).toBe(leaseNotFound.text)
   })
 })
+
+test('the state machine reports each change of permissions, in an entry or a snapshot', async () => {
+  const bed = await MachineBed.founded(1)
+  const users = new AuthBed(bed)
+  users.addUser('root')
+  users.change({ userGrantRole: { user: 'root', role: 'root' } })
+  const reports: boolean[] = []
+  bed.machine.onPermissionsChanged = (wasEnabled) => reports.push(wasEnabled)
+  users.change({ enable: {} })
+  users.apply('root', { put: { key: Buffer.from('k') } })
+  users.rejected({ roleDelete: { role: 'unknown' } })
+  const [same, ahead] = [await bed.copy(), await bed.copy()]
+  same.machine.takeOverFrom(bed.machine)
+  expect(reports).toEqual([false])
+
+  new AuthBed(ahead).change({ roleAdd: { name: 'in the snapshot' } })
+  ahead.machine.takeOverFrom(same.machine)
+  expect(reports).toEqual([false, true])
+  new AuthBed(ahead).change({ roleAdd: { name: 'after the snapshot' } })
+  expect(reports).toEqual([false, true, true])
+})

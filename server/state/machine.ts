@@ -112,6 +112,11 @@ export class StateMachine {
   /** Undefined on a key-value server. */
   readonly application: ApplicationState | undefined
   writeObserver: WriteObserver | undefined
+  /**
+   * Called when an entry or a snapshot has changed users, roles or permissions, before watchers can
+   * get later events. It must not change the state.
+   */
+  onPermissionsChanged: ((wasEnabled: boolean) => void) | undefined
   readonly #applied: AppliedState
   readonly #backend: Backend
   readonly #log: Log
@@ -205,6 +210,13 @@ export class StateMachine {
     this.#applied.advance(index, term)
   }
 
+  /** Takes over the observers of the state that a snapshot has replaced with this one. */
+  takeOverFrom({ writeObserver, onPermissionsChanged, auth }: StateMachine): void {
+    this.writeObserver = writeObserver
+    this.onPermissionsChanged = onPermissionsChanged
+    this.#reportPermissions(auth.isEnabled, auth.revision)
+  }
+
   /**
    * Applies the next NORMAL entry. Returns undefined if there is no result: the entry has already
    * been applied, or is the empty entry of a new leader.
@@ -227,6 +239,7 @@ export class StateMachine {
       return undefined
     }
     const command = Command.decode(entry.data, undefined, COMMAND_DEPTH)
+    const { isEnabled, revision } = this.auth
     this.#backend.hold()
     const outcome = command.pipeline
       ? yield* this.#applyBatch(command.pipeline, toCaller(command), entry)
@@ -234,6 +247,7 @@ export class StateMachine {
     this.#applied.advance(entry.index, entry.term)
     this.#backend.release()
     this.heapQuota.assertFits()
+    this.#reportPermissions(isEnabled, revision)
     const { proposer, requestId } = command
     const login =
       command.auth?.login && toAppliedLogin(command.auth.login, outcome.result, this.auth)
@@ -282,6 +296,11 @@ export class StateMachine {
     this.store.release()
     this.lessor.release()
     this.sessions.release()
+  }
+
+  #reportPermissions(wasEnabled: boolean, previousRevision: number): void {
+    if (this.auth.isEnabled !== wasEnabled || this.auth.revision !== previousRevision)
+      this.onPermissionsChanged?.(wasEnabled)
   }
 
   *#applyCommand(

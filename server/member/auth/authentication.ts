@@ -35,10 +35,6 @@ export interface AuthenticationOptions {
   readonly readBarrier: () => Promise<void>
   /** Cost of the hashes of new passwords. */
   readonly bcryptCost: number
-  /** Called when users, roles or permissions have changed. */
-  readonly onChanged: () => void
-  /** Called when authentication has been enabled. */
-  readonly onEnabled: () => void
 }
 
 /** How often a password is verified again because users have changed in the meantime. */
@@ -48,15 +44,9 @@ const LOGIN_ATTEMPTS_MAX = 5
 export class Authentication {
   readonly #options: AuthenticationOptions
   readonly #verifier: PasswordVerifier
-  /** The state at the last call of {@link onApplied}. */
-  #wasEnabled: boolean
-  #revision: number
 
   constructor(options: AuthenticationOptions) {
     this.#options = options
-    const { isEnabled, revision } = options.auth()
-    this.#wasEnabled = isEnabled
-    this.#revision = revision
     this.#verifier = new PasswordVerifier(options.passwords, options.random)
   }
 
@@ -121,19 +111,6 @@ export class Authentication {
   /** Accepts the token of an applied login. */
   onLogin(login: AppliedLogin): void {
     this.#options.tokens.onLogin?.(login)
-  }
-
-  /** Reports changes. Called after log entries or a snapshot have been applied. */
-  onApplied(): void {
-    const { auth, tokens, onEnabled, onChanged } = this.#options
-    const { isEnabled, revision } = auth()
-    if (isEnabled === this.#wasEnabled && revision === this.#revision) return
-    const isNew = isEnabled && !this.#wasEnabled
-    this.#wasEnabled = isEnabled
-    this.#revision = revision
-    if (!isEnabled) tokens.clear?.()
-    if (isNew) onEnabled()
-    onChanged()
   }
 }
 

@@ -59,7 +59,13 @@ export const AUTH_CANARIES: readonly Canary[] = [
     name: 'watch-outlives-user',
     description:
       'A watch is authorized only when it is created, and continues after its user has been deleted.',
-    patches: [{ file: 'server/member/auth/authentication.js', find: 'onChanged();', replace: '' }],
+    patches: [
+      {
+        file: 'server/member/components.js',
+        find: 'void this.watchHub.checkPermissions();',
+        replace: '',
+      },
+    ],
     focus: focusOn('deleteUser'),
     seedsMax: 20,
   },
