@@ -19,6 +19,7 @@ import { readMark } from '../mvcc/store-meta.js'
 import { readAppliedPoint } from '../state/applied-state.js'
 import { AUTH_RECORDS } from '../state/auth-store.js'
 import { numberKey } from '../state/id-key.js'
+import { TableScan } from '../storage/table-scan.js'
 import type { Table } from '../storage/tables.js'
 import type { Pair } from './bolt-format.js'
 import type { BucketSources } from './bolt-writer.js'
@@ -26,8 +27,7 @@ import type { BucketSources } from './bolt-writer.js'
 /** The first version of the format. etcd 3.6 refuses files that state a later one. */
 const FILE_STORAGE_VERSION = '3.6.0'
 
-/** A slice ends once it has this many bytes. */
-const SLICE_BYTES = 512 * 1024
+const SLICE_BUDGET = { records: SLICE_RECORDS, bytes: 512 * 1024 }
 
 /** Returns the buckets for a view of the database. The view must not change while they are read. */
 export function exportState(view: DatabaseReader): BucketSources {
@@ -119,22 +119,13 @@ function exportMeta(view: DatabaseReader): Pair[] {
   )
 }
 
-/** Reads a range in slices that are not empty. No iterator is open between two slices. */
+/** Reads a range in slices that are not empty. */
 function* readSlices(
   view: DatabaseReader,
   table: Table,
-  start: string,
+  from: string,
   to?: string,
 ): Generator<Pair[]> {
-  for (let from = start; ; ) {
-    const slice: Pair[] = []
-    let bytes = 0
-    for (const pair of view.entries(table, { from, ...(to && { to }) })) {
-      bytes += pair[1].length
-      if (slice.push(pair) >= SLICE_RECORDS || bytes >= SLICE_BYTES) break
-    }
-    if (slice.length === 0) return
-    from = `${slice.at(-1)![0]}\0`
-    yield slice
-  }
+  const scan = new TableScan(view, [table], SLICE_BUDGET, { from, ...(to && { to }) })
+  for (let slice = scan.readSlice(); slice.length > 0; slice = scan.readSlice()) yield slice
 }

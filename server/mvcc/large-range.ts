@@ -5,19 +5,18 @@
  * creating an object for each of them would take most of the time.
  */
 
-import { type RangeRequest, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
+import { type RangeRequest, SortTarget } from '../../client/wire/generated/rpc.js'
 import { EncodedKvs } from './encoded-kvs.js'
 import { toInterval } from './interval.js'
 import { encodeRecord } from './kv-record.js'
 import {
   canLimitEarly,
-  createComparator,
   hasFilters,
   isInKeyOrder,
   matchesFilters,
+  sortAndLimit,
   withoutValue,
 } from './range-query.js'
-import { sortSteps } from './sort-steps.js'
 import { runInTurns } from './steps.js'
 import type { Store } from './store.js'
 import type { StoreView } from './store-view.js'
@@ -79,7 +78,7 @@ async function encodeSorted(
   request: RangeRequest,
   count: number,
 ): Promise<EncodedRange> {
-  const { found, more } = await findKeys(view, request, count <= view.heldKeysMax)
+  const { kvs: found, more } = await findKeys(view, request, count <= view.heldKeysMax)
   const kvs = new EncodedKvs()
   await view.forEach(found, (kv) => {
     const record = request.keysOnly
@@ -100,12 +99,12 @@ async function findKeys(
   view: StoreView,
   request: RangeRequest,
   mayHoldValues: boolean,
-): Promise<{ found: FoundKey[]; more: boolean }> {
-  const { limit, sortTarget, sortOrder } = request
+): Promise<{ kvs: FoundKey[]; more: boolean }> {
+  const { limit, sortTarget } = request
   const isByValue = sortTarget === SortTarget.VALUE
   const readMax = limit > 0 && canLimitEarly(request) ? limit + 1 : Number.POSITIVE_INFINITY
   const isFiltered = hasFilters(request)
-  let found: FoundKey[] = []
+  const found: FoundKey[] = []
   await view.scan(toInterval(request.key, request.rangeEnd), (entry, version) => {
     const kv =
       isByValue && mayHoldValues
@@ -124,18 +123,7 @@ async function findKeys(
       })
     return found.length < readMax ? kv.value.length : -1
   })
-  const isDescending = sortOrder === SortOrder.DESCEND
-  if (sortTarget !== SortTarget.KEY) {
-    const compare = createComparator(sortTarget)
-    const sign = isDescending ? -1 : 1
-    const read = (kv: FoundKey) => view.reader.value(kv.modRevision, kv.sub)
-    const steps =
-      isByValue && !mayHoldValues
-        ? sortSteps(found, (a, b) => sign * Buffer.compare(read(a), read(b)))
-        : sortSteps(found, (a, b) => sign * compare(a, b))
-    found = await runInTurns(steps, () => view.pause())
-  } else if (isDescending) found.reverse()
-  const more = limit > 0 && found.length > limit
-  if (more) found.length = limit
-  return { found, more }
+  const readValue = (kv: FoundKey) =>
+    mayHoldValues ? kv.value : view.reader.value(kv.modRevision, kv.sub)
+  return runInTurns(sortAndLimit(found, request, readValue), () => view.pause())
 }

@@ -99,9 +99,7 @@ export function* executeRangeSteps(
   })
   const withValue = (kv: StoredKv) =>
     holdsValues ? kv : reader.range(toPointInterval(kv.key), { revision }).kvs[0]!
-  const kvs = yield* sortKvs(found, request, withValue)
-  const more = limit > 0 && kvs.length > limit
-  if (more) kvs.length = limit
+  const { kvs, more } = yield* sortAndLimit(found, request, (kv) => withValue(kv).value)
   for (const [at, kv] of kvs.entries()) {
     if (at > 0 && at % stepKeys === 0) yield
     if (!sink.add(keysOnly ? withoutValue(kv) : withValue(kv))) break
@@ -278,25 +276,32 @@ export function matchesFilters(kv: StoredKv, request: RangeRequest): boolean {
   )
 }
 
-/** Sorts `kvs`, which are in key order. */
-function* sortKvs(
-  kvs: StoredKv[],
-  request: RangeRequest,
-  withValue: (kv: StoredKv) => StoredKv,
-): Steps<StoredKv[]> {
-  const { sortOrder, sortTarget } = request
-  const descending = sortOrder === SortOrder.DESCEND
-  if (sortTarget === SortTarget.KEY) return descending ? kvs.reverse() : kvs
-  const compareFields = createComparator(sortTarget)
-  const compare: typeof compareFields =
-    sortTarget === SortTarget.VALUE
-      ? (a, b) => compareFields(withValue(a), withValue(b))
-      : compareFields
-  return yield* sortSteps(kvs, descending ? (a, b) => compare(b, a) : compare)
+/**
+ * Sorts keys that are in key order, and applies the limit. May change `found`.
+ *
+ * @param readValue called for each comparison of a sort by value.
+ */
+export function* sortAndLimit<Kv extends StoredKv>(
+  found: Kv[],
+  { sortOrder, sortTarget, limit }: RangeRequest,
+  readValue: (kv: Kv) => Uint8Array,
+): Steps<{ kvs: Kv[]; more: boolean }> {
+  const isDescending = sortOrder === SortOrder.DESCEND
+  let kvs = found
+  if (sortTarget !== SortTarget.KEY) {
+    const compare: (a: Kv, b: Kv) => number =
+      sortTarget === SortTarget.VALUE
+        ? (a, b) => Buffer.compare(readValue(a), readValue(b))
+        : createComparator(sortTarget)
+    kvs = yield* sortSteps(found, isDescending ? (a, b) => compare(b, a) : compare)
+  } else if (isDescending) kvs.reverse()
+  const more = limit > 0 && kvs.length > limit
+  if (more) kvs.length = limit
+  return { kvs, more }
 }
 
 /** Returns a comparator for ascending order by a target other than the key. */
-export function createComparator(target: SortTarget): (a: StoredKv, b: StoredKv) => number {
+function createComparator(target: SortTarget): (a: StoredKv, b: StoredKv) => number {
   switch (target) {
     case SortTarget.VERSION:
       return (a, b) => a.version - b.version

@@ -11,11 +11,30 @@ import type { Revision } from './revision.js'
 import { SLICE_BYTES, type SliceScheduler } from './slices.js'
 import type { VersionReader } from './version-reader.js'
 
+/** Reads that hold more keys than this do not delay those that hold fewer. */
+const MANY_HELD_KEYS = 32_768
+
+/** Heap of a key that is held together with its value. */
+const HELD_KEY_BYTES = 400
+
+/** The memory in which the reads of one store sort keys. */
+export class SortMemory {
+  /** Number of keys that a range may hold together with their values. */
+  readonly heldKeysMax: number
+  /** The end of the last read that holds keys, for both sizes. */
+  readonly lastHolders = { few: Promise.resolve(), many: Promise.resolve() }
+
+  constructor(heapQuotaBytes = Number.POSITIVE_INFINITY) {
+    this.heldKeysMax = heapQuotaBytes / 2 / HELD_KEY_BYTES
+  }
+}
+
 /** Options for {@link StoreView}. */
 export interface StoreViewOptions {
   readonly revision: number
   readonly reader: VersionReader
   readonly scheduler: SliceScheduler
+  readonly sortMemory: SortMemory
   /** Whether the index is at exactly this revision, so that keys can be counted without a scan. */
   readonly isNewest: () => boolean
   /** Releases the hold on compaction. */
@@ -36,9 +55,9 @@ export class StoreView {
     this.#options = options
   }
 
-  /** See {@link SliceScheduler.heldKeysMax}. */
+  /** See {@link SortMemory.heldKeysMax}. */
   get heldKeysMax(): number {
-    return this.#options.scheduler.heldKeysMax
+    return this.#options.sortMemory.heldKeysMax
   }
 
   /** Number of live keys in an interval. */
@@ -104,9 +123,22 @@ export class StoreView {
     }
   }
 
-  /** Runs a read that holds this many keys in memory; see {@link SliceScheduler.holdKeys}. */
+  /**
+   * Runs a read that holds keys in memory over several turns, after the earlier ones of its size.
+   * Together they could exhaust the heap, and they would not finish sooner.
+   */
   holdKeys<T>(keys: number, read: () => Promise<T>): Promise<T> {
-    return this.#options.scheduler.holdKeys(keys, read)
+    const { scheduler, sortMemory } = this.#options
+    if (keys <= scheduler.sliceRecords) return read()
+    const size = keys > MANY_HELD_KEYS ? 'many' : 'few'
+    const result = sortMemory.lastHolders[size].then(async () => {
+      if (!(await scheduler.nextTurn())) throw etcdErrors.timeout.error()
+      return read()
+    })
+    // Without the result, which would stay in memory until the next read.
+    const ignore = () => {}
+    sortMemory.lastHolders[size] = result.then(ignore, ignore)
+    return result
   }
 
   /** Waits for the next turn. @throws {RpcError} same as {@link scan}. */

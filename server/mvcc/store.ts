@@ -21,7 +21,7 @@ import { SLICE_BYTES, SliceScheduler, walkInSlices } from './slices.js'
 import type { Steps } from './steps.js'
 import type { Change, StoreBackend } from './store-backend.js'
 import { readMark, writeMark } from './store-meta.js'
-import { StoreView } from './store-view.js'
+import { SortMemory, StoreView } from './store-view.js'
 import type { StoredKv } from './stored-kv.js'
 import { ValueCache } from './value-cache.js'
 import { type RangeQuery, type RangeResult, VersionReader } from './version-reader.js'
@@ -54,6 +54,7 @@ export interface StoreOptions {
 /** In-memory state for one backend. Replaced when a snapshot is installed. */
 interface LoadedStore extends TransactionScope {
   readonly scheduler: SliceScheduler
+  readonly sortMemory: SortMemory
   readonly compaction: Compaction
   revision: number
   compactRevision: number
@@ -123,10 +124,10 @@ export class Store {
   view(requested: number, signal?: () => AbortSignal): StoreView {
     const state = this.#state
     const revision = state.reader.resolveRevision(requested, state)
-    const { reader, scheduler, compaction } = state
+    const { reader, scheduler, sortMemory, compaction } = state
     const isNewest = () => state.revision === revision && !state.isChanging
     const release = compaction.hold(revision)
-    return new StoreView({ revision, reader, scheduler, isNewest, release, signal })
+    return new StoreView({ revision, reader, scheduler, sortMemory, isNewest, release, signal })
   }
 
   /**
@@ -216,7 +217,7 @@ export class Store {
 
   /** Number of keys that a range may hold together with their values, to sort them. */
   get heldKeysMax(): number {
-    return this.#state.scheduler.heldKeysMax
+    return this.#state.sortMemory.heldKeysMax
   }
 
   /** Compact revision of the last finished compaction; -1 if there was none. */
@@ -384,11 +385,7 @@ async function removeUnfinished(
 }
 
 async function load(backend: StoreBackend, options: StoreOptions): Promise<LoadedStore> {
-  const scheduler = new SliceScheduler(
-    options.clock,
-    options.sliceRecords,
-    options.heapQuota?.bytesMax,
-  )
+  const scheduler = new SliceScheduler(options.clock, options.sliceRecords)
   const index = new KeyIndex(options.recordHeapBytes)
   options.heapQuota?.track(index)
   const revision = readMark(backend, 'mvcc/revision') ?? firstRevision(backend)
@@ -422,6 +419,7 @@ async function load(backend: StoreBackend, options: StoreOptions): Promise<Loade
     backend,
     reader,
     scheduler,
+    sortMemory: new SortMemory(options.heapQuota?.bytesMax),
     compaction,
     revision,
     compactRevision,

@@ -4,7 +4,7 @@ import type { Clock } from '../../client/host/clock.js'
 import type { DatabaseSnapshot } from '../host/database/database.js'
 import { readMark } from '../mvcc/store-meta.js'
 import { crc32c } from '../storage/crc32c.js'
-import { TableScan } from '../storage/table-scan.js'
+import { backgroundBudget, TableScan } from '../storage/table-scan.js'
 import { TABLES } from '../storage/tables.js'
 import { isAppliedIndexRecord } from './applied-state.js'
 
@@ -21,13 +21,14 @@ export async function hashDatabase(
   sliceRecords: number,
 ): Promise<DatabaseHash> {
   const revision = readMark(snapshot, 'mvcc/revision') ?? 1
-  const scan = new TableScan(snapshot, TABLES, sliceRecords)
+  const scan = new TableScan(snapshot, TABLES, backgroundBudget(sliceRecords))
   let hash = 0
   while (!scan.isDone) {
     await new Promise<void>((resolve) => clock.soon(resolve))
-    for (const { table, key, value } of scan.readSlice())
+    scan.visitSlice((key, value, table) => {
       if (!isAppliedIndexRecord(table, key))
         hash = crc32c(value, crc32c(Buffer.from(table + key, 'latin1'), hash))
+    })
   }
   return { hash, revision }
 }

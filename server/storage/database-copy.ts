@@ -42,10 +42,11 @@ export class DatabaseCopy {
 
   /** Copies the next slice. Rejects if a write to the target has failed. */
   async copySlice(): Promise<void> {
-    const slice = this.#scan.readSlice()
+    const slice: DatabaseWrite[] = []
+    this.#scan.visitSlice((key, value, table) => slice.push({ table, key, value, isAppend: true }))
     const bytes = countBytes(slice)
     this.#lagBytes = Math.max(0, this.#lagBytes - bytes)
-    this.#write(slice.map(({ table, key, value }) => ({ table, key, value, isAppend: true })))
+    this.#write(slice)
     this.#pendingSlices.push({ written: this.#written, bytes })
     this.#pendingBytes += bytes
     while (

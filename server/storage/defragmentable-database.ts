@@ -15,7 +15,7 @@ import type {
   KeyRange,
 } from '../host/database/database.js'
 import { DatabaseCopy } from './database-copy.js'
-import { TableScan } from './table-scan.js'
+import { backgroundBudget, TableScan } from './table-scan.js'
 import { TABLES } from './tables.js'
 
 /** Copying stops when the disk has fewer free bytes than this, because the log needs them. */
@@ -174,7 +174,7 @@ export class DefragmentableDatabase implements Database {
 
   async #copyAndSwitchTo(target: Database): Promise<void> {
     const { databases, path, sliceRecords } = this.#options
-    const scan = new TableScan(this.#current, TABLES, sliceRecords)
+    const scan = new TableScan(this.#current, TABLES, backgroundBudget(sliceRecords))
     const copy = new DatabaseCopy(scan, target)
     this.#copy = copy
     try {

@@ -3,8 +3,8 @@
 import type { Clock } from '../../client/host/clock.js'
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import type { DatabaseReader } from '../host/database/database.js'
-import type { SnapshotEntry } from './snapshot-format.js'
 import { FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, SnapshotEncoder } from './snapshot-format.js'
+import { TableScan } from './table-scan.js'
 
 /** Maximum chunk size in bytes. */
 export const CHUNK_BYTES_MAX: number = 64 * 1024
@@ -27,33 +27,18 @@ export async function* streamSnapshot(
   const encoder = new SnapshotEncoder()
   yield* splitIntoChunks(encoder.encodeMetadata(metadata))
   for (const table of tables) {
-    let from: string | undefined = ''
-    while (from !== undefined) {
-      const { entries, next } = readRecordRun(snapshot, table, from)
+    const scan = new TableScan(snapshot, [table], {
+      records: Number.POSITIVE_INFINITY,
+      bytes: CHUNK_BYTES_MAX - (FRAME_HEADER_BYTES + 2 + table.length),
+      recordOverheadBytes: RECORD_HEADER_BYTES,
+    })
+    while (!scan.isDone) {
+      const entries = scan.readSlice()
       if (entries.length > 0) yield* splitIntoChunks(encoder.encodeRecords(table, entries))
-      from = next
       await new Promise<void>((resolve) => clock.soon(resolve))
     }
   }
   yield encoder.encodeFooter()
-}
-
-interface RecordRun {
-  readonly entries: SnapshotEntry[]
-  /** The key at which the next run starts. Undefined if the table has no more entries. */
-  readonly next: string | undefined
-}
-
-/** Reads as many entries as fit into one chunk, or a single entry if it is larger than a chunk. */
-function readRecordRun(snapshot: DatabaseReader, table: string, from: string): RecordRun {
-  const entries: SnapshotEntry[] = []
-  let bytes = FRAME_HEADER_BYTES + 2 + table.length
-  for (const entry of snapshot.entries(table, { from })) {
-    bytes += RECORD_HEADER_BYTES + entry[0].length + entry[1].length
-    if (bytes > CHUNK_BYTES_MAX && entries.length > 0) return { entries, next: entry[0] }
-    entries.push(entry)
-  }
-  return { entries, next: undefined }
 }
 
 function* splitIntoChunks(frame: Uint8Array): Generator<Uint8Array> {
