@@ -6,7 +6,7 @@
  * If a port is already in use, the start fails before any data is written.
  */
 
-import type { Clock } from '../client/host/clock.js'
+import { type Clock, sleep } from '../client/host/clock.js'
 import { type Logger, toLog } from '../client/host/log.js'
 import type { Transport } from '../client/host/transport.js'
 import { InProcessTransport } from '../client/host/transport-inprocess.js'
@@ -209,7 +209,7 @@ async function retryWhileLocked(
         nextWarningMs += LOCK_WARNING_INTERVAL_MS
       }
     }
-    await new Promise<void>((resolve) => clock.after(LOCK_RETRY_MS, resolve))
+    await sleep(clock, LOCK_RETRY_MS)
   }
 }
 

@@ -5,7 +5,7 @@
  * `--max-request-bytes`. Only the last page has the header, `count` and `more`, as in etcd 3.7.
  */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import { toRpcError } from '../../client/host/failure.js'
 import type { CallContext } from '../../client/host/service.js'
 import type { MessageStream } from '../../client/host/stream.js'
@@ -88,7 +88,7 @@ async function serve(
       last === undefined ? { kvs } : { header: member.header(revision), kvs, ...last }
     const mayContinue = stream.send({ rangeResponse })
     if (last !== undefined || context.signal.aborted) break
-    if (mayContinue) await new Promise<void>((resolve) => clock.soon(resolve))
+    if (mayContinue) await nextTurn(clock)
     else await waitForDrain()
     if (context.signal.aborted) break
   }

@@ -1,6 +1,6 @@
 /** Finds out whether the process of a peer has ended, whichever transport connects the members. */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, sleep } from '../../client/host/clock.js'
 import type { Transport } from '../../client/host/transport.js'
 
 /**
@@ -37,6 +37,6 @@ export async function hasProcessEnded(options: ExitCheckOptions): Promise<boolea
     const isRefused = (await Promise.all(results)).every(Boolean)
     if (isConnected()) return false
     if (isRefused) return true
-    await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
+    await sleep(clock, pauseMs)
   }
 }

@@ -1,5 +1,6 @@
 /** Asks running members for the membership of their cluster. */
 
+import { sleep } from '../../client/host/clock.js'
 import { messageOf } from '../../client/thrown-value.js'
 import type { DescribeResponse } from '../../client/wire/generated/peer.js'
 import { Peer } from '../../client/wire/methods.js'
@@ -40,7 +41,7 @@ export async function describeCluster(
     }
     if (unexpectedResponse !== undefined && clock.now() >= startedMs + UNEXPECTED_JOIN_TIMEOUT_MS)
       return unexpectedResponse
-    await new Promise<void>((resolve) => clock.after(PEER_RETRY_MS, resolve))
+    await sleep(clock, PEER_RETRY_MS)
   }
   const reasons = [...failures].map((each) => each.join(': ')).join('; ')
   throw new Error(

@@ -5,7 +5,6 @@ import { type CallContext, type ServiceTable, streaming, unary } from '../../cli
 import type { MessageStream } from '../../client/host/stream.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import type { MemberRecord } from '../../client/wire/generated/command.js'
 import type {
   DescribeResponse,
   PeerAck,
@@ -22,7 +21,6 @@ import type {
   LeaseKeepAliveResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-  Member,
   MemberPromoteRequest,
   MemberPromoteResponse,
 } from '../../client/wire/generated/rpc.js'
@@ -66,12 +64,6 @@ export interface PeerTarget {
   describe(): Init<DescribeResponse>
   /** Hashes the history for a corruption check. @throws {RpcError} if it cannot be compared. */
   hash(request: PeerHashRequest): Promise<Init<PeerHashResponse>>
-}
-
-/** Converts a member record to its form in the etcd API. */
-export function memberToWire(record: MemberRecord): Member {
-  const { ID, name, peerUrls, clientUrls, isLearner } = record
-  return { ID, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner }
 }
 
 /** Creates the handlers of the Peer service. */

@@ -3,6 +3,7 @@
  * resolves to that address.
  */
 
+import { sleep } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import { toError } from '../../client/thrown-value.js'
 import { isIpAddress, type MemberUrl, parseMemberUrl } from '../config/urls.js'
@@ -90,7 +91,7 @@ export class PeerUrlComparer {
       }
       this.#failures.set(name, result.message)
       this.#log.warn('could not resolve a host name, retrying', { name, error: result.message })
-      await new Promise<void>((resolve) => clock.after(LOOKUP_RETRY_MS, resolve))
+      await sleep(clock, LOOKUP_RETRY_MS)
     }
     return undefined
   }

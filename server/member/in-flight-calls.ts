@@ -1,6 +1,6 @@
 /** Counts the calls in progress, so that the member can wait for them before it stops. */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, sleep } from '../../client/host/clock.js'
 
 /**
  * Time in milliseconds without calls after which a drain is complete. A shorter time would miss
@@ -36,7 +36,7 @@ export class InFlightCalls {
   async waitForDrain(clock: Clock, graceMs: number): Promise<void> {
     const untilMs = clock.now() + graceMs
     for (let quiet = this.#count === 0; clock.now() < untilMs; ) {
-      await new Promise<void>((resolve) => clock.after(QUIET_MS, resolve))
+      await sleep(clock, QUIET_MS)
       if (quiet && this.#count === 0) return
       quiet = this.#count === 0
     }

@@ -5,6 +5,7 @@
  *     read:  readBarrier -> one quorum round      -> wait for apply -> read the state
  */
 
+import { nextTurn, sleep } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
@@ -201,7 +202,7 @@ export class Member {
   /** Resolves in the next turn of the event loop. */
   nextTurn(): Promise<void> {
     const { clock } = this.#components.deps.host
-    return new Promise((resolve) => clock.soon(resolve))
+    return nextTurn(clock)
   }
 
   /** Throws if this member has stopped. */
@@ -227,8 +228,7 @@ export class Member {
   async ready(): Promise<void> {
     const { clock } = this.#components.deps.host
     await this.#components.leaderTracker.waitForLeader()
-    while (this.isRunning && !this.#hasState)
-      await new Promise<void>((resolve) => clock.after(limits.STATE_POLL_INTERVAL_MS, resolve))
+    while (this.isRunning && !this.#hasState) await sleep(clock, limits.STATE_POLL_INTERVAL_MS)
   }
 
   /** Resolves when the member list has this member's name and client URLs; never after a stop. */

@@ -7,7 +7,7 @@
  * one replaces the previous one, unless the previous one is from a later term.
  */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import { messageOf } from '../../client/thrown-value.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
@@ -144,7 +144,7 @@ export class SnapshotTransfers {
     try {
       await previous?.receiver.abort()
       // Waits until Raft has handled the messages of this turn, because one may start an install.
-      await new Promise<void>((resolve) => clock.soon(resolve))
+      await nextTurn(clock)
       if (installing() || this.#incoming !== own) throw etcdErrors.requestTooManyRequests.error()
       await this.#discardReceived()
       this.#assertRunning()

@@ -7,7 +7,7 @@
  * so writes never wait for watchers.
  */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import type { Random } from '../../client/host/random.js'
 import {
   ServerWatchStream,
@@ -187,7 +187,7 @@ export class ServerWatchHub {
       for (const _ of visit(stream)) {
         if (--left > 0) continue
         left = WATCHERS_PER_TURN
-        await new Promise<void>((resolve) => this.#streamDeps.clock.soon(resolve))
+        await nextTurn(this.#streamDeps.clock)
       }
   }
 

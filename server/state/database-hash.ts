@@ -1,6 +1,6 @@
 /** Computes the response to Maintenance.Hash: a CRC-32C of the records in all tables. */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import type { DatabaseSnapshot } from '../host/database/database.js'
 import { readMark } from '../mvcc/store-meta.js'
 import { crc32c } from '../storage/crc32c.js'
@@ -24,7 +24,7 @@ export async function hashDatabase(
   const scan = new TableScan(snapshot, TABLES, backgroundBudget(sliceRecords))
   let hash = 0
   while (!scan.isDone) {
-    await new Promise<void>((resolve) => clock.soon(resolve))
+    await nextTurn(clock)
     scan.visitSlice((key, value, table) => {
       if (!isAppliedIndexRecord(table, key))
         hash = crc32c(value, crc32c(Buffer.from(table + key, 'latin1'), hash))

@@ -6,7 +6,7 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import type {
   Database,
   DatabaseSnapshot,
@@ -231,7 +231,7 @@ export class DefragmentableDatabase implements Database {
   }
 
   #nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.soon(resolve))
+    return nextTurn(this.#options.clock)
   }
 }
 

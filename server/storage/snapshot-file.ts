@@ -1,7 +1,8 @@
 /** Names, finds and reads snapshot files. */
 
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
-import type { Disk, File } from '../host/disk/disk.js'
+import type { Disk } from '../host/disk/disk.js'
+import { readFully } from './file-window.js'
 import { readFooter, SnapshotDecoder } from './snapshot-decoder.js'
 import { FOOTER_BYTES, SnapshotDamaged } from './snapshot-format.js'
 
@@ -86,17 +87,6 @@ async function readMetadata(disk: Disk, path: string): Promise<SnapshotMetadata 
   } finally {
     await file.close()
   }
-}
-
-async function readFully(file: File, offset: number, length: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
-  for (let done = 0; done < length; ) {
-    const chunk = await file.readAt(offset + done, length - done)
-    if (chunk.length === 0) break
-    chunks.push(chunk)
-    done += chunk.length
-  }
-  return Buffer.concat(chunks)
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Encodes the database as a snapshot, in chunks. */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import type { DatabaseReader } from '../host/database/database.js'
 import { FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, SnapshotEncoder } from './snapshot-format.js'
@@ -35,7 +35,7 @@ export async function* streamSnapshot(
     while (!scan.isDone) {
       const entries = scan.readSlice()
       if (entries.length > 0) yield* splitIntoChunks(encoder.encodeRecords(table, entries))
-      await new Promise<void>((resolve) => clock.soon(resolve))
+      await nextTurn(clock)
     }
   }
   yield encoder.encodeFooter()

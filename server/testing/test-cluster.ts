@@ -1,6 +1,6 @@
 /** A cluster inside a test, whose members and clients can be killed, paused and disconnected. */
 
-import type { Clock } from '../../client/host/clock.js'
+import { type Clock, sleep } from '../../client/host/clock.js'
 import type { Transport } from '../../client/host/transport.js'
 import { MemberClock } from './member-clock.js'
 import type { MemberNetwork } from './member-network.js'
@@ -92,7 +92,7 @@ export class TestCluster implements AsyncDisposable {
         throw new Error(
           `no leader within ${timeoutMs} ms: a majority of the members must be running and connected`,
         )
-      await new Promise<void>((resolve) => this.#clock.after(LEADER_POLL_INTERVAL_MS, resolve))
+      await sleep(this.#clock, LEADER_POLL_INTERVAL_MS)
     }
   }
 

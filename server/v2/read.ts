@@ -1,5 +1,6 @@
 /** The v2 operation `get`. */
 
+import { nextTurn } from '../../client/host/clock.js'
 import { isHiddenIn, parentOf, type V2Event, type V2Node } from './layout.js'
 import { PathView, withPathScope } from './path-view.js'
 import { scanNodes } from './scan.js'
@@ -41,8 +42,7 @@ export async function readNode(store: V3Store, request: ReadRequest): Promise<V2
 async function listChildren(view: PathView, { recursive = false, sorted }: ReadRequest) {
   const lists = new Map<string, V2Node[]>([[view.path, []]])
   for (const [i, node] of (await scanNodes(view, recursive, LISTING_NODES_MAX)).entries()) {
-    if ((i + 1) % NODES_PER_TURN === 0)
-      await new Promise<void>((resolve) => view.store.clock.soon(resolve))
+    if ((i + 1) % NODES_PER_TURN === 0) await nextTurn(view.store.clock)
     if (isHiddenIn(view.path, node.path)) continue
     const siblings = lists.get(parentOf(node.path))!
     if (!node.isDirectory) {

@@ -1,7 +1,7 @@
 /** Sends the results and errors of a call as JSON, no faster than the client reads them. */
 
 import type { Writable } from 'node:stream'
-import type { Clock } from '../../../client/host/clock.js'
+import { type Clock, nextTurn } from '../../../client/host/clock.js'
 import { type RpcError, Status } from '../../../client/wire/status.js'
 import type { HttpResponse } from '../../host/network/http.js'
 import { JSON_HEADERS, send } from '../responses.js'
@@ -93,7 +93,7 @@ export class JsonResponder {
     this.#charsSincePause += text.length
     if (this.#charsSincePause < PART_CHARS) return
     this.#charsSincePause = 0
-    await new Promise<void>((resolve) => this.#clock.soon(resolve))
+    await nextTurn(this.#clock)
   }
 
   #writeHead(status: number, headers: Readonly<Record<string, string>>): void {

@@ -1,7 +1,7 @@
 /** Reads the JSON messages of a request body or a WebSocket, within limits of size and time. */
 
 import type { Readable } from 'node:stream'
-import type { Clock, Timer } from '../../../client/host/clock.js'
+import { type Clock, nextTurn, type Timer } from '../../../client/host/clock.js'
 import { cancelled } from '../../../client/host/failure.js'
 import type { Codec } from '../../../client/wire/codec.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
@@ -95,7 +95,7 @@ export class RequestReader {
   async #waitForBytes(): Promise<boolean> {
     if (this.#bytesSincePause >= SLICE_BYTES) {
       this.#bytesSincePause = 0
-      await new Promise<void>((resolve) => this.#clock.soon(resolve))
+      await nextTurn(this.#clock)
     }
     for (;;) {
       if (this.#error !== undefined) throw this.#error

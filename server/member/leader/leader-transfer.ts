@@ -1,6 +1,6 @@
 /** Transfers leadership to another member. */
 
-import type { Clock } from '../../../client/host/clock.js'
+import { type Clock, sleep } from '../../../client/host/clock.js'
 import { LEADER_TRANSFER_POLL_INTERVAL_MS } from '../../config/limits.js'
 import { ProposalDropped, type RaftStatus } from '../../raft/raft.js'
 
@@ -38,7 +38,7 @@ export class LeaderTransfer {
     const untilMs = clock.now() + electionTimeoutMs
     while (!isDone(raft().leader)) {
       if (clock.now() >= untilMs) return false
-      await new Promise<void>((resolve) => clock.after(LEADER_TRANSFER_POLL_INTERVAL_MS, resolve))
+      await sleep(clock, LEADER_TRANSFER_POLL_INTERVAL_MS)
     }
     return true
   }
