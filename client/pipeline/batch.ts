@@ -1,5 +1,7 @@
 /** Encodes messages for the pipeline, a stream that carries many calls. */
 
+import { varintSize, writeVarint } from '../wire/codec.js'
+
 /** Field `calls` of PipelineRequest, length-delimited. */
 const CALLS_TAG = (2 << 3) | 2
 /** Field `acknowledged` of PipelineRequest, a varint. */
@@ -48,25 +50,4 @@ export function encodeBatch(calls: readonly BatchCall[], acknowledged: number): 
 /** Returns the size of a call with its sequence number, in bytes. */
 export function callSize({ bytes, sequence }: BatchCall): number {
   return sequence === 0 ? bytes.length : bytes.length + 1 + varintSize(sequence)
-}
-
-function varintSize(value: number): number {
-  let size = 1
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size++
-  return size
-}
-
-/**
- * Writes a varint, and returns the next position. Divides instead of shifting, since shifts are
- * limited to 32 bits and values go up to 2^53.
- */
-function writeVarint(into: Uint8Array, from: number, value: number): number {
-  let at = from
-  let rest = value
-  while (rest >= 0x80) {
-    into[at++] = (rest % 0x80) | 0x80
-    rest = Math.floor(rest / 0x80)
-  }
-  into[at++] = rest
-  return at
 }

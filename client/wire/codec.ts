@@ -174,3 +174,25 @@ export function writeNumber(writer: Writer, value: number): void {
   if (value >= 0 && value < TWO_32) writer.uint32(value)
   else writer.int64(value)
 }
+
+/** Returns the size in bytes of a varint, which must not be negative. */
+export function varintSize(value: number): number {
+  let size = 1
+  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size++
+  return size
+}
+
+/**
+ * Writes a varint, and returns the next position. Divides instead of shifting, since shifts are
+ * limited to 32 bits and values go up to 2^53.
+ */
+export function writeVarint(into: Uint8Array, from: number, value: number): number {
+  let at = from
+  let rest = value
+  while (rest >= 0x80) {
+    into[at++] = (rest % 0x80) | 0x80
+    rest = Math.floor(rest / 0x80)
+  }
+  into[at++] = rest
+  return at
+}

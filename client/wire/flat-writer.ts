@@ -3,7 +3,7 @@
  * until it is finished; this one writes the same bytes straight into a buffer.
  */
 
-import { type Codec, type Init, Writer } from './codec.js'
+import { type Codec, type Init, varintSize, Writer, writeVarint } from './codec.js'
 
 const VARINT_BYTES_MAX = 5
 
@@ -21,7 +21,7 @@ class FlatWriter {
 
   uint32(value: number): this {
     this.#reserve(VARINT_BYTES_MAX)
-    this.#length = this.#writeVarint(this.#length, value >>> 0)
+    this.#length = writeVarint(this.#buffer, this.#length, value >>> 0)
     return this
   }
 
@@ -58,26 +58,16 @@ class FlatWriter {
   ldelim(): this {
     const start = this.#starts.pop()!
     const size = this.#length - start
-    let extra = 0
-    for (let rest = size >>> 7; rest > 0; rest >>>= 7) extra++
+    const extra = varintSize(size) - 1
     this.#reserve(extra)
     if (extra > 0) this.#buffer.copyWithin(start + extra, start, this.#length)
     this.#length += extra
-    this.#writeVarint(start - 1, size)
+    writeVarint(this.#buffer, start - 1, size)
     return this
   }
 
   finish(): Uint8Array {
     return this.#buffer.subarray(0, this.#length)
-  }
-
-  /** Returns the offset after the varint. */
-  #writeVarint(offset: number, value: number): number {
-    let at = offset
-    let rest = value
-    for (; rest >= 0x80; rest >>>= 7) this.#buffer[at++] = (rest & 0x7f) | 0x80
-    this.#buffer[at] = rest
-    return at + 1
   }
 
   #append(bytes: Uint8Array): this {

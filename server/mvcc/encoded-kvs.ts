@@ -5,6 +5,7 @@
  * list of buffers, because a single growing buffer would be copied repeatedly.
  */
 
+import { writeVarint } from '../../client/wire/codec.js'
 import { EtcdStatus } from '../../client/wire/etcd-errors.js'
 import { Status } from '../../client/wire/status.js'
 import { RANGE_RESPONSE_BYTES_MAX } from '../config/limits.js'
@@ -48,11 +49,8 @@ export class EncodedKvs {
     if (this.#bytes > this.#bytesMax) throw responseTooLarge.error()
     if (this.#used + HEADER_BYTES_MAX + length > this.#piece.length) this.#grow(length)
     const piece = this.#piece
-    let at = this.#used
-    piece[at++] = TAG_KVS
-    let rest = length
-    for (; rest >= 0x80; rest >>>= 7) piece[at++] = (rest & 0x7f) | 0x80
-    piece[at++] = rest
+    piece[this.#used] = TAG_KVS
+    const at = writeVarint(piece, this.#used + 1, length)
     piece.set(record, at)
     this.#used = at + length
     this.#count++

@@ -5,7 +5,7 @@
  * Written by hand instead of using the codec, because every put and read goes through it.
  */
 
-import { NO_BYTES } from '../../client/wire/codec.js'
+import { NO_BYTES, varintSize, writeVarint } from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
 import type { Table } from '../storage/tables.js'
 import { decodeKey } from './interval.js'
@@ -37,20 +37,20 @@ export function encodeRecord(kv: StoredKv): Uint8Array {
   const bytes = Buffer.allocUnsafe(size)
   let at = 0
   if (key.length > 0) {
-    at = writeVarint(bytes, at, TAG_KEY, key.length)
+    at = writeField(bytes, at, TAG_KEY, key.length)
     if (key.length > SHORT_KEY_LENGTH) bytes.write(key, at, 'latin1')
     else for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i)
     at += key.length
   }
-  if (createRevision > 0) at = writeVarint(bytes, at, TAG_CREATE_REVISION, createRevision)
-  if (modRevision > 0) at = writeVarint(bytes, at, TAG_MOD_REVISION, modRevision)
-  if (version > 0) at = writeVarint(bytes, at, TAG_VERSION, version)
+  if (createRevision > 0) at = writeField(bytes, at, TAG_CREATE_REVISION, createRevision)
+  if (modRevision > 0) at = writeField(bytes, at, TAG_MOD_REVISION, modRevision)
+  if (version > 0) at = writeField(bytes, at, TAG_VERSION, version)
   if (value.length > 0) {
-    at = writeVarint(bytes, at, TAG_VALUE, value.length)
+    at = writeField(bytes, at, TAG_VALUE, value.length)
     bytes.set(value, at)
     at += value.length
   }
-  if (lease > 0n) at = writeBigVarint(bytes, at, TAG_LEASE, lease)
+  if (lease > 0n) at = writeBigField(bytes, at, TAG_LEASE, lease)
   if (at !== size) throw new Error(`Encoded a record with ${at} bytes, expected ${size}`)
   return bytes
 }
@@ -58,7 +58,7 @@ export function encodeRecord(kv: StoredKv): Uint8Array {
 /** Encodes the record of a deletion. */
 export function encodeTombstone(key: string): Uint8Array {
   const bytes = Buffer.allocUnsafe(1 + varintSize(key.length) + key.length)
-  const at = writeVarint(bytes, 0, TAG_KEY, key.length)
+  const at = writeField(bytes, 0, TAG_KEY, key.length)
   if (key.length > SHORT_KEY_LENGTH) bytes.write(key, at, 'latin1')
   else for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i)
   return bytes
@@ -115,31 +115,18 @@ function readLength(bytes: Uint8Array, start: number): void {
   lengthEnd = at
 }
 
-function varintSize(value: number): number {
-  let size = 1
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size++
-  return size
-}
-
 function bigVarintSize(value: bigint): number {
   let size = 1
   for (let rest = value; rest >= 0x80n; rest >>= 7n) size++
   return size
 }
 
-function writeVarint(bytes: Uint8Array, start: number, tag: number, value: number): number {
-  let at = start
-  bytes[at++] = tag
-  let rest = value
-  while (rest >= 0x80) {
-    bytes[at++] = (rest % 0x80) | 0x80
-    rest = Math.floor(rest / 0x80)
-  }
-  bytes[at++] = rest
-  return at
+function writeField(bytes: Uint8Array, start: number, tag: number, value: number): number {
+  bytes[start] = tag
+  return writeVarint(bytes, start + 1, value)
 }
 
-function writeBigVarint(bytes: Uint8Array, start: number, tag: number, value: bigint): number {
+function writeBigField(bytes: Uint8Array, start: number, tag: number, value: bigint): number {
   let at = start
   bytes[at++] = tag
   let rest = value

@@ -5,7 +5,7 @@
  * belong to puts and contain only a revision; those are encoded by hand, without the codec.
  */
 
-import { encodeBytes, type Init } from '../../client/wire/codec.js'
+import { encodeBytes, type Init, varintSize, writeVarint } from '../../client/wire/codec.js'
 import { toField } from '../../client/wire/encoded-message.js'
 import { EtcdStatus } from '../../client/wire/etcd-errors.js'
 import { encodeFlat } from '../../client/wire/flat-writer.js'
@@ -41,15 +41,11 @@ const TAG_ERROR = 0x8a
 /** Encodes the answer to a put. */
 export function encodePutAnswer(response: Init<PutResponse>): Uint8Array {
   if (response.prevKv !== undefined) return encodeAnswer('put', response)
-  let rest = response.header!.revision!
-  let size = 4
-  for (let left = rest; left >= 0x80; left = Math.floor(left / 0x80)) size++
+  const revision = response.header!.revision!
   // Not from Buffer's pool: a kept answer would keep the whole pool in memory.
-  const bytes = new Uint8Array(size)
-  let at = 0
-  bytes[at++] = TAG_REVISION
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest % 0x80) | 0x80
-  bytes[at++] = rest
+  const bytes = new Uint8Array(3 + varintSize(revision))
+  bytes[0] = TAG_REVISION
+  let at = writeVarint(bytes, 1, revision)
   bytes[at++] = TAG_PUT
   bytes[at] = 0
   return bytes
