@@ -3,7 +3,6 @@
 import '../../client/host/bundled-require.js'
 import client from 'prom-client'
 import { gauge, type MetricFamily } from '../metrics/family.js'
-import { monitorEventLoopLag } from './process/event-loop-lag.js'
 
 /** Media type of the text format. */
 export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
@@ -52,4 +51,26 @@ export class MetricsRegistry {
       this.#registry.registerMetric({ name: family.name, get: () => family } as never)
     return `${await this.#registry.metrics()}\n${processText}`
   }
+}
+
+const SAMPLE_INTERVAL_MS = 20
+const BUCKET_MS = 10_000
+/** With the current one, a delay is reported for 60 to 70 s. */
+const BUCKET_COUNT = 7
+
+/** Returns a function that reads the longest delay of the event loop in the last minute, in ms. */
+function monitorEventLoopLag(): () => number {
+  const maxima = [0]
+  let sampledAtMs = performance.now()
+  let bucketEndMs = sampledAtMs + BUCKET_MS
+  setInterval(() => {
+    const nowMs = performance.now()
+    if (nowMs >= bucketEndMs) {
+      bucketEndMs = nowMs + BUCKET_MS
+      if (maxima.unshift(0) > BUCKET_COUNT) maxima.pop()
+    }
+    maxima[0] = Math.max(maxima[0]!, nowMs - sampledAtMs - SAMPLE_INTERVAL_MS)
+    sampledAtMs = nowMs
+  }, SAMPLE_INTERVAL_MS).unref()
+  return () => Math.max(...maxima)
 }

@@ -6,7 +6,7 @@ import type { HttpHandler } from '../host/network/http.js'
 import type { Member } from '../member/member.js'
 import { withAccessControl } from './access.js'
 import { createMonitoringRoutes } from './monitoring/routes.js'
-import { createPeerRoutes } from './peer-routes.js'
+import { JSON_HEADERS, send } from './responses.js'
 import { createRouter, type HttpRoute } from './router.js'
 
 /** The handler of each kind of listener. */
@@ -59,4 +59,31 @@ function createLazyRoutes(paths: string[], load: () => Promise<HttpRoute['handle
     return (await loading)(exchange)
   }
   return paths.map((path) => ({ path, handle }))
+}
+
+/** Creates `/members` and `/version` for the peer port. As in etcd, only TLS restricts access. */
+function createPeerRoutes(member: Member, clientRoutes: readonly HttpRoute[]): HttpRoute[] {
+  const members: HttpRoute = {
+    path: '/members',
+    method: 'GET',
+    handle({ response }) {
+      const headers = { ...JSON_HEADERS, 'X-Etcd-Cluster-ID': member.clusterId.toString(16) }
+      send(response, 200, headers, formatMembers(member))
+    },
+  }
+  return [members, ...clientRoutes.filter(({ path }) => path === '/version')]
+}
+
+function formatMembers(member: Member): string {
+  const records = member.machine.members.list().map((record) => {
+    const fields = JSON.stringify({
+      peerURLs: record.peerUrls,
+      isLearner: record.isLearner || undefined,
+      name: record.name || undefined,
+      clientURLs: record.clientUrls.length > 0 ? record.clientUrls : undefined,
+    })
+    // JSON.stringify cannot write a 64-bit id as a number.
+    return `{"id":${record.ID},${fields.slice(1)}`
+  })
+  return `[${records.join(',')}]\n`
 }

@@ -1,17 +1,20 @@
 /** A member's database, and the state machine that uses it. */
 
+import { type Clock, nextTurn } from '../../client/host/clock.js'
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import type { MemberConfig } from '../config/config.js'
 import type { Tuning } from '../config/tuning.js'
 import type { DatabaseSnapshot } from '../host/database/database.js'
 import type { Host } from '../host/host.js'
-import { readAppliedPoint } from '../state/applied-state.js'
-import { type DatabaseHash, hashDatabase } from '../state/database-hash.js'
+import { readMark } from '../mvcc/store-meta.js'
+import { isAppliedIndexRecord, readAppliedPoint } from '../state/applied-state.js'
 import { StateMachine } from '../state/machine.js'
 import { Backend } from '../storage/backend.js'
+import { crc32c } from '../storage/crc32c.js'
 import type { DataDirectory } from '../storage/data-directory.js'
 import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
 import { installSnapshot } from '../storage/snapshot-install.js'
+import { backgroundBudget, TableScan } from '../storage/table-scan.js'
 import { TABLES } from '../storage/tables.js'
 
 /** Heap bytes of a write that the database has not committed yet. */
@@ -244,4 +247,29 @@ async function openBackendAndMachine({
     await backend.abandon()
     throw error
   }
+}
+
+/** An unsigned 32-bit hash, and the revision of the hashed data. */
+export interface DatabaseHash {
+  readonly hash: number
+  readonly revision: number
+}
+
+/** Computes a CRC-32C in slices. As in etcd, it skips the applied index, which elections change. */
+async function hashDatabase(
+  snapshot: DatabaseSnapshot,
+  clock: Clock,
+  sliceRecords: number,
+): Promise<DatabaseHash> {
+  const revision = readMark(snapshot, 'mvcc/revision') ?? 1
+  const scan = new TableScan(snapshot, TABLES, backgroundBudget(sliceRecords))
+  let hash = 0
+  while (!scan.isDone) {
+    await nextTurn(clock)
+    scan.visitSlice((key, value, table) => {
+      if (!isAppliedIndexRecord(table, key))
+        hash = crc32c(value, crc32c(Buffer.from(table + key, 'latin1'), hash))
+    })
+  }
+  return { hash, revision }
 }

@@ -10,14 +10,15 @@
  */
 
 import { dirname } from 'node:path'
+import { ConclaveError } from '../../client/errors.js'
 import type { Log } from '../../client/host/log.js'
 import { silentLog } from '../../client/host/log.js'
 import type { Entry, SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import { HardState } from '../../client/wire/generated/raft.js'
 import type { Disk } from '../host/disk/disk.js'
 import type { DiskMeter } from '../host/meters.js'
+import { diskRemedy } from './disk-remedy.js'
 import { TermRuns } from './term-runs.js'
-import { WalFailed } from './wal-failed.js'
 import { estimateGroupBytes, type RecordGroup } from './wal-group.js'
 import { readWal } from './wal-reader.js'
 import { repairWal } from './wal-repair.js'
@@ -331,4 +332,26 @@ function toLocation(options: WalOptions, clusterId: bigint, memberId: bigint) {
   const { disk, directory } = options
   const { segmentBytes = SEGMENT_BYTES_DEFAULT, reserveBytes = RESERVE_BYTES_DEFAULT } = options
   return { disk, directory, clusterId, memberId, segmentBytes, reserveBytes }
+}
+
+/**
+ * The log cannot be written. The member must stop, since some of the unacknowledged data may be on
+ * disk and some not. Retrying the sync does not help: it may succeed even though data was lost.
+ */
+export class WalFailed extends ConclaveError {
+  override readonly name = 'WalFailed'
+  declare readonly code: 'WAL_FAILED'
+  /** The disk's error code, such as ENOSPC or EIO. */
+  readonly diskCode: string | undefined
+
+  constructor(directory: string, cause: unknown) {
+    const { code, message } = cause as { code?: unknown; message?: unknown }
+    const diskCode = typeof code === 'string' ? code : undefined
+    super(
+      'WAL_FAILED',
+      `The write-ahead log in ${directory} cannot be written: ${message ?? cause}. ${diskRemedy(diskCode)} All writes acknowledged before this error are safe.`,
+      { cause },
+    )
+    this.diskCode = diskCode
+  }
 }

@@ -12,7 +12,6 @@ import type {
 import { assertKey, KEY_BYTES_MAX } from './key.js'
 import { readCommitError, toDamageError, toSystemError } from './lmdb-errors.js'
 import { createAddressSpaceError, estimateGrowth, type MemoryMap } from './lmdb-map.js'
-import { withPooledValues } from './lmdb-scan.js'
 
 type Table = Store<Uint8Array, string>
 type Root = RootDatabase<Uint8Array, string>
@@ -346,4 +345,32 @@ function getTable(tables: ReadonlyMap<string, Table>, name: string): Table {
   const table = tables.get(name)
   if (!table) throw new Error(`There is no table ${name}`)
   return table
+}
+
+/** Size in bytes of the buffers that values share. Values above a quarter of it get their own. */
+const POOL_BYTES = 64 * 1024
+
+/**
+ * Returns a handle for long scans of a table, whose values share buffers: by default, `lmdb`
+ * allocates memory for each. A caller that keeps one value keeps its whole buffer in memory.
+ */
+function withPooledValues<Table extends object>(table: Table): Table {
+  return Object.assign(Object.create(table), { decoder: { decode: copy }, decoderCopies: true })
+}
+
+let pool = new ArrayBuffer(0)
+let usedBytes = POOL_BYTES
+
+/** Copies a value out of the buffer that `lmdb` reuses for each read. */
+function copy(source: Uint8Array, size: number): Uint8Array {
+  const value = new Uint8Array(source.buffer, source.byteOffset, size)
+  if (size > POOL_BYTES / 4) return value.slice()
+  if (usedBytes + size >= POOL_BYTES) {
+    pool = new ArrayBuffer(POOL_BYTES)
+    usedBytes = 0
+  }
+  const copied = new Uint8Array(pool, usedBytes, size)
+  copied.set(value)
+  usedBytes += size
+  return copied
 }

@@ -1,7 +1,8 @@
 /** Databases on disk: opens, replaces and removes LMDB files. */
 
+import { existsSync } from 'node:fs'
 import { type FileHandle, lchown, open as openFile, statfs, truncate } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { renameFile, syncDirectory, syncFile, withFile } from '../../../client/host/file-system.js'
 import type { Database, Databases } from './database.js'
 import { checkDatabase } from './lmdb-check.js'
@@ -16,9 +17,7 @@ import {
   toCopyPath,
   toLockFilePath,
 } from './lmdb-files.js'
-import { createAddressSpaceError, planMaps } from './lmdb-map.js'
-import { shrinkUnlinkedFile } from './lmdb-shrink.js'
-import { planWineMap } from './lmdb-wine.js'
+import { createAddressSpaceError, type MemoryMap, planMaps } from './lmdb-map.js'
 
 /** Options for {@link LmdbDatabases}. */
 export interface LmdbDatabasesOptions {
@@ -203,4 +202,35 @@ async function discardIfUnused({ path, copyOf, isObsolete, isReplacing }: OpenFi
   if (copyOf !== undefined && (isObsolete || !isReplacing)) await removeDatabase(path)
   // The name stays, because it shows that the directory has a database.
   else if (isObsolete) await truncate(path)
+}
+
+const SHRINK_STEP_BYTES = 16 * 2 ** 20
+
+/** Bytes that stay in a shrunk file. They include the meta pages, which LMDB may read until it is closed. */
+const KEPT_BYTES = 2 ** 20
+
+/**
+ * Truncates a replaced file in steps, unless it has a name, such as a hard link. Freeing a gigabyte
+ * at once delays the syncs of the log by hundreds of milliseconds, and blocks the event loop.
+ */
+async function shrinkUnlinkedFile(file: FileHandle): Promise<void> {
+  const { nlink, size } = await file.stat()
+  if (nlink > 0) return
+  for (let bytes = size - SHRINK_STEP_BYTES; bytes >= KEPT_BYTES; bytes -= SHRINK_STEP_BYTES) {
+    await file.truncate(bytes)
+    await syncFile(file)
+  }
+}
+
+const WINE_FILE_BYTES_MIN = 4 * 2 ** 30
+
+/**
+ * Returns the map for a database under Wine, and undefined elsewhere. Wine cannot map more of a file
+ * than its length, so LMDB maps it in chunks, and the file is long and sparse while it is open.
+ */
+function planWineMap(dataBytes: number): MemoryMap | undefined {
+  if (process.platform !== 'win32') return undefined
+  if (!existsSync(join(process.env['SystemRoot'] ?? '', 'system32', 'wineboot.exe')))
+    return undefined
+  return { bytes: Math.max(WINE_FILE_BYTES_MIN, 2 * dataBytes), canGrow: false, isChunked: true }
 }

@@ -29,7 +29,6 @@ import type { Members } from '../../state/members.js'
 import { LeaderForwarder, type LeaderForwarderOptions } from '../leader/leader-forwarder.js'
 import { chooseSuccessor } from '../leader/leader-tracker.js'
 import type { LeaderTransfer } from '../leader/leader-transfer.js'
-import { parsePeerUrls } from './peer-urls.js'
 import {
   assertMayAdd,
   assertMayPromote,
@@ -234,4 +233,21 @@ function throwOutcomeError(error: unknown): never {
   const isKnown =
     error instanceof RpcError && (error.neverSent || findEtcdErrorName(error.details) !== undefined)
   throw isKnown ? error : etcdErrors.timeout.error()
+}
+
+const HOST_AND_PORT = /^https?:\/\/[^/?#@]+:\d+$/
+const SOCKET_PATH = /^unixs?:\/\/.+$/
+
+/**
+ * Trims and sorts peer URLs. As in etcd, each must have a scheme, host and port, or be the path of
+ * a Unix socket.
+ *
+ * @throws {RpcError} `memberBadURLs`: the list is empty or has an invalid URL.
+ */
+function parsePeerUrls(texts: readonly string[]): string[] {
+  const urls = texts.map((text) => text.trim())
+  const isValid = (url: string): boolean =>
+    SOCKET_PATH.test(url) || (HOST_AND_PORT.test(url) && URL.canParse(url))
+  if (urls.length === 0 || !urls.every(isValid)) throw etcdErrors.memberBadURLs.error()
+  return urls.sort()
 }

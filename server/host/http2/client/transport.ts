@@ -1,5 +1,6 @@
 /** The gRPC transport between members: HTTP/2 on sockets, without Node's http2 module. */
 
+import { connect } from 'node:net'
 import { type GrpcAddress, parseAddress } from '../../../../client/host/address-grpc.js'
 import { failedStream } from '../../../../client/host/failed-stream.js'
 import { cancelled, channelClosed } from '../../../../client/host/failure.js'
@@ -17,7 +18,6 @@ import { encodeBytes, type Init } from '../../../../client/wire/codec.js'
 import type { Method, MethodKind } from '../../../../client/wire/method.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import { RepeatedWarning } from '../../log/repeated-warning.js'
-import { refusesConnections } from '../../network/refusal.js'
 import type { TlsConnector } from '../../tls/member-tls.js'
 import { FlushScheduler } from '../frames/flush-scheduler.js'
 import type { ClientCall } from './call.js'
@@ -198,4 +198,38 @@ class Http2Channel implements Channel {
       for (const call of calls) call.close(explained)
     })
   }
+}
+
+/**
+ * Returns whether an address refuses connections, which means that no process listens there.
+ *
+ * @param address has the same format as in `Transport.connect`. If it is a host name, all of the
+ *   host's addresses must refuse.
+ * @param timeoutMs time limit for a response. After it, the result is false.
+ * @returns false if the connection was accepted, once it is closed or the time limit has passed: a
+ *   process that is ending may still accept connections for a moment.
+ */
+export function refusesConnections(address: string, timeoutMs: number): Promise<boolean> {
+  const { target, host, port } = parseAddress(address)
+  const isPath = target.startsWith('unix:')
+  const socket = connect(isPath ? { path: target.slice('unix:'.length) } : { host, port })
+  // Without a reader, the end of the connection would not be noticed.
+  socket.resume().unref()
+  return new Promise((resolve) => {
+    let isRefused = false
+    const timer = setTimeout(() => socket.destroy(), timeoutMs)
+    socket.once('error', (error) => {
+      isRefused = isRefusal(error)
+    })
+    socket.once('close', () => {
+      clearTimeout(timer)
+      resolve(isRefused)
+    })
+  })
+}
+
+/** Node combines the errors if a host has several addresses. */
+function isRefusal(error: Error): boolean {
+  if (error instanceof AggregateError) return error.errors.every(isRefusal)
+  return (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
 }

@@ -1,11 +1,11 @@
 /** Listens for gRPC clients: HTTP/2 on plain and TLS sockets, without Node's http2 module. */
 
-import { createServer, type Server } from 'node:net'
+import { stat, unlink } from 'node:fs/promises'
+import { connect, createServer, type Server } from 'node:net'
 import { parseAddress } from '../../../../client/host/address-grpc.js'
 import { type Log, silentLog } from '../../../../client/host/log.js'
 import type { ServiceTable } from '../../../../client/host/service.js'
 import type { Listener, ListeningServer, ListenOptions } from '../../network/listener.js'
-import { removeStaleSocket } from '../../network/stale-socket.js'
 import { ConnectionSet } from './connection-set.js'
 
 /** Older versions of Node.js ignore `reusePort`. */
@@ -99,5 +99,22 @@ function bind(
       const bound = server.address()
       resolve(typeof bound === 'object' && bound !== null ? bound.port : 0)
     })
+  })
+}
+
+/** Deletes a Unix socket file if no process listens on it, as after a kill. */
+async function removeStaleSocket(path: string): Promise<void> {
+  const found = await stat(path).catch(() => undefined)
+  if (found?.isSocket() && !(await isListening(path))) await unlink(path)
+}
+
+function isListening(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(path)
+    socket.once('connect', () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'ECONNREFUSED'))
   })
 }

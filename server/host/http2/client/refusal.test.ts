@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from '@jest/globals'
-import { refusesConnections } from './refusal.js'
+import { refusesConnections } from './transport.js'
 
 const TIMEOUT_MS = 50
 const servers: Server[] = []
