@@ -65,7 +65,7 @@ function createLazyRoutes(paths: string[], load: () => Promise<HttpRoute['handle
 function createPeerRoutes(member: Member, clientRoutes: readonly HttpRoute[]): HttpRoute[] {
   const members: HttpRoute = {
     path: '/members',
-    method: 'GET',
+    methods: ['GET'],
     handle({ response }) {
       const headers = { ...JSON_HEADERS, 'X-Etcd-Cluster-ID': member.clusterId.toString(16) }
       send(response, 200, headers, formatMembers(member))

@@ -14,27 +14,39 @@ export interface HttpExchange {
 }
 
 /** The handler of a path. */
-export interface HttpRoute {
+export interface HttpRoute<Exchange = HttpExchange> {
   /** A path that ends with a slash also matches all paths below it. */
   readonly path: string
   /** Other methods get status 405. Default: all methods. */
-  readonly method?: string
+  readonly methods?: readonly string[]
   /** If this throws or rejects, the error is logged and the client gets status 500. */
-  handle(exchange: HttpExchange): void | Promise<void>
+  handle(exchange: Exchange): void | Promise<void>
 }
 
-/** Creates a handler that uses the route with the longest matching path, or responds with 404. */
+/** Returns the route with the longest matching path. Without one, responds with 404 or 405. */
+export function selectRoute<Exchange>(
+  routes: readonly HttpRoute<Exchange>[],
+  { request, response, path }: Omit<HttpExchange, 'query'>,
+): HttpRoute<Exchange> | undefined {
+  let route: HttpRoute<Exchange> | undefined
+  for (const each of routes) {
+    const matches = each.path.endsWith('/') ? path.startsWith(each.path) : path === each.path
+    if (matches && each.path.length > (route?.path.length ?? 0)) route = each
+  }
+  if (route === undefined) sendError(response, 404, '404 page not found')
+  else if (route.methods?.includes(request.method!) === false)
+    sendError(response, 405, 'Method Not Allowed', { Allow: route.methods.join() })
+  else return route
+  return undefined
+}
+
+/** Creates a handler that passes each request to the route that {@link selectRoute} returns. */
 export function createRouter(routes: readonly HttpRoute[], log: Log): HttpHandler {
-  const longestFirst = [...routes].sort((a, b) => b.path.length - a.path.length)
   return async (request, response) => {
     const url = request.url ?? ''
     const path = url.split('?', 1)[0]!
-    const route = longestFirst.find((each) =>
-      each.path.endsWith('/') ? path.startsWith(each.path) : path === each.path,
-    )
-    if (route === undefined) return sendError(response, 404, '404 page not found')
-    if (route.method !== undefined && request.method !== route.method)
-      return sendError(response, 405, 'Method Not Allowed', { Allow: route.method })
+    const route = selectRoute(routes, { request, response, path })
+    if (route === undefined) return
     try {
       const query = new URLSearchParams(url.slice(path.length))
       await route.handle({ request, response, path, query })

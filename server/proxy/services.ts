@@ -44,8 +44,8 @@ export function createProxyServices(
   const health = ({ response }: HttpExchange) => sendHealth(response, upstream)
   const metrics = ({ response }: HttpExchange) => sendMetrics(response, upstream, calls)
   const routes = ['', '/proxy'].flatMap((prefix) => [
-    { path: `${prefix}/health`, method: 'GET', handle: health },
-    { path: `${prefix}/metrics`, method: 'GET', handle: metrics },
+    { path: `${prefix}/health`, methods: ['GET'], handle: health },
+    { path: `${prefix}/metrics`, methods: ['GET'], handle: metrics },
   ])
   return { grpc, http: createRouter(routes, log) }
 }

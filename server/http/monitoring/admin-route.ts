@@ -44,7 +44,7 @@ export function createAdminRoute(member: Member, route: Required<HttpRoute>): Ht
       const code = error.details === etcdErrors.userEmpty.text ? Status.UNAUTHENTICATED : error.code
       sendError(exchange.response, HTTP_STATUSES[code] ?? 503, error.details)
     } finally {
-      const operation = `${route.method} ${route.path}`
+      const operation = `${route.methods} ${route.path}`
       audit?.record({ user, operation, request: {}, outcome, remote: caller.peer })
     }
   }

@@ -12,7 +12,7 @@ import type { HttpExchange, HttpRoute } from '../router.js'
  */
 export class HealthRoute implements HttpRoute {
   readonly path = '/health'
-  readonly method = 'GET'
+  readonly methods = ['GET']
   readonly #member: Member
   #successes = 0
   #failures = 0

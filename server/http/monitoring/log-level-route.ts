@@ -14,7 +14,7 @@ export function createLogLevelRoute(member: Member): HttpRoute {
   const { log } = member
   return createAdminRoute(member, {
     path: '/config/local/log',
-    method: 'PUT',
+    methods: ['PUT'],
     async handle({ request, response }) {
       if (!isAdjustable(log))
         throw new RpcError(

@@ -66,7 +66,7 @@ export class Probes {
     const addRoute = (path: string, select: (excluded: string[]) => Check[]) =>
       this.routes.push({
         path,
-        method: 'GET',
+        methods: ['GET'],
         handle: (exchange) => this.#respond(exchange, select(exchange.query.getAll('exclude'))),
       })
     addRoute(`/${type}`, (excluded) => checks.filter(({ name }) => !excluded.includes(name)))

@@ -23,7 +23,7 @@ export function createProfileRoutes(member: Member): HttpRoute[] {
   const createRoute = (name: string, run: (exchange: HttpExchange) => Promise<void>) =>
     createAdminRoute(member, {
       path: PATH + name,
-      method: 'GET',
+      methods: ['GET'],
       async handle(exchange) {
         if (isProfiling)
           throw new RpcError(Status.ABORTED, 'another profile is in progress; retry after it')
@@ -38,7 +38,7 @@ export function createProfileRoutes(member: Member): HttpRoute[] {
   const sendIndex = ({ path, response }: HttpExchange) =>
     send(response, PATH.startsWith(path) ? 200 : 404, TEXT_HEADERS, INDEX)
   return [
-    ...[PATH, PATH.slice(0, -1)].map((path) => ({ path, method: 'GET', handle: sendIndex })),
+    ...[PATH, PATH.slice(0, -1)].map((path) => ({ path, methods: ['GET'], handle: sendIndex })),
     createRoute('profile', (exchange) => sendCpuProfile(member, exchange)),
     createRoute('heap', sendHeapSnapshot),
   ]

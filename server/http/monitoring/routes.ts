@@ -32,7 +32,7 @@ export function createMonitoringRoutes(member: Member, host: Host): MonitoringRo
   const probes = new Probes(member)
   const version: HttpRoute = {
     path: '/version',
-    method: 'GET',
+    methods: ['GET'],
     handle: ({ response }) => send(response, 200, JSON_HEADERS, formatVersions(member)),
   }
   let scraper: Promise<Scraper> | undefined

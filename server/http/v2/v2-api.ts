@@ -8,8 +8,8 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import { RpcError } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import { V2Error } from '../../v2/v2-error.js'
-import { type HttpResponse, send, sendError } from '../responses.js'
-import type { HttpRoute } from '../router.js'
+import { type HttpResponse, send } from '../responses.js'
+import { type HttpRoute, selectRoute } from '../router.js'
 import { Callers } from './callers.js'
 import { decodeEscapes } from './form.js'
 import { KeysHandler } from './keys.js'
@@ -23,7 +23,7 @@ const REQUESTS_MAX = 20_000
 /** Total size of their bodies. */
 const BODIES_BYTES_MAX = 128 * 1024 * 1024
 
-type V2Route = [path: RegExp, methods: string, serve: (exchange: V2Exchange) => unknown]
+type V2Route = HttpRoute<V2Exchange>
 
 /** Creates the handler. @param startedAtMs start of the member, in milliseconds since 1970. */
 export function createV2Api(
@@ -74,23 +74,23 @@ function createRoutes(clock: Clock, startedAtMs: number): V2Route[] {
   const counts = new OperationCounts()
   const leader = new LeaderStats()
   const keys = new KeysHandler(counts)
+  const route = (path: string, methods: string, handle: V2Route['handle']): V2Route => ({
+    path: `/v2/${path}`,
+    methods: methods.split(','),
+    handle,
+  })
   return [
-    [/^\/v2\/keys(\/|$)/, 'HEAD,GET,PUT,POST,DELETE', (exchange) => keys.handle(exchange)],
-    [/^\/v2\/members(\/|$)/, 'GET,POST,DELETE,PUT', serveMembers],
-    [/^\/v2\/machines$/, 'GET,HEAD', serveMachines],
-    [
-      /^\/v2\/stats\/self$/,
-      'GET',
-      (exchange) => serveSelfStats(exchange, startedAtMs, clock.wall()),
-    ],
-    [/^\/v2\/stats\/leader$/, 'GET', (exchange) => leader.serve(exchange)],
-    [/^\/v2\/stats\/store$/, 'GET', (exchange) => counts.serve(exchange)],
-    [
-      /^\/v2\/auth\/enable$/,
-      'GET',
-      ({ member, response }) =>
-        sendJson(response, 200, { enabled: member.authentication.isEnabled }),
-    ],
+    ...['', '/'].flatMap((below) => [
+      route(`keys${below}`, 'HEAD,GET,PUT,POST,DELETE', (exchange) => keys.handle(exchange)),
+      route(`members${below}`, 'GET,POST,DELETE,PUT', serveMembers),
+    ]),
+    route('machines', 'GET,HEAD', serveMachines),
+    route('stats/self', 'GET', (exchange) => serveSelfStats(exchange, startedAtMs, clock.wall())),
+    route('stats/leader', 'GET', (exchange) => leader.serve(exchange)),
+    route('stats/store', 'GET', (exchange) => counts.serve(exchange)),
+    route('auth/enable', 'GET', ({ member, response }) =>
+      sendJson(response, 200, { enabled: member.authentication.isEnabled }),
+    ),
   ]
 }
 
@@ -106,13 +106,10 @@ function dispatch(routes: readonly V2Route[], exchange: V2Exchange): unknown {
       '',
     )
   }
-  const route = routes.find(([pattern]) => pattern.test(path))
-  if (route === undefined) return sendError(response, 404, '404 page not found')
-  const [, methods, serve] = route
-  if (!methods.split(',').includes(request.method!))
-    return sendError(response, 405, 'Method Not Allowed', { Allow: methods })
+  const route = selectRoute(routes, exchange)
+  if (route === undefined) return
   response.setHeader('X-Etcd-Cluster-Id', member.clusterId.toString(16))
-  return serve(exchange)
+  return route.handle(exchange)
 }
 
 function sendFailure(response: HttpResponse, error: unknown): void {
