@@ -27,7 +27,6 @@ import { createSegment, listSegments, removeUnfinishedSegments } from './wal-seg
 import { WalWriter } from './wal-writer.js'
 
 export { WalDamaged } from './wal-damaged.js'
-export { WalFailed } from './wal-failed.js'
 export type { WalContents } from './wal-replay.js'
 
 /** Default size in bytes at which a new segment is started. */
