@@ -1,17 +1,9 @@
-/**
- * Starts one member and its listeners, for `conclave server` and for programs that embed it.
- *
- *     lock the data directory -> bind all ports -> open or create the data -> serve
- *
- * If a port is already in use, the start fails before any data is written.
- */
+/** Starts one member on the real host, for `conclave server` and for programs that embed it. */
 
 import { type Clock, sleep } from '../client/host/clock.js'
 import { type Logger, toLog } from '../client/host/log.js'
 import type { Transport } from '../client/host/transport.js'
 import { InProcessTransport } from '../client/host/transport-inprocess.js'
-import { createClientServices } from './api/services.js'
-import { createPeerService } from './cluster/peer-service.js'
 import { ConfigError, type MemberOptions, resolveConfig } from './config/config.js'
 import { STOP_GRACE_MS } from './config/limits.js'
 import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './config/option-types.js'
@@ -23,9 +15,12 @@ import type { InProcessNetwork } from './host/network/network-inprocess.js'
 import { resolveTlsConfig } from './host/tls/config.js'
 import { warnAboutExposure } from './host/tls/exposure.js'
 import { loadMemberTls, type MemberTls } from './host/tls/member-tls.js'
-import { createHttpHandlers } from './http/http-handler.js'
-import { MemberListeners } from './http/member-listeners.js'
-import { Member } from './member/member.js'
+import {
+  type AssembledMember,
+  assembleMember,
+  type MemberListeners,
+} from './http/assemble-member.js'
+import type { Member } from './member/member.js'
 import { MemberRemoved } from './member/membership/removals.js'
 
 /** Interval between attempts to lock a data directory that is in use. */
@@ -160,40 +155,40 @@ export async function startMember(
       fatalErrorHandler.handle(reason)
     },
   })
-  const listeners = new MemberListeners(host, config)
-  const onDirectoryLocked = async (): Promise<void> => {
-    tls = await loadMemberTls(host, config, tlsConfig)
-    await listeners.listen(tls)
-    host.log.info('starting an etcd server', describeStart(config, tlsConfig, storage))
-    await beforeOpen?.()
+  const assembled = await retryWhileLocked(host, lockWaitMs, () =>
+    assembleMember({ ...host, application }, config, {
+      async loadTls() {
+        tls = await loadMemberTls(host, config, tlsConfig)
+        return tls
+      },
+      async onListening() {
+        host.log.info('starting an etcd server', describeStart(config, tlsConfig, storage))
+        await beforeOpen?.()
+      },
+    }),
+  )
+  const { member, listeners } = assembled
+  fatalErrorHandler.member = member
+  if (fatalErrorHandler.reason !== undefined) {
+    member.abandon()
+    await Promise.allSettled([listeners.close(), member.stop()])
+    throw fatalErrorHandler.reason
   }
-  let member: Member | undefined
-  try {
-    member = await retryWhileLocked(host, lockWaitMs, () =>
-      Member.open({ ...host, application }, config, { onDirectoryLocked }),
-    )
-    fatalErrorHandler.attach(member)
-    const { authentication } = member
-    // Until it is ready, the member may not know that the cluster has users.
-    if (options.network === undefined)
-      member
-        .ready()
-        .then(() => warnAboutExposure(host.log, config, tlsConfig, authentication.isEnabled))
-        .catch(() => {})
-    return { server: new RunningServer(host, member, fatalErrorHandler, listeners), member }
-  } catch (error) {
-    await member?.stop().catch(() => {})
-    await listeners.close()
-    throw error
-  }
+  // Until it is ready, the member may not know that the cluster has users.
+  if (options.network === undefined)
+    member
+      .ready()
+      .then(() => warnAboutExposure(host.log, config, tlsConfig, member.authentication.isEnabled))
+      .catch(() => {})
+  return { server: new RunningServer(host, assembled, fatalErrorHandler), member }
 }
 
 /** Retries `open` while another server is using the data directory, for at most `waitMs`. */
 async function retryWhileLocked(
   { clock, log }: Host,
   waitMs: number,
-  open: () => Promise<Member>,
-): Promise<Member> {
+  open: () => Promise<AssembledMember>,
+): Promise<AssembledMember> {
   const untilMs = clock.now() + waitMs
   let nextWarningMs = clock.now()
   for (;;) {
@@ -217,7 +212,7 @@ async function retryWhileLocked(
 class FatalErrorHandler {
   readonly failed: Promise<Error>
   reason: Error | undefined
-  #member: Member | undefined
+  member: Member | undefined
   #resolveFailed: (reason: Error) => void = () => {}
 
   constructor() {
@@ -226,21 +221,10 @@ class FatalErrorHandler {
     })
   }
 
-  /**
-   * Sets the member to stop after a fatal error. @throws the fatal error, if one has already
-   * occurred.
-   */
-  attach(member: Member): void {
-    this.#member = member
-    if (this.reason === undefined) return
-    member.abandon()
-    throw this.reason
-  }
-
   handle(reason: Error): void {
     this.reason ??= reason
     // The state of a removed member is intact, so `stop` may still write it.
-    if (!(reason instanceof MemberRemoved)) this.#member?.abandon()
+    if (!(reason instanceof MemberRemoved)) this.member?.abandon()
     this.#resolveFailed(reason)
   }
 }
@@ -258,20 +242,13 @@ class RunningServer implements Server {
 
   constructor(
     host: Host,
-    member: Member,
+    { member, listeners, services }: AssembledMember,
     fatalErrorHandler: FatalErrorHandler,
-    listeners: MemberListeners,
   ) {
     this.#clock = host.clock
     this.#member = member
     this.#fatalErrorHandler = fatalErrorHandler
     this.#listeners = listeners
-    const services = createClientServices(member, host)
-    listeners.serve(
-      createPeerService(member.peerTarget),
-      services,
-      createHttpHandlers(member, host, services),
-    )
     this.transport = new InProcessTransport({
       clock: host.clock,
       services: () => (this.#draining === undefined ? services : undefined),

@@ -54,9 +54,11 @@ export class MemberNetwork {
    */
   createView(name: string, scheduler: ProcessScheduler = ALWAYS_RUNNING): Transport & Listener {
     return {
-      listen: async (options, services: ServiceTable) => {
+      listen: async (options, services) => {
         this.#listenerNames.set(normalizeAddress(options.url), name)
-        return this.#network.listen(options, deferCallsWhilePaused(services, scheduler))
+        const defer = (table: ServiceTable) => deferCallsWhilePaused(table, scheduler)
+        const deferred = services instanceof Promise ? services.then(defer) : defer(services)
+        return this.#network.listen(options, deferred)
       },
       connect: (address) => this.#createChannel(name, address, scheduler),
       refusesConnections: async (address) =>

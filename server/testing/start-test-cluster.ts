@@ -85,6 +85,8 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
       dataDir: '/data',
       listenClientUrls: [clientUrl(i)],
       advertiseClientUrls: [clientUrl(i)],
+      listenClientHttpUrls: [],
+      listenMetricsUrls: [],
       listenPeerUrls: [peerUrl(i)],
       initialAdvertisePeerUrls: [peerUrl(i)],
       initialCluster,

@@ -3,15 +3,12 @@
 import type { Clock } from '../../client/host/clock.js'
 import type { Log } from '../../client/host/log.js'
 import type { Random } from '../../client/host/random.js'
-import { createClientServices } from '../api/services.js'
-import { createPeerService } from '../cluster/peer-service.js'
 import type { MemberConfig } from '../config/config.js'
-import { PEER_MESSAGE_BYTES_MAX, REQUEST_OVERHEAD_BYTES } from '../config/limits.js'
 import type { MemoryDatabases } from '../host/database/memory.js'
 import type { Disk } from '../host/disk/disk.js'
 import type { Host } from '../host/host.js'
-import type { ListeningServer } from '../host/network/listener.js'
-import { Member } from '../member/member.js'
+import { assembleMember } from '../http/assemble-member.js'
+import type { Member } from '../member/member.js'
 import { fastPasswords } from './fast-passwords.js'
 import { MemberClock } from './member-clock.js'
 import { MemberDisk } from './member-disk.js'
@@ -38,7 +35,7 @@ export class TestMemberProcess {
   readonly #deps: TestMemberProcessDependencies
   readonly #config: MemberConfig
   readonly #disk: MemberDisk
-  readonly #listeners: ListeningServer[] = []
+  readonly #connected = new AbortController()
   #member: Member | undefined
   #resolveEnded!: (reason: Error | undefined) => void
 
@@ -75,18 +72,8 @@ export class TestMemberProcess {
         this.kill(reason)
       },
     }
-    const member = await Member.open(host, this.#config)
-    this.#member = member
-    const { listenPeerUrls, listenClientUrls, maxRequestBytes } = this.#config
-    const peers = createPeerService(member.peerTarget)
-    for (const url of listenPeerUrls)
-      this.#listeners.push(
-        await network.listen({ url, requestBytesMax: PEER_MESSAGE_BYTES_MAX }, peers),
-      )
-    const clients = createClientServices(member, host)
-    const requestBytesMax = maxRequestBytes + REQUEST_OVERHEAD_BYTES
-    for (const url of listenClientUrls)
-      this.#listeners.push(await network.listen({ url, requestBytesMax }, clients))
+    const { signal } = this.#connected
+    this.#member = (await assembleMember(host, this.#config, { signal })).member
   }
 
   /** Ends the process, as SIGKILL does. */
@@ -113,6 +100,6 @@ export class TestMemberProcess {
   #disconnect(): void {
     this.clock.end()
     this.#deps.network.breakConnections(this.#config.name)
-    for (const listening of this.#listeners.splice(0)) void listening.close(0)
+    this.#connected.abort()
   }
 }

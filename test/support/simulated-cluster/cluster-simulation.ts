@@ -12,12 +12,11 @@ import type {
   RangeResponse,
 } from '../../../client/wire/generated/rpc.js'
 import { KV } from '../../../client/wire/methods.js'
-import { createClientServices } from '../../../server/api/services.js'
-import { createPeerService } from '../../../server/cluster/peer-service.js'
 import { type MemberOptions, resolveConfig } from '../../../server/config/config.js'
 import { MemoryDatabases } from '../../../server/host/database/memory.js'
 import type { Host } from '../../../server/host/host.js'
-import { Member } from '../../../server/member/member.js'
+import { assembleMember } from '../../../server/http/assemble-member.js'
+import type { Member } from '../../../server/member/member.js'
 import { fastPasswords } from '../../../server/testing/fast-passwords.js'
 import { MemberClock } from '../../../server/testing/member-clock.js'
 import { MemberNetwork } from '../../../server/testing/member-network.js'
@@ -128,23 +127,10 @@ export class ClusterSimulation {
       ...machine.options,
       ...this.#options,
     })
-    const opening = Member.open(host, config)
-    const member = await this.#settle(opening)
+    const { member, listeners } = await this.#settle(assembleMember(host, config))
     machine.member = member
     machine.clock = clock
-    const requestBytesMax = 1 << 24
-    const peers = await network.listen(
-      { url: machine.peerUrl, requestBytesMax },
-      createPeerService(member.peerTarget),
-    )
-    const clients = await network.listen(
-      { url: machine.clientUrl, requestBytesMax },
-      createClientServices(member, host),
-    )
-    machine.close = async () => {
-      await peers.close(0)
-      await clients.close(0)
-    }
+    machine.close = () => listeners.close()
   }
 
   /** Kills a member, like SIGKILL. With `powerLoss`, unsynced data is lost as well. */

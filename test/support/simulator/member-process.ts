@@ -1,20 +1,15 @@
 /**
  * A member process on a simulated machine, from its start until it is killed, stopped, or fails.
  *
- *     open the member on its disk -> listen for peers -> listen for clients -> ended
- *
  * Once the process has ended, its clock, disk and listeners do nothing, so code that still runs has
  * no effect.
  */
 
-import { createClientServices } from '../../../server/api/services.js'
-import { createPeerService } from '../../../server/cluster/peer-service.js'
 import type { MemberConfig } from '../../../server/config/config.js'
-import { PEER_MESSAGE_BYTES_MAX, REQUEST_OVERHEAD_BYTES } from '../../../server/config/limits.js'
 import type { Databases } from '../../../server/host/database/database.js'
 import type { Host } from '../../../server/host/host.js'
-import type { ListeningServer } from '../../../server/host/network/listener.js'
-import { Member, type MemberHooks } from '../../../server/member/member.js'
+import { assembleMember, type MemberListeners } from '../../../server/http/assemble-member.js'
+import type { Member, MemberHooks } from '../../../server/member/member.js'
 import { fastPasswords } from '../../../server/testing/fast-passwords.js'
 import type { FaultDisk } from '../disk/fault-disk.js'
 import type { SeededRandom } from '../random.js'
@@ -49,8 +44,7 @@ export class MemberProcess {
   #member: Member | undefined
   #isUp = false
   #isOver = false
-  #clients: ListeningServer | undefined
-  #peers: ListeningServer | undefined
+  #listeners: MemberListeners | undefined
   #end!: () => void
 
   constructor(deps: MemberProcessDependencies) {
@@ -99,7 +93,7 @@ export class MemberProcess {
   async stop(): Promise<void> {
     const member = this.#member
     if (!this.#isUp || member === undefined) return this.kill()
-    const closing = this.#clients?.close(STOP_GRACE_MS)
+    const closing = this.#listeners?.clients[0]?.close(STOP_GRACE_MS)
     await member.drain(STOP_GRACE_MS)
     try {
       await member.stop()
@@ -108,7 +102,7 @@ export class MemberProcess {
       return
     }
     await closing
-    await this.#peers?.close(0)
+    await this.#listeners?.peers[0]?.close(0)
     this.kill()
   }
 
@@ -127,22 +121,13 @@ export class MemberProcess {
       application: this.#deps.application,
       exit: (reason) => this.fail(reason),
     }
-    const member = await Member.open(host, config, this.#deps.hooks)
+    const { member, listeners } = await assembleMember(host, config, this.#deps.hooks)
     this.#member = member
     if (this.#isOver) {
       member.abandon()
       return
     }
-    const { listenPeerUrls, listenClientUrls, maxRequestBytes } = config
-    const requestBytesMax = maxRequestBytes + REQUEST_OVERHEAD_BYTES
-    this.#peers = await node.listen(
-      { url: listenPeerUrls[0]!, requestBytesMax: PEER_MESSAGE_BYTES_MAX },
-      createPeerService(member.peerTarget),
-    )
-    this.#clients = await node.listen(
-      { url: listenClientUrls[0]!, requestBytesMax },
-      createClientServices(member, host),
-    )
+    this.#listeners = listeners
     this.#isUp = true
     log.add(name, 'up')
   }

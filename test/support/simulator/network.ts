@@ -141,18 +141,27 @@ export class SimNetwork {
       connect: (address, options = {}) => new SimChannel(this, { name, clock }, address, options),
       refusesConnections: (address, timeoutMs) =>
         refusesConnections(this, { name, clock }, address, timeoutMs),
-      listen: async ({ url }, services: ServiceTable) => {
+      listen: async ({ url }, services) => {
         if (clock.hasEnded) return new Promise(() => {})
         const address = normalizeAddress(url)
         if (this.#listeners.has(address))
           throw Object.assign(new Error(`${url} is already in use`), {
             code: 'EADDRINUSE',
           })
-        const listener = new SimListener(name, clock, services)
-        this.#listeners.set(address, listener)
+        let listener: SimListener | undefined
+        let isClosed = false
+        // Until it has its services, the address refuses connections.
+        const serve = (table: ServiceTable): void => {
+          if (isClosed || clock.hasEnded) return
+          listener = new SimListener(name, clock, table)
+          this.#listeners.set(address, listener)
+        }
+        if (services instanceof Promise) void services.then(serve)
+        else serve(services)
         const close = async (graceMs: number): Promise<void> => {
+          isClosed = true
           if (this.#listeners.get(address) === listener) this.#listeners.delete(address)
-          await listener.close(graceMs)
+          await listener?.close(graceMs)
         }
         return { url, close }
       },

@@ -1,6 +1,14 @@
-/** Opens the ports of a member: for peers, for clients, and for HTTP only. */
+/**
+ * Assembles a member and its listeners, for servers, test clusters and the simulation.
+ *
+ *     lock the data directory -> bind all ports -> open or create the data -> serve
+ *
+ * If a port is already in use, the start fails before any data is written.
+ */
 
 import type { ServiceTable } from '../../client/host/service.js'
+import { createClientServices } from '../api/services.js'
+import { createPeerService } from '../cluster/peer-service.js'
 import type { MemberConfig } from '../config/config.js'
 import {
   FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
@@ -13,7 +21,51 @@ import type { Host } from '../host/host.js'
 import type { HttpHandler } from '../host/network/http.js'
 import type { ListeningServer, ListenOptions } from '../host/network/listener.js'
 import type { MemberTls } from '../host/tls/member-tls.js'
-import type { HttpHandlers } from './http-handler.js'
+import { Member, type MemberHooks } from '../member/member.js'
+import { createHttpHandlers, type HttpHandlers } from './http-handler.js'
+
+/** Options for {@link assembleMember}. */
+export interface AssemblyOptions extends Omit<MemberHooks, 'onDirectoryLocked'> {
+  /** Runs once the data directory is locked. Default: no TLS. */
+  readonly loadTls?: () => Promise<MemberTls>
+  /** Runs once the ports are bound. If it rejects, the start fails without writing any data. */
+  readonly onListening?: () => Promise<void>
+  /** Closes the listeners at once, even during the start, as the end of a process does. */
+  readonly signal?: AbortSignal
+}
+
+/** A member that serves its ports. */
+export interface AssembledMember {
+  readonly member: Member
+  readonly listeners: MemberListeners
+  /** The routes for clients. */
+  readonly services: ServiceTable
+}
+
+/** Opens a member and serves its ports. If this fails, the ports are released. */
+export async function assembleMember(
+  host: Host,
+  config: MemberConfig,
+  { loadTls, onListening, signal, ...hooks }: AssemblyOptions = {},
+): Promise<AssembledMember> {
+  const listeners = new MemberListeners(host, config)
+  signal?.addEventListener('abort', () => void listeners.close())
+  const onDirectoryLocked = async (): Promise<void> => {
+    await listeners.listen(await loadTls?.())
+    signal?.throwIfAborted()
+    await onListening?.()
+  }
+  try {
+    const member = await Member.open(host, config, { ...hooks, onDirectoryLocked })
+    const services = createClientServices(member, host)
+    const http = createHttpHandlers(member, host, services)
+    listeners.serve(createPeerService(member.peerTarget), services, http)
+    return { member, listeners, services }
+  } catch (error) {
+    await listeners.close()
+    throw error
+  }
+}
 
 /** The listeners of one member. They bind their ports first, and serve once the member is open. */
 export class MemberListeners {
@@ -42,7 +94,7 @@ export class MemberListeners {
   }
 
   /** Binds all ports. Connections are closed immediately until {@link serve} is called. */
-  async listen(tls: MemberTls): Promise<void> {
+  async listen(tls: MemberTls | undefined): Promise<void> {
     const {
       listenPeerUrls,
       listenClientUrls,
@@ -53,13 +105,13 @@ export class MemberListeners {
     await this.#listenOn(this.peers, listenPeerUrls, this.#peerServices, {
       requestBytesMax: PEER_MESSAGE_BYTES_MAX,
       filesKept: FILE_DESCRIPTORS_KEPT_FROM_PEERS,
-      tls: tls.peers,
+      tls: tls?.peers,
       http: (request, response) => this.#http!.peer(request, response),
     })
     const options = {
       requestBytesMax: maxRequestBytes + REQUEST_OVERHEAD_BYTES,
       filesKept: FILE_DESCRIPTORS_KEPT_FROM_CLIENTS,
-      tls: tls.clients,
+      tls: tls?.clients,
       limits: this.#config,
     }
     const http: HttpHandler = (request, response) => this.#http!.client(request, response)
