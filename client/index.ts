@@ -34,6 +34,14 @@ export type { TokenCredentials } from './connection/fixed-token.js'
 export type { TlsSettings } from './connection/tls-settings.js'
 export type { Credentials } from './connection/tokens.js'
 export {
+  encodeValue,
+  goDurationMs,
+  leavable,
+  randomId,
+  schemaCheck,
+  TypedEvents,
+} from './deprecated.js'
+export {
   ConclaveError,
   type ConclaveErrorOptions,
   type ErrorCode,
@@ -47,15 +55,6 @@ export type { Environment } from './host/environment-node.js'
 export type { Log, LogFields, Logger } from './host/log.js'
 export type { Random } from './host/random.js'
 export type { TlsOptions, Transport } from './host/transport.js'
-// Internals that are exported only for programs written for the first release.
-export {
-  encodeValue,
-  goDurationMs,
-  leavable,
-  randomId,
-  schemaCheck,
-  TypedEvents,
-} from './internal.js'
 export type { Bytes } from './kv/bytes.js'
 export { Compare, CompareTargets, compare, type Operator } from './kv/compare.js'
 export type {
@@ -124,5 +123,5 @@ export {
 export type { Listener } from './typed-events.js'
 export type { Relisted, WatchBatch, WatchEvent } from './watch/event.js'
 export type { WatchOptions } from './watch/watch.js'
-export type { Watcher, WatcherEvents } from './watch/watcher.js'
+export type { Reconnected, Watcher, WatcherEvents } from './watch/watcher.js'
 export { Election as ElectionService, Lock as LockService } from './wire/methods.js'

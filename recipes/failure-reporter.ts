@@ -5,8 +5,8 @@
  * An outage is logged once per client, however many recipes it affects.
  */
 
-import { ConclaveError, type Keyspace, type Timer } from '../client/index.js'
-import { messageOf, readProperty, toError } from '../client/internal.js'
+import { ConclaveError, type Keyspace, type Reconnected, type Timer } from '../client/index.js'
+import { messageOf, readProperty, type TypedEvents, toError } from '../client/internal.js'
 import { isTransient } from './errors.js'
 import { formatFailure, recordFailure } from './failure-record.js'
 
@@ -20,19 +20,38 @@ const LOG_REPEAT_INTERVAL_MS = 60_000
 /** Upper bound on the number of problems whose last log time is remembered. */
 const PROBLEMS_MAX = 16
 
-/** Background work has recovered from a failure. */
-export interface Recovered {
-  /** Time since the first failure, in milliseconds. */
-  readonly afterMs: number
+/** Receives failures and recoveries. */
+export interface FailureListener {
+  /** Returns whether the program listens for failures. If not, they are logged. */
+  onFailure(error: Error): boolean
+  onRecovered?(event: Reconnected): void
 }
 
-/**
- * Receives failures and recoveries. Both methods return whether the program listens for the event.
- * If it does not listen for failures, they are logged.
- */
-export interface FailureListener {
-  onFailure(error: Error): boolean
-  onRecovered(event: Recovered): boolean
+/** Events of a recipe whose background work is retried. */
+export interface RecoveryEvents {
+  /** The cluster has responded again after an `error`, and the failed work has succeeded. */
+  readonly reconnected: Reconnected
+  /** @deprecated Use `reconnected`. */
+  readonly recovered: Reconnected
+}
+
+/** Names of `error` and of the {@link RecoveryEvents}. */
+export const FAILURE_EVENTS = { error: true, reconnected: true, recovered: true } as const
+
+/** Returns a listener that emits `error` and the {@link RecoveryEvents}. */
+export function createEmittingListener(
+  events: Pick<TypedEvents<RecoveryEvents & { readonly error: Error }>, 'emit' | 'has'>,
+): FailureListener {
+  return {
+    onFailure: (error) => {
+      events.emit('error', error)
+      return events.has('error')
+    },
+    onRecovered: (event) => {
+      events.emit('reconnected', event)
+      events.emit('recovered', event)
+    },
+  }
 }
 
 /** Tracks the failures of one piece of background work. */
@@ -101,7 +120,7 @@ export class FailureReporter {
     const isOutage = isTransient(this.#error)
     const afterMs = this.#client.clock.now() - this.#failedSinceMs
     this.#error = undefined
-    for (const listener of this.#listeners) listener.onRecovered({ afterMs })
+    for (const listener of this.#listeners) listener.onRecovered?.({ afterMs })
     const connection = getConnectionReporter(this.#client)
     if (isOutage && connection !== this) connection.reportRecovery()
     if (this.#isLogged)
@@ -153,7 +172,7 @@ export function createFailureReporter(
   label: string,
   hasListener: () => boolean,
 ): FailureReporter {
-  return new FailureReporter(client, label, { onFailure: hasListener, onRecovered: hasListener })
+  return new FailureReporter(client, label, { onFailure: hasListener })
 }
 
 /**

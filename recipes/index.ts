@@ -11,7 +11,7 @@ export { Counter, CounterOverflowError } from './counters/counter.js'
 export { Sequence, type SequenceOptions } from './counters/sequence.js'
 export { type WorkerIdHolder, type WorkerIdOptions, WorkerIds } from './counters/worker-id.js'
 export { WorkerId } from './counters/worker-id-handle.js'
-export { Cron, type CronOptions, type StopOptions } from './cron/cron.js'
+export { Cron, type CronCloseOptions, type CronOptions } from './cron/cron.js'
 export { GoJob, type GoJobTask, newGoJob } from './cron/gojob.js'
 export { RunCoordinator, type RunCoordinatorOptions } from './cron/run-coordinator.js'
 export {
@@ -27,6 +27,7 @@ export type {
   JobAfter,
   JobRecord,
   NodeTags,
+  OverlapOption,
   OverlapPolicy,
   RetryPolicy,
 } from './cron/store/job.js'
@@ -43,6 +44,15 @@ export type {
 export type { CronEvents, StartedRun } from './cron/worker/events.js'
 export type { JobHandler, RunContext } from './cron/worker/run-context.js'
 export {
+  type Check,
+  type Checking,
+  type CheckOptions,
+  type Missed,
+  Picked,
+  type Recovered,
+  type StopOptions,
+} from './deprecated.js'
+export {
   LimitError,
   type LossReason,
   LostError,
@@ -51,7 +61,6 @@ export {
   UpgradeError,
 } from './errors.js'
 export type { Failure, FailureCause } from './failure-record.js'
-export type { Recovered } from './failure-reporter.js'
 export { type HttpCheckOptions, httpCheck, tcpCheck } from './host/probes.js'
 export { Election, type ElectionValue, Leadership } from './leadership/election.js'
 export {
@@ -101,7 +110,7 @@ export {
   TopicCursor,
   type TopicOptions,
 } from './pubsub/pubsub.js'
-export { type Missed, TopicMessage } from './pubsub/subscription.js'
+export { type MissedMessages, TopicMessage } from './pubsub/subscription.js'
 export { type ConsumeOptions, Consumer, type ConsumerEvents } from './queue/consumer.js'
 export { type DeadLetter, DeadLetters, type DeadListOptions } from './queue/dead-letters.js'
 export { QueueFullError, UnrecoverableError } from './queue/errors.js'
@@ -133,11 +142,11 @@ export {
 export type { BalancerOptions, PickOptions } from './registry/balancer.js'
 export type { EjectionOptions } from './registry/ejection.js'
 export {
-  type Check,
-  type Checking,
-  type CheckOptions,
   checkAll,
   checkOwn,
+  type HealthCheck,
+  type HealthCheckOptions,
+  type RunningHealthChecks,
 } from './registry/health.js'
 export type {
   Instance,
@@ -146,7 +155,7 @@ export type {
   InstanceStatus,
   NewInstance,
 } from './registry/instance.js'
-export { Picked } from './registry/picked.js'
+export { PickedInstance } from './registry/picked.js'
 export type { PickPolicy } from './registry/policies.js'
 export { type DrainOptions, Registration } from './registry/registration.js'
 export { Registry, type RegistryOptions } from './registry/registry.js'

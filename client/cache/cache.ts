@@ -56,6 +56,7 @@ const CACHE_EVENTS: Known<keyof CacheEvents> = {
   synced: true,
   relisted: true,
   disconnected: true,
+  reconnected: true,
   resumed: true,
   error: true,
   end: true,
@@ -267,13 +268,18 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   }
 
   #createSyncListener(target: SyncTarget): CacheSyncListener {
+    let sinceMs = 0
     return {
       ...target,
       onList: (kvs, revision, compactRevision) => this.#handleList(kvs, revision, compactRevision),
       onBatch: (batch) => this.#handleBatch(batch, target.keysMax),
-      onDisconnected: (error) => this.#events.emit('disconnected', error),
+      onDisconnected: (error) => {
+        sinceMs = this.#clock.now()
+        this.#events.emit('disconnected', error)
+      },
       onResumed: () => {
         this.#catchUp.forgetServer()
+        this.#events.emit('reconnected', { afterMs: this.#clock.now() - sinceMs })
         this.#events.emit('resumed', undefined)
       },
     }

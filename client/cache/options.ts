@@ -2,6 +2,7 @@
 
 import type { ConclaveError } from '../errors.js'
 import type { KeyValue } from '../kv/key-value.js'
+import type { Reconnected } from '../watch/watcher.js'
 
 /** Options for `Client.cache`. */
 export interface CacheOptions<T = KeyValue> {
@@ -115,6 +116,8 @@ export interface CacheEvents<T = KeyValue> {
   /** No member is sending changes. Until one does, the copy stays as it is. */
   readonly disconnected: ConclaveError
   /** A member is sending changes again, starting with those that the cache missed. */
+  readonly reconnected: Reconnected
+  /** @deprecated Use `reconnected`. */
   readonly resumed: undefined
   /** The cache has failed. Reads throw this error from now on. */
   readonly error: ConclaveError

@@ -113,7 +113,7 @@ export class CacheSync {
         .watch(range, options)
         .on('batch', (batch) => this.#listener.onBatch(batch))
         .on('disconnected', (error) => this.#reportDisconnected(error))
-        .on('resumed', () => this.#reportResumed())
+        .on('reconnected', () => this.#reportResumed())
         .on('error', resolve)
     })
   }

@@ -4,6 +4,7 @@
  */
 
 import type { Calls } from '../calls/calls.js'
+import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import type { Lease } from '../lease/granted-lease.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -27,6 +28,8 @@ export interface GuardedOptions {
 /** Options for `kv.update`. */
 export interface UpdateOptions extends GuardedOptions {
   /** Maximum number of attempts, after which the update fails with `conflict`. Default 64. */
+  readonly attemptsMax?: number
+  /** @deprecated Use `attemptsMax`. */
   readonly attempts?: number
 }
 
@@ -57,7 +60,7 @@ export interface UpdateResult<Prev = KeyValue> {
   readonly prev: Prev | null
 }
 
-const ATTEMPTS = 64
+const ATTEMPTS_MAX = 64
 
 /** Puts a key if it does not exist. */
 export async function createKey(
@@ -117,8 +120,12 @@ export async function updateKey(
   change: (current: KeyValue | null) => Bytes | undefined | Promise<Bytes | undefined>,
   options: RequestOptions & UpdateOptions,
 ): Promise<UpdateResult> {
-  const { attempts = ATTEMPTS } = options
-  toPositiveCount(attempts, 'number of attempts')
+  const { attempts, attemptsMax = attempts === undefined ? ATTEMPTS_MAX : attempts } = options
+  toPositiveCount(attemptsMax, 'number of attempts')
+  if (attempts !== undefined && attempts !== attemptsMax)
+    throw invalidArgument(
+      `attemptsMax is ${attemptsMax}, but its former name attempts is ${describeValue(attempts)}. Pass only attemptsMax.`,
+    )
   let prev = await read()
   for (let attempt = 1; ; attempt++) {
     const value = await change(prev)
@@ -128,7 +135,7 @@ export async function updateKey(
         ? await createKey(calls, key, value, options)
         : await replaceKey(calls, key, value, prev.modRevision, options)
     if (result.succeeded) return { changed: true, revision: result.revision, prev }
-    if (attempt === attempts) throw createError('conflict')
+    if (attempt === attemptsMax) throw createError('conflict')
     prev = result.existing
   }
 }

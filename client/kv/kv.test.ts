@@ -385,22 +385,25 @@ describe('a conditional write', () => {
     expect((await kv.get('a'))?.version).toBe(1)
   })
 
-  test('fails with conflict if the key changes on every attempt', async () => {
-    const { kv } = client
-    let tries = 0
-    const error = await expectFailure(
-      kv.update(
-        'a',
-        async () => {
-          await kv.put('a', `${++tries}`)
-          return 'mine'
-        },
-        { attempts: 5 },
-      ),
-    )
-    expect([error.code, tries]).toEqual(['conflict', 5])
-    expect((await kv.get('a'))?.text()).toBe('5')
-  })
+  test.each([{ attemptsMax: 5 }, { attempts: 5 }, { attemptsMax: 5, attempts: 5 }])(
+    'fails with conflict if the key changes on every attempt: %j',
+    async (options) => {
+      const { kv } = client
+      let tries = 0
+      const error = await expectFailure(
+        kv.update(
+          'a',
+          async () => {
+            await kv.put('a', `${++tries}`)
+            return 'mine'
+          },
+          options,
+        ),
+      )
+      expect([error.code, tries]).toEqual(['conflict', 5])
+      expect((await kv.get('a'))?.text()).toBe('5')
+    },
+  )
 
   test('is retried if the key is deleted or re-created in the meantime', async () => {
     const { kv } = client
@@ -453,6 +456,7 @@ describe('argument checks', () => {
     ['a stream with countOnly', () => kv.stream('a', { countOnly: true } as never)],
     ['a compaction at revision 0', () => kv.compact(0)],
     ['a replacement of revision 0', () => kv.replace('a', 'v', 0)],
+    ['two numbers of attempts', () => kv.update('a', () => 'v', { attemptsMax: 2, attempts: 3 })],
     ['an update with 0 attempts', () => kv.update('a', () => 'v', { attempts: 0 })],
     ['an update of an empty key', () => kv.update('', () => 'v')],
     ['a codec without functions', () => kv.withCodec({} as never)],

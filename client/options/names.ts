@@ -58,7 +58,7 @@ export const KV_NAMES = Object.freeze({
   put: withRequestNames<PutOptions>(PUT),
   delete: withRequestNames<DeleteOptions>(DELETE),
   guarded: withRequestNames<{ lease: unknown }>({ lease: true }),
-  update: withRequestNames<UpdateOptions>({ lease: true, attempts: true }),
+  update: withRequestNames<UpdateOptions>({ lease: true, attemptsMax: true, attempts: true }),
   compact: withRequestNames<{ physical: unknown }>({ physical: true }),
 })
 

@@ -21,8 +21,8 @@ export interface WatchOptions {
   readonly startRevision?: number
   /** Whether to report the previous key-value pair of each change. */
   readonly prevKv?: boolean
-  /** Leaves out puts or deletes. The server applies the filters. */
-  readonly filters?: readonly ('noPut' | 'noDelete')[]
+  /** `no-put` or `no-delete`, also spelled `noPut` and `noDelete`. The server applies them. */
+  readonly filters?: readonly ('no-put' | 'no-delete' | 'noPut' | 'noDelete')[]
   /** Whether to request progress notifications (empty batches) while nothing changes. */
   readonly progressNotify?: boolean
   /** Whether the server may split a large revision into several messages. The client joins them. */
@@ -108,7 +108,7 @@ export class WatchClient {
     this.#connection.assertOpen()
     const start = (sink: FeedSink): WatchFeed =>
       relisting ? this.#relist(feeds, request, sink) : feeds.add(request, sink)
-    return new Watcher(start, limits, options.signal)
+    return new Watcher(start, this.#connection.clock, limits, options.signal)
   }
 
   #relist(feeds: FeedSource, request: FeedRequest, sink: FeedSink): WatchFeed {
@@ -137,14 +137,14 @@ function toFilters(filters: WatchOptions['filters']): readonly FilterType[] {
   if (filters === undefined) return NO_FILTERS
   if (Array.isArray(filters)) return filters.map(toFilter)
   throw invalidArgument(
-    `The filters must be an array such as ['noPut'], not ${describeValue(filters)}.`,
+    `The filters must be an array such as ['no-put'], not ${describeValue(filters)}.`,
   )
 }
 
-function toFilter(filter: 'noPut' | 'noDelete'): FilterType {
-  if (filter === 'noPut') return FilterType.NOPUT
-  if (filter === 'noDelete') return FilterType.NODELETE
-  throw invalidArgument(`The filter must be 'noPut' or 'noDelete', not ${describeValue(filter)}.`)
+function toFilter(filter: string): FilterType {
+  if (filter === 'no-put' || filter === 'noPut') return FilterType.NOPUT
+  if (filter === 'no-delete' || filter === 'noDelete') return FilterType.NODELETE
+  throw invalidArgument(`The filter must be 'no-put' or 'no-delete', not ${describeValue(filter)}.`)
 }
 
 function shouldRelist(onCompacted: 'fail' | 'relist'): boolean {

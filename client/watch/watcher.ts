@@ -1,6 +1,7 @@
 /** A watch, which the program reads by iterating over it or with listeners. */
 
 import { asBuiltIn, ConclaveError, createAbortError, createError } from '../errors.js'
+import type { Clock } from '../host/clock.js'
 import type { Known } from '../options/known-names.js'
 import { checkListener, type Listener, TypedEvents, throwLater } from '../typed-events.js'
 import type { Event } from '../wire/generated/kv.js'
@@ -8,6 +9,12 @@ import { type BufferLimits, WatchBuffer } from './buffer.js'
 import { type Relisted, toWatchBatch, type WatchBatch, type WatchEvent } from './event.js'
 import type { FeedSink, PushOrigin, WatchFeed } from './feed.js'
 import { Iteration } from './iteration.js'
+
+/** Argument of the event `reconnected`, with which every emitter reports the end of an outage. */
+export interface Reconnected {
+  /** Time since the outage was first noticed, in milliseconds. */
+  readonly afterMs: number
+}
 
 /** Events of a watcher, with their arguments. */
 export interface WatcherEvents {
@@ -23,7 +30,9 @@ export interface WatcherEvents {
   readonly compacted: Relisted
   /** No member is sending events. The watch will resume without missing any. */
   readonly disconnected: ConclaveError
-  /** A member has resumed the watch from this revision. */
+  /** After `disconnected`, a member has resumed the watch from `revision`. */
+  readonly reconnected: Reconnected & { readonly revision: number }
+  /** @deprecated Use `reconnected`. */
   readonly resumed: number
   /** The watch has failed; `end` follows. */
   readonly error: ConclaveError
@@ -39,6 +48,7 @@ const WATCHER_EVENTS: Known<keyof WatcherEvents> = {
   progress: true,
   compacted: true,
   disconnected: true,
+  reconnected: true,
   resumed: true,
   error: true,
   end: true,
@@ -68,6 +78,7 @@ interface Ending {
 export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDisposable {
   readonly #feed: WatchFeed
   readonly #signal: AbortSignal | undefined
+  readonly #clock: Clock
   readonly #limits: BufferLimits
   #onAbort: (() => void) | undefined
   /** Created on first use. */
@@ -86,13 +97,16 @@ export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDispos
   #reader: 'none' | 'iterator' | 'listeners' = 'none'
   /** Whether listeners are being called. Events that arrive in the meantime are buffered. */
   #isEmitting = false
+  #disconnectedAtMs = 0
 
   /** @internal Created by `Client.watch`. */
   constructor(
     start: (sink: FeedSink) => WatchFeed,
+    clock: Clock,
     limits: BufferLimits,
     signal: AbortSignal | undefined,
   ) {
+    this.#clock = clock
     this.#limits = limits
     this.#signal = signal
     this.#feed = start(this)
@@ -245,12 +259,15 @@ export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDispos
 
   /** @internal */
   onDisconnected(error: ConclaveError): void {
+    this.#disconnectedAtMs = this.#clock.now()
     this.#events?.emit('disconnected', error)
   }
 
   /** @internal */
-  onResumed(startRevision: number): void {
-    this.#events?.emit('resumed', startRevision)
+  onResumed(revision: number): void {
+    const afterMs = this.#clock.now() - this.#disconnectedAtMs
+    this.#events?.emit('reconnected', { afterMs, revision })
+    this.#events?.emit('resumed', revision)
   }
 
   /** @internal Adds complete revisions. Returns false if the buffer is full. */

@@ -97,7 +97,7 @@ export class Barrier implements AsyncDisposable {
           deleted = true
           return true
         }
-        const watched = { keyOrRange: this.name, filters: ['noPut'] as const, matters }
+        const watched = { keyOrRange: this.name, filters: ['no-put'] as const, matters }
         await waitForChange(waiting, [watched], revision)
         if (deleted) return
       }

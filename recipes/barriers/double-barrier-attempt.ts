@@ -211,10 +211,10 @@ export class DoubleBarrierAttempt {
   #waitForRound(token: number, revision: number): Promise<void> {
     const roundStarted = {
       keyOrRange: this.#barrierKeys.roundKey,
-      filters: ['noDelete'] as const,
+      filters: ['no-delete'] as const,
       matters: ({ kv }: { readonly kv: KeyValue }) => Number(kv.text()) >= token,
     }
-    const ownDeleted = { keyOrRange: this.#key, filters: ['noPut'] as const }
+    const ownDeleted = { keyOrRange: this.#key, filters: ['no-put'] as const }
     return waitForChange(this.#waiting, [roundStarted, ownDeleted], revision)
   }
 

@@ -241,7 +241,7 @@ export class DoubleBarrier {
   }
 
   #waitForDeletion(keyOrRange: Uint8Array, revision: number, waiting: WaitContext): Promise<void> {
-    return waitForChange(waiting, [{ keyOrRange, filters: ['noPut'] }], revision)
+    return waitForChange(waiting, [{ keyOrRange, filters: ['no-put'] }], revision)
   }
 
   /** Deletes this participant's key without waiting for the others. */

@@ -119,7 +119,7 @@ test.each(CASES)(
 const INTERNAL_CLASSES: Readonly<Record<string, unknown>> = {
   Consumer: recipes.Consumer,
   DeadLetters: recipes.DeadLetters,
-  Picked: recipes.Picked,
+  PickedInstance: recipes.PickedInstance,
   QueueItem: recipes.QueueItem,
   Registration: recipes.Registration,
   Service: recipes.Service,

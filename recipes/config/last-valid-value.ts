@@ -1,13 +1,18 @@
 /** Base class of configurations. Keeps the last valid value of a cache. */
 
-import { type Cache, type CacheWait, ConclaveError, type Keyspace } from '../../client/index.js'
+import {
+  type Cache,
+  type CacheWait,
+  ConclaveError,
+  type Keyspace,
+  type Reconnected,
+} from '../../client/index.js'
 import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
 import { isPromise } from '../checks/promises.js'
 import {
   createFailureReporter,
   type FailureReporter,
   logListenerErrors,
-  type Recovered,
 } from '../failure-reporter.js'
 
 /** Events that a configuration emits. */
@@ -29,8 +34,10 @@ export interface ConfigEvents<T> {
    * The connection has been restored after `stale`. If the value has changed in the meantime, a
    * `change` event follows.
    */
-  readonly recovered: Recovered
-  /** @deprecated Use `recovered`. */
+  readonly reconnected: Reconnected
+  /** @deprecated Use `reconnected`. */
+  readonly recovered: Reconnected
+  /** @deprecated Use `reconnected`. */
   readonly fresh: undefined
   /**
    * Reading has failed permanently, for example with `permission-denied`. The last valid value
@@ -50,6 +57,7 @@ const EVENTS: Known<keyof ConfigEvents<unknown>> = {
   change: true,
   invalid: true,
   stale: true,
+  reconnected: true,
   recovered: true,
   fresh: true,
   error: true,
@@ -108,7 +116,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
       this.#events.has('invalid'),
     )
     cache.on('disconnected', (error) => this.#markStale(error))
-    cache.on('resumed', () => this.#markFresh())
+    cache.on('reconnected', () => this.#markFresh())
     cache.on('error', (error) => {
       this.#markStale(error)
       this.#failureReporter.reportFailure(error)
@@ -179,14 +187,14 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   }
 
   /** Stops watching the store. Idempotent. */
-  close(): void {
+  async close(): Promise<void> {
     this.#isClosed = true
     this.#failureReporter.close()
     this.#cache.close()
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.close()
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   #assertOpen(): void {
@@ -228,6 +236,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     const afterMs = this.staleForMs
     this.#staleSinceMs = undefined
     this.#failureReporter.reportRecovery()
+    this.#events.emit('reconnected', { afterMs })
     this.#events.emit('recovered', { afterMs })
     this.#events.emit('fresh', undefined)
   }

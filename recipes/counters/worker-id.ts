@@ -239,7 +239,7 @@ export class WorkerIds {
       for (let id = 0; id <= this.max; id++) if (!taken.has(id)) return id
       if (!canWait) return undefined
       waiting.setObstacle(`all ids from 0 to ${this.max} are in use`)
-      await waitForChange(waiting, [{ keyOrRange: range, filters: ['noPut'] }], revision)
+      await waitForChange(waiting, [{ keyOrRange: range, filters: ['no-put'] }], revision)
       waiting.throwIfEnded()
     }
   }

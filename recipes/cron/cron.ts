@@ -76,7 +76,7 @@ export interface CronOptions {
 }
 
 /** Options for {@link Cron.close}. */
-export interface StopOptions {
+export interface CronCloseOptions {
   /**
    * How long running handlers have to return, in milliseconds. After that, their signals abort.
    * Default: 10,000.
@@ -99,6 +99,8 @@ const EVENTS = {
   missed: true,
   recovered: true,
   member: true,
+  'clock-stepped': true,
+  'clock-skew': true,
   clockStepped: true,
   clockSkew: true,
   reconnected: true,
@@ -109,7 +111,7 @@ const EVENTS = {
  * A node in a group that runs jobs. Until `start()` is called, it can only manage them.
  *
  * Each tick, which is a scheduled time of a job, is claimed at most once. If the node that claimed
- * it crashes during the run, the job's `recover` option applies: with `markLost`, a tick runs at
+ * it crashes during the run, the job's `recover` option applies: with `mark-lost`, a tick runs at
  * most once; with `rerun`, at least once.
  *
  * @example
@@ -371,7 +373,7 @@ export class Cron implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`; the server's error if it rejects the revocation of
    *   the lease.
    */
-  close(options: StopOptions = {}): Promise<void> {
+  close(options: CronCloseOptions = {}): Promise<void> {
     checkOptionNames(options, STOP_NAMES)
     const { drainMs = DRAIN_MS } = options
     checkNotNegative(drainMs, 'drainMs')
@@ -380,7 +382,7 @@ export class Cron implements AsyncDisposable {
   }
 
   /** @deprecated Use {@link close}. */
-  stop(options: StopOptions = {}): Promise<void> {
+  stop(options: CronCloseOptions = {}): Promise<void> {
     return this.close(options)
   }
 

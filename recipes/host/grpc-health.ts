@@ -14,7 +14,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import type { Check } from '../registry/health.js'
+import type { HealthCheck } from '../registry/health.js'
 import { hostPort } from '../registry/instance.js'
 import { loadProgramCopies } from './program-copies.js'
 
@@ -47,7 +47,7 @@ const SERVICE_BYTES_MAX = 127
  * const orders = new Registry(client, 'services').service('orders')
  * const checking = checkAll(orders, grpcCheck({ service: 'shop.Orders' }))
  */
-export function grpcCheck(options: GrpcCheckOptions = {}): Check {
+export function grpcCheck(options: GrpcCheckOptions = {}): HealthCheck {
   checkOptionNames(options, OPTION_NAMES)
   const { service = '', credentials = ownGrpc.credentials.createInsecure() } = options
   if (typeof service !== 'string' || Buffer.byteLength(service) > SERVICE_BYTES_MAX)

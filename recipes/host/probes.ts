@@ -11,7 +11,7 @@ import {
   loadHttp,
 } from '../../client/internal.js'
 import { checkFunction } from '../checks/values.js'
-import type { Check } from '../registry/health.js'
+import type { HealthCheck } from '../registry/health.js'
 import { hostPort } from '../registry/instance.js'
 
 /** Options for {@link httpCheck}. */
@@ -31,7 +31,7 @@ const OPTION_NAMES: Known<keyof HttpCheckOptions> = { path: true, isHealthy: tru
  * const orders = new Registry(client, 'services').service('orders')
  * const checking = checkAll(orders, tcpCheck(), { everyMs: 2_000 })
  */
-export function tcpCheck(): Check {
+export function tcpCheck(): HealthCheck {
   return ({ address, port }, signal) =>
     new Promise<void>((resolve, reject) => {
       const socket = connect({ host: address, port, signal })
@@ -52,7 +52,7 @@ export function tcpCheck(): Check {
  * const orders = new Registry(client, 'services').service('orders')
  * const checking = checkAll(orders, httpCheck({ path: '/healthz' }))
  */
-export function httpCheck(options: HttpCheckOptions = {}): Check {
+export function httpCheck(options: HttpCheckOptions = {}): HealthCheck {
   checkOptionNames(options, OPTION_NAMES)
   const { path = '/', isHealthy = (status) => status >= 200 && status < 400 } = options
   if (typeof path !== 'string' || !path.startsWith('/'))

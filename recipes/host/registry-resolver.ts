@@ -62,7 +62,7 @@ interface GrpcStatus {
 /** Scheme of the targets. */
 export const SCHEME = 'conclave'
 /** Events of a view after which the endpoints may differ. */
-const EVENTS = ['up', 'change', 'down', 'resumed'] as const
+const EVENTS = ['up', 'change', 'down', 'reconnected'] as const
 /** How long calls wait for the view to load before they fail, in milliseconds. */
 const READY_TIMEOUT_MS = 10_000
 /**

@@ -153,16 +153,25 @@ describe('a request to a service', () => {
     expect(await countResponses(single, 4, post)).toEqual({ x: 2, ECONNREFUSED: 2 })
   })
 
-  test('is retried at most `retries` times', async () => {
+  test('cannot have two numbers of attempts', () => {
+    expect(() => dispatcherFor({ attemptsMax: 2, retries: 2 })).toThrow(/Pass only attemptsMax/)
+  })
+
+  test.each([
+    [{}, 3],
+    [{ attemptsMax: 2 }, 2],
+    [{ retries: 1 }, 2],
+    [{ attemptsMax: 4, retries: 3 }, 4],
+  ])('with %j has %d attempts', async (options, attempts) => {
     for (const id of ['a', 'b', 'c', 'd']) await register(id, closedPort)
     let tries = 0
     const agent = new Agent().compose((dispatch) => (options, handler) => {
       tries++
       return dispatch(options, handler)
     })
-    const dispatcher = dispatcherFor({ ejection: false, agent })
+    const dispatcher = dispatcherFor({ ejection: false, agent, ...options })
     expect(await ask(dispatcher, { method: 'POST', body: 'x' })).toBe('ECONNREFUSED')
-    expect(tries).toBe(3)
+    expect(tries).toBe(attempts)
   })
 
   test('that is not idempotent is not retried if it may have been sent', async () => {

@@ -35,7 +35,9 @@ export interface RegistryDispatcherOptions extends ServiceOptions {
   readonly agent?: Dispatcher
   /** Suffix of host names that stand for services. Default: `.conclave`. */
   readonly suffix?: string
-  /** How many other instances to try if a request was never sent. Default: 2. */
+  /** How many instances to try, including the first, if a request was never sent. Default: 3. */
+  readonly attemptsMax?: number
+  /** @deprecated Use `attemptsMax`, which is larger by 1. */
   readonly retries?: number
   /** Returns a request's key for the policy `consistent-hash`. */
   readonly key?: (options: Dispatcher.DispatchOptions) => string | undefined
@@ -48,6 +50,7 @@ export interface RegistryDispatcherOptions extends ServiceOptions {
 const OPTION_NAMES: Known<keyof RegistryDispatcherOptions> = {
   agent: true,
   suffix: true,
+  attemptsMax: true,
   retries: true,
   key: true,
   isFailure: true,
@@ -91,6 +94,7 @@ class RegistryDispatcher extends Dispatcher {
       agent,
       suffix = '.conclave',
       retries = 2,
+      attemptsMax = retries + 1,
       key = () => undefined,
       isFailure = isGatewayFailure,
       readyTimeoutMs = 10_000,
@@ -102,7 +106,7 @@ class RegistryDispatcher extends Dispatcher {
     this.#rules = {
       services: new HttpServices(registry, httpOptions, readyTimeoutMs),
       getAgent: (service, instance) => agent ?? this.#instanceAgents.get(service, instance),
-      retries,
+      retries: attemptsMax - 1,
       key: (request) => checkSynchronous(key(request), 'key'),
       isFailure: guardIsFailure(registry, isFailure),
     }
@@ -180,12 +184,17 @@ function guardIsFailure(
 /** @throws {ConclaveError} `invalid-argument`. */
 function checkDispatcherOptions(options: RegistryDispatcherOptions): void {
   checkOptionNames(options, OPTION_NAMES)
-  const { agent, suffix = '.conclave', retries = 0, readyTimeoutMs = 1 } = options
+  const { agent, suffix = '.conclave', attemptsMax, retries, readyTimeoutMs = 1 } = options
   if (agent !== undefined && typeof agent?.dispatch !== 'function')
     throw invalidArgument(`agent must be an undici dispatcher, not ${describeValue(agent)}.`)
   if (typeof suffix !== 'string')
     throw invalidArgument(`suffix must be a string, not ${describeValue(suffix)}.`)
-  checkInteger(retries, 'retries', 0)
+  if (attemptsMax !== undefined) checkInteger(attemptsMax, 'attemptsMax', 1)
+  if (retries !== undefined) checkInteger(retries, 'retries', 0)
+  if (attemptsMax !== undefined && retries !== undefined && attemptsMax !== retries + 1)
+    throw invalidArgument(
+      `attemptsMax is ${attemptsMax}, but retries: ${retries} means ${retries + 1} attempts. Pass only attemptsMax.`,
+    )
   checkPositive(readyTimeoutMs, 'readyTimeoutMs')
   checkOptionalFunction(options.key, 'key')
   checkOptionalFunction(options.isFailure, 'isFailure')

@@ -12,7 +12,7 @@ import type { Dispatcher } from 'undici'
 import { ConclaveError } from '../../client/index.js'
 import { readProperty, toError } from '../../client/internal.js'
 import type { Instance } from '../registry/instance.js'
-import { CANCELLATION, isTimeout, type Picked } from '../registry/picked.js'
+import { CANCELLATION, isTimeout, type PickedInstance } from '../registry/picked.js'
 import type { Service } from '../registry/service.js'
 import type { HttpServices, RequestedName } from './http-services.js'
 
@@ -65,7 +65,7 @@ export class RegistryRequest implements Handler {
   readonly #isIdempotent: boolean
   #retriesLeft: number
   #service: Service | undefined
-  #picked: Picked | undefined
+  #picked: PickedInstance | undefined
   #controller: Controller | undefined
   #isStarted = false
   /** Whether the request was written, and not aborted as soon as it had a connection. */
@@ -187,7 +187,7 @@ export class RegistryRequest implements Handler {
     }
   }
 
-  #createOrigin({ instance, hostPort }: Picked): string {
+  #createOrigin({ instance, hostPort }: PickedInstance): string {
     const isSecure =
       instance.protocol.toLowerCase() === 'https' ||
       String(this.#options.origin).startsWith('https:')

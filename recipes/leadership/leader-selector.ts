@@ -16,10 +16,11 @@ import {
 import { checkBoolean, checkBytes, checkFunction } from '../checks/values.js'
 import { LostError, rethrowUnlessLost } from '../errors.js'
 import {
-  type FailureListener,
+  createEmittingListener,
+  FAILURE_EVENTS,
   FailureReporter,
   logListenerErrors,
-  type Recovered,
+  type RecoveryEvents,
 } from '../failure-reporter.js'
 import { onAbort } from '../retry/abort.js'
 import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
@@ -65,7 +66,7 @@ const OPTION_NAMES: Known<keyof LeaderSelectorOptions> = {
 }
 
 /** Events of a {@link LeaderSelector}. */
-export interface LeaderSelectorEvents {
+export interface LeaderSelectorEvents extends RecoveryEvents {
   /** This process has become the leader, and the callback starts. */
   readonly elected: LeaderTerm
   /** The leadership was lost while the callback was running. The callback's signal has aborted. */
@@ -74,8 +75,6 @@ export interface LeaderSelectorEvents {
    * The callback or a campaign failed, or the callback ignores its signal. The selector continues.
    */
   readonly error: unknown
-  /** The cluster has responded again after an `error`. */
-  readonly recovered: Recovered
 }
 
 const RUN_NAMES: Known<'signal'> = { signal: true }
@@ -86,8 +85,7 @@ const BACK_OFF_MS_MAX = 10_000
 const EVENTS: Known<keyof LeaderSelectorEvents> = {
   elected: true,
   lost: true,
-  error: true,
-  recovered: true,
+  ...FAILURE_EVENTS,
 }
 
 /**
@@ -137,15 +135,15 @@ export class LeaderSelector implements AsyncDisposable {
     // Only validates the session options.
     new SessionSource(client, pickSessionOptions(options))
     this.#client = client
-    this.#failureReporter = new FailureReporter(
-      client,
-      `The leader selector '${name}'`,
-      this.#listener,
-    )
     this.name = name
     this.#events = new TypedEvents(
       EVENTS,
       logListenerErrors(client, `the leader selector '${name}'`),
+    )
+    this.#failureReporter = new FailureReporter(
+      client,
+      `The leader selector '${name}'`,
+      createEmittingListener(this.#events),
     )
     this.#options = options
     this.#stopTimeoutMs = checkPositiveFinite(
@@ -249,19 +247,6 @@ export class LeaderSelector implements AsyncDisposable {
     return this.close()
   }
 
-  get #listener(): FailureListener {
-    return {
-      onFailure: (error) => this.#emit('error', error),
-      onRecovered: (event) => this.#emit('recovered', event),
-    }
-  }
-
-  /** Emits an event. Returns whether it has a listener. */
-  #emit<K extends keyof LeaderSelectorEvents>(name: K, event: LeaderSelectorEvents[K]): boolean {
-    this.#events.emit(name, event)
-    return this.#events.has(name)
-  }
-
   #reportFailure(error: unknown): void {
     this.#failureReporter.reportSingleFailure(error)
   }
@@ -290,7 +275,7 @@ export class LeaderSelector implements AsyncDisposable {
 
   async #run(work: LeaderWork, stopping: AbortSignal): Promise<void> {
     const source = new SessionSource(this.#client, pickSessionOptions(this.#options))
-    source.failureReporter.addListener(this.#listener)
+    source.failureReporter.addListener(createEmittingListener(this.#events))
     try {
       await this.#runTerms(source, work, stopping)
     } catch (error) {

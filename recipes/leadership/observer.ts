@@ -186,7 +186,7 @@ export class ElectionObserver {
 
   /** Waits for the first put in an empty queue, and returns its revision. */
   async #waitForFirstPut(startRevision: number, signal: AbortSignal) {
-    const options: WatchOptions = { startRevision, signal, filters: ['noDelete'] }
+    const options: WatchOptions = { startRevision, signal, filters: ['no-delete'] }
     for await (const { kv } of this.#watch(this.queue.range, options)) return kv.modRevision
     return undefined
   }
@@ -197,7 +197,7 @@ export class ElectionObserver {
     return this.#client
       .watch(range, options)
       .on('disconnected', (error) => reporter.reportDisconnect(error))
-      .on('resumed', () => reporter.reportRecovery())
+      .on('reconnected', () => reporter.reportRecovery())
       .on('end', () => reporter.close())
   }
 

@@ -14,7 +14,7 @@ import type { WaitContext } from './wait-context.js'
 /** A key or range that may unblock a waiting key when it changes. */
 export interface WatchTarget {
   readonly keyOrRange: string | Uint8Array | Range
-  readonly filters: readonly ('noPut' | 'noDelete')[]
+  readonly filters: readonly ('no-put' | 'no-delete')[]
   /** Whether the event can unblock the key. Default: any event can. */
   readonly matters?: ((event: WatchEvent) => boolean) | undefined
 }

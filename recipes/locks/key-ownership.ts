@@ -160,7 +160,7 @@ export class KeyOwnership {
     while (this.#state === 'held') {
       try {
         const { client } = this.session
-        this.#watcher = client.watch(this.key, { startRevision, filters: ['noPut'] })
+        this.#watcher = client.watch(this.key, { startRevision, filters: ['no-put'] })
         for await (const _deletion of this.#watcher) this.lose('deleted')
       } catch (error) {
         if (!(error instanceof ConclaveError) || error.code !== 'compacted') return

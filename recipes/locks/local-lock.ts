@@ -194,7 +194,7 @@ export class LocalLock {
       try {
         const watcher = client.watch(this.key, {
           startRevision: from,
-          filters: ['noDelete'],
+          filters: ['no-delete'],
           signal,
         })
         for await (const { kv } of watcher) {

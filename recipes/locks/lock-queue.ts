@@ -84,7 +84,7 @@ export class LockQueue implements GrantPolicy {
     const before = kvs.find(({ createRevision }) => createRevision < token)
     if (before === undefined) return undefined
     return {
-      watched: [{ keyOrRange: before.key, filters: ['noPut'] }],
+      watched: [{ keyOrRange: before.key, filters: ['no-put'] }],
       reason: describeKeyInFront(before),
     }
   }

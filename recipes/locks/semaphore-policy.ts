@@ -130,7 +130,7 @@ export class SemaphorePolicy implements GrantPolicy {
     const matters = keys && (({ kv }: WatchEvent) => keys.has(kv.keyString))
     return {
       watched: [
-        { keyOrRange: this.#keys.range, filters: ['noPut'], matters },
+        { keyOrRange: this.#keys.range, filters: ['no-put'], matters },
         { keyOrRange: this.#keys.limit.key, filters: [] },
       ],
       reason: `not enough permits are free (limit ${this.#limit})`,

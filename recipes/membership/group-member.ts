@@ -3,7 +3,7 @@
 import type { KeyValue, ValueCodec } from '../../client/index.js'
 import { stringifiable } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
-import type { Recovered } from '../failure-reporter.js'
+import type { RecoveryEvents } from '../failure-reporter.js'
 import type { AbsenceReason } from './key-reconciler.js'
 
 /** A member of a group. */
@@ -58,7 +58,7 @@ export interface GroupChange<T> {
 }
 
 /** Events of a `GroupMembership`. */
-export interface GroupEvents<T> {
+export interface GroupEvents<T> extends RecoveryEvents {
   /** A member joined after the first list. */
   readonly join: GroupChange<T>
   /** A member left, or its lease expired. */
@@ -74,6 +74,4 @@ export interface GroupEvents<T> {
    * list remains available.
    */
   readonly error: Error
-  /** Joining the group or listing its members succeeded after an `error`. */
-  readonly recovered: Recovered
 }

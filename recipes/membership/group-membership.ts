@@ -17,7 +17,12 @@ import { checkOptionNames, type Known, type Listener, TypedEvents } from '../../
 import { checkName, checkSegment } from '../checks/names.js'
 import { checkBoolean, checkClient, checkCodec } from '../checks/values.js'
 import { NotHeldError } from '../errors.js'
-import { type FailureListener, FailureReporter, logListenerErrors } from '../failure-reporter.js'
+import {
+  createEmittingListener,
+  FAILURE_EVENTS,
+  FailureReporter,
+  logListenerErrors,
+} from '../failure-reporter.js'
 import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import {
   resolveSessionSource,
@@ -58,8 +63,7 @@ const EVENTS: Known<keyof GroupEvents<unknown>> = {
   update: true,
   present: true,
   absent: true,
-  error: true,
-  recovered: true,
+  ...FAILURE_EVENTS,
 }
 
 /**
@@ -125,10 +129,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
     this.#takeOver = takeOver
     this.#ownsSessions = ownsSessions
     this.#sessions = sessions
-    const listener: FailureListener = {
-      onFailure: (error) => this.#emit('error', error),
-      onRecovered: (event) => this.#emit('recovered', event),
-    }
+    const listener = createEmittingListener(this.#events)
     this.#failureReporter = new FailureReporter(client, `Joining the group '${name}'`, listener)
     this.#listFailureReporter = new FailureReporter(
       client,
@@ -288,7 +289,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
     node.on('present', (event) => this.#events.emit('present', event))
     node.on('absent', (event) => this.#events.emit('absent', event))
     node.on('error', (error) => this.#failureReporter.reportFailure(error))
-    node.on('recovered', () => this.#failureReporter.reportRecovery())
+    node.on('reconnected', () => this.#failureReporter.reportRecovery())
     return node
   }
 
@@ -316,12 +317,6 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
     if (before === undefined || after === undefined || !isSame) return
     if (Buffer.compare(before.bytes, after.bytes) !== 0)
       this.#events.emit('update', { member: after, previous: before, ...details })
-  }
-
-  /** Returns whether the event has a listener. */
-  #emit<K extends keyof GroupEvents<T>>(name: K, event: GroupEvents<T>[K]): boolean {
-    this.#events.emit(name, event)
-    return this.#events.has(name)
   }
 
   #checkOpen(): void {

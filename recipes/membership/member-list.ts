@@ -103,7 +103,7 @@ export class MemberList<T> {
     cache.on('change', (change) => this.#handleChange(change.keyString, change))
     cache.on('error', (error) => this.#handleError(error))
     cache.on('disconnected', (error) => this.#options.failureReporter.reportDisconnect(error))
-    cache.on('resumed', () => this.#options.failureReporter.reportRecovery())
+    cache.on('reconnected', () => this.#options.failureReporter.reportRecovery())
     return cache
   }
 

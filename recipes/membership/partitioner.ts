@@ -173,12 +173,12 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   }
 
   /** Stops listening to the group, which stays open. Idempotent. */
-  close(): void {
+  async close(): Promise<void> {
     for (const name of GROUP_EVENTS) this.group.off(name, this.#onGroupChange)
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.close()
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   #getOrder(): RendezvousOrder {

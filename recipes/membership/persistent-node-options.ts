@@ -2,7 +2,7 @@
 
 import type { KeyValue, ValueCodec } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
-import type { Recovered } from '../failure-reporter.js'
+import type { RecoveryEvents } from '../failure-reporter.js'
 import type { SessionSourceOptions } from '../session/resolve-session-source.js'
 import type { AbsenceReason } from './key-reconciler.js'
 
@@ -33,7 +33,7 @@ export const PERSISTENT_NODE_NAMES: Known<keyof PersistentNodeOptions<unknown>> 
 }
 
 /** Events of a {@link PersistentNode}. */
-export interface PersistentNodeEvents {
+export interface PersistentNodeEvents extends RecoveryEvents {
   /** This process holds the key. */
   readonly present: { readonly fencingToken: number }
   /** This process does not hold the key, or cannot be sure that it does. */
@@ -43,6 +43,4 @@ export interface PersistentNodeEvents {
    * is retried.
    */
   readonly error: Error
-  /** The key was put successfully after an `error`. */
-  readonly recovered: Recovered
 }

@@ -21,7 +21,12 @@ import {
 import { checkName } from '../checks/names.js'
 import { checkClient, checkCodec, checkFunction } from '../checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../errors.js'
-import { type FailureListener, FailureReporter, logListenerErrors } from '../failure-reporter.js'
+import {
+  createEmittingListener,
+  FAILURE_EVENTS,
+  FailureReporter,
+  logListenerErrors,
+} from '../failure-reporter.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { Waiters } from '../locks/waiters.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
@@ -38,8 +43,7 @@ import {
 const EVENTS: Known<keyof PersistentNodeEvents> = {
   present: true,
   absent: true,
-  error: true,
-  recovered: true,
+  ...FAILURE_EVENTS,
 }
 
 /**
@@ -278,7 +282,9 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   #startRun(): void {
     this.#state = 'started'
     this.#failureReporter = this.#createFailureReporter()
-    this.#removeSessionListener = this.#sessions.failureReporter.addListener(this.#listener)
+    this.#removeSessionListener = this.#sessions.failureReporter.addListener(
+      createEmittingListener(this.#events),
+    )
     this.#endError = undefined
     const controller = new AbortController()
     this.#stopController = controller
@@ -332,21 +338,12 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     }
   }
 
-  get #listener(): FailureListener {
-    return {
-      onFailure: (error) => this.#emit('error', error),
-      onRecovered: (event) => this.#emit('recovered', event),
-    }
-  }
-
   #createFailureReporter(): FailureReporter {
-    return new FailureReporter(this.client, `Putting the key ${this.key}`, this.#listener)
-  }
-
-  /** Returns whether the event has a listener. */
-  #emit<K extends keyof PersistentNodeEvents>(name: K, event: PersistentNodeEvents[K]): boolean {
-    this.#events.emit(name, event)
-    return this.#events.has(name)
+    return new FailureReporter(
+      this.client,
+      `Putting the key ${this.key}`,
+      createEmittingListener(this.#events),
+    )
   }
 
   #reportFailure(error: Error): void {

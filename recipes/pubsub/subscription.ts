@@ -24,7 +24,7 @@ const KEYS_AT_ONCE = 10_000
 const VALUES_AT_ONCE = 8
 
 /** Revisions of messages that were dropped before the subscriber received them. */
-export interface Missed {
+export interface MissedMessages {
   /** First revision of the gap. */
   readonly from: number
   /**
@@ -42,7 +42,7 @@ export class TopicMessage<T> {
   readonly publishedMs: number
   readonly key: string
   /** Messages that were dropped between the previous message and this one. */
-  readonly missed: Missed | undefined
+  readonly missed: MissedMessages | undefined
   readonly #kv: KeyValue
   readonly #codec: Pick<ValueCodec<T, never>, 'decode'>
 
@@ -50,7 +50,7 @@ export class TopicMessage<T> {
   constructor(
     kv: KeyValue,
     codec: Pick<ValueCodec<T, never>, 'decode'>,
-    missed: Missed | undefined,
+    missed: MissedMessages | undefined,
   ) {
     checkInternalCall(kv instanceof KeyValue, 'TopicMessage', 'topic.subscribe()')
     this.revision = kv.createRevision
@@ -87,7 +87,7 @@ export class Subscription<T> {
    */
   #isReset = false
   /** Messages dropped since the last delivered one. */
-  #missed: Missed | undefined
+  #missed: MissedMessages | undefined
 
   /** @param from first revision to deliver; 0 delivers all messages that the topic still has. */
   constructor(
@@ -177,12 +177,12 @@ export class Subscription<T> {
     const { client, messages } = this.#store
     const watcher = client.watch(messages, {
       startRevision: this.#nextRevision,
-      filters: ['noDelete'],
+      filters: ['no-delete'],
       signal: this.#signal,
     })
     watcher
       .on('disconnected', (error) => this.#failureReporter.reportDisconnect(error))
-      .on('resumed', () => this.#failureReporter.reportRecovery())
+      .on('reconnected', () => this.#failureReporter.reportRecovery())
     for await (const { kv } of watcher) {
       // Only the first version of a key is a message. Later versions come from other programs.
       if (kv.version === 1) yield this.#createMessage(kv)

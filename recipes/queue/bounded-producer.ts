@@ -252,7 +252,7 @@ export class BoundedProducer {
     this.#countedSequence = 0
     this.#watchController = new AbortController()
     const { signal } = this.#watchController
-    const options = { startRevision: this.#room.revision + 1, filters: ['noPut'] as const, signal }
+    const options = { startRevision: this.#room.revision + 1, filters: ['no-put'] as const, signal }
     try {
       for await (const _deletion of this.#client.watch(this.#keys.items, options)) break
     } catch (error) {

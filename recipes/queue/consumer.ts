@@ -20,10 +20,11 @@ import { checkInteger, checkNotNegative, checkPositive } from '../checks/numbers
 import { checkFunction, checkInternalCall } from '../checks/values.js'
 import { LostError, NotHeldError } from '../errors.js'
 import {
+  createEmittingListener,
   createFailureReporter,
-  type FailureListener,
+  FAILURE_EVENTS,
   FailureReporter,
-  type Recovered,
+  type RecoveryEvents,
 } from '../failure-reporter.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import type { DeadLetter } from './dead-letters.js'
@@ -59,7 +60,7 @@ const OPTION_NAMES: Known<keyof ConsumeOptions> = {
 }
 
 /** Events of a {@link Consumer}. An error from a listener is logged, and has no other effect. */
-export interface ConsumerEvents<T> {
+export interface ConsumerEvents<T> extends RecoveryEvents {
   /** An item was acknowledged. */
   readonly acked: QueueItem<T>
   /** An attempt failed. The item is delivered again, unless `dead` is true. */
@@ -80,8 +81,6 @@ export interface ConsumerEvents<T> {
    * resolves.
    */
   readonly error: unknown
-  /** The cluster responds again after an `error`. */
-  readonly recovered: Recovered
 }
 
 /** Codes of errors that an operator can resolve. The consumer retries after them. */
@@ -128,7 +127,7 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #claimedMax: number
   readonly #timeoutMs: number
   readonly #events = new TypedEvents<ConsumerEvents<T>>(
-    { acked: true, failed: true, dead: true, lost: true, error: true, recovered: true },
+    { acked: true, failed: true, dead: true, lost: true, ...FAILURE_EVENTS },
     (error) => this.#callbackFailures.reportSingleFailure(error),
   )
   /** Aborts when the consumer closes, so that it starts no more handlers. */
@@ -146,7 +145,10 @@ export class Consumer<T> implements AsyncDisposable {
       if (position >= freeCount || !this.#gate.isOpen) return 'prefetched'
       return this.#sharingMode
     },
-    onDead: (letter) => this.#emit('dead', letter),
+    onDead: (letter) => {
+      this.#events.emit('dead', letter)
+      return this.#events.has('dead')
+    },
     onPaused: () => this.#releasePrefetched(),
   }
   readonly #failureReporter: FailureReporter
@@ -182,10 +184,7 @@ export class Consumer<T> implements AsyncDisposable {
     this.#name = name
     this.#claimer = claimer
     this.#handler = handler
-    const listener: FailureListener = {
-      onFailure: (error) => this.#emit('error', error),
-      onRecovered: (event) => this.#emit('recovered', event),
-    }
+    const listener = createEmittingListener(this.#events)
     this.#failureReporter = new FailureReporter(client, `The consumer of '${name}'`, listener)
     const hasListener = () => this.#events.has('failed')
     this.#failures = createFailureReporter(client, `A handler for '${name}'`, hasListener)
@@ -279,12 +278,6 @@ export class Consumer<T> implements AsyncDisposable {
 
   get #sharingMode(): 'shared' | 'alone' {
     return this.#gate.slots > 1 ? 'shared' : 'alone'
-  }
-
-  /** Emits an event. Returns whether there is a listener. */
-  #emit<K extends keyof ConsumerEvents<T>>(name: K, event: ConsumerEvents<T>[K]): boolean {
-    this.#events.emit(name, event)
-    return this.#events.has(name)
   }
 
   /** Claims items while there is capacity. */

@@ -28,7 +28,7 @@ import {
   resolveEjectionRules,
 } from './ejection.js'
 import { hasSameAddress, type Instance } from './instance.js'
-import { Picked, type PickListener } from './picked.js'
+import { PickedInstance, type PickListener } from './picked.js'
 import { createPolicy, type PickPolicy, type Policy } from './policies.js'
 import { Pool } from './pool.js'
 import { ResponseHistory } from './response-history.js'
@@ -141,7 +141,7 @@ export class Balancer {
    * @throws {ConclaveError} `unavailable`: there is none; `invalid-argument`: an option is invalid,
    *   or the policy needs a key.
    */
-  pick(options: PickOptions = {}): Picked {
+  pick(options: PickOptions = {}): PickedInstance {
     checkOptionNames(options, PICK_NAMES)
     const { key, exclude = NO_IDS } = options
     checkPickOptions(key, exclude)
@@ -155,7 +155,7 @@ export class Balancer {
     }
     for (const { instance } of excluded) this.remove(instance.id)
     try {
-      return new Picked(this.#chooseTarget(key), this.#pickListener)
+      return new PickedInstance(this.#chooseTarget(key), this.#pickListener)
     } finally {
       for (const target of excluded) this.#add(target)
     }

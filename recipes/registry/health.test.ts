@@ -4,7 +4,7 @@ import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
-import { type Check, checkAll, checkOwn, Registry } from '../index.js'
+import { checkAll, checkOwn, type HealthCheck, Registry } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
@@ -96,7 +96,7 @@ describe('checkOwn', () => {
     const registration = await register('a')
     const results = [false, false, true, false, false, false, true, true]
     const statuses: string[] = []
-    const check: Check = async ({ status }) => {
+    const check: HealthCheck = async ({ status }) => {
       statuses.push(status)
       if (!(results.shift() ?? true)) throw new Error('unhealthy')
     }
@@ -111,7 +111,7 @@ describe('checkOwn', () => {
   test('sets the status to down if checks never finish, and aborts their signals', async () => {
     const registration = await register('a')
     let aborted = 0
-    const check: Check = (_, signal) =>
+    const check: HealthCheck = (_, signal) =>
       new Promise(() => {
         signal.addEventListener('abort', () => {
           aborted++
@@ -172,7 +172,7 @@ describe('checkAll', () => {
     const unhealthy = new Set(['a'])
     let [running, most] = [0, 0]
     const checkedIds: string[] = []
-    const check: Check = async ({ id }) => {
+    const check: HealthCheck = async ({ id }) => {
       checkedIds.push(id)
       running++
       most = Math.max(most, running)

@@ -36,13 +36,13 @@ import type { Service } from './service.js'
  * `false`, an error, an object with `ok: false`, or an HTTP response with a status of 400 or more.
  * Any other result, including `null` and 0, is a success.
  */
-export type Check = (instance: Instance, signal: AbortSignal) => Promise<unknown>
+export type HealthCheck = (instance: Instance, signal: AbortSignal) => Promise<unknown>
 
-/** A {@link Check}, or one that returns its result at once. */
+/** A {@link HealthCheck}, or one that returns its result at once. */
 type AnyCheck = (instance: Instance, signal: AbortSignal) => unknown
 
 /** Options for health checks. */
-export interface CheckOptions {
+export interface HealthCheckOptions {
   /** Pause between two checks of an instance, in milliseconds. Default: 5000. */
   readonly everyMs?: number
   /** Time limit for a check, in milliseconds. Default: 1000. */
@@ -55,7 +55,7 @@ export interface CheckOptions {
   readonly concurrency?: number
 }
 
-const OPTION_NAMES: Known<keyof CheckOptions> = {
+const OPTION_NAMES: Known<keyof HealthCheckOptions> = {
   everyMs: true,
   timeoutMs: true,
   failures: true,
@@ -63,12 +63,12 @@ const OPTION_NAMES: Known<keyof CheckOptions> = {
   concurrency: true,
 }
 
-type CheckRules = Required<CheckOptions>
+type CheckRules = Required<HealthCheckOptions>
 
 /** Running health checks. */
-export interface Checking extends Disposable {
+export interface RunningHealthChecks extends Disposable {
   /** Stops the checks. Idempotent. */
-  close(): void
+  close(): Promise<void>
 }
 
 /**
@@ -84,8 +84,8 @@ export interface Checking extends Disposable {
 export function checkOwn(
   registration: Registration,
   check: AnyCheck,
-  options: CheckOptions = {},
-): Checking {
+  options: HealthCheckOptions = {},
+): RunningHealthChecks {
   if (typeof registration?.update !== 'function')
     throw invalidArgument(
       `registration must be what register() returns, not ${describeValue(registration)}.`,
@@ -118,7 +118,11 @@ export function checkOwn(
  *
  * @throws {ConclaveError} `invalid-argument`.
  */
-export function checkAll(service: Service, check: AnyCheck, options: CheckOptions = {}): Checking {
+export function checkAll(
+  service: Service,
+  check: AnyCheck,
+  options: HealthCheckOptions = {},
+): RunningHealthChecks {
   if (typeof service?.instances !== 'function')
     throw invalidArgument(
       `service must be what registry.service() returns, not ${describeValue(service)}.`,
@@ -164,7 +168,7 @@ interface CheckedInstance {
 }
 
 /** Schedules and runs the checks. */
-class HealthChecker implements Checking {
+class HealthChecker implements RunningHealthChecks {
   onClose: () => void = () => {}
   readonly #client: Keyspace
   readonly #check: AnyCheck
@@ -202,7 +206,7 @@ class HealthChecker implements Checking {
     this.#due.delete(id)
   }
 
-  close(): void {
+  async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
     for (const controller of this.#running) controller.abort()
@@ -296,7 +300,7 @@ function findProblem(result: unknown): string | undefined {
   return `the check returned ${typeof status === 'number' ? `the status ${status}` : 'ok: false'}`
 }
 
-function resolveCheckRules(options: CheckOptions): CheckRules {
+function resolveCheckRules(options: HealthCheckOptions): CheckRules {
   checkOptionNames(options, OPTION_NAMES)
   const defaults = { everyMs: 5_000, timeoutMs: 1_000, failures: 3, successes: 1, concurrency: 16 }
   const rules = { ...defaults, ...options }

@@ -17,7 +17,7 @@ export interface PickListener {
   canEject(): boolean
 }
 
-/** Passed to {@link Picked.done} for a request that its caller has cancelled for any reason. */
+/** Passed to {@link PickedInstance.done} for a request that its caller has cancelled for any reason. */
 export const CANCELLATION = { code: 'cancelled' } as const
 
 /** gRPC's status `CANCELLED`. */
@@ -27,7 +27,7 @@ const GRPC_CANCELLED = 1
  * An instance picked for one request. Call {@link done} when the request has finished. Until then,
  * the request counts as pending, unless this object is disposed.
  */
-export class Picked implements Disposable {
+export class PickedInstance implements Disposable {
   readonly instance: Instance
   readonly #target: BalancerTarget
   readonly #listener: PickListener
@@ -38,7 +38,7 @@ export class Picked implements Disposable {
 
   /** @internal */
   constructor(target: BalancerTarget, listener: PickListener) {
-    checkInternalCall(target instanceof BalancerTarget, 'Picked', 'service.pick()')
+    checkInternalCall(target instanceof BalancerTarget, 'PickedInstance', 'service.pick()')
     this.instance = target.instance
     this.#target = target
     this.#listener = listener

@@ -186,7 +186,7 @@ export class Registration implements AsyncDisposable {
 
   /**
    * Adds a listener: `present` and `absent` report whether the instance is in the store, `error` a
-   * failed attempt to register it, and `recovered` the first success after that.
+   * failed attempt to register it, and `reconnected` the first success after that.
    */
   on<K extends keyof PersistentNodeEvents>(
     name: K,

@@ -1,6 +1,6 @@
 /** Options and events of the view of a service. */
 
-import type { ConclaveError } from '../../client/index.js'
+import type { ConclaveError, Reconnected } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
 import type { BalancerOptions } from './balancer.js'
 import type { Instance } from './instance.js'
@@ -48,6 +48,8 @@ export interface ServiceEvents {
   /** The store cannot be reached. The view keeps its instances. */
   readonly disconnected: ConclaveError
   /** The store can be reached again. */
+  readonly reconnected: Reconnected
+  /** @deprecated Use `reconnected`. */
   readonly resumed: undefined
   /**
    * The store rejected a request to list or watch the instances. The view keeps the instances that
@@ -63,6 +65,7 @@ export const SERVICE_EVENTS: Known<keyof ServiceEvents> = {
   down: true,
   invalid: true,
   disconnected: true,
+  reconnected: true,
   resumed: true,
   error: true,
 }

@@ -68,6 +68,7 @@ export class ServiceView {
   #restartCount = 0
   #isReady = false
   #isConnected = true
+  #disconnectedAtMs = 0
   #isClosed = false
   #restartTimer: Timer | undefined
   #expiryTimer: Timer | undefined
@@ -157,7 +158,7 @@ export class ServiceView {
       .on('synced', () => this.#handleSync(cache))
       .on('change', (change) => this.#handleChange(change))
       .on('disconnected', (error) => this.#handleDisconnect(error))
-      .on('resumed', () => this.#handleReconnect())
+      .on('reconnected', () => this.#handleReconnect())
       .on('error', (error) => this.#handleError(error))
   }
 
@@ -243,6 +244,7 @@ export class ServiceView {
   #handleDisconnect(error: ConclaveError): void {
     if (!this.#isConnected) return
     this.#isConnected = false
+    this.#disconnectedAtMs = this.client.clock.now()
     this.#expiryTimer?.cancel()
     this.#expiryTimer = undefined
     this.#failureReporter.reportDisconnect(error)
@@ -254,6 +256,7 @@ export class ServiceView {
     this.#isConnected = true
     this.#failureReporter.reportRecovery()
     this.#scheduleExpiry()
+    this.events.emit('reconnected', { afterMs: this.client.clock.now() - this.#disconnectedAtMs })
     this.events.emit('resumed', undefined)
   }
 

@@ -7,7 +7,7 @@ import { checkBoolean, checkFunction, checkInternalCall } from '../checks/values
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import type { Instance } from './instance.js'
-import { CANCELLATION, isTimeout, type Picked } from './picked.js'
+import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
@@ -100,7 +100,7 @@ export class Service implements AsyncDisposable {
    *   picked.done(error)
    * }
    */
-  pick(options: PickOptions = {}): Picked {
+  pick(options: PickOptions = {}): PickedInstance {
     this.#view.checkOpen()
     if (!this.isReady)
       throw new ConclaveError(
@@ -112,7 +112,7 @@ export class Service implements AsyncDisposable {
 
   /**
    * Picks an instance and calls `work` with it. An error thrown by `work` counts as a failure of
-   * the instance, unless the caller cancelled the work; see {@link Picked.done}.
+   * the instance, unless the caller cancelled the work; see {@link PickedInstance.done}.
    * `timeoutMs`, by default the client's, limits the wait for the instances to load.
    */
   async using<T>(
@@ -162,11 +162,11 @@ export class Service implements AsyncDisposable {
   }
 
   /** Closes the view. Idempotent. */
-  close(): void {
+  async close(): Promise<void> {
     this.#view.close()
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.close()
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }

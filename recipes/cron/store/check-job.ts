@@ -12,7 +12,8 @@ import { checkBoolean, checkJson, checkObject, checkString } from '../../checks/
 import { toPlainSchedule } from '../schedule/schedule.js'
 import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'
-import type { CronJob, JobAfter, JobRecord, NodeTags, OverlapPolicy, RetryPolicy } from './job.js'
+import type { CronJob, JobAfter, JobRecord, NodeTags, RetryPolicy } from './job.js'
+import { type OverlapOption, toStoredSpelling } from './job.js'
 import { createTicks } from './ticks.js'
 
 /**
@@ -66,24 +67,31 @@ const NODES_MAX = 1_000
 const ATTEMPTS_MAX = 1_000
 const CATCH_UP_MAX = 1_000
 
-const OVERLAP_POLICIES: Readonly<Record<OverlapPolicy, true>> = {
-  skip: true,
-  bufferOne: true,
-  bufferAll: true,
-  cancelOther: true,
-  terminateOther: true,
-  allow: true,
-}
+const OVERLAP_OPTIONS: readonly OverlapOption[] = [
+  'skip',
+  'buffer-one',
+  'buffer-all',
+  'cancel-other',
+  'terminate-other',
+  'allow',
+]
 
 /**
- * Checks a job, and converts its schedule to the form that every released version reads: without a
- * dialect or a prefix. Accepts abbreviations of time zones; see {@link checkJobZone}.
+ * Checks a job, and converts it to the form that every released version reads: its schedule has no
+ * dialect or prefix. Accepts abbreviations of time zones; see {@link checkJobZone}.
  *
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly string[] } {
   checkJob(given)
-  const { dialect: _dialect, ...rest } = given
+  const { dialect: _dialect, ...fields } = given
+  const { overlap, recover } = given
+  // The fields keep their order, since records are compared as text.
+  const rest = {
+    ...(fields as Omit<typeof fields, 'overlap' | 'recover'>),
+    ...(overlap && { overlap: toStoredSpelling(overlap) }),
+    ...(recover && { recover: toStoredSpelling(recover) }),
+  }
   if (given.schedule === undefined) return { job: rest, warnings: [] }
   const { text, timeZone, warnings } = readSchedule(given.schedule, given)
   const job = { ...rest, schedule: text, ...(timeZone !== undefined && { timeZone }) }
@@ -120,7 +128,7 @@ function checkJob(job: CronJob): void {
   checkNumbers(job)
   checkOverlap(job.overlap)
   checkOneOf(job.catchUp, ['skip', 'one', 'all'], 'catchUp')
-  checkOneOf(job.recover, ['markLost', 'rerun'], 'recover')
+  checkOneOf(job.recover, ['mark-lost', 'rerun'], 'recover')
   if (job.nodes !== 'all') checkOptionalWhole(job.nodes, 'nodes', 1, NODES_MAX)
   checkAfter(job)
   if (job.removeWhenDone !== undefined) checkBoolean(job.removeWhenDone, 'removeWhenDone')
@@ -145,11 +153,8 @@ function checkParts({ retry, after, tags, data, pauseOnFailure, timeZone, dst }:
 }
 
 /** @throws {ConclaveError} `invalid-argument`. */
-export function checkOverlap(overlap: OverlapPolicy | undefined): void {
-  if (overlap === undefined || Object.hasOwn(OVERLAP_POLICIES, overlap)) return
-  throw invalidArgument(
-    `overlap must be one of ${Object.keys(OVERLAP_POLICIES).join(', ')}, not ${describeValue(overlap)}.`,
-  )
+export function checkOverlap(overlap: OverlapOption | undefined): void {
+  checkOneOf(overlap, OVERLAP_OPTIONS, 'overlap')
 }
 
 /** @throws {ConclaveError} `invalid-argument`: not a valid job name. */
@@ -196,7 +201,10 @@ function checkAfter({ name, after }: CronJob): void {
 }
 
 function checkOneOf(value: string | undefined, allowed: readonly string[], label: string): void {
-  if (value !== undefined && !allowed.includes(value))
+  if (
+    value !== undefined &&
+    !allowed.some((one) => value === one || value === toStoredSpelling(one))
+  )
     throw invalidArgument(
       `${label} must be one of ${allowed.join(', ')}, not ${describeValue(value)}.`,
     )

@@ -6,17 +6,42 @@ import type { CronDialect, DstRule } from '../schedule/schedule.js'
 /** Properties of a node, such as `{ role: 'web', zone: 'a' }`. */
 export type NodeTags = Readonly<Record<string, string>>
 
+/** Values of options, and their spelling in records. Options accept that spelling too. */
+const STORED_SPELLINGS = {
+  'buffer-one': 'bufferOne',
+  'buffer-all': 'bufferAll',
+  'cancel-other': 'cancelOther',
+  'terminate-other': 'terminateOther',
+  'mark-lost': 'markLost',
+} as const
+type Spellings = typeof STORED_SPELLINGS
+
+/** Returns the value of `overlap` or `recover` as records spell it, which every version reads. */
+export function toStoredSpelling<T extends string>(value: T) {
+  const stored =
+    Object.hasOwn(STORED_SPELLINGS, value) && STORED_SPELLINGS[value as keyof Spellings]
+  return (stored || value) as T extends keyof Spellings ? Spellings[T] : T
+}
+
 /**
  * What happens to a run that is due while an earlier run of the job is active.
  *
  * - `skip`: it does not run.
- * - `bufferOne`: it runs after the active one; at most one run waits.
- * - `bufferAll`: it runs after the active one; at most 100 runs wait.
- * - `cancelOther`: the active run's signal aborts, and the due run starts when the active one has
+ * - `buffer-one`: it runs after the active one; at most one run waits.
+ * - `buffer-all`: it runs after the active one; at most 100 runs wait.
+ * - `cancel-other`: the active run's signal aborts, and the due run starts when the active one has
  *   ended.
- * - `terminateOther`: the active run loses its claim, and the due run starts at once.
+ * - `terminate-other`: the active run loses its claim, and the due run starts at once.
  * - `allow`: both run; at most 100 runs are active.
  */
+export type OverlapOption =
+  | 'buffer-one'
+  | 'buffer-all'
+  | 'cancel-other'
+  | 'terminate-other'
+  | OverlapPolicy
+
+/** An {@link OverlapOption} as records spell it. */
 export type OverlapPolicy =
   | 'skip'
   | 'bufferOne'
@@ -112,7 +137,7 @@ export interface CronJob {
    * What happens to a run that is due while an earlier one is active. Default: `skip`; the tick of
    * a job with `runAtMs` or `runInMs` waits.
    */
-  readonly overlap?: OverlapPolicy
+  readonly overlap?: OverlapOption
   /**
    * What happens to ticks that no node ran in time. Default: `skip`; a job with `runAtMs` or
    * `runInMs` runs however late it is.
@@ -125,10 +150,10 @@ export interface CronJob {
   /** Maximum number of missed ticks that run with `catchUp: 'all'`. Default: 100. */
   readonly catchUpMax?: number
   /**
-   * What happens to a run whose node is lost. `markLost` records it as lost, so a tick runs at most
-   * once; `rerun` starts it again, so a tick runs at least once. Default: `markLost`.
+   * What happens to a run whose node is lost. `mark-lost` records it as lost, so a tick runs at
+   * most once; `rerun` starts it again, so a tick runs at least once. Default: `mark-lost`.
    */
-  readonly recover?: 'markLost' | 'rerun'
+  readonly recover?: 'mark-lost' | 'rerun' | 'markLost'
   /** How to retry a failed run. Default: no retries. */
   readonly retry?: RetryPolicy
   /** Time limit for a run, in milliseconds. After that, its signal aborts. Default: none. */
@@ -172,6 +197,8 @@ export interface ScheduleChange {
 
 /** A job as stored. */
 export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
+  readonly overlap?: OverlapPolicy
+  readonly recover?: 'markLost' | 'rerun'
   /** When the job was first put or its schedule last changed. Only later ticks are due. */
   readonly sinceMs: number
   /**

@@ -14,7 +14,7 @@ import {
 import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
 import { checkJson } from '../../checks/values.js'
 import { checkOverlap } from './check-job.js'
-import { DEFAULTS, type OverlapPolicy } from './job.js'
+import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
 import type { IndexedJob } from './live-index.js'
 import { readJob } from './read-group.js'
@@ -23,8 +23,8 @@ import { retryUnknownOutcome } from './requests.js'
 
 /** Options for `Cron.trigger` and `Cron.backfill`. */
 export interface TriggerOptions extends RequestOptions {
-  /** What to do if a run is active. Default: the job's policy; `bufferAll` for a backfill. */
-  readonly overlap?: OverlapPolicy
+  /** What to do if a run is active. Default: the job's policy; `buffer-all` for a backfill. */
+  readonly overlap?: OverlapOption
   /** Passed to the handler instead of the job's data. Must be representable in JSON. */
   readonly data?: unknown
 }
@@ -59,7 +59,10 @@ export async function triggerRun(
       dueMs: nowMs,
       cause: 'trigger',
     })
-    const overrides = { ...(overlap && { overlap }), ...(data !== undefined && { data }) }
+    const overrides = {
+      ...(overlap && { overlap: toStoredSpelling(overlap) }),
+      ...(data !== undefined && { data }),
+    }
     return { ...record, ...overrides }
   })
   await writeAll(client, keys, job, records, options)
@@ -76,7 +79,7 @@ export async function backfillRuns(
   keys: CronKeys,
   name: string,
   times: { readonly fromMs: number; readonly toMs: number },
-  { overlap = 'bufferAll', data, ...options }: TriggerOptions,
+  { overlap = 'buffer-all', data, ...options }: TriggerOptions,
 ): Promise<number> {
   checkOverlap(overlap)
   const { fromMs, toMs } = times
@@ -98,7 +101,7 @@ export async function backfillRuns(
       )
     const run = `${runName(tickMs)}-${suffix}`
     const fields = { run, scheduledMs: tickMs, dueMs: nowMs, cause: 'backfill' } as const
-    const overrides = { overlap, ...(data !== undefined && { data }) }
+    const overrides = { overlap: toStoredSpelling(overlap), ...(data !== undefined && { data }) }
     for (const lane of lanes) records.push({ ...createWaitingRun(job, lane, fields), ...overrides })
   }
   await writeAll(client, keys, job, records, options)

@@ -2,7 +2,7 @@
 
 import type { Known } from '../../../client/internal.js'
 import { REQUEST_NAMES } from '../../session/options.js'
-import type { CronOptions, StopOptions } from '../cron.js'
+import type { CronCloseOptions, CronOptions } from '../cron.js'
 import type { TriggerOptions } from './manual.js'
 import type { PauseOptions } from './pauses.js'
 
@@ -15,7 +15,7 @@ export const CRON_NAMES: Known<keyof CronOptions> = {
   concurrency: true,
 }
 
-export const STOP_NAMES: Known<keyof StopOptions> = { drainMs: true }
+export const STOP_NAMES: Known<keyof CronCloseOptions> = { drainMs: true }
 
 export const TRIGGER_NAMES: Known<keyof TriggerOptions> = {
   overlap: true,

@@ -17,7 +17,7 @@ beforeEach(async () => {
 afterEach(() => sim.stop())
 
 const skews = ({ reported }: CronNode) =>
-  reported.filter(({ name }) => name === 'clockSkew').map(({ event }) => event)
+  reported.filter(({ name }) => name === 'clock-skew').map(({ event }) => event)
 
 /** Returns the longest time between calls since `sinceMs`, in seconds. */
 function longestGap(sinceMs: number): number {

@@ -123,7 +123,9 @@ describe('if the wall clocks', () => {
     expect(sim.calls.length).toBeLessThanOrEqual(before + 1)
     await sim.run(10_000)
     expect(gap()).toBe(1)
-    expect(owner.reported.some(({ name }) => name === 'clockStepped')).toBe(true)
+    expect(owner.reported.map(({ name }) => name)).toEqual(
+      expect.arrayContaining(['clock-stepped', 'clockStepped']),
+    )
   })
 
   test('move forward, the ticks in between are missed, which is reported', async () => {

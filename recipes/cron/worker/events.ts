@@ -1,6 +1,6 @@
 /** Events that a `Cron` emits. */
 
-import type { Recovered } from '../../failure-reporter.js'
+import type { Reconnected } from '../../../client/index.js'
 import type { RunRecord } from '../store/records.js'
 
 /** A run that started on this node. */
@@ -34,7 +34,10 @@ export interface CronEvents {
     readonly count: number
     readonly upToMs: number
   }
-  /** This node found a run whose node is lost. The run was recorded as lost or will start again. */
+  /**
+   * This node found a run whose node is lost. The run was recorded as lost or will start again. The
+   * end of an outage is `reconnected`.
+   */
   readonly recovered: {
     readonly job: string
     readonly lane: string
@@ -44,17 +47,21 @@ export interface CronEvents {
   /** The node was registered, or its session was lost. */
   readonly member: { readonly registered: boolean }
   /** The wall clock of this node stepped forward (positive) or back (negative). */
-  readonly clockStepped: { readonly byMs: number }
+  readonly 'clock-stepped': { readonly byMs: number }
+  /** @deprecated Use `clock-stepped`. */
+  readonly clockStepped: CronEvents['clock-stepped']
   /**
    * The wall clock of this node is ahead of most other nodes (positive) or behind them (negative);
    * 0 once it agrees again. Check the time synchronization (NTP) on its machine.
    */
-  readonly clockSkew: { readonly node: string; readonly byMs: number }
+  readonly 'clock-skew': { readonly node: string; readonly byMs: number }
+  /** @deprecated Use `clock-skew`. */
+  readonly clockSkew: CronEvents['clock-skew']
   /**
    * A failure after which the node continues: the cluster cannot be reached, a record cannot be
    * read, or no node has the handler for a job. Without a listener, the client logs a warning.
    */
   readonly error: unknown
   /** The cluster has responded again after an `error`. */
-  readonly reconnected: Recovered
+  readonly reconnected: Reconnected
 }

@@ -366,7 +366,8 @@ export class Worker {
     if (Math.abs(differenceMs) <= CLOCK_STEP_MS_MIN) return
     this.#queue.requestSweep()
     this.#groupClock.requestReadings()
-    this.#options.reports.events.emit('clockStepped', { byMs: differenceMs })
+    for (const name of ['clock-stepped', 'clockStepped'] as const)
+      this.#options.reports.events.emit(name, { byMs: differenceMs })
   }
 
   #checkClockSkew(): void {
