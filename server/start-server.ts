@@ -6,7 +6,7 @@ import type { Transport } from '../client/host/transport.js'
 import { InProcessTransport } from '../client/host/transport-inprocess.js'
 import { ConfigError, type MemberOptions, resolveConfig } from './config/config.js'
 import { STOP_GRACE_MS } from './config/limits.js'
-import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './config/option-types.js'
+import { checkOptionTypes, MEMBER_OPTION_TYPES, type OptionTypes } from './config/option-types.js'
 import type { Application } from './host/application.js'
 import type { Host } from './host/host.js'
 import { createNodeHost } from './host/host-node.js'
@@ -46,15 +46,7 @@ export interface ServerOptions extends MemberOptions {
 
 /** The type of each option. */
 export const OPTION_TYPES: OptionTypes<ServerOptions> = {
-  ...SHARED_OPTION_TYPES,
-  name: 'string',
-  dataDir: 'string',
-  listenClientUrls: 'urls',
-  advertiseClientUrls: 'urls',
-  listenPeerUrls: 'urls',
-  initialAdvertisePeerUrls: 'urls',
-  initialCluster: 'initialCluster',
-  initialClusterState: 'string',
+  ...MEMBER_OPTION_TYPES,
   storage: 'string',
   log: 'logger',
   network: 'network',

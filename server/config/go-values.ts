@@ -137,6 +137,11 @@ export function quote(text: Uint8Array | string): string {
   return `"${out}"`
 }
 
+/** Quotes a value for a message, and escapes non-printable characters. */
+export function quoteForMessage(text: string): string {
+  return `'${quote(text).slice(1, -1).replaceAll('\\"', '"')}'`
+}
+
 function quoteCharacter(character: string): string {
   const escaped = ESCAPES[character]
   if (escaped !== undefined) return escaped

@@ -1,15 +1,12 @@
 /**
  * The limits of a member, with their units.
  *
- * If `MemberOptions` has an option for a limit, the constant is the default for that option. Limits
- * that only one component needs are constants in that component's file.
+ * Those that users can set are in `options.ts`. Limits that only one component needs are constants
+ * in that component's file.
  */
 
 const KiB = 1024
 const MiB = 1024 * KiB
-
-/** Default for `--max-request-bytes`, as in etcd: 1.5 MiB. */
-export const REQUEST_BYTES_MAX_DEFAULT = 1.5 * MiB
 
 /**
  * Upper bound for `--max-request-bytes`: 128 MiB. Each member stores, replays and sends entries
@@ -24,12 +21,6 @@ export const REQUEST_BYTES_LIMIT = 128 * MiB
  */
 export const REQUEST_OVERHEAD_BYTES = 512 * KiB
 
-/**
- * Default for `--max-txn-ops`, as in etcd: operations in one branch of a transaction, including
- * nested ones.
- */
-export const TXN_OPS_MAX = 128
-
 /** Default for `--quota-backend-bytes`, as in etcd: 2 GiB. */
 export const QUOTA_BYTES_DEFAULT = 2048 * MiB
 
@@ -39,20 +30,11 @@ export const VALUE_CACHE_BYTES_MAX = 32 * MiB
 /** History younger than this, in milliseconds, is kept even if the database needs space. */
 export const HISTORY_KEPT_MS = 300_000
 
-/** Default for `--snapshot-count`: applied entries between two compactions of the log. */
-export const SNAPSHOT_COUNT_DEFAULT = 10_000
-
 /**
  * Maximum number of keep-alives on one stream that wait for the leader. Beyond this, the stream is
  * paused.
  */
 export const KEEP_ALIVES_WAITING_MAX = 1_000
-
-/**
- * Default for `--snapshot-catchup-entries`: entries kept after a compaction, so that slow members
- * do not need a snapshot.
- */
-export const CATCH_UP_ENTRIES = 5_000
 
 /** Maximum size in bytes of the entries kept in memory. Beyond this, the log is compacted early. */
 export const LOG_BYTES_MAX = 128 * MiB
@@ -184,9 +166,6 @@ export const UNKNOWN_PEERS_MAX = 16
  */
 export const PEER_HEALTHY_AFTER_MS = 5_000
 
-/** Default for `--max-learners`, as in etcd. */
-export const LEARNERS_MAX = 1
-
 /** Maximum number of membership changes that wait for the one in progress. */
 export const MEMBERSHIP_CHANGES_WAITING_MAX = 64
 
@@ -258,16 +237,6 @@ export const PIPELINE_SLICE_MS = 5
 
 /** Election timeouts without progress after which a follower proposes a pipeline's writes again. */
 export const PIPELINE_RETRY_ELECTION_TIMEOUTS = 2
-
-/** Default for `--auth-token-ttl`, as in etcd: milliseconds without use until a token expires. */
-export const TOKEN_TTL_MS_DEFAULT = 300_000
-
-/** Default for `--bcrypt-cost`, as in etcd. */
-export const BCRYPT_COST_DEFAULT = 10
-
-/** Range of `--bcrypt-cost`. */
-export const BCRYPT_COST_MIN = 4
-export const BCRYPT_COST_MAX = 31
 
 /** Maximum number of logins on one member that wait until their password is verified. */
 export const PASSWORDS_WAITING_MAX = 1_000

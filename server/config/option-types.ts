@@ -2,9 +2,9 @@
 
 import { describeValue } from '../../client/describe-value.js'
 import { rejectUnknownOptions } from '../../client/options/known-names.js'
-import { ConfigError, type MemberOptions } from './config.js'
-import { OPERATION_DEFAULTS } from './operation-options.js'
-import { TLS_OPTION_TYPES } from './tls-options.js'
+import { ConfigError } from './config.js'
+import type { OptionType } from './option-kinds.js'
+import { COMMAND_OPTIONS, type MemberOptions, OPTION_LIST } from './options.js'
 
 interface Type {
   readonly description: string
@@ -16,7 +16,7 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
 const isStringList = (value: unknown) =>
   Array.isArray(value) && value.every((item) => typeof item === 'string')
 
-const TYPES = {
+const TYPES: Readonly<Record<OptionType, Type>> = {
   boolean: { description: 'true or false', matches: (value) => typeof value === 'boolean' },
   number: { description: 'a number', matches: (value) => typeof value === 'number' },
   string: { description: 'a string', matches: (value) => typeof value === 'string' },
@@ -39,58 +39,33 @@ const TYPES = {
   },
   function: { description: 'a function', matches: (value) => typeof value === 'function' },
   network: { description: 'an InProcessNetwork', matches: isObject },
-} satisfies Record<string, Type>
+}
 
 /** The type of each option, by name. */
-export type OptionTypes<Options> = Readonly<Record<keyof Options, keyof typeof TYPES>>
+export type OptionTypes<Options> = Readonly<Record<keyof Options, OptionType>>
 
-/** Returns the types of options whose defaults are booleans, numbers, strings or lists of strings. */
-function getTypes<Options extends object>(defaults: Options): OptionTypes<Options> {
-  return Object.fromEntries(
-    Object.entries(defaults).map(([name, value]) => [
-      name,
-      Array.isArray(value) ? 'strings' : typeof value,
-    ]),
-  ) as OptionTypes<Options>
-}
+/** Types of a member's options. */
+export const MEMBER_OPTION_TYPES = Object.fromEntries(
+  OPTION_LIST.filter(([name]) => !(name in COMMAND_OPTIONS)).map(([name, { type }]) => [
+    name,
+    type,
+  ]),
+) as OptionTypes<MemberOptions>
 
-/** Options that are the same for all members of a cluster. */
-type SharedOptions = Omit<
-  MemberOptions,
-  | 'name'
-  | 'dataDir'
-  | 'listenClientUrls'
-  | 'advertiseClientUrls'
-  | 'listenPeerUrls'
-  | 'initialAdvertisePeerUrls'
-  | 'initialCluster'
-  | 'initialClusterState'
->
+const {
+  name,
+  dataDir,
+  listenClientUrls,
+  advertiseClientUrls,
+  listenPeerUrls,
+  initialAdvertisePeerUrls,
+  initialCluster,
+  initialClusterState,
+  ...shared
+} = MEMBER_OPTION_TYPES
 
 /** Types of the options that are the same for all members of a cluster. */
-export const SHARED_OPTION_TYPES: OptionTypes<SharedOptions> = {
-  ...TLS_OPTION_TYPES,
-  ...getTypes(OPERATION_DEFAULTS),
-  discoverCluster: 'function',
-  initialClusterToken: 'string',
-  heartbeatIntervalMs: 'number',
-  electionTimeoutMs: 'number',
-  snapshotCount: 'number',
-  snapshotCatchupEntries: 'number',
-  quotaBackendBytes: 'number',
-  maxTxnOps: 'number',
-  maxRequestBytes: 'number',
-  preVote: 'boolean',
-  strictReconfigCheck: 'boolean',
-  maxLearners: 'number',
-  watchProgressNotifyIntervalMs: 'number',
-  autoCompactionMode: 'string',
-  autoCompactionRetention: 'stringOrNumber',
-  authToken: 'string',
-  authTokenTtlMs: 'number',
-  bcryptCost: 'number',
-  socketReusePort: 'boolean',
-}
+export const SHARED_OPTION_TYPES = shared
 
 /**
  * Checks the names and types of options. Ignores options that are undefined.
@@ -111,7 +86,7 @@ export function checkOptionTypes<Options extends object>(
   }
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined) continue
-    const { description, matches }: Type = TYPES[types[name as keyof Options]]
+    const { description, matches } = TYPES[types[name as keyof Options]]
     if (!matches(value))
       throw new ConfigError(`\`${name}\` must be ${description}, not ${describeValue(value)}`)
   }

@@ -24,12 +24,8 @@ import type { Member } from '../../client/wire/generated/rpc.js'
 import { computeClusterId, computeMemberId } from '../cluster/identity.js'
 import { describeCluster, describeRunningPeers } from '../cluster/join.js'
 import { PeerUrlComparer } from '../cluster/peer-url-comparer.js'
-import {
-  ConfigError,
-  checkInitialCluster,
-  formatInitialCluster,
-  type MemberConfig,
-} from '../config/config.js'
+import { ConfigError, checkInitialCluster, type MemberConfig } from '../config/config.js'
+import { formatInitialCluster } from '../config/initial-cluster.js'
 import type { Tuning } from '../config/tuning.js'
 import type { Host } from '../host/host.js'
 import type { Members } from '../state/members.js'

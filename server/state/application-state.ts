@@ -5,7 +5,7 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
-import { SNAPSHOT_COUNT_DEFAULT } from '../config/limits.js'
+import { OPTIONS } from '../config/options.js'
 import type { Application } from '../host/application.js'
 import type { Steps } from '../mvcc/steps.js'
 import type { Backend } from '../storage/backend.js'
@@ -47,7 +47,7 @@ export class ApplicationState {
    * @throws {ConclaveError} `BOOT_REFUSED` if a server opens a replica's data, or the reverse.
    */
   static open(options: ApplicationStateOptions): ApplicationState | undefined {
-    const { backend, application, snapshotCount = SNAPSHOT_COUNT_DEFAULT } = options
+    const { backend, application, snapshotCount = OPTIONS.snapshotCount.default } = options
     const isStored = backend.get(TABLE, toKey(SNAPSHOT, 0)) !== undefined
     if (isStored !== (application !== undefined) && readAppliedPoint(backend).index > 0)
       throw new ConclaveError(

@@ -15,7 +15,7 @@ import {
   SortTarget,
   type TxnRequest,
 } from '../../client/wire/generated/rpc.js'
-import { TXN_OPS_MAX } from '../config/limits.js'
+import { OPTIONS } from '../config/options.js'
 import { checkDuplicates } from './check-duplicates.js'
 import { LEASE_TTL_SECONDS_MAX } from './lease.js'
 
@@ -49,7 +49,7 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
  * @throws tooManyOps, duplicateKey, keyNotFound (an operation without a request), and the
  *   errors of the operations
  */
-export function checkTxn(request: TxnRequest, opsMax = TXN_OPS_MAX): void {
+export function checkTxn(request: TxnRequest, opsMax = OPTIONS.maxTxnOps.default): void {
   checkOps(request, opsMax)
   checkDuplicates(request.success)
   checkDuplicates(request.failure)

@@ -2,11 +2,16 @@
 
 import { readFile } from 'node:fs/promises'
 import { expect, test } from '@jest/globals'
-import { FLAGS_WITHOUT_EFFECT, GATES_WITHOUT_EFFECT } from '../../server/cli/server/etcd-flags.js'
+import {
+  FEATURE_GATES,
+  FLAGS_WITHOUT_EFFECT,
+  GATES_WITHOUT_EFFECT,
+} from '../../server/cli/server/etcd-flags.js'
 import { findFlag } from '../../server/cli/server/flag-reader.js'
-import { SERVER_FLAGS } from '../../server/cli/server/server-flags.js'
+import { SERVER_FLAGS, toFlagName } from '../../server/cli/server/server-flags.js'
 import { formatHelp, formatVersion } from '../../server/cli/server/server-help.js'
 import { parseServerCommand } from '../../server/cli/server/server-options.js'
+import { COMMAND_OPTIONS, OPTION_LIST } from '../../server/config/options.js'
 
 /** The flags of etcd 3.7.1. */
 const ETCD_FLAGS = `
@@ -48,9 +53,10 @@ const ETCD_GATES = `
 
 const manual = (await readFile('docs/flags.md', 'utf8')) + (await readFile('docs/tls.md', 'utf8'))
 
-/** Returns a value of the flag's type that differs from the default. */
+/** Returns a value that the flag accepts, and that does not stand for the default. */
 function getExample(name: string): string {
   const { kind } = findFlag(name)!
+  if (SERVER_FLAGS[name]?.invalidIsDefault) return `${SERVER_FLAGS[name].default}`
   if (typeof kind !== 'string') return kind.at(-1)!
   return { bool: 'true', duration: '7ms', urls: 'http://127.0.0.1:7' }[kind as string] ?? '7'
 }
@@ -59,7 +65,7 @@ test('the help and the manual list all 113 flags of etcd, its feature gates, and
   expect(new Set(ETCD_FLAGS).size).toBe(113)
   expect(ETCD_FLAGS.filter((name) => findFlag(name) === undefined)).toEqual([])
   const flags = [...ETCD_FLAGS, ...Object.keys(SERVER_FLAGS)].map((name) => `--${name}`)
-  const names = [...flags, ...ETCD_GATES]
+  const names = [...flags, ...ETCD_GATES, ...Object.keys(FEATURE_GATES)]
   const help = formatHelp()
   expect(names.filter((name) => !help.includes(`\n  ${name} `))).toEqual([])
   expect(names.filter((name) => !manual.includes(`\`${name}\``))).toEqual([])
@@ -67,13 +73,19 @@ test('the help and the manual list all 113 flags of etcd, its feature gates, and
 
 test('every flag and variable of a member sets an option', () => {
   // These depend on other flags or configure the process, and have their own tests.
-  const others = /^(discovery|log|enable-log|config-file|feature-gates|metrics|storage)/
-  for (const name of Object.keys(SERVER_FLAGS).filter((each) => !others.test(each))) {
+  const others = Object.keys(COMMAND_OPTIONS).map(toFlagName)
+  for (const name of Object.keys(SERVER_FLAGS).filter((each) => !others.includes(each))) {
     const { options } = parseServerCommand([`--${name}=${getExample(name)}`], {})
     expect([name, Object.keys(options).length]).toEqual([name, 1])
     const variable = `ETCD_${name.toUpperCase().replaceAll('-', '_')}`
     expect(parseServerCommand([], { [variable]: getExample(name) }).options).toEqual(options)
   }
+})
+
+test('every option of a member has a doc comment for editors', async () => {
+  const table = await readFile('server/config/options.ts', 'utf8')
+  const names = OPTION_LIST.map(([name]) => name).filter((name) => !(name in COMMAND_OPTIONS))
+  expect(names.filter((name) => !table.includes(`*/\n  ${name}: `))).toEqual([])
 })
 
 test('the log and the manual say why a flag or gate has no effect', () => {

@@ -21,8 +21,9 @@ import { readCommandLine } from '../../server/cli/flags/command-line.js'
 import { createFlagParser, parseEndpoints } from '../../server/cli/flags/flag-values.js'
 import { addGlobalOptions, type GlobalOptions } from '../../server/cli/flags/global-options.js'
 import { splitWords } from '../../server/cli/input/split-words.js'
-import { parseServerCommand, SERVER_FLAGS } from '../../server/cli/server/server-options.js'
-import { ConfigError, parseInitialCluster, resolveConfig } from '../../server/config/config.js'
+import { SERVER_FLAGS } from '../../server/cli/server/server-flags.js'
+import { parseServerCommand } from '../../server/cli/server/server-options.js'
+import { ConfigError, resolveConfig } from '../../server/config/config.js'
 import {
   formatDuration,
   GoSyntaxError,
@@ -33,6 +34,7 @@ import {
   quote,
   unquote,
 } from '../../server/config/go-values.js'
+import { parseInitialCluster } from '../../server/config/initial-cluster.js'
 import type { SeededRandom } from '../support/random.js'
 import { defineTarget } from './target.js'
 

@@ -2,7 +2,7 @@
 
 import type { Log } from '../../../client/host/log.js'
 import { FILE_DESCRIPTORS_KEPT_FROM_CLIENTS, REQUEST_OVERHEAD_BYTES } from '../../config/limits.js'
-import type { MemberTlsOptions } from '../../config/tls-options.js'
+import type { MemberTlsOptions } from '../../config/options.js'
 import { Http2Listener } from '../../host/http2/server/listener.js'
 import { resolveTlsConfig } from '../../host/tls/config.js'
 import { loadClientTls } from '../../host/tls/member-tls.js'

@@ -6,8 +6,6 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from '@jest/globals'
 import { SeededRandom } from '../../../test/support/random.js'
 import { ConfigError, type MemberOptions, resolveConfig } from '../../config/config.js'
-import { SECTION_KEYS } from './config-file-keys.js'
-import { findFlag } from './flag-reader.js'
 import { loadServerCommand } from './server-options.js'
 
 const directory = await mkdtemp(join(tmpdir(), 'config-file-'))
@@ -73,10 +71,6 @@ test.each<[string, MemberOptions]>([
   ],
 ])('reads %s', async (contents, options) => {
   expect((await load(contents)).options).toMatchObject({ ...options })
-})
-
-test('every key in a section sets a flag', () => {
-  expect([...SECTION_KEYS.values()].filter((name) => findFlag(name) === undefined)).toEqual([])
 })
 
 test('the file replaces flags and variables, and warnings name what was ignored', async () => {

@@ -1,9 +1,19 @@
 /** Converts the settings in etcd's configuration file to flags. */
 
+import { quoteForMessage } from '../../config/go-values.js'
+import type { FlagKind } from '../../config/option-kinds.js'
+import { OPTIONS } from '../../config/options.js'
 import { readYamlFile } from '../input/yaml-file.js'
-import { isSection, SECTION_KEYS } from './config-file-keys.js'
-import { type FlagKind, quoteForMessage } from './flag-kinds.js'
 import { CommandLineError, FlagReader, findFlag } from './flag-reader.js'
+import { SERVER_FLAGS } from './server-flags.js'
+
+/** Flags by the path of their key in a section. All other keys are named like flags. */
+const SECTION_KEYS: ReadonlyMap<string, string> = new Map([
+  ...Object.entries(SERVER_FLAGS).flatMap(([flag, { fileKey }]) =>
+    fileKey ? [[fileKey, flag] as const] : [],
+  ),
+  ['socket-options.reuse-address', 'socket-reuse-address'],
+])
 
 /** Reads the file of `--config-file`. @throws {CommandLineError} */
 export async function readConfigFile(path: string): Promise<FlagReader> {
@@ -15,8 +25,8 @@ export async function readConfigFile(path: string): Promise<FlagReader> {
   }
   // etcd requires this flag only on the command line.
   const advertise = findFlag('advertise-client-urls')!
-  if (reader.getUrls(advertise.name) === undefined)
-    reader.set(advertise, advertise.name, 'http://localhost:2379', 1)
+  if (reader.readOption('advertiseClientUrls') === undefined)
+    reader.set(advertise, advertise.name, OPTIONS.advertiseClientUrls.default.join(), 1)
   return reader
 }
 
@@ -27,7 +37,8 @@ function readSection(reader: FlagReader, settings: unknown, section: string): vo
     if (value === null || value === '' || value.length === 0) continue
     // Like etcd, ignores the case of keys.
     const path = `${section && `${section}.`}${key}`.toLowerCase()
-    if (isSection(path)) readSection(reader, value, path)
+    const isSection = [...SECTION_KEYS.keys()].some((each) => each.startsWith(`${path}.`))
+    if (isSection) readSection(reader, value, path)
     else readSetting(reader, path, value)
   }
 }

@@ -5,7 +5,8 @@
  * or would leave clients without an API that they expect.
  */
 
-import type { FlagKind } from './flag-kinds.js'
+import type { FlagKind } from '../../config/option-kinds.js'
+import { OPTION_LIST } from '../../config/options.js'
 
 /** Type of the value, and what the server does regardless of the flag. */
 export type FlagWithoutEffect = readonly [kind: FlagKind, reason: string]
@@ -77,11 +78,12 @@ export const REJECTED_FLAGS: Readonly<Record<string, readonly [kind: FlagKind, r
   ],
 }
 
+const GATES = OPTION_LIST.flatMap(([, { gate, help }]) => (gate ? [[gate, help!] as const] : []))
+
 /** Help texts of the feature gates that have an effect, by name. All are off by default. */
 export const FEATURE_GATES: Readonly<Record<string, string>> = {
-  InitialCorruptCheck: 'Compare the data with that of the other members at the start',
-  CompactHashCheck: "Compare the members' hashes of compacted history",
-  AllAlpha: 'Default for InitialCorruptCheck and CompactHashCheck',
+  ...Object.fromEntries(GATES),
+  AllAlpha: `Default for ${GATES.map(([gate]) => gate).join(' and ')}`,
 }
 
 /** What the server does regardless of a feature gate, by name. */

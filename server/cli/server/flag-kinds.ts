@@ -4,21 +4,11 @@ import {
   parseBool,
   parseDurationMs,
   parseInteger,
-  quote,
+  quoteForMessage,
   toSafeInteger,
 } from '../../config/go-values.js'
+import type { FlagKind } from '../../config/option-kinds.js'
 import { parseMemberUrl } from '../../config/urls.js'
-
-/** Type of a flag's value, or a list of the accepted values. */
-export type FlagKind =
-  | 'text'
-  | 'bool'
-  | 'int'
-  | 'uint'
-  | 'duration'
-  | 'list'
-  | 'urls'
-  | readonly string[]
 
 /**
  * A parsed value: a number for `int`, `uint` and `duration` (in milliseconds), a list for `list`
@@ -83,9 +73,4 @@ function parseUrls(text: string): readonly string[] {
 
 function splitList(text: string): readonly string[] {
   return text === '' ? [] : text.split(',').map((item) => item.trim())
-}
-
-/** Quotes a value for a message, and escapes non-printable characters. */
-export function quoteForMessage(text: string): string {
-  return `'${quote(text).slice(1, -1).replaceAll('\\"', '"')}'`
 }

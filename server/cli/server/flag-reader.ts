@@ -5,6 +5,9 @@
 
 import { readGoBoolean } from '../../../client/options/go-values.js'
 import { ConfigError } from '../../config/config.js'
+import { quoteForMessage } from '../../config/go-values.js'
+import { type FlagKind, findProblem, type Option } from '../../config/option-kinds.js'
+import { type AllOptions, OPTIONS } from '../../config/options.js'
 import { readGoFlags } from '../flags/go-flags.js'
 import {
   FEATURE_GATES,
@@ -14,14 +17,8 @@ import {
   OLD_FLAGS,
   REJECTED_FLAGS,
 } from './etcd-flags.js'
-import {
-  type FlagKind,
-  type FlagValue,
-  FlagValueError,
-  parseFlagValue,
-  quoteForMessage,
-} from './flag-kinds.js'
-import { SERVER_FLAGS } from './server-flags.js'
+import { type FlagValue, FlagValueError, parseFlagValue } from './flag-kinds.js'
+import { SERVER_FLAGS, toFlagName } from './server-flags.js'
 
 /** The command line or environment is invalid. The message names the flag or variable. */
 export class CommandLineError extends ConfigError {
@@ -60,30 +57,27 @@ export class FlagReader {
   readonly #values = new Map<string, FlagValue>()
   readonly #gates = new Map<string, boolean>()
 
-  /** Returns the value of a flag, or undefined if it is not set. */
-  getFlag(name: string): FlagValue | undefined {
-    return this.#values.get(name)
-  }
-
-  /** Returns the value of a text flag, or undefined if it is empty. */
-  getText(name: string): string | undefined {
-    return (this.#values.get(name) as string | undefined) || undefined
-  }
-
   /** Returns whether a feature gate is on, or undefined if it is not set. */
   getGate(name: string): boolean | undefined {
     return this.#gates.get(name)
   }
 
-  /** Returns a list of URLs. An empty list means the default, as in etcd. */
-  getUrls(name: string): readonly string[] | undefined {
-    const urls = this.#values.get(name) as readonly string[] | undefined
-    return urls?.length === 0 ? undefined : urls
-  }
-
-  /** Returns the value of a numeric flag, or undefined if it is 0, which means the default. */
-  getUnlessZero(name: string): number | undefined {
-    return (this.#values.get(name) as number | undefined) || undefined
+  /** Returns the value that a flag or gate gives an option, or undefined for the default. */
+  readOption(name: keyof AllOptions): unknown {
+    const option: Option = OPTIONS[name]
+    if (option.gate !== undefined) return this.getGate(option.gate) ?? this.getGate('AllAlpha')
+    const flag = toFlagName(name)
+    const given = this.#values.get(flag)
+    if (given === undefined) return undefined
+    const isEmpty = Array.isArray(given) ? given.length === 0 : !given
+    if (option.emptyIsDefault ? isEmpty : option.isCapped && Number(given) <= 0) return undefined
+    const value = option.fromFlag ? option.fromFlag(given as never) : given
+    if (option.isCapped && Number(value) > Number(option.default))
+      this.warnings.push(`--${flag} can only be lowered: using ${option.defaultText}`)
+    const problem = option.invalidIsDefault && findProblem(option, value)
+    if (problem === undefined) return value
+    this.warnings.push(`--${flag} ${problem}: using ${option.default}`)
+    return undefined
   }
 
   /** Reads a command line, up to a flag that asks for help. @throws {CommandLineError} */
@@ -107,7 +101,7 @@ export class FlagReader {
       this.set(known, `--${name}`, value, 2)
       previous = type === 'switch' ? name : undefined
     }
-    return this.getFlag('version') === true ? { asksFor: 'version' } : {}
+    return this.#values.get('version') === true ? { asksFor: 'version' } : {}
   }
 
   /**
@@ -124,7 +118,8 @@ export class FlagReader {
         variables.set(variable, stripInvisibleCharacters(value))
     }
     const configFile =
-      this.getText('config-file') ?? stripQuotes(variables.get('ETCD_CONFIG_FILE') ?? '')
+      (this.#values.get('config-file') as string | undefined) ||
+      stripQuotes(variables.get('ETCD_CONFIG_FILE') ?? '')
     if (configFile === '') this.#readVariables(variables)
     else this.#replaceWithConfigFile(configFile, [...variables.keys()])
   }
@@ -164,7 +159,7 @@ export class FlagReader {
    */
   set(known: KnownFlag, source: string, text: string, exitCode: 1 | 2): void {
     const { name, kind, gate, reason, remedy } = known
-    const bare = name === 'discovery-password' ? text : stripQuotes(text)
+    const bare = SERVER_FLAGS[name]?.isSecret ? text : stripQuotes(text)
     if (bare !== text)
       this.warnings.push(`ignored the quotation marks around the value of ${source}`)
     try {
@@ -204,7 +199,7 @@ export class FlagReader {
 
 /** Finds a flag by its current or former name, without dashes in front. */
 export function findFlag(name: string): KnownFlag | undefined {
-  if (Object.hasOwn(SERVER_FLAGS, name)) return { name, kind: SERVER_FLAGS[name]![2] }
+  if (Object.hasOwn(SERVER_FLAGS, name)) return { name, kind: SERVER_FLAGS[name]!.kind }
   for (const flags of [FLAGS_WITHOUT_EFFECT, OLD_FLAGS])
     if (Object.hasOwn(flags, name)) return { name, kind: flags[name]![0], reason: flags[name]![1] }
   if (Object.hasOwn(REJECTED_FLAGS, name))

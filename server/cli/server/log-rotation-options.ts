@@ -1,24 +1,26 @@
 /** Reads `--enable-log-rotation` and `--log-rotation-config-json`. */
 
+import { quoteForMessage } from '../../config/go-values.js'
+import type { AllOptions } from '../../config/options.js'
 import type { LogRotation } from '../../host/log/rotating-file.js'
-import { quoteForMessage } from './flag-kinds.js'
-import { CommandLineError, type FlagReader } from './flag-reader.js'
+import { CommandLineError } from './flag-reader.js'
 
 const DEFAULTS = { maxsize: 100, maxage: 0, maxbackups: 0, localtime: false, compress: false }
 const DAY_MS = 86_400_000
 
 /** Returns undefined if rotation is off. @throws {CommandLineError} */
 export function readLogRotation(
-  reader: FlagReader,
+  flags: AllOptions,
   outputs: readonly string[],
+  warnings: string[],
 ): LogRotation | undefined {
-  if (reader.getFlag('enable-log-rotation') !== true) return undefined
+  if (!flags.enableLogRotation) return undefined
   if (outputs.filter((output) => output !== 'stderr' && output !== 'stdout').length !== 1)
     throw new CommandLineError(
       '--log-outputs requires a single file path when --log-rotate-config-json is defined',
       1,
     )
-  const settings = readSettings(reader)
+  const settings = readSettings(flags.logRotationConfigJson, warnings)
   return {
     fileBytesMax: (settings.maxsize || DEFAULTS.maxsize) * 2 ** 20,
     backupAgeMsMax: settings.maxage * DAY_MS || Infinity,
@@ -28,14 +30,12 @@ export function readLogRotation(
   }
 }
 
-function readSettings(reader: FlagReader): typeof DEFAULTS {
+function readSettings(json: string, warnings: string[]): typeof DEFAULTS {
   const settings = { ...DEFAULTS }
-  for (const [key, value] of Object.entries(
-    parseObject(reader.getText('log-rotation-config-json') ?? '{}'),
-  )) {
+  for (const [key, value] of Object.entries(parseObject(json))) {
     const name = key.toLowerCase()
     if (!Object.hasOwn(DEFAULTS, name)) {
-      reader.warnings.push(`--log-rotation-config-json: unrecognized key ${quoteForMessage(key)}`)
+      warnings.push(`--log-rotation-config-json: unrecognized key ${quoteForMessage(key)}`)
       continue
     }
     const isSwitch = name === 'localtime' || name === 'compress'

@@ -30,9 +30,9 @@ export function formatHelp(): string {
     '',
     "Starts one member. The flags are etcd's, and can also be set in the environment, as ETCD_<FLAG>.",
     formatTable([
-      ...Object.entries(SERVER_FLAGS).map(([name, [value, text]]) => [
-        `--${name} <${value}>`,
-        text,
+      ...Object.entries(SERVER_FLAGS).map(([name, { placeholder, help, defaultText }]) => [
+        `--${name} <${placeholder}>`,
+        defaultText ? `${help} (default ${defaultText})` : help!,
       ]),
       ['--version', 'Print the version and exit'],
     ]),

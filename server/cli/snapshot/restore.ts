@@ -1,7 +1,8 @@
 /** `conclave snapshot restore`: creates a data directory from a backup, with etcdutl's flags. */
 
 import { type RestoredMember, restoreBackup } from '../../backup/restore.js'
-import { ConfigError, parseInitialCluster, resolveConfig } from '../../config/config.js'
+import { ConfigError, resolveConfig } from '../../config/config.js'
+import { parseInitialCluster } from '../../config/initial-cluster.js'
 import { isDatabaseFile } from '../../host/database/lmdb-check.js'
 import { createNodeHost } from '../../host/host-node.js'
 import type { Action, CliContext } from '../cli-context.js'

@@ -1,9 +1,8 @@
 /** The levels of a server's log, and how to change the level at run time. */
 
 import type { Log } from '../../../client/host/log.js'
+import { LOG_LEVELS } from '../../config/options.js'
 
-/** Values of `--log-level`. */
-export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'panic', 'fatal'] as const
 /** Lowest level that is logged: `debug`, `info`, `warn`, `error`, `panic` or `fatal`. */
 export type LogLevel = (typeof LOG_LEVELS)[number]
 

@@ -1,13 +1,12 @@
 /** Creates logs with pino. */
 
 import { type DestinationStream, type Logger, multistream, pino } from 'pino'
+import type { LOG_FORMATS } from '../../config/options.js'
 import type { AdjustableLog, LogLevel } from './log-level.js'
 import { type LogRotation, RotatingFile } from './rotating-file.js'
 
 export type { LogLevel } from './log-level.js'
 
-/** Values of `--log-format`: JSON objects, or tab-separated columns. */
-export const LOG_FORMATS = ['json', 'console'] as const
 /** One of {@link LOG_FORMATS}. */
 export type LogFormat = (typeof LOG_FORMATS)[number]
 

@@ -2,22 +2,24 @@
 
 import type { LogFields } from '../../../client/host/log.js'
 import type { MemberConfig } from '../../config/config.js'
-import { QUOTA_BYTES_DEFAULT } from '../../config/limits.js'
+import { OPTION_LIST } from '../../config/options.js'
 import { CONCLAVE_VERSION, ETCD_VERSION } from '../../config/version.js'
 import type { TlsConfig, TlsSideConfig } from '../tls/config.js'
 
 /** Returns the versions and all settings, spelled like flags. Contains no keys. */
 export function describeStart(config: MemberConfig, tls: TlsConfig, storage: string): LogFields {
-  const { discoverCluster, hasExplicitPeerUrls, authToken, ...settings } = config
+  const { discoverCluster, hasExplicitPeerUrls, ...settings }: Record<string, unknown> = {
+    ...config,
+  }
+  for (const [name, { isSecret, toLog }] of OPTION_LIST)
+    if (isSecret) delete settings[name]
+    else if (toLog && name in settings) settings[name] = toLog(settings[name])
   const fields = {
     conclaveVersion: CONCLAVE_VERSION,
     etcdVersion: ETCD_VERSION,
     nodeVersion: process.versions.node,
     storage,
     ...settings,
-    quotaBackendBytes: config.quotaBackendBytes || QUOTA_BYTES_DEFAULT,
-    // Its options name key files.
-    authToken: authToken.split(',')[0],
     clientTls: describeTls(tls.client),
     peerTls: describeTls(tls.peer),
   }

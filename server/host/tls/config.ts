@@ -2,7 +2,7 @@
 
 import type { SecureVersion } from 'node:tls'
 import { ConfigError } from '../../config/config.js'
-import type { MemberTlsOptions } from '../../config/tls-options.js'
+import { type MemberTlsOptions, TLS_OPTIONS } from '../../config/options.js'
 import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../config/urls.js'
 import { toOpensslCiphers } from './cipher-suites.js'
 import type { TlsProtocol } from './context.js'
@@ -74,7 +74,8 @@ const SELF_SIGNED: TlsSideConfig = {
 export function resolveTlsConfig(options: MemberTlsOptions, urls: ListenUrls): TlsConfig {
   const client = resolveSide('client', options, listClientSideUrls(urls))
   const peer = resolveSide('peer', options, urls.listenPeerUrls)
-  const { selfSignedCertValidityYears: years = 1 } = options
+  const years =
+    options.selfSignedCertValidityYears ?? TLS_OPTIONS.selfSignedCertValidityYears.default
   const areYearsValid = Number.isInteger(years) && years > 0 && years <= SELF_SIGNED_YEARS_MAX
   if ((client.isSelfSigned || peer.isSelfSigned) && !areYearsValid)
     throw new ConfigError(
@@ -177,8 +178,8 @@ function* findWarnings(
 
 function resolveProtocol(options: MemberTlsOptions): TlsProtocol {
   const { tlsMinVersion, tlsMaxVersion, cipherSuites = [] } = options
-  const minVersion = toVersion('tlsMinVersion', tlsMinVersion || 'TLS1.2')
-  const maxVersion = toVersion('tlsMaxVersion', tlsMaxVersion || 'TLS1.3')
+  const minVersion = toVersion('tlsMinVersion', tlsMinVersion || TLS_OPTIONS.tlsMinVersion.default)
+  const maxVersion = toVersion('tlsMaxVersion', tlsMaxVersion || TLS_OPTIONS.tlsMaxVersion.default)
   if (minVersion > maxVersion)
     throw new ConfigError(
       `\`tlsMinVersion\`: min version (${tlsMinVersion}) is greater than max version (${tlsMaxVersion})`,

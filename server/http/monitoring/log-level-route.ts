@@ -1,7 +1,8 @@
 /** `PUT /config/local/log` changes the log level until the member restarts, as in etcd 3.4. */
 
 import { RpcError, Status } from '../../../client/wire/status.js'
-import { isAdjustable, LOG_LEVELS, type LogLevel, parseLogLevel } from '../../host/log/log-level.js'
+import { LOG_LEVELS } from '../../config/options.js'
+import { isAdjustable, type LogLevel, parseLogLevel } from '../../host/log/log-level.js'
 import type { HttpRequest } from '../../host/network/http.js'
 import type { Member } from '../../member/member.js'
 import type { HttpRoute } from '../router.js'

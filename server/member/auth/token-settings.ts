@@ -2,7 +2,7 @@
 
 import { ConfigError } from '../../config/config.js'
 import { GoSyntaxError, parseDurationMs } from '../../config/go-values.js'
-import { TOKEN_TTL_MS_DEFAULT } from '../../config/limits.js'
+import { OPTIONS } from '../../config/options.js'
 import { type JwtKeys, SIGN_METHODS } from '../../host/auth/jwt.js'
 import type { Host } from '../../host/host.js'
 
@@ -50,7 +50,7 @@ function parsePairs(pairs: readonly string[]): Map<string, string> {
 }
 
 function parseTtlMs(text: string | undefined): number {
-  if (!text) return TOKEN_TTL_MS_DEFAULT
+  if (!text) return OPTIONS.authTokenTtlMs.default
   try {
     const ttlMs = parseDurationMs(text)
     if (ttlMs > 0) return ttlMs

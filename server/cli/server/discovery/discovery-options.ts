@@ -1,26 +1,25 @@
 /** Converts the discovery flags to a member's options. Loads the discovery code only when it runs. */
 
-import type { MemberOptions } from '../../../config/config.js'
+import type { AllOptions, MemberOptions } from '../../../config/options.js'
 import { isPasswordMissing } from '../../connection/credentials.js'
 import type { GlobalOptions } from '../../flags/global-options.js'
-import { CommandLineError, type FlagReader } from '../flag-reader.js'
+import { CommandLineError } from '../flag-reader.js'
 
 /** Returns no options if no flag asks for discovery. @throws {CommandLineError} */
-export function readDiscoveryOptions(reader: FlagReader): MemberOptions {
-  const domain = reader.getText('discovery-srv')
-  const token = reader.getText('discovery-token')
-  const endpoints = reader.getUrls('discovery-endpoints')
-  const serviceName = reader.getText('discovery-srv-name')
-  if ([reader.getText('initial-cluster'), domain, endpoints].filter(Boolean).length > 1)
+export function readDiscoveryOptions(flags: AllOptions): MemberOptions {
+  const { discoverySrv: domain, discoveryToken: token } = flags
+  const hasEndpoints = flags.discoveryEndpoints.length > 0
+  const hasCluster = Object.keys(flags.initialCluster).length > 0
+  const serviceName = flags.discoverySrvName || undefined
+  if ([hasCluster, domain, hasEndpoints].filter(Boolean).length > 1)
     throw new CommandLineError(
       'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery-endpoints" or "discovery-srv"',
       1,
     )
-  if ((token === undefined) !== (endpoints === undefined))
+  if ((token !== '') !== hasEndpoints)
     throw new CommandLineError('both --discovery-token and --discovery-endpoints must be set', 1)
-  if (domain !== undefined) {
-    const trustsPublicAuthorities =
-      !reader.getText('peer-trusted-ca-file') && !reader.getFlag('peer-auto-tls')
+  if (domain !== '') {
+    const trustsPublicAuthorities = !flags.peerTrustedCaFile && !flags.peerAutoTls
     const query = { domain, serviceName, trustsPublicAuthorities }
     return {
       discoverCluster: async (member) =>
@@ -29,8 +28,8 @@ export function readDiscoveryOptions(reader: FlagReader): MemberOptions {
   }
   if (serviceName !== undefined)
     throw new CommandLineError('--discovery-srv-name requires --discovery-srv', 1)
-  if (token === undefined || endpoints === undefined) return {}
-  const client = readClientOptions(reader, endpoints)
+  if (!hasEndpoints) return {}
+  const client = readClientOptions(flags)
   return {
     initialClusterToken: token,
     discoverCluster: async (member) =>
@@ -38,23 +37,23 @@ export function readDiscoveryOptions(reader: FlagReader): MemberOptions {
   }
 }
 
-function readClientOptions(reader: FlagReader, endpoints: readonly string[]): GlobalOptions {
-  if (endpoints.includes(''))
+function readClientOptions(flags: AllOptions): GlobalOptions {
+  if (flags.discoveryEndpoints.includes(''))
     throw new CommandLineError('--discovery-endpoints must not contain empty endpoints', 1)
-  const texts = ['cacert', 'cert', 'key', 'user', 'password'].map((name) => [
-    name,
-    reader.getText(`discovery-${name}`),
-  ])
   const options: GlobalOptions = {
-    ...Object.fromEntries(texts),
-    endpoints,
+    endpoints: flags.discoveryEndpoints,
     writeOut: 'simple',
-    dialTimeout: reader.getUnlessZero('discovery-dial-timeout') ?? 2_000,
-    commandTimeout: reader.getUnlessZero('discovery-request-timeout') ?? 5_000,
-    keepaliveTime: reader.getUnlessZero('discovery-keepalive-time') ?? 2_000,
-    keepaliveTimeout: reader.getUnlessZero('discovery-keepalive-timeout') ?? 6_000,
-    insecureTransport: reader.getFlag('discovery-insecure-transport') !== false,
-    insecureSkipTlsVerify: reader.getFlag('discovery-insecure-skip-tls-verify') === true,
+    cacert: flags.discoveryCacert || undefined,
+    cert: flags.discoveryCert || undefined,
+    key: flags.discoveryKey || undefined,
+    user: flags.discoveryUser || undefined,
+    password: flags.discoveryPassword || undefined,
+    dialTimeout: flags.discoveryDialTimeoutMs,
+    commandTimeout: flags.discoveryRequestTimeoutMs,
+    keepaliveTime: flags.discoveryKeepaliveTimeMs,
+    keepaliveTimeout: flags.discoveryKeepaliveTimeoutMs,
+    insecureTransport: flags.discoveryInsecureTransport,
+    insecureSkipTlsVerify: flags.discoveryInsecureSkipTlsVerify,
   }
   if (isPasswordMissing(options))
     throw new CommandLineError('--discovery-user requires --discovery-password', 1)

@@ -10,13 +10,13 @@ import { sleep } from '../../../../client/host/clock.js'
 import { nodeClock } from '../../../../client/host/clock-node.js'
 import { type Client, ConclaveError } from '../../../../client/index.js'
 import { computeMemberId } from '../../../cluster/identity.js'
+import { ConfigError } from '../../../config/config.js'
 import {
-  ConfigError,
   type DiscoveringMember,
   formatInitialCluster,
   type InitialCluster,
   parseInitialCluster,
-} from '../../../config/config.js'
+} from '../../../config/initial-cluster.js'
 import { createClient } from '../../connection/create-client.js'
 import type { GlobalOptions } from '../../flags/global-options.js'
 
