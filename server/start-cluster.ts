@@ -5,6 +5,7 @@ import type { Transport } from '../client/host/transport.js'
 import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from './config/option-types.js'
 import { findFreePorts } from './host/network/free-port.js'
 import { InProcessNetwork } from './host/network/network-inprocess.js'
+import { outOfRange } from './host/server-error.js'
 import { type Server, type ServerOptions, startServerAfter } from './start-server.js'
 
 /** Options for {@link startCluster}. Those of {@link ServerOptions} apply to every member. */
@@ -75,13 +76,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   checkOptionTypes(options, OPTION_TYPES)
   const { size = 3, sockets = true, port, dataDir = 'default.conclave', ...rest } = options
   if (!Number.isSafeInteger(size) || size < 1 || size > 9)
-    throw new RangeError(`\`size\` must be a whole number from 1 to 9, not ${size}`)
+    throw outOfRange(`\`size\` must be a whole number from 1 to 9, not ${size}`)
   if (port !== undefined && !(Number.isSafeInteger(port) && port > 0 && port + 2 * size <= 65_536))
-    throw new RangeError(
-      `\`port\` must be a whole number from 1 to ${65_536 - 2 * size}, not ${port}`,
-    )
+    throw outOfRange(`\`port\` must be a whole number from 1 to ${65_536 - 2 * size}, not ${port}`)
   if (rest.forceNewCluster && size > 1)
-    throw new RangeError(
+    throw outOfRange(
       `\`size\` must be 1 with \`forceNewCluster\`, not ${size}: each member would found its own cluster`,
     )
   const network = sockets ? undefined : new InProcessNetwork(nodeClock)

@@ -1,9 +1,11 @@
 /** Starts one member on the real host, for `conclave server` and for programs that embed it. */
 
+import { ConclaveError } from '../client/errors.js'
 import { type Clock, sleep } from '../client/host/clock.js'
 import { type Logger, toLog } from '../client/host/log.js'
 import type { Transport } from '../client/host/transport.js'
 import { InProcessTransport } from '../client/host/transport-inprocess.js'
+import { etcdErrors } from '../client/wire/etcd-errors.js'
 import { ConfigError, type MemberOptions, resolveConfig } from './config/config.js'
 import { STOP_GRACE_MS } from './config/limits.js'
 import { checkOptionTypes, MEMBER_OPTION_TYPES, type OptionTypes } from './config/option-types.js'
@@ -12,6 +14,7 @@ import type { Host } from './host/host.js'
 import { createNodeHost } from './host/host-node.js'
 import { describeStart } from './host/log/start-log.js'
 import type { InProcessNetwork } from './host/network/network-inprocess.js'
+import { throwServerError, toServerError } from './host/server-error.js'
 import { resolveTlsConfig } from './host/tls/config.js'
 import { warnAboutExposure } from './host/tls/exposure.js'
 import { loadMemberTls, type MemberTls } from './host/tls/member-tls.js'
@@ -72,7 +75,7 @@ export interface Server extends AsyncDisposable {
   /**
    * Resolves when a leader is known, so that the member can serve reads and writes.
    *
-   * @throws the error that made the member shut down, or `etcdserver: server stopped`.
+   * @throws {ConclaveError} the error that made the member shut down, or `closed`.
    */
   ready(): Promise<void>
   /**
@@ -97,7 +100,7 @@ export interface Server extends AsyncDisposable {
  *
  * @throws {ConfigError} `CONFIG_INVALID`: an option has an invalid value, or names an invalid file.
  * @throws {BootError} `BOOT_REFUSED`: the data directory is damaged or belongs to another member.
- * @throws {Error} with `code`: `ELOCKED` (another server uses the data directory, see
+ * @throws {ConclaveError} `ELOCKED` (another server uses the data directory, see
  *   {@link ServerOptions.lockWaitMs}), `EADDRINUSE` (a port is in use), `WAL_DAMAGED`.
  */
 export function startServer(options: ServerOptions = {}): Promise<Server> {
@@ -144,9 +147,9 @@ export async function startMember(
     exit: (reason) => {
       if (!(reason instanceof MemberRemoved))
         host.log.error('fatal error, shutting down', { reason: reason.message })
-      fatalErrorHandler.handle(reason)
+      fatalErrorHandler.handle(toServerError(reason))
     },
-  })
+  }).catch(throwServerError)
   const assembled = await retryWhileLocked(host, lockWaitMs, () =>
     assembleMember({ ...host, application }, config, {
       async loadTls() {
@@ -157,7 +160,7 @@ export async function startMember(
         host.log.info('starting an etcd server', describeStart(config, tlsConfig, storage))
         await beforeOpen?.()
       },
-    }),
+    }).catch(throwServerError),
   )
   const { member, listeners } = assembled
   fatalErrorHandler.member = member
@@ -298,11 +301,11 @@ class RunningServer implements Server {
   async ready(): Promise<void> {
     await this.#member.ready()
     if (this.#fatalErrorHandler.reason !== undefined) throw this.#fatalErrorHandler.reason
-    this.#member.assertRunning()
+    if (!this.#member.isRunning) throw new ConclaveError('closed', etcdErrors.stopped.text)
   }
 
   stop(): Promise<void> {
-    this.#stopping ??= this.#stop()
+    this.#stopping ??= this.#stop().catch(throwServerError)
     return this.#stopping
   }
 

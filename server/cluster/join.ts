@@ -1,5 +1,6 @@
 /** Asks running members for the membership of their cluster. */
 
+import { ConclaveError } from '../../client/errors.js'
 import { sleep } from '../../client/host/clock.js'
 import { messageOf } from '../../client/thrown-value.js'
 import type { DescribeResponse } from '../../client/wire/generated/peer.js'
@@ -44,7 +45,8 @@ export async function describeCluster(
     await sleep(clock, PEER_RETRY_MS)
   }
   const reasons = [...failures].map((each) => each.join(': ')).join('; ')
-  throw new Error(
+  throw new ConclaveError(
+    'unavailable',
     `no member of the cluster in \`initialCluster\` could be reached (${reasons || 'it has no other member'})`,
   )
 }

@@ -5,6 +5,7 @@
  * Written by hand instead of using the codec, because every put and read goes through it.
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import { NO_BYTES, varintSize, writeVarint } from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
 import type { Table } from '../storage/tables.js'
@@ -72,7 +73,10 @@ export function decodeRecord(bytes: Uint8Array): StoredKv {
 /** Reads the key of a record, which is its first field. */
 export function readRecordKey(bytes: Uint8Array): string {
   if (bytes[0] !== TAG_KEY)
-    throw new Error('Corrupt database: a record does not begin with its key')
+    throw new ConclaveError(
+      'DATABASE_DAMAGED',
+      'Corrupt database: a record does not begin with its key',
+    )
   readLength(bytes, 1)
   return decodeKey(view(bytes, lengthEnd, lengthRead))
 }
@@ -92,7 +96,8 @@ export function readRecordValue(bytes: Uint8Array): Uint8Array {
 
 /** Returns a Uint8Array, which is faster to create than a Buffer. */
 function view(bytes: Uint8Array, at: number, length: number): Uint8Array {
-  if (at + length > bytes.length) throw new Error('Corrupt database: a record is truncated')
+  if (at + length > bytes.length)
+    throw new ConclaveError('DATABASE_DAMAGED', 'Corrupt database: a record is truncated')
   return new Uint8Array(bytes.buffer, bytes.byteOffset + at, length)
 }
 

@@ -5,6 +5,7 @@
  * the data, because the newest version may have been compacted before a crash (etcd #17780).
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import type { DatabaseReader } from '../host/database/database.js'
 import type { Table } from '../storage/tables.js'
 
@@ -25,7 +26,11 @@ const TWO_32 = 0x1_0000_0000
 export function readMark(reader: DatabaseReader, name: StoreMark): number | undefined {
   const bytes = reader.get(META_TABLE, name)
   if (!bytes) return undefined
-  if (bytes.length !== 8) throw new Error(`Corrupt database: ${name} has ${bytes.length} bytes`)
+  if (bytes.length !== 8)
+    throw new ConclaveError(
+      'DATABASE_DAMAGED',
+      `Corrupt database: ${name} has ${bytes.length} bytes`,
+    )
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   return view.getUint32(0) * TWO_32 + view.getUint32(4)
 }

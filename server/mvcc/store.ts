@@ -5,6 +5,7 @@
  * The backend holds all data. The key index is rebuilt in memory on start.
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import type { Clock } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { VALUE_CACHE_BYTES_MAX } from '../config/limits.js'
@@ -355,7 +356,7 @@ export class Store {
 /** Initializes the revision of an empty store. It is written before any data. */
 function firstRevision(backend: StoreBackend): number {
   for (const _ of backend.entries(KV_TABLE, { limit: 1 }))
-    throw new Error('Corrupt database: it has data, but no revision')
+    throw new ConclaveError('DATABASE_DAMAGED', 'Corrupt database: it has data, but no revision')
   writeMark(backend, 'mvcc/revision', 1)
   return 1
 }
@@ -392,7 +393,8 @@ async function load(backend: StoreBackend, options: StoreOptions): Promise<Loade
   const compactRevision = readMark(backend, 'mvcc/compact/scheduled') ?? -1
   const finished = readMark(backend, 'mvcc/compact/finished') ?? -1
   if (finished > compactRevision || compactRevision > revision)
-    throw new Error(
+    throw new ConclaveError(
+      'DATABASE_DAMAGED',
       `Corrupt database: revision ${revision}, compact revision ${compactRevision}, compacted up to ${finished}`,
     )
   let recordBytesMax = 0

@@ -1,5 +1,6 @@
 /** Applies changes to users, roles and permissions, and logins. */
 
+import { ConclaveError } from '../../client/errors.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { AuthCommand, Login } from '../../client/wire/generated/command.js'
@@ -47,7 +48,11 @@ export function applyAuth(
   else if (command.roleDelete) auth.deleteRole(command.roleDelete.role)
   else if (command.roleGrantPermission) auth.grantPermission(command.roleGrantPermission)
   else if (command.roleRevokePermission) auth.revokePermission(command.roleRevokePermission)
-  else throw new Error('Unknown auth command in the log: was it written by a newer version?')
+  else
+    throw new ConclaveError(
+      'unimplemented',
+      'Unknown auth command in the log: was it written by a newer version?',
+    )
   return { header }
 }
 

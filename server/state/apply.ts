@@ -3,6 +3,7 @@
  * commands. Batches of writes from a session are applied in apply-pipeline.ts.
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import type { Init } from '../../client/wire/codec.js'
 import type { Command } from '../../client/wire/generated/command.js'
 import type { Entry } from '../../client/wire/generated/raft.js'
@@ -84,7 +85,10 @@ export function* runCommand(
   }
   if (command.application && state.application)
     return { outcome: yield* state.application.apply(command.application.data, index) }
-  throw new Error('Unknown command in the log: was it written by a newer version?')
+  throw new ConclaveError(
+    'unimplemented',
+    'Unknown command in the log: was it written by a newer version?',
+  )
 }
 
 /**

@@ -3,6 +3,7 @@
  * responses) that the client has not acknowledged yet.
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import { NO_BYTES } from '../../client/wire/codec.js'
 import type { AnswersRecord } from '../../client/wire/generated/command.js'
 import { idKey } from './id-key.js'
@@ -76,7 +77,10 @@ export class ClientSession {
     const { first, answers } = batch
     const next = this.#batches.length === this.#head ? first : this.#nextAfterLast()
     if (answers.length === 0 || first !== next)
-      throw new Error(`Corrupt database: unexpected answers at ${first} in session ${this.id}`)
+      throw new ConclaveError(
+        'DATABASE_DAMAGED',
+        `Corrupt database: unexpected answers at ${first} in session ${this.id}`,
+      )
     this.#batches.push(batch)
     const skipped = Math.max(0, this.acknowledged + 1 - first)
     for (let i = skipped; i < answers.length; i++) this.answerBytes += answers[i]!.length
@@ -94,7 +98,8 @@ export class ClientSession {
     const to = kept === undefined ? applied : this.#nextAfterLast() - 1
     const fits = kept === undefined || from + kept.answers.length - 1 > acknowledged
     if (acknowledged <= applied && from <= acknowledged + 1 && to === applied && fits) return
-    throw new Error(
+    throw new ConclaveError(
+      'DATABASE_DAMAGED',
       `Corrupt database: session ${this.id} has answers ${from} to ${to}, expected ${acknowledged + 1} to ${applied}`,
     )
   }

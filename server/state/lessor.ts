@@ -13,6 +13,7 @@
  * therefore first clear the checkpoint through the log (`mustClear`).
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import type { Clock } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { LeaseRecord } from '../../client/wire/generated/command.js'
@@ -206,7 +207,10 @@ export class Lessor {
     if (id === 0n) return
     const lease = this.#leases.get(id)
     if (lease === undefined)
-      throw new Error(`Corrupt database: lease ${id} of a key does not exist`)
+      throw new ConclaveError(
+        'DATABASE_DAMAGED',
+        `Corrupt database: lease ${id} of a key does not exist`,
+      )
     if (lease.keys.add(key).size === ENTRIES_MAX) this.#largeLeases.add(lease)
   }
 

@@ -9,6 +9,7 @@
  * each applied batch under the id and the batch's first number.
  */
 
+import { ConclaveError } from '../../client/errors.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AnswersRecord, SessionRecord } from '../../client/wire/generated/command.js'
 import {
@@ -104,7 +105,10 @@ export class Sessions {
     for (const [key, bytes] of backend.entries(TABLE)) {
       if (key.length > ID_LENGTH) {
         if (!session || !key.startsWith(session.key))
-          throw new Error('Corrupt database: found answers without a session')
+          throw new ConclaveError(
+            'DATABASE_DAMAGED',
+            'Corrupt database: found answers without a session',
+          )
         session.restore(AnswersRecord.decode(bytes))
       } else {
         session?.assertComplete()
@@ -288,7 +292,10 @@ export class Sessions {
   #restoreSession(key: string, record: SessionRecord): ClientSession {
     const id = Buffer.from(key, 'latin1').readBigInt64BE()
     if (this.#lessor.grantedIndex(id) !== record.grantedIndex)
-      throw new Error(`Corrupt database: the lease of session ${id} does not exist`)
+      throw new ConclaveError(
+        'DATABASE_DAMAGED',
+        `Corrupt database: the lease of session ${id} does not exist`,
+      )
     const session = new ClientSession(id, record.grantedIndex)
     session.applied = record.applied
     session.acknowledged = record.acknowledged

@@ -7,6 +7,7 @@ import type { MemberOptions } from '../config/config.js'
 import { checkOptionTypes, type OptionTypes, SHARED_OPTION_TYPES } from '../config/option-types.js'
 import { MemoryDatabases } from '../host/database/memory.js'
 import { MemoryDisk } from '../host/disk/memory.js'
+import { outOfRange } from '../host/server-error.js'
 import { MemberNetwork } from './member-network.js'
 import { TestCluster } from './test-cluster.js'
 import { RestartableMember } from './test-member.js'
@@ -51,15 +52,14 @@ const HEARTBEATS_PER_ELECTION = 10
  * const client = connect({ endpoints: cluster.endpoints, transport: cluster.transport })
  * await (await cluster.leader()).kill()
  *
- * @throws {ConfigError} if an option is invalid.
- * @throws {RangeError} if the size is out of range.
+ * @throws {ConclaveError} `CONFIG_INVALID` if an option is invalid.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   checkOptionTypes(options, OPTION_TYPES)
   const { size = 3, log = silentLog, heartbeatIntervalMs = HEARTBEAT_MS, ...others } = options
   const { electionTimeoutMs = HEARTBEATS_PER_ELECTION * heartbeatIntervalMs, ...rest } = others
   if (!Number.isSafeInteger(size) || size < 1 || size > 9)
-    throw new RangeError(`\`size\` must be a whole number from 1 to 9, not ${size}`)
+    throw outOfRange(`\`size\` must be a whole number from 1 to 9, not ${size}`)
   const network = new MemberNetwork(nodeClock)
   const names = Array.from({ length: size }, (_, i) => `m${i + 1}`)
   // The in-process network opens no ports. The port numbers only have to be different.

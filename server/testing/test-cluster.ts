@@ -1,5 +1,7 @@
 /** A cluster inside a test, whose members and clients can be killed, paused and disconnected. */
 
+import { describeValue } from '../../client/describe-value.js'
+import { ConclaveError, invalidArgument } from '../../client/errors.js'
 import { type Clock, sleep } from '../../client/host/clock.js'
 import type { Transport } from '../../client/host/transport.js'
 import { MemberClock } from './member-clock.js'
@@ -57,11 +59,14 @@ export class TestCluster implements AsyncDisposable {
    * Returns the process with this name, and creates it on first use. Processes can be isolated and
    * paused separately.
    *
-   * @throws {Error} if a member has this name.
+   * @throws {ConclaveError} `invalid-argument` if a member has this name.
    */
   process(name: string): TestProcess {
     if (this.members.some((member) => member.name === name))
-      throw new Error(`${name} is a member: choose another name for the process`)
+      throw new ConclaveError(
+        'invalid-argument',
+        `${name} is a member: choose another name for the process`,
+      )
     const known = this.#processes.get(name)
     if (known !== undefined) return known
     const clock = new MemberClock(this.#clock)
@@ -80,16 +85,17 @@ export class TestCluster implements AsyncDisposable {
    * Waits for a leader that a majority follows and can reach, and returns it.
    *
    * @param timeoutMs default 10,000.
-   * @throws {Error} if the timeout expires or the cluster is stopped.
+   * @throws {ConclaveError} `no-leader` if the timeout expires, `closed` if the cluster is stopped.
    */
   async leader(timeoutMs = LEADER_TIMEOUT_MS): Promise<TestMember> {
     const untilMs = this.#clock.now() + timeoutMs
     for (;;) {
-      if (this.#isStopped) throw new Error('the test cluster has been stopped')
+      if (this.#isStopped) throw new ConclaveError('closed', 'the test cluster has been stopped')
       const leader = this.#restartableMembers.find((machine) => this.#isActiveLeader(machine))
       if (leader !== undefined) return leader
       if (this.#clock.now() >= untilMs)
-        throw new Error(
+        throw new ConclaveError(
+          'no-leader',
           `no leader within ${timeoutMs} ms: a majority of the members must be running and connected`,
         )
       await sleep(this.#clock, LEADER_POLL_INTERVAL_MS)
@@ -103,16 +109,16 @@ export class TestCluster implements AsyncDisposable {
    *   client processes can still reach it.
    */
   isolate(place: Place, from: readonly Place[] = this.members): void {
-    const others = from.filter(({ name }) => name !== place.name)
-    this.#network.isolate(
-      place.name,
-      others.map(({ name }) => name),
-    )
+    if (!Array.isArray(from))
+      throw invalidArgument(`\`from\` must be a list, not ${describeValue(from)}`)
+    const name = getName(place)
+    const others = from.map(getName).filter((other) => other !== name)
+    this.#network.isolate(name, others)
   }
 
   /** Disconnects one direction: calls and Raft messages from `from` to `to` fail. */
   cut(from: Place, to: Place): void {
-    this.#network.cut(from.name, to.name)
+    this.#network.cut(getName(from), getName(to))
   }
 
   /** Restores all connections. Does not resume or restart members. */
@@ -150,4 +156,9 @@ export class TestCluster implements AsyncDisposable {
   #areConnected(one: string, other: string): boolean {
     return !this.#network.isCut(one, other) && !this.#network.isCut(other, one)
   }
+}
+
+function getName(place: Place): string {
+  if (typeof place?.name === 'string') return place.name
+  throw invalidArgument(`Expected a member or process of the cluster, not ${describeValue(place)}`)
 }

@@ -1,6 +1,8 @@
 /** A member of a test cluster, which can be restarted. */
 
+import { ConclaveError } from '../../client/errors.js'
 import { type MemberOptions, resolveConfig } from '../config/config.js'
+import { throwServerError, toServerError } from '../host/server-error.js'
 import type { Member } from '../member/member.js'
 import { TestMemberProcess, type TestMemberProcessDependencies } from './test-member-process.js'
 
@@ -41,7 +43,7 @@ export interface TestMember extends Place {
   /**
    * Pauses the member, as SIGSTOP does. Its connections stay open, but calls get no response.
    *
-   * @throws {Error} if the member is down.
+   * @throws {ConclaveError} `failed-precondition` if the member is down.
    */
   pause(): void
   /**
@@ -92,23 +94,26 @@ export class RestartableMember implements TestMember {
     return this.#failure
   }
 
-  /** Starts the member. @throws {Error} if it ends before it accepts calls. */
+  /** Starts the member. @throws {ConclaveError} `closed` if it ends before it accepts calls. */
   async start(): Promise<void> {
-    if (this.#process !== undefined) throw new Error(`${this.name} is already running`)
+    if (this.#process !== undefined)
+      throw new ConclaveError('failed-precondition', `${this.name} is already running`)
     this.#failure = undefined
     const memberProcess = new TestMemberProcess(this.#deps, resolveConfig(this.#options))
     this.#process = memberProcess
     const ended = memberProcess.ended.then((reason) => {
       if (this.#process === memberProcess) this.#process = undefined
-      this.#failure ??= reason
-      throw new Error(`${this.name} stopped while it was starting`, { cause: reason })
+      this.#failure ??= reason && toServerError(reason)
+      throw new ConclaveError('closed', `${this.name} stopped while it was starting`, {
+        cause: reason,
+      })
     })
     ended.catch(() => {})
     try {
       await Promise.race([memberProcess.start(), ended])
     } catch (error) {
       memberProcess.kill()
-      throw error
+      throw toServerError(error)
     }
   }
 
@@ -121,7 +126,7 @@ export class RestartableMember implements TestMember {
   async stop(): Promise<void> {
     const memberProcess = this.#process
     memberProcess?.clock.resume()
-    await Promise.race([memberProcess?.stop(), memberProcess?.ended])
+    await Promise.race([memberProcess?.stop(), memberProcess?.ended]).catch(throwServerError)
     if (this.#process === memberProcess) this.#process = undefined
   }
 
@@ -131,7 +136,8 @@ export class RestartableMember implements TestMember {
   }
 
   pause(): void {
-    if (!this.isUp) throw new Error(`${this.name} is down and cannot be paused`)
+    if (!this.isUp)
+      throw new ConclaveError('failed-precondition', `${this.name} is down and cannot be paused`)
     this.#process?.clock.pause()
   }
 

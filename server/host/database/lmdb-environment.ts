@@ -2,6 +2,7 @@
 
 import { truncate } from 'node:fs/promises'
 import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
+import { ConclaveError } from '../../../client/errors.js'
 import type {
   Database,
   DatabaseReader,
@@ -92,7 +93,8 @@ async function loadLmdb(): Promise<typeof import('lmdb')> {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     const reason = code === 'ERR_MODULE_NOT_FOUND' ? '' : ` (${message.split('\n')[0]})`
-    throw new Error(
+    throw new ConclaveError(
+      'failed-precondition',
       `Could not load the package lmdb, which stores data on disk${reason}. Install lmdb and fs-native-extensions where the program runs, or use \`storage\` 'memory'. On Linux, lmdb needs glibc 2.34 or musl, or else a C++ compiler while it is installed.`,
       { cause: error },
     )

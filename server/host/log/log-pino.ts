@@ -2,6 +2,7 @@
 
 import { type DestinationStream, type Logger, multistream, pino } from 'pino'
 import type { LOG_FORMATS } from '../../config/options.js'
+import { toServerError } from '../server-error.js'
 import type { AdjustableLog, LogLevel } from './log-level.js'
 import { type LogRotation, RotatingFile } from './rotating-file.js'
 
@@ -24,9 +25,17 @@ export interface LogOptions {
  * Creates a log for messages at this level and above. Lines are written synchronously, so a crash
  * loses none. Lines that cannot be written are dropped.
  *
- * @throws {Error} if an output cannot be opened.
+ * @throws {ConclaveError} `CONFIG_INVALID`, or the system's code if an output cannot be opened.
  */
 export function createLog(level: LogLevel = 'info', options: LogOptions = {}): AdjustableLog {
+  try {
+    return toLog(createLogger(level, options))
+  } catch (error) {
+    throw toServerError(error, 'CONFIG_INVALID')
+  }
+}
+
+function createLogger(level: LogLevel, options: LogOptions): Logger {
   const { format = 'json', outputs = ['stderr'] } = options
   const pinoOptions = {
     level: toPinoLevel(level),
@@ -39,7 +48,7 @@ export function createLog(level: LogLevel = 'info', options: LogOptions = {}): A
     return { level: 'trace' as const, stream: format === 'json' ? stream : formatAsColumns(stream) }
   })
   const [first] = streams
-  return toLog(pino(pinoOptions, streams.length === 1 ? first!.stream : multistream(streams)))
+  return pino(pinoOptions, streams.length === 1 ? first!.stream : multistream(streams))
 }
 
 /** Writes the time as pino's `time` and as etcd's `ts`. */
@@ -85,7 +94,11 @@ function toLog(logger: Logger, root = logger): AdjustableLog {
     error: (message, fields) => logger.error(fields ?? {}, message),
     child: (fields) => toLog(logger.child(fields), root),
     setLevel: (level) => {
-      root.level = toPinoLevel(level)
+      try {
+        root.level = toPinoLevel(level)
+      } catch (error) {
+        throw toServerError(error, 'invalid-argument')
+      }
     },
   }
 }

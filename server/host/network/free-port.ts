@@ -6,6 +6,7 @@
  */
 
 import { createServer, type Server } from 'node:net'
+import { ConclaveError } from '../../../client/errors.js'
 
 const FIRST_PORT = 10_240
 const LAST_PORT = 32_767
@@ -15,13 +16,13 @@ const ATTEMPTS_PER_PORT_MAX = 1_000
 /**
  * Finds `count` distinct free ports. Another process may take one of them before it is used.
  *
- * @throws {Error} if too few ports are free.
+ * @throws {ConclaveError} `EADDRINUSE` if too few ports are free.
  */
 export async function findFreePorts(count: number): Promise<number[]> {
   const servers = new Map<number, Server>()
   for (let attempts = 0; servers.size < count; attempts++) {
     if (attempts === count * ATTEMPTS_PER_PORT_MAX)
-      throw new Error(`Could not find ${count} free loopback ports`)
+      throw new ConclaveError('EADDRINUSE', `Could not find ${count} free loopback ports`)
     const port = FIRST_PORT + Math.floor(Math.random() * (LAST_PORT - FIRST_PORT + 1))
     const server = servers.has(port) ? undefined : await listen(port)
     if (server !== undefined) servers.set(port, server)

@@ -1,5 +1,6 @@
 /** A network without sockets, for clusters that run inside a program or a test. */
 
+import { ConclaveError } from '../../../client/errors.js'
 import type { Clock } from '../../../client/host/clock.js'
 import { type Route, type ServiceTable, streaming, unary } from '../../../client/host/service.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
@@ -33,7 +34,7 @@ export class InProcessNetwork implements Listener, Transport {
   ): Promise<ListeningServer> {
     const address = normalizeAddress(url)
     if (this.#services.has(address))
-      throw Object.assign(new Error(`${url} is already in use`), { code: 'EADDRINUSE' })
+      throw new ConclaveError('EADDRINUSE', `${url} is already in use`)
     const calls = new OpenCalls()
     let isClosed = false
     const serve = (table: ServiceTable): void => {
