@@ -50,9 +50,12 @@ test('fails if a file cannot be opened', () => {
 
 const testOnLinux = existsSync('/dev/full') ? test : test.skip
 
-testOnLinux('drops lines when the disk is full', () => {
-  const log = createLog('info', { outputs: ['/dev/full'] })
-  for (let i = 0; i < 3; i++) log.info('lost')
+testOnLinux('an output on a full disk does not keep lines from the others', async () => {
+  const output = join(directory, 'log')
+  const log = createLog('info', { outputs: ['/dev/full', output] })
+  const messages = ['first', 'second', 'third']
+  for (const message of messages) log.info(message)
+  expect((await linesOf(output)).map((line) => JSON.parse(line).msg)).toEqual(messages)
 })
 
 test('a new level applies to the parent and to all children', async () => {

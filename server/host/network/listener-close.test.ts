@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { afterEach, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { streaming } from '../../../client/host/service.js'
 import { Watch } from '../../../client/wire/methods.js'
 import {
@@ -14,8 +14,15 @@ import {
 import { Http2Listener } from '../http2/server/listener.js'
 import type { ListeningServer } from './listener.js'
 
+const GRACE_MS = 1_000
+
 const sockets: Socket[] = []
+// A timer fires only if the test advances the time, so closing never ends if it waits any longer.
+beforeEach(() => {
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
+})
 afterEach(() => {
+  jest.useRealTimers()
   for (const socket of sockets.splice(0)) socket.destroy()
 })
 
@@ -78,7 +85,10 @@ test('clients that neither read nor close their connections do not delay closing
   await opened(2)
   silent.pause()
   halfClosed.end()
-  await listening.close(50)
+  const closing = listening.close(GRACE_MS)
+  // The listener allows 50 ms for the last frames.
+  jest.advanceTimersByTime(GRACE_MS + 50)
+  await expect(closing).resolves.toBeUndefined()
 })
 
 test('a client that disconnects at the same time does not delay closing', async () => {
@@ -87,5 +97,5 @@ test('a client that disconnects at the same time does not delay closing', async 
   await opened(1)
   socket.resetAndDestroy()
   await ended
-  await listening.close(50)
+  await expect(listening.close(GRACE_MS)).resolves.toBeUndefined()
 })
