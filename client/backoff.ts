@@ -1,4 +1,4 @@
-/** Exponential backoff and jitter, for every retry in the client and the recipes. */
+/** Exponential backoff and jitter, for every retry in the client, the recipes and the server. */
 
 import type { Random } from './host/random.js'
 

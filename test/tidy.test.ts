@@ -38,8 +38,9 @@ const SERVER_SIDE = [
   'server/cli',
 ] as const
 
-/** Errors, option checks and parsers that every layer may import. */
+/** Backoff, errors, option checks and parsers that every layer may import. */
 const SHARED_BY_ALL = [
+  'client/backoff.ts',
   'client/copies.ts',
   'client/describe-value.ts',
   'client/errors.ts',

@@ -1,5 +1,6 @@
 /** Finds out whether the process of a peer has ended, whichever transport connects the members. */
 
+import { computeBackoffMs } from '../../client/backoff.js'
 import { type Clock, sleep } from '../../client/host/clock.js'
 import type { Transport } from '../../client/host/transport.js'
 
@@ -30,13 +31,13 @@ export interface ExitCheckOptions {
 export async function hasProcessEnded(options: ExitCheckOptions): Promise<boolean> {
   const { clock, transport, urls, isConnected } = options
   const untilMs = clock.now() + TIMEOUT_MS
-  for (let pauseMs = 1; ; pauseMs *= 2) {
+  for (let attempt = 0; ; attempt++) {
     const timeoutMs = untilMs - clock.now()
     if (timeoutMs <= 0) return false
     const results = urls.map((url) => transport.refusesConnections?.(url, timeoutMs) ?? false)
     const isRefused = (await Promise.all(results)).every(Boolean)
     if (isConnected()) return false
     if (isRefused) return true
-    await sleep(clock, pauseMs)
+    await sleep(clock, computeBackoffMs({ minMs: 1, maxMs: TIMEOUT_MS }, attempt))
   }
 }

@@ -9,6 +9,7 @@
  * minutes.
  */
 
+import { computeBackoffMs } from '../../client/backoff.js'
 import type { Clock, Timer } from '../../client/host/clock.js'
 import type { MessageStream } from '../../client/host/stream.js'
 import type { Channel, Transport } from '../../client/host/transport.js'
@@ -108,7 +109,7 @@ export class PeerLink {
   /** Whether the stream's buffer is full. */
   #isBlocked = false
   #retryTimer: Timer | undefined
-  #retryMs = PEER_RETRY_MS
+  #failuresInRow = 0
   #urls: readonly string[]
   /** Position of the current URL in `#urls` and `#fallbackUrls`. */
   #urlIndex = 0
@@ -231,7 +232,7 @@ export class PeerLink {
     if (this.#retryTimer === undefined) return
     this.#retryTimer.cancel()
     this.#retryTimer = undefined
-    this.#retryMs = PEER_RETRY_MS
+    this.#failuresInRow = 0
   }
 
   close(): void {
@@ -308,7 +309,7 @@ export class PeerLink {
   #handleDrain(stream: MessageStream<PeerAck, Init<PeerBatch>>): void {
     if (stream !== this.#stream) return
     this.#isBlocked = false
-    this.#retryMs = PEER_RETRY_MS
+    this.#failuresInRow = 0
     if (this.#queue.length === 0) return
     const messages = this.#queue
     this.#queue = []
@@ -328,10 +329,11 @@ export class PeerLink {
     this.#urlIndex++
     this.#channel?.close()
     this.#channel = undefined
-    this.#retryTimer = this.#options.clock.after(this.#retryMs, () => {
+    const bounds = { minMs: PEER_RETRY_MS, maxMs: PEER_RETRY_MS_MAX }
+    const pauseMs = computeBackoffMs(bounds, this.#failuresInRow++)
+    this.#retryTimer = this.#options.clock.after(pauseMs, () => {
       this.#retryTimer = undefined
     })
-    this.#retryMs = Math.min(this.#retryMs * 2, PEER_RETRY_MS_MAX)
     this.#options.onUnreachable()
   }
 }

@@ -4,17 +4,17 @@
  *     connection to the leader ends -> its process has ended -> pre-votes -> new leader
  */
 
+import { computeBackoffMs } from '../../../client/backoff.js'
 import type { Clock, Timer } from '../../../client/host/clock.js'
 import type { Log } from '../../../client/host/log.js'
 import type { Random } from '../../../client/host/random.js'
 import type { RaftDriver } from '../raft-driver.js'
 
 /**
- * Minimum time in milliseconds after which an election that has no result is repeated. It doubles
- * with each attempt. The actual time is up to twice as long, so that two members do not repeatedly
- * split the votes.
+ * Time after which an election that has no result is repeated. The jitter takes off up to a half, so
+ * that two members do not repeatedly split the votes.
  */
-const RETRY_MS = 100
+const RETRY_BOUNDS = { minMs: 200, maxMs: Number.POSITIVE_INFINITY }
 /** Maximum number of attempts. Afterwards the election timeout applies. */
 const ATTEMPTS_MAX = 4
 
@@ -58,7 +58,7 @@ export class LeaderFailover {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const isNeeded = await this.#startElection(leader, term)
       if (!isNeeded || this.#leader !== leader) break
-      const pauseMs = RETRY_MS * 2 ** attempt * (1 + random.next())
+      const pauseMs = computeBackoffMs(RETRY_BOUNDS, attempt, 'half', random)
       await new Promise<void>((resolve) => {
         this.#retryTimer = clock.after(pauseMs, resolve)
       })
