@@ -374,6 +374,24 @@ describe('a watch', () => {
     expect(responses.slice(2)).toMatchObject([{ canceled: true, cancelReason: DENIED }])
   })
 
+  test('gets no event in a snapshot in which its user has lost the permission', async () => {
+    await cluster.sim.stop()
+    cluster = await AuthCluster.start(3, { snapshotCount: 10, snapshotCatchupEntries: 1 })
+    const { sim, rootToken } = cluster
+    await cluster.addUser('ann', ['read', 'a'])
+    open(await cluster.login('ann'))
+    await create('a')
+    sim.network.isolate('m1', ['m2', 'm3'])
+    const leader = await sim.leader(sim.machines.slice(1))
+    await cluster.call(rootToken, Auth.userRevokeRole, { name: 'ann', role: 'ann' }, leader)
+    for (let i = 0; i < 30; i++) await cluster.call(rootToken, KV.put, put('a', `${i}`), leader)
+    await sim.run(1_000)
+    expect(leader.member!.raft.firstIndex).toBeGreaterThan(sim.machines[0]!.member!.raft.commit + 2)
+    sim.network.heal()
+    await sim.until('a response', () => responses.length > 1)
+    expect(responses.slice(1)).toMatchObject([{ canceled: true, cancelReason: DENIED }])
+  })
+
   test('without a user is canceled when authentication is enabled', async () => {
     await cluster.asRoot(Auth.authDisable, {})
     open(undefined)
