@@ -5,9 +5,6 @@ import type { Init } from '../wire/codec.js'
 import type { RequestOp } from '../wire/generated/rpc.js'
 import type { OpResult } from './op-result.js'
 
-/** Property from which the compiler infers the result type. It does not exist at run time. */
-declare const RESULT: unique symbol
-
 /**
  * Operation in a transaction, created by {@link op}.
  *
@@ -20,7 +17,8 @@ declare const RESULT: unique symbol
 export class Op<out Result extends OpResult = OpResult> {
   /** @internal */
   readonly wire: Init<RequestOp>
-  declare readonly [RESULT]?: Result
+  /** Tells the compiler the type of the result. It does not exist at run time. */
+  declare readonly '~result'?: Result
 
   /** @internal */
   constructor(wire: Init<RequestOp>) {
@@ -31,5 +29,6 @@ recognizeCopies({ Op })
 
 /** Result types of a list of operations, in order. */
 export type ResultsOf<Ops extends readonly Op[]> = {
-  -readonly [I in keyof Ops]: Ops[I] extends Op<infer Result> ? Result : never
+  // Not a conditional type: the compiler could not compare those of two copies of the package.
+  -readonly [I in keyof Ops]: NonNullable<Ops[I]['~result']>
 }

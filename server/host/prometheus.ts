@@ -1,7 +1,7 @@
 /** Formats metrics with prom-client. Import this file lazily, because the package is large. */
 
 import '../../client/host/bundled-require.js'
-import client from 'prom-client'
+import * as client from 'prom-client'
 import { gauge, type MetricFamily } from '../metrics/family.js'
 
 /** Media type of the text format. */

@@ -1,97 +1,222 @@
 /**
- * Installs the package with npm into new projects outside the repository.
+ * Installs the packages into new projects outside the repository, with the commands of
+ * `docs/installing.md`, and runs programs and test runners there.
  *
- * npm needs its registry, so these tests run in CI only. They need `dist`: run `npm run build`
- * first.
+ * Needs `dist`: run `npm run build` first. Clones have the last commit, not the working files.
  */
 
-import { execFile } from 'node:child_process'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { Packed, ROOT, runNode } from '../support/packed.js'
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
+import { findNode } from '../support/node-versions.js'
+import { Packed, ROOT, runProgram } from '../support/packed.js'
+import { ProcessCluster } from '../support/processes/process-cluster.js'
+import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
+import { findTool } from '../support/tools/find-tool.js'
+import { LOCKS_ON_DISK, LOCKS_WITH_CLIENT } from './programs.js'
 
-const INSTALL_MS_MAX = 300_000
-const isCi = process.env['CI'] !== undefined
-if (!isCi) console.info('test/packaging/install: skipped, needs the npm registry (set CI=true)')
+const COMMAND_MS_MAX = 300_000
+jest.setTimeout(2 * COMMAND_MS_MAX)
 
-/** A program for compiler options that do not support the `exports` field of packages. */
-const COMMONJS_PROGRAM = `
-import { connect, type KeyValue } from 'conclave'
-import { Mutex } from 'conclave/recipes'
-import { startCluster } from 'conclave/server'
-
-async function main(): Promise<void> {
-  const cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
-  const client = connect({ endpoints: cluster.endpoints, transport: cluster.transport })
-  await client.kv.put('a', 'works')
-  const kv: KeyValue | null = await client.kv.get('a')
-  console.log(kv?.text(), typeof Mutex)
-  client.close()
-  await cluster.stop()
+const NODES = Object.entries({ NODE: process.execPath, NODE22: findNode(22), NODE24: findNode(24) })
+const MANAGERS = {
+  npm: 'npm',
+  pnpm: findTool('pnpm', 'PNPM_BIN'),
+  yarn: findTool('yarn4', 'YARN4_BIN'),
 }
-main()
-`
+type Manager = keyof typeof MANAGERS
 
-let packed: Packed
+const TEST_TOOLS = [
+  ...['jest@30.5.2', 'ts-jest@29.4.15', 'typescript@5.9.3', 'vitest@4.1.12'],
+  ...['@types/jest@30', '@types/node@20', 'undici@7', '@opentelemetry/api@1.9'],
+]
+/** The settings of a new NestJS project. */
+const NEST_JEST = {
+  moduleFileExtensions: ['js', 'json', 'ts'],
+  testRegex: '.*\\.spec\\.ts$',
+  transform: { '^.+\\.(t|j)s$': 'ts-jest' },
+  testEnvironment: 'node',
+}
 
-/** Creates a project with `npm init -y` and installs packages. */
-async function project(name: string, packages: readonly string[]): Promise<string> {
-  const at = join(packed.directory, name)
-  await mkdir(at)
-  const npm = (...args: string[]) =>
-    promisify(execFile)('npm', args, { cwd: at, timeout: INSTALL_MS_MAX })
-  await npm('init', '-y')
-  await npm('install', '--prefer-offline', ...packages)
+/** Holds the clone `conclave`, with both package files in it, and the projects. */
+let directory: string
+let env: NodeJS.ProcessEnv
+
+/** Runs a program, and returns its standard output. @throws with all output if it fails. */
+async function run(cwd: string, program: string, ...args: string[]): Promise<string> {
+  const output = await runProgram(program, args, { cwd, env, timeout: COMMAND_MS_MAX })
+  if (output.code === 0) return output.stdout
+  throw new Error(`${program} ${args.join(' ')} failed:\n${output.stdout}${output.stderr}`)
+}
+
+async function writeFiles(at: string, files: Record<string, string | object>): Promise<void> {
+  await mkdir(at, { recursive: true })
+  for (const [name, content] of Object.entries(files))
+    await writeFile(join(at, name), typeof content === 'string' ? content : JSON.stringify(content))
+}
+
+async function createProject(): Promise<string> {
+  const at = await mkdtemp(join(directory, 'project-'))
+  await writeFiles(at, { 'package.json': {} })
   return at
 }
 
-/** Returns the first example in the README. */
-async function readmeProgram(): Promise<string> {
-  const [, program] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile('README.md', 'utf8')) ?? []
-  if (program === undefined) throw new Error('README.md has no js example')
-  return program
+/** Creates a project, and installs a package file with the command that the manual gives. */
+async function install(manager: Manager, name: string): Promise<string> {
+  const page = await readFile('docs/installing.md', 'utf8')
+  const [, args] = new RegExp(`^${manager} (.*/${name}-\\d.*)`, 'm').exec(page)!
+  const at = await createProject()
+  await run(at, MANAGERS[manager]!, ...args!.split(' '))
+  return at
 }
 
-const describeInCi = isCi ? describe : describe.skip
+/** Runs a program as the package manager's users do. Yarn has no `node_modules`. */
+async function runIn(at: string, manager: Manager, source: string, ...args: string[]) {
+  await writeFiles(at, { 'main.mjs': source })
+  if (manager === 'yarn') return run(at, MANAGERS.yarn!, 'node', 'main.mjs', ...args)
+  return run(at, process.execPath, 'main.mjs', ...args)
+}
 
-describeInCi('a new project', () => {
+async function expectReadmeProgramToWork(at: string): Promise<void> {
+  const [, source] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile('README.md', 'utf8'))!
+  expect(await runIn(at, 'npm', source!)).toMatch(/^(.* holds the lock, fencing token \d+\n){3}$/)
+}
+
+async function measureInstalledBytes(at: string): Promise<number> {
+  return Number.parseInt(await run(at, 'du', '-sk', 'node_modules'), 10) * 1024
+}
+
+describeWithTools(REGISTRY, 'installing', () => {
   beforeAll(async () => {
-    packed = await Packed.make()
-  }, INSTALL_MS_MAX)
-  afterAll(() => packed?.remove())
+    directory = await mkdtemp(join(tmpdir(), 'conclave-install-'))
+    // npm passes its own settings to the scripts that it runs, such as this test.
+    const variables = Object.entries(process.env).filter(([name]) => !/^npm_(?!config)/.test(name))
+    env = { ...Object.fromEntries(variables), npm_config_prefer_offline: 'true' }
+    delete env['npm_config_local_prefix']
+    delete env['CI']
+    env['YARN_NPM_REGISTRY_SERVER'] = (await run(ROOT, 'npm', 'config', 'get', 'registry')).trim()
+    env['YARN_ENABLE_TELEMETRY'] = '0'
+    env['YARN_ENABLE_IMMUTABLE_INSTALLS'] = '0'
+    env['YARN_GLOBAL_FOLDER'] = join(directory, 'yarn')
+    await run(directory, 'git', 'clone', '--quiet', ROOT, 'conclave')
+    for (const packed of await Promise.all([Packed.make(), Packed.make('conclave-client')])) {
+      await cp(packed.tarball, join(directory, 'conclave', basename(packed.tarball)))
+      await packed.remove()
+    }
+  })
+  afterAll(() => rm(directory, { recursive: true, force: true }))
 
-  test(
-    'installs the package file and compiles to CommonJS with moduleResolution node',
-    async () => {
-      const tools = ['typescript@5.9.3', '@types/node@20']
-      const at = await project('commonjs', [packed.tarball, ...tools])
-      await writeFile(join(at, 'main.ts'), COMMONJS_PROGRAM)
-      const flags = ['--module', 'commonjs', '--moduleResolution', 'node', '--target', 'es2022']
-      const tsc = join(at, 'node_modules/typescript/bin/tsc')
-      const compiled = await runNode([tsc, '--strict', '--skipLibCheck', ...flags, 'main.ts'], at)
-      expect(compiled).toEqual({ stdout: '', stderr: '', code: 0 })
-      const output = await runNode(['--no-warnings', 'main.js'], at)
-      expect(output).toEqual({ stdout: 'works function\n', stderr: '', code: 0 })
-    },
-    INSTALL_MS_MAX,
-  )
-
-  test(
-    'installs from a git URL and runs the first example in the README',
-    async () => {
-      const at = await project('from-git', [`git+file://${ROOT}`])
-      await writeFile(join(at, 'lock.mjs'), await readmeProgram())
-      const { stdout, stderr, code } = await runNode(['lock.mjs'], at)
-      expect({ stderr, code }).toEqual({ stderr: '', code: 0 })
-      const lines = stdout.trim().split('\n')
-      expect(lines).toHaveLength(3)
-      const tokens = lines.map((line) =>
-        Number(/ holds the lock, fencing token (\d+)$/.exec(line)?.[1]),
+  describe('from a fresh clone', () => {
+    test('npm pack names the remedy and writes no file if it cannot build', async () => {
+      const out = await mkdtemp(join(directory, 'out-'))
+      const flags = [
+        '--offline',
+        `--cache=${join(directory, 'empty')}`,
+        `--pack-destination=${out}`,
+      ]
+      await expect(run(join(directory, 'conclave'), 'npm', 'pack', ...flags)).rejects.toThrow(
+        /Could not build conclave.* Run `npm ci` in /,
       )
-      expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
-    },
-    INSTALL_MS_MAX,
-  )
+      expect(await readdir(out)).toEqual([])
+    })
+
+    test('npm ci --omit=dev installs no compiler', async () => {
+      const clone = join(directory, 'conclave')
+      await run(clone, 'npm', 'ci', '--omit=dev')
+      expect(await readdir(join(clone, 'node_modules'))).not.toContain('typescript')
+    })
+
+    test.each([
+      ['a link', '../conclave'],
+      ['a git URL', `git+file://${ROOT}`],
+    ])("%s runs the README's program", async (_, source) => {
+      const at = await createProject()
+      await run(at, 'npm', 'install', source)
+      await expectReadmeProgramToWork(at)
+    })
+  })
+
+  describe('conclave with npm', () => {
+    let at: string
+    let installedBytes: number
+    let spec: string
+    beforeAll(async () => {
+      at = await install('npm', 'conclave')
+      installedBytes = await measureInstalledBytes(at)
+      await run(at, 'npm', 'install', '--save-dev', ...TEST_TOOLS)
+      spec = await readFile('test/packaging/project/lock.spec.ts', 'utf8')
+    })
+
+    /** Runs a test runner in a new folder of the project. It must pass, and exit by itself. */
+    async function runTests(node: string, runner: string, files: Record<string, string | object>) {
+      const folder = await mkdtemp(join(at, 'tests-'))
+      await writeFiles(folder, files)
+      await run(folder, node, ...join(at, 'node_modules', runner).split(' '))
+    }
+
+    test('takes less than 60 MB', () => expect(installedBytes).toBeLessThan(60e6))
+
+    for (const [name, node] of NODES) {
+      testWithTools({ [name]: node }, `runs a cluster on disk with ${name}`, async () => {
+        await writeFiles(at, { 'disk.mjs': LOCKS_ON_DISK })
+        expect(await run(at, node!, 'disk.mjs', name)).toBe('locked\n')
+      })
+
+      testWithTools({ [name]: node }, `works in ts-jest with ${name}`, () => {
+        // NestJS 10 sets `commonjs`, and NestJS 11 `nodenext`.
+        const module =
+          name === 'NODE' ? { module: 'commonjs' } : { module: 'nodenext', isolatedModules: true }
+        return runTests(node!, 'jest/bin/jest.js', {
+          'package.json': { jest: NEST_JEST },
+          'tsconfig.json': { compilerOptions: { target: 'ES2021', skipLibCheck: true, ...module } },
+          'lock.spec.ts': spec,
+        })
+      })
+    }
+
+    test('works in Jest without any settings, in two files of one process', async () => {
+      await writeFiles(at, { 'lock.ts': spec })
+      const flags = ['--strict', '--module', 'node16', '--target', 'es2022']
+      await run(at, process.execPath, 'node_modules/typescript/bin/tsc', ...flags, 'lock.ts')
+      const code = await readFile(join(at, 'lock.js'), 'utf8')
+      const files = { 'package.json': {}, 'a.test.js': code, 'b.test.js': code }
+      await runTests(process.execPath, 'jest/bin/jest.js --runInBand', files)
+    })
+
+    test('works in Vitest', () =>
+      runTests(process.execPath, 'vitest/vitest.mjs run', {
+        'package.json': {},
+        'lock.spec.ts': `import { afterAll, expect, test } from 'vitest'\n${spec}`,
+      }))
+  })
+
+  for (const manager of ['pnpm', 'yarn'] as const)
+    testWithTools({ [manager]: MANAGERS[manager] }, `conclave with ${manager}`, async () => {
+      const at = await install(manager, 'conclave')
+      expect(await runIn(at, manager, LOCKS_ON_DISK, 'data')).toBe('locked\n')
+    })
+
+  describe('conclave-client alone', () => {
+    let cluster: ProcessCluster
+    beforeAll(async () => {
+      cluster = await ProcessCluster.start(1)
+    })
+    afterAll(() => cluster?.stop())
+
+    for (const manager of ['npm', 'pnpm', 'yarn'] as const)
+      testWithTools({ [manager]: MANAGERS[manager] }, `takes a lock with ${manager}`, async () => {
+        const at = await install(manager, 'conclave-client')
+        expect(await runIn(at, manager, LOCKS_WITH_CLIENT, cluster.endpoints[0]!)).toBe('locked\n')
+      })
+
+    test('takes less than 25 MB, without native modules and install scripts', async () => {
+      const at = await install('npm', 'conclave-client')
+      expect(await measureInstalledBytes(at)).toBeLessThan(25e6)
+      expect(await run(at, 'find', '.', '-name', '*.node', '-o', '-name', 'binding.gyp')).toBe('')
+      expect(await readFile(join(at, 'package-lock.json'), 'utf8')).not.toContain(
+        'hasInstallScript',
+      )
+    })
+  })
 })

@@ -6,12 +6,12 @@
  */
 
 import { existsSync } from 'node:fs'
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, readFile, rm, writeFile } from 'node:fs/promises'
 import { builtinModules } from 'node:module'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { build } from 'esbuild'
-import { Packed, ROOT, runNode } from '../support/packed.js'
+import { Packed, ROOT, runNode, runProgram } from '../support/packed.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { bundle } from './bundle.js'
 import { PROTO_SPY, USES_CLIENT, USES_CLIENT_CJS, USES_SERVER } from './programs.js'
@@ -20,73 +20,96 @@ import { PROTO_SPY, USES_CLIENT, USES_CLIENT_CJS, USES_SERVER } from './programs
 const CLIENT_PACKAGES = ['@grpc/grpc-js', 'eventemitter3', 'protobufjs']
 /** Maximum size in bytes of a bundle that imports one small function. */
 const SMALL_BYTES = 3_000
+/** The comment that the bundler puts before a file of another package. */
+const INCLUDED_FILE = /^\/\/ .*node_modules\/((?:@[^/]+\/)?[^/]+)/gm
+const EXPORTS_ALL = `export * from 'conclave'\nexport * from 'conclave/recipes'`
 
 interface PackageJson {
-  readonly exports: Readonly<Record<string, string | { types: string; default: string }>>
-  readonly bin: Readonly<Record<string, string>>
+  readonly exports: Readonly<Record<string, unknown>>
+  readonly bin: { readonly conclave: string }
   readonly dependencies: Readonly<Record<string, string>>
 }
 
 let packed: Packed
+let light: Packed
 let cluster: ProcessCluster
-let files: string[]
 let json: PackageJson
 let entryPoints: string[]
 
 beforeAll(async () => {
-  ;[packed, cluster] = await Promise.all([Packed.make(), ProcessCluster.start(1)])
-  files = await packed.files()
+  ;[packed, light, cluster] = await Promise.all([
+    Packed.make(),
+    Packed.make('conclave-client'),
+    ProcessCluster.start(1),
+  ])
   json = JSON.parse(await readFile(join(packed.package, 'package.json'), 'utf8')) as PackageJson
   entryPoints = Object.keys(json.exports).filter((entryPoint) => entryPoint !== './package.json')
 }, 60_000)
 afterAll(async () => {
   await cluster?.stop()
   await packed?.remove()
+  await light?.remove()
 }, 60_000)
 
-describe('the package', () => {
-  test('contains documentation, but no tests, sources or .proto files', () => {
+/** Writes a file, and returns its path. */
+async function write(directory: string, name: string, text: string): Promise<string> {
+  await writeFile(join(directory, name), text)
+  return join(directory, name)
+}
+
+describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
+  const get = () => (name === 'conclave' ? packed : light)
+  const read = (file: string) => readFile(join(get().package, file), 'utf8')
+
+  test('contains its license, but no tests and no sources other than examples', async () => {
+    const files = await get().files()
     expect(files).toEqual(expect.arrayContaining(['README.md', 'LICENSE', 'NOTICE']))
-    const unwanted = files.filter((file) =>
-      /\.test\.|^dist\/(test|examples)\/|\.proto$|(?<!\.d)\.ts$|\.tsbuildinfo$/.test(file),
-    )
-    expect(unwanted).toEqual([])
+    const unwanted = /\.test\.|^dist\/(?!package\/)|^(?!examples\/).*(?<!\.d)\.ts$/
+    expect(files.filter((file) => unwanted.test(file))).toEqual([])
   })
 
-  test('contains every file of its entry points and commands', () => {
-    const named = Object.values(json.exports).flatMap((entryPoint) =>
-      typeof entryPoint === 'string' ? [entryPoint] : [entryPoint.types, entryPoint.default],
-    )
-    const missing = [...named, ...Object.values(json.bin)].filter(
-      (path) => !existsSync(join(packed.package, path)),
-    )
-    expect(missing).toEqual([])
-    expect(entryPoints).toEqual([
-      '.',
-      './recipes',
-      './server',
-      './raft',
-      './testing',
-      './grpc',
-      './undici',
-      './node-cron',
-      './opentelemetry',
-    ])
+  test('contains the license of every package whose code it includes', async () => {
+    const licenses = await read('dist/package/vendor/LICENSES.txt')
+    const included = new Set<string>()
+    for (const file of await get().files())
+      if (/\.c?js$/.test(file))
+        for (const [, one] of (await read(file)).matchAll(INCLUDED_FILE)) included.add(one!)
+    expect(included).toContain(name === 'conclave' ? 'jose' : '@grpc/grpc-js')
+    expect([...included].filter((one) => !licenses.includes(`${one} `))).toEqual([])
   })
 
-  test('has a source map with content for every module', async () => {
-    const modules = files.filter((file) => /^dist\/.*\.js$/.test(file))
-    expect(modules.length).toBeGreaterThan(100)
-    const wrong: string[] = []
-    for (const module of modules) {
-      const text = await readFile(join(packed.package, `${module}.map`), 'utf8').catch(() => '{}')
-      const { sources = [], sourcesContent = [] } = JSON.parse(text) as Record<string, string[]>
-      const source = resolve(ROOT, dirname(module), sources[0] ?? 'none')
-      if (source !== join(ROOT, module.replace(/^dist\/(.*)\.js$/, '$1.ts'))) wrong.push(module)
-      else if (!sourcesContent[0]?.includes('/**')) wrong.push(`${module}: no content`)
-    }
-    expect(wrong).toEqual([])
-  }, 60_000)
+  test('has no link to a file that it lacks', async () => {
+    const broken: string[] = []
+    for (const page of await get().files())
+      if (page.endsWith('.md'))
+        for (const [, target] of (await read(page)).matchAll(/\]\((?!\w+:)([^)#\s]+)/g))
+          if (!existsSync(join(get().package, dirname(page), target!)))
+            broken.push(`${page}: ${target}`)
+    expect(broken).toEqual([])
+  })
+
+  test('has all entry points, except those of the server in the client', async () => {
+    const { exports } = JSON.parse(await read('package.json')) as PackageJson
+    const client = ['.', './recipes', './grpc', './undici', './node-cron', './opentelemetry']
+    const server = name === 'conclave' ? ['./server', './raft', './testing'] : []
+    expect(Object.keys(exports).sort()).toEqual([...client, ...server, './package.json'].sort())
+  })
+})
+
+describe('both packages in one program', () => {
+  test('work together, for the compiler and at run time', async () => {
+    const installed = [...Object.keys(json.dependencies), 'undici', '@types/node']
+    const source = await readFile(join(ROOT, 'test/packaging/project/copies.mts'), 'utf8')
+    const at = await packed.program('copies', installed, { 'copies.mts': source })
+    await cp(light.package, join(at, 'node_modules/conclave-client'), { recursive: true })
+    const tsc = [join(ROOT, 'node_modules/typescript/bin/tsc'), '--strict', '--skipLibCheck']
+    const compiled = await runNode(
+      [...tsc, '--module', 'nodenext', '--types', 'node', 'copies.mts'],
+      at,
+    )
+    expect(compiled).toEqual({ stdout: '', stderr: '', code: 0 })
+    expect(await runNode(['copies.mjs'], at)).toEqual({ stdout: 'ok\n', stderr: '', code: 0 })
+  })
 })
 
 describe('a program', () => {
@@ -108,11 +131,34 @@ describe('a program', () => {
     expect({ stdout, stderr }).toEqual({ stdout: 'true\n'.repeat(entryPoints.length), stderr: '' })
   })
 
-  test('can require every entry point, so none has top-level await', async () => {
-    const code = `for (const name of ${JSON.stringify(names())})
-      console.log(Object.keys(require(name)).length > 0)`
+  test('gets the same copy from require and import', async () => {
+    const code = `for (const name of ${JSON.stringify(names())}) {
+      const required = require(name)
+      import(name).then((imported) =>
+        console.log(Object.keys(imported).every((key) => imported[key] === required[key])))
+    }`
     const { stdout, stderr } = await runNode(['--no-warnings', '-e', code], at)
     expect({ stdout, stderr }).toEqual({ stdout: 'true\n'.repeat(entryPoints.length), stderr: '' })
+  })
+
+  test('loads few files for the client and the recipes, which keeps its start short', async () => {
+    const { modules } = await bundle(await write(at, 'all.mjs', EXPORTS_ALL))
+    expect(modules.filter((id) => id.includes('/node_modules/conclave/')).length).toBeLessThan(50)
+  })
+
+  test('sees the names of functions and classes in stack traces', async () => {
+    const code = `import { Mutex } from 'conclave/recipes'\nnew Mutex()`
+    const { stderr } = await runNode(['--input-type=module', '-e', code], at)
+    expect(stderr).toMatch(/at checkSessionBase \(.*\n.*at new SessionRunner [\s\S]*at new Mutex /)
+  })
+
+  test('can run the command, which reads YAML and starts itself for a Procfile', async () => {
+    const main = join(at, 'node_modules/conclave', json.bin.conclave)
+    await write(at, 'Procfile', 'one: etcd --config-file wrong.yml\n')
+    await write(at, 'wrong.yml', 'name: [\n')
+    const args = [main, 'proc', '-rpc-server=false', 'start']
+    const { stdout } = await runProgram(process.execPath, args, { cwd: at, env: {} })
+    expect(stdout).toMatch(/wrong\.yml.*line/)
   })
 
   test('can use a cluster from CommonJS and exits', async () => {
@@ -161,7 +207,7 @@ describe('a client', () => {
       'client.cjs': USES_CLIENT_CJS,
       'spy.cjs': PROTO_SPY,
     })
-    await rm(join(at, 'node_modules/conclave/dist/server'), { recursive: true })
+    await rm(join(at, 'node_modules/conclave/dist/package/esm/chunks/start-server.js'))
   })
 
   test('works without the dependencies of the server, reads no .proto file, and exits', async () => {

@@ -115,3 +115,27 @@ export async function use(): Promise<string | undefined> {
   }
 }
 `
+
+/** Takes a lock on three members, whose data is in the directory that its argument names. */
+export const LOCKS_ON_DISK = `
+import { connect } from 'conclave'
+import { Mutex } from 'conclave/recipes'
+import { startCluster } from 'conclave/server'
+
+const cluster = await startCluster({ size: 3, storage: 'disk', dataDir: process.argv[2] })
+const client = connect({ endpoints: cluster.endpoints })
+await new Mutex(client, 'lock').using(async () => console.log('locked'))
+client.close()
+await cluster.stop()
+`
+
+/** Takes a lock with `conclave-client`, on the cluster whose endpoint is its argument. */
+export const LOCKS_WITH_CLIENT = `
+import { connect } from 'conclave-client'
+import 'conclave-client/node-cron'
+import { Mutex } from 'conclave-client/recipes'
+
+const client = connect({ endpoints: process.argv[2] })
+await new Mutex(client, 'lock').using(async () => console.log('locked'))
+client.close()
+`

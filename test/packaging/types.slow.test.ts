@@ -26,44 +26,32 @@ const STRICT = {
 }
 
 let packed: Packed
+let light: Packed
 
 beforeAll(async () => {
-  packed = await Packed.make()
+  ;[packed, light] = await Promise.all([Packed.make(), Packed.make('conclave-client')])
 }, 60_000)
-afterAll(() => packed?.remove())
+afterAll(() => Promise.all([packed?.remove(), light?.remove()]))
 
-describe('the type declarations', () => {
-  test('are found with every supported module resolution', async () => {
-    const tarball = createPackageFromTarballData(await readFile(packed.tarball))
-    const result = await checkPackage(tarball)
+describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
+  const get = () => (name === 'conclave' ? packed : light)
+
+  test('has the right types for every module resolution', async () => {
+    const result = await checkPackage(createPackageFromTarballData(await readFile(get().tarball)))
     if (result.types === false) throw new Error('The package has no types')
-    // Ignore the warning that CommonJS programs get ES modules: Node 20.19 and later can require
-    // them.
-    const problems = result.problems.filter(({ kind }) => kind !== 'CJSResolvesToESM')
-    expect(problems).toEqual([])
-    const entryPoints = Object.keys(result.entrypoints)
-    expect(entryPoints).toEqual(
-      expect.arrayContaining([
-        '.',
-        './recipes',
-        './server',
-        './raft',
-        './testing',
-        './grpc',
-        './undici',
-        './node-cron',
-        './opentelemetry',
-      ]),
-    )
-  }, 60_000)
+    expect(result.problems).toEqual([])
+    expect(Object.keys(result.entrypoints)).toContain('./recipes')
+  })
 
-  test('and the manifest pass publint', async () => {
-    const pkg = JSON.parse(await readFile(join(packed.package, 'package.json'), 'utf8')) as object
-    const pack = { tarball: Uint8Array.from(await readFile(packed.tarball)).buffer }
+  test('passes publint', async () => {
+    const pkg = JSON.parse(await readFile(join(get().package, 'package.json'), 'utf8')) as object
+    const pack = { tarball: Uint8Array.from(await readFile(get().tarball)).buffer }
     const { messages } = await publint({ pack, strict: true })
     expect(messages.map((message) => formatMessage(message, pkg as never))).toEqual([])
   })
+})
 
+describe('the type declarations', () => {
   test.each([
     ['node16', 'Node16'],
     ['nodenext', 'NodeNext'],

@@ -29,35 +29,50 @@ export interface Output {
 }
 
 /** Runs Node in a directory and waits until it exits. */
-export async function runNode(args: readonly string[], cwd: string): Promise<Output> {
-  const options = { cwd, timeout: RUN_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX }
+export function runNode(args: readonly string[], cwd: string): Promise<Output> {
+  return runProgram(process.execPath, args, { cwd })
+}
+
+/** Runs a program and waits until it exits. */
+export async function runProgram(
+  program: string,
+  args: readonly string[],
+  given: { cwd: string; env?: NodeJS.ProcessEnv; timeout?: number },
+): Promise<Output> {
+  const options = { timeout: RUN_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX, ...given }
   try {
-    return { ...(await promisify(execFile)(process.execPath, args, options)), code: 0 }
+    return { ...(await promisify(execFile)(program, args, options)), code: 0 }
   } catch (error) {
     const { stdout = '', stderr = String(error), code = null } = error as Partial<Output>
     return { stdout, stderr, code }
   }
 }
 
+type PackageName = 'conclave' | 'conclave-client'
+
 /** The packed package and projects that use it, in a temporary directory. */
 export class Packed {
   readonly directory: string
+  readonly name: PackageName
   readonly tarball: string
 
   /** Packs `dist`. @throws if `dist` does not exist. */
-  static async make(): Promise<Packed> {
-    if (!existsSync(join(ROOT, 'dist/client/index.js')))
+  static async make(name: PackageName = 'conclave'): Promise<Packed> {
+    if (!existsSync(join(ROOT, 'dist/package')))
       throw new Error('dist is missing: run npm run build first')
     const directory = await mkdtemp(join(tmpdir(), 'conclave-pack-'))
-    const flags = ['pack', '--ignore-scripts', '--offline', '--silent', '--pack-destination']
-    await promisify(execFile)('npm', [...flags, directory], { cwd: ROOT, timeout: RUN_MS_MAX })
+    const [program, command] =
+      name === 'conclave' ? ['npm', 'pack'] : [process.execPath, 'scripts/pack-client.mjs']
+    const args = [command, '--ignore-scripts', '--offline', '--pack-destination', directory]
+    await promisify(execFile)(program, args, { cwd: ROOT, timeout: RUN_MS_MAX })
     const [tarball] = await readdir(directory)
     await promisify(execFile)('tar', ['xzf', tarball!], { cwd: directory })
-    return new Packed(directory, join(directory, tarball!))
+    return new Packed(directory, name, join(directory, tarball!))
   }
 
-  private constructor(directory: string, tarball: string) {
+  private constructor(directory: string, name: PackageName, tarball: string) {
     this.directory = directory
+    this.name = name
     this.tarball = tarball
   }
 
@@ -76,7 +91,7 @@ export class Packed {
   }
 
   /**
-   * Creates a project with `conclave` and only these packages installed.
+   * Creates a project with the package and only these others installed.
    *
    * @param sources by file name.
    */
@@ -87,7 +102,7 @@ export class Packed {
   ): Promise<string> {
     const at = join(this.directory, name)
     const installed = join(at, 'node_modules')
-    await cp(this.package, join(installed, 'conclave'), { recursive: true })
+    await cp(this.package, join(installed, this.name), { recursive: true })
     for (const one of packages) {
       await mkdir(dirname(join(installed, one)), { recursive: true })
       await symlink(join(ROOT, 'node_modules', one), join(installed, one))

@@ -3,18 +3,18 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** Source file of each entry point. */
-export const ENTRY_POINTS: Readonly<Record<string, string>> = {
-  conclave: 'client/index.ts',
-  'conclave/recipes': 'recipes/index.ts',
-  'conclave/server': 'server/index.ts',
-  'conclave/raft': 'server/replica/index.ts',
-  'conclave/testing': 'server/testing/index.ts',
-  'conclave/grpc': 'recipes/host/grpc-resolver.ts',
-  'conclave/undici': 'recipes/host/undici-dispatcher.ts',
-  'conclave/node-cron': 'recipes/host/node-cron.ts',
-  'conclave/opentelemetry': 'client/opentelemetry.ts',
+const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as {
+  exports: Record<string, string | { 'conclave-source': string }>
 }
+
+/** Source file of each entry point, such as `recipes/index.ts` for `conclave/recipes`. */
+export const ENTRY_POINTS: Readonly<Record<string, string>> = Object.fromEntries(
+  Object.entries(manifest.exports).flatMap(([path, targets]) =>
+    typeof targets === 'string'
+      ? []
+      : [[path.replace('.', 'conclave'), targets['conclave-source'].slice('./'.length)]],
+  ),
+)
 
 /** An exported name. */
 export interface Export {

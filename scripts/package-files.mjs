@@ -1,0 +1,200 @@
+/**
+ * Turns the compiler's output in `dist` into the files that a package ships: ES modules, CommonJS
+ * for loaders that cannot require those (such as Jest), and one set of declarations for both. A
+ * few large files load three times faster than hundreds of small ones.
+ */
+
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { isBuiltin } from 'node:module'
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { build } from 'rolldown'
+
+/** Root of the repository. */
+export const ROOT = resolve(fileURLToPath(import.meta.url), '../..')
+/** The manifest of `conclave`. Its `exports` are the entry points of both packages. */
+export const MANIFEST = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'))
+/** The condition in `exports` that names the source of an entry point. */
+export const SOURCE = 'conclave-source'
+
+const DIST = join(ROOT, 'dist')
+/** Stays a file of its own, because it must run before the packages that its importers load. */
+const PRELUDE = 'bundled-require.js'
+/** Only grpc-js's debugging and load reporting services load this package, and nothing starts them. */
+const UNUSED_PACKAGE = '@grpc/proto-loader'
+/** Prefix of the ids of modules that have no file. */
+const VIRTUAL = '\0'
+
+/**
+ * Writes the files that a manifest names to `dist/package` in a directory. Imported packages that
+ * the manifest does not depend on are included, with their licenses.
+ *
+ * @param {(name: string, importer: string) => boolean} isIncluded whether to include a package
+ *   although the manifest depends on it. `importer` is a path such as `client/index.js`.
+ */
+export async function writePackageFiles(manifest, directory, isIncluded = () => false) {
+  const out = join(directory, 'dist/package')
+  await rm(out, { recursive: true, force: true })
+  const entries = Object.fromEntries(
+    Object.entries(manifest.exports)
+      .filter(([, targets]) => typeof targets === 'object')
+      .map(([path, targets]) => [
+        basename(targets.default, '.js'),
+        join(DIST, MANIFEST.exports[path][SOURCE].replace(/\.ts$/, '.js')),
+      ]),
+  )
+  const command = manifest.bin && { main: join(DIST, 'server/cli/main.js') }
+  const { dependencies, optionalDependencies, peerDependencies } = manifest
+  const installed = { ...dependencies, ...optionalDependencies, ...peerDependencies }
+  const included = new Set()
+  const resolvePackage = (id, importer) => {
+    const name = /^(@[^/]+\/)?[^/]+/.exec(id)[0]
+    if (isBuiltin(id) || (name in installed && !isIncluded(name, relative(DIST, importer))))
+      return id
+    included.add(id)
+    return join(out, 'vendor', `${toFileName(id)}.cjs`)
+  }
+  await Promise.all([
+    writeModules({ ...entries, ...command }, join(out, 'esm'), 'esm', resolvePackage),
+    writeModules(entries, join(out, 'cjs'), 'cjs', resolvePackage),
+    writeDeclarations(entries, join(out, 'types')),
+  ])
+  await writeIncluded([...included].sort(), join(out, 'vendor'))
+}
+
+/** Bundles our modules. Entry points share their common modules through `chunks`. */
+async function writeModules(input, dir, format, resolvePackage) {
+  const extension = format === 'esm' ? 'js' : 'cjs'
+  const prelude = join(dir, PRELUDE)
+  const plugin = {
+    name: 'imports',
+    resolveId(id, importer) {
+      if (basename(id) === PRELUDE)
+        return format === 'esm' ? { id: prelude, external: 'absolute' } : `${VIRTUAL}empty`
+      if (importer === undefined || id.startsWith('.')) return null
+      return { id: resolvePackage(id, importer), external: 'absolute' }
+    },
+    load: (id) => (id === `${VIRTUAL}empty` ? '' : null),
+    renderChunk(code, { fileName }) {
+      // Files of the package outside of the bundle are imported by their relative path.
+      return code.replace(/(?<=from |import |import\(|require\()"(?:[^"\\]|\\.)+"/g, (quoted) => {
+        const id = JSON.parse(quoted)
+        if (!id.startsWith(dirname(dir))) return quoted
+        const path = relative(dirname(join(dir, fileName)), id).replaceAll('\\', '/')
+        return JSON.stringify(path.startsWith('.') ? path : `./${path}`)
+      })
+    },
+  }
+  await bundle(input, plugin, {
+    dir,
+    format,
+    entryFileNames: `[name].${extension}`,
+    chunkFileNames: `chunks/[name].${extension}`,
+  })
+  if (format === 'esm') {
+    const code = await readFile(join(DIST, 'client/host', PRELUDE), 'utf8')
+    await writeFile(prelude, code.replace(/^\/\/# sourceMappingURL=.*/m, ''))
+  }
+}
+
+/** Writes other packages as CommonJS, which both of our formats can load, and their licenses. */
+async function writeIncluded(ids, dir) {
+  const plugin = {
+    name: 'named-exports',
+    resolveId: (id) =>
+      id === UNUSED_PACKAGE ? `${VIRTUAL}empty` : id.startsWith(VIRTUAL) ? id : null,
+    // Node finds the exports of a CommonJS file only if it lists them.
+    async load(id) {
+      if (id === `${VIRTUAL}empty`) return 'module.exports = {}'
+      if (!id.startsWith(`${VIRTUAL}package:`)) return null
+      const name = id.slice(`${VIRTUAL}package:`.length)
+      const names = Object.keys(await import(name)).filter((one) =>
+        /^(?!default$|__)\w+$/.test(one),
+      )
+      return `export { ${names} } from '${name}'`
+    },
+  }
+  const input = Object.fromEntries(ids.map((id) => [toFileName(id), `${VIRTUAL}package:${id}`]))
+  const { output } = await bundle(input, plugin, {
+    dir,
+    format: 'cjs',
+    entryFileNames: '[name].cjs',
+    chunkFileNames: 'chunks/[name].cjs',
+  })
+  const folders = output
+    .flatMap(({ moduleIds }) => moduleIds)
+    .map((id) => /^.*node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0])
+  const licenses = await Promise.all([...new Set(folders)].filter(Boolean).sort().map(readLicense))
+  await writeFile(join(dir, 'LICENSES.txt'), licenses.join(`\n\n${'='.repeat(80)}\n\n`))
+}
+
+/** Returns the name, version, license and notices of an installed package. */
+async function readLicense(folder) {
+  const { name, version } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'))
+  const files = (await readdir(folder)).filter((file) => /^(licen[cs]e|notice)/i.test(file))
+  if (files.length === 0) throw new Error(`${name} has no license file. Make it a dependency.`)
+  const texts = await Promise.all(files.map((file) => readFile(join(folder, file), 'utf8')))
+  return [`${name} ${version}`, ...texts].join('\n\n')
+}
+
+function bundle(input, plugin, output) {
+  return build({
+    input,
+    cwd: ROOT,
+    platform: 'node',
+    tsconfig: false,
+    plugins: [plugin],
+    preserveEntrySignatures: 'strict',
+    checks: { pluginTimings: false },
+    onLog(level, { message }) {
+      if (level === 'warn') throw new Error(message)
+    },
+    output: {
+      // Stack traces keep the names of classes and functions.
+      keepNames: true,
+      minifyInternalExports: false,
+      comments: { legal: true, annotation: true, jsdoc: false },
+      // `import()` throws in Jest.
+      dynamicImportInCjs: false,
+      ...output,
+    },
+  })
+}
+
+/**
+ * Copies the declarations that the entry points need. They are CommonJS, which ES modules can
+ * import too, so that a program with both kinds of files sees one `Client` type.
+ */
+async function writeDeclarations(entries, dir) {
+  const write = async (path, text) => {
+    await mkdir(dirname(join(dir, path)), { recursive: true })
+    await writeFile(join(dir, path), text)
+  }
+  await write('package.json', '{ "type": "commonjs" }\n')
+  for (const [name, file] of Object.entries(entries)) {
+    const text = `export * from './${relative(DIST, file).replaceAll('\\', '/')}'\n`
+    for (const extension of ['d.ts', 'd.mts']) await write(`${name}.${extension}`, text)
+  }
+  const needed = new Set(Object.values(entries))
+  for (const module of needed) {
+    const file = module.replace(/\.js$/, '.d.ts')
+    const text = await readFile(file, 'utf8')
+    for (const [, path] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)['"]/g))
+      needed.add(resolve(dirname(file), path))
+    await write(relative(DIST, file), toStructural(text))
+  }
+}
+
+/**
+ * Removes what makes the compiler tell a class from the same class in another copy of the package,
+ * and imports that are there only for their effect.
+ */
+function toStructural(declarations) {
+  return declarations
+    .replace(/^ *(#private|import '[^']+');\n/gm, '')
+    .replace(/^( *\/\*\*((?!\*\/)[\s\S])*\*\/\n)? *protected (?!constructor).*;\n/gm, '')
+}
+
+function toFileName(id) {
+  return id.replace('@', '').replaceAll('/', '-')
+}
