@@ -22,8 +22,8 @@ import type { KeyValue } from './kv/key-value.js'
 import { KvClient } from './kv/kv.js'
 import type { Range } from './kv/range.js'
 import {
-  checkObject,
   checkOptions,
+  checkOptionsObject,
   checkRequestOptions,
   checkSignalAndMetadata,
   checkWait,
@@ -349,7 +349,7 @@ function checkMethod(
 
 /** Checks that a message can be encoded. @throws {ConclaveError} `invalid-argument`. */
 function checkMessage<Request>(method: Method<Request, unknown>, message: Init<Request>): void {
-  checkObject(message, method.path)
+  checkOptionsObject(message, method.path)
   try {
     method.request.encode(message)
   } catch (error) {

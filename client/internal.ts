@@ -1,6 +1,19 @@
 /** Parts of the client that the recipes share. The package does not export this file. */
 
 export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
+export {
+  checkBoolean,
+  checkBytes,
+  checkFunction,
+  checkInteger,
+  checkList,
+  checkNotNegative,
+  checkObject,
+  checkOptionalFunction,
+  checkPositive,
+  checkPositiveMs,
+  checkString,
+} from './checks.js'
 export { recognizeCopies, shareWithCopies } from './copies.js'
 export { describeValue } from './describe-value.js'
 export { asBuiltIn, invalidArgument } from './errors.js'
@@ -8,7 +21,11 @@ export { nextTurn, sleep } from './host/clock.js'
 export { loadHttp } from './host/http-module.js'
 export { randomId } from './host/random.js'
 export { stringifiable } from './kv/json-form.js'
-export { checkOptions as checkOptionNames, checkSignal } from './kv/request-checks.js'
+export {
+  checkOptions as checkOptionNames,
+  checkSignal,
+  pickRequestOptions,
+} from './kv/request-checks.js'
 export { encodeValue, schemaCheck } from './kv/value-codec.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'

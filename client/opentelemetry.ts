@@ -24,11 +24,12 @@ import type {
 } from '@opentelemetry/api'
 import type { CallTrace } from './calls/call-trace.js'
 import type { ConnectionNotice, KeepAliveNotice, WatchNotice } from './calls/telemetry.js'
+import { checkFunction } from './checks.js'
 import { ConclaveError, invalidArgument } from './errors.js'
 import { parseAddress } from './host/address-grpc.js'
 import { onCall, onNotice } from './host/channels.js'
 import { nodeClock } from './host/clock-node.js'
-import { checkFunction, checkObject } from './kv/request-checks.js'
+import { checkOptionsObject } from './kv/request-checks.js'
 
 /** Options for {@link instrument}. */
 export interface InstrumentOptions {
@@ -65,7 +66,7 @@ const BOUNDARIES_SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10]
  * @throws {ConclaveError} `invalid-argument`: neither provider is set.
  */
 export function instrument(options: InstrumentOptions): () => void {
-  checkObject(options, 'instrument()')
+  checkOptionsObject(options, 'instrument()')
   const { tracerProvider, meterProvider } = options
   if (tracerProvider === undefined && meterProvider === undefined)
     throw invalidArgument('instrument() needs a tracerProvider, a meterProvider or both.')

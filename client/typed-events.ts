@@ -1,8 +1,7 @@
 /** Events whose names and arguments the compiler checks. */
 
 import { EventEmitter } from 'eventemitter3'
-import { describeValue } from './describe-value.js'
-import { invalidArgument } from './errors.js'
+import { checkFunction } from './checks.js'
 import { type Known, rejectUnknownEvent } from './options/known-names.js'
 
 /** Listener for one event. */
@@ -75,8 +74,7 @@ export class TypedEvents<Events extends object> {
  */
 export function checkListener(name: unknown, listener: unknown, known: Known<string>): void {
   rejectUnknownEvent(name, known)
-  if (typeof listener === 'function') return
-  throw invalidArgument(`The listener must be a function, not ${describeValue(listener)}.`)
+  checkFunction(listener, 'The listener')
 }
 
 /** Throws an error in a later microtask, where it becomes an uncaught exception. */

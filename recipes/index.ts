@@ -83,7 +83,6 @@ export {
   Semaphore,
   type SemaphoreOptions,
 } from './locks/semaphore.js'
-export type { WaitOptions } from './locks/wait-context.js'
 export { type GroupChange, type GroupEvents, GroupMember } from './membership/group-member.js'
 export { GroupMembership, type GroupOptions } from './membership/group-membership.js'
 export type { AbsenceReason } from './membership/key-reconciler.js'
@@ -173,3 +172,4 @@ export {
   Transaction,
   type TransactionEntry,
 } from './stm/stm.js'
+export type { WaitOptions } from './waiting/wait-context.js'

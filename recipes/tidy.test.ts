@@ -1,7 +1,7 @@
-/** Checks that the client and the recipes have one way to fail, to wait and to back off. */
+/** Checks that the client and the recipes have one way to fail, wait and back off, and no cycles. */
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path/posix'
+import { dirname, join } from 'node:path/posix'
 import { expect, test } from '@jest/globals'
 
 /** The code of every source file without its comments, by path. */
@@ -63,4 +63,21 @@ test.each(RULES)('$rule', ({ pattern, examples, except }) => {
     .filter(([path, code]) => !except.test(path) && pattern.test(code))
     .map(([path, code]) => `${path}: ${pattern.exec(code)![0]}`)
   expect(found).toEqual([])
+})
+
+test('the folders of the recipes do not import each other in a cycle, not even types', () => {
+  const folderOf = (path: string) => /^recipes\/([^/]+)/.exec(path)?.[1]?.replace(/\.[jt]s$/, '')
+  const imported = new Map<string, Set<string>>()
+  for (const [path, code] of SOURCES)
+    for (const [, target] of code.matchAll(/(?:from |import\()'(\.[^']+)'/g)) {
+      const [from, to] = [folderOf(path), folderOf(join(dirname(path), target!))]
+      if (from && to && from !== to) imported.set(from, new Set(imported.get(from)).add(to))
+    }
+  expect(imported.get('locks')).toContain('session')
+  const cycles = [...imported].filter(([folder, direct]) => {
+    const reached = new Set(direct)
+    for (const other of reached) for (const next of imported.get(other) ?? []) reached.add(next)
+    return reached.has(folder)
+  })
+  expect(cycles.map(([folder]) => folder)).toEqual([])
 })

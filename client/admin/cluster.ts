@@ -1,10 +1,10 @@
 /** Lists and changes the members of the cluster. */
 
 import type { Calls } from '../calls/calls.js'
+import { toBoolean } from '../checks.js'
 import type { MemberSync } from '../connection/member-sync.js'
 import { describeValue } from '../describe-value.js'
 import { createError, invalidArgument } from '../errors.js'
-import { toBoolean } from '../kv/bytes.js'
 import { stringifiable } from '../kv/json-form.js'
 import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { SERVICE_NAMES } from '../options/names.js'

@@ -1,13 +1,13 @@
 /** Maintains members: status, alarms, checksums, snapshots, leadership transfers and downgrades. */
 
 import type { Calls } from '../calls/calls.js'
+import { checkFunction, checkString, toCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import { writeFileAtomically } from '../host/write-file-atomically.js'
-import { toCount } from '../kv/bytes.js'
 import { stringifiable } from '../kv/json-form.js'
-import { checkFunction, checkOptions, checkRequestOptions } from '../kv/request-checks.js'
+import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { type Header, toHeader } from '../kv/requests.js'
 import { SERVICE_NAMES, SNAPSHOT_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -179,8 +179,7 @@ export class MaintenanceClient {
    */
   async defragment(endpoint: string, options: RequestOptions = {}): Promise<void> {
     checkRequestOptions(options, 'maintenance.defragment()')
-    if (typeof endpoint !== 'string')
-      throw invalidArgument(`The endpoint must be a string, not ${describeValue(endpoint)}.`)
+    checkString(endpoint, 'endpoint')
     await this.#calls.call(Maintenance.defragment, {}, 'write', { ...options, endpoint })
   }
 

@@ -8,11 +8,12 @@
 
 import { createHash } from 'node:crypto'
 import { ObservedCall } from '../calls/observed-calls.js'
+import { checkPositiveMs, checkTimeoutMs } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import type { Endpoint } from '../connection/endpoint.js'
 import { isEndpointFailure } from '../connection/retry.js'
 import { ConclaveError, createAbortError, createError } from '../errors.js'
-import { checkPositiveMs, checkSignal, checkTimeoutMs } from '../kv/request-checks.js'
+import { checkSignal } from '../kv/request-checks.js'
 import { readResponses } from '../kv/response-stream.js'
 import { leavable } from '../watch/iteration.js'
 import type { SnapshotResponse } from '../wire/generated/rpc.js'

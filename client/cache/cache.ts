@@ -6,14 +6,15 @@
  */
 
 import type { Calls } from '../calls/calls.js'
+import { checkFunction, toBoolean, toCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { ConclaveError, createAbortError, createError } from '../errors.js'
 import type { Clock } from '../host/clock.js'
-import { type Bytes, toBoolean, toCount, toText } from '../kv/bytes.js'
+import { type Bytes, toText } from '../kv/bytes.js'
 import { KeyBounds } from '../kv/key-bounds.js'
 import type { KeyValue } from '../kv/key-value.js'
 import { type Range, toRange, type WireRange } from '../kv/range.js'
-import { checkFunction, checkOptions, checkSignal, checkWait } from '../kv/request-checks.js'
+import { checkOptions, checkSignal, checkWait } from '../kv/request-checks.js'
 import type { Known } from '../options/known-names.js'
 import { CACHE_NAMES } from '../options/names.js'
 import type { StoreMonitor } from '../store/monitor.js'

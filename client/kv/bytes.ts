@@ -1,4 +1,4 @@
-/** Checks and converts keys, values and other arguments. */
+/** Checks and converts keys, values and lease ids. */
 
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
@@ -28,30 +28,6 @@ export function toKey(key: Bytes): Uint8Array {
   const bytes = toBytes(key, 'key')
   if (bytes.length === 0) throw invalidArgument('The key must not be empty.')
   return bytes
-}
-
-/**
- * Checks a non-negative integer, such as a revision or a limit. Returns 0 for undefined.
- *
- * @param name name of the argument in error messages.
- */
-export function toCount(value: number | undefined, name: string): number {
-  if (value === undefined) return 0
-  if (Number.isSafeInteger(value) && value >= 0) return value
-  throw invalidArgument(`The ${name} must be a non-negative integer, not ${describeValue(value)}.`)
-}
-
-/** Checks a number that must be at least 1, such as a revision that must exist. */
-export function toPositiveCount(value: number | undefined, name: string): number {
-  if (toCount(value, name) > 0) return value!
-  throw invalidArgument(`The ${name} must be at least 1, not ${describeValue(value)}.`)
-}
-
-/** Checks a boolean option. Returns `fallback` if it is absent. */
-export function toBoolean(value: boolean | undefined, name: string, fallback = false): boolean {
-  const chosen = value ?? fallback
-  if (typeof chosen === 'boolean') return chosen
-  throw invalidArgument(`The ${name} must be true or false, not ${describeValue(value)}.`)
 }
 
 /** Exclusive upper bound on lease ids. */

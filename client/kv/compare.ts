@@ -1,12 +1,13 @@
 /** Conditions for transactions, on a key or on every key in a range. */
 
+import { toCount } from '../checks.js'
 import { recognizeCopies } from '../copies.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
 import type { Lease } from '../lease/granted-lease.js'
 import type { Init } from '../wire/codec.js'
 import { CompareResult, CompareTarget, type Compare as WireCompare } from '../wire/generated/rpc.js'
-import { type Bytes, toBytes, toCount, toLeaseId } from './bytes.js'
+import { type Bytes, toBytes, toLeaseId } from './bytes.js'
 import { type Range, toRange, type WireRange } from './range.js'
 
 /** Comparison operator. */

@@ -4,11 +4,12 @@
  */
 
 import type { Calls } from '../calls/calls.js'
+import { toCount, toPositiveCount } from '../checks.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import type { Lease } from '../lease/granted-lease.js'
 import type { RequestOptions } from '../options/request-options.js'
-import { type Bytes, describeKey, toCount, toKey, toPositiveCount } from './bytes.js'
+import { type Bytes, describeKey, toKey } from './bytes.js'
 import { compare } from './compare.js'
 import type { KeyValue } from './key-value.js'
 import { op } from './operations.js'

@@ -1,11 +1,12 @@
 /** The client's key-value service. */
 
 import type { Calls, Streams } from '../calls/calls.js'
+import { checkFunction, checkTimeoutMs, toBoolean, toCount, toPositiveCount } from '../checks.js'
 import type { Known } from '../options/known-names.js'
 import { KV_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { KV } from '../wire/methods.js'
-import { type Bytes, toBoolean, toCount, toKey, toPositiveCount } from './bytes.js'
+import { type Bytes, toKey } from './bytes.js'
 import {
   createKey,
   type GuardedOptions,
@@ -19,13 +20,7 @@ import { type KeyValue, toKeyValue } from './key-value.js'
 import { type Range, toRange, toRangeOrPrefix } from './range.js'
 import { type PiecesOptions, RangeCursor } from './range-cursor.js'
 import { RangeReader, readPages } from './range-pieces.js'
-import {
-  checkFunction,
-  checkOptions,
-  checkSignalAndMetadata,
-  checkTimeoutMs,
-  pickRequestOptions,
-} from './request-checks.js'
+import { checkOptions, checkSignalAndMetadata, pickRequestOptions } from './request-checks.js'
 import {
   createDeleteRequest,
   createPutRequest,

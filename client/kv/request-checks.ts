@@ -1,12 +1,12 @@
 /** Checks the options of requests before anything is sent. */
 
 import { setMaxListeners } from 'node:events'
+import { checkObject, checkTimeoutMs, isObject, toBoolean } from '../checks.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
 import { type Known, rejectUnknownNames } from '../options/known-names.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { REQUEST_NAMES, WAIT_NAMES } from '../options/request-options.js'
-import { toBoolean } from './bytes.js'
 
 /**
  * Metadata names that gRPC allows, except reserved names (`grpc-…`) and names for binary values
@@ -17,10 +17,9 @@ const METADATA_NAME = /^(?!grpc-)[0-9a-z_.-]+(?<!-bin)$/i
 const METADATA_VALUE = /^[ -~]*$/
 
 /** Checks that the options are an object. @throws {ConclaveError} `invalid-argument`. */
-export function checkObject(options: object, call = ''): void {
-  if (typeof options === 'object' && options !== null && !Array.isArray(options)) return
-  const subject = call === '' ? 'The options' : `The options of ${call}`
-  throw invalidArgument(`${subject} must be an object, not ${describeValue(options)}.`)
+export function checkOptionsObject(options: object, call = ''): void {
+  // The name is built only on failure, since this runs on every call.
+  if (!isObject(options)) checkObject(options, call ? `The options of ${call}` : 'The options')
 }
 
 /**
@@ -33,7 +32,7 @@ export function checkObject(options: object, call = ''): void {
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function checkOptions(options: object, known: Known<string>, call?: string): void {
-  checkObject(options, call)
+  checkOptionsObject(options, call)
   rejectUnknownNames(options, known, call)
 }
 
@@ -59,7 +58,7 @@ export function pickRequestOptions(options: RequestOptions): RequestOptions {
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function checkSignalAndMetadata(options: RequestOptions): void {
-  checkObject(options)
+  checkOptionsObject(options)
   const { signal, metadata, requireLeader } = options
   checkSignal(signal)
   if (requireLeader !== undefined) toBoolean(requireLeader, 'requireLeader')
@@ -99,12 +98,6 @@ export function checkWait(
   checkTimeoutMs(timeoutMs, 'timeoutMs')
 }
 
-/** Checks that an argument is a function. @throws {ConclaveError} `invalid-argument`. */
-export function checkFunction(value: unknown, name: string): void {
-  if (typeof value === 'function') return
-  throw invalidArgument(`The ${name} must be a function, not ${describeValue(value)}.`)
-}
-
 /** Longest TTL that etcd allows, in seconds. */
 const TTL_SECONDS_MAX = 9_000_000_000
 
@@ -115,22 +108,6 @@ export function checkTtlSeconds(ttlSeconds: number, name: string): number {
   throw invalidArgument(
     `${name} must be an integer from 1 to ${TTL_SECONDS_MAX} seconds, not ${describeValue(ttlSeconds)}.`,
   )
-}
-
-/** Checks a positive number of milliseconds. @throws {ConclaveError} `invalid-argument`. */
-export function checkPositiveMs(ms: number, name: string): number {
-  if (Number.isFinite(ms) && ms > 0) return ms
-  throw invalidArgument(
-    `${name} must be a positive number of milliseconds, not ${describeValue(ms)}.`,
-  )
-}
-
-/**
- * Checks a positive number of milliseconds or `Infinity`. @throws {ConclaveError}
- * `invalid-argument`.
- */
-export function checkTimeoutMs(ms: number, name: string): number {
-  return ms === Number.POSITIVE_INFINITY ? ms : checkPositiveMs(ms, name)
 }
 
 function checkMetadata(metadata: unknown): void {

@@ -1,5 +1,6 @@
 /** Creates KV requests and converts their responses, for single calls and transactions. */
 
+import { toBoolean, toCount } from '../checks.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
 import type { Lease } from '../lease/granted-lease.js'
@@ -15,7 +16,7 @@ import {
   SortOrder,
   SortTarget,
 } from '../wire/generated/rpc.js'
-import { type Bytes, toBoolean, toBytes, toCount, toKey, toLeaseId } from './bytes.js'
+import { type Bytes, toBytes, toKey, toLeaseId } from './bytes.js'
 import { stringifiable } from './json-form.js'
 import { type KeyValue, toKeyValue, toKeyValues } from './key-value.js'
 import type { WireRange } from './range.js'

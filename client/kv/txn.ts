@@ -1,6 +1,7 @@
 /** Transactions: conditions, and the operations to execute if they hold and if they do not. */
 
 import type { Calls } from '../calls/calls.js'
+import { checkList } from '../checks.js'
 import { recognizeCopies } from '../copies.js'
 import { describeValue } from '../describe-value.js'
 import { type Intent, invalidArgument } from '../errors.js'
@@ -115,8 +116,7 @@ export function createNestedTxnRequest(nested: TxnParts | Txn): Init<TxnRequest>
   rejectUnknownOptions(parts, PARTS, 'op.txn')
   const { compare = [], success = [], failure = [] } = parts
   for (const [name, part] of Object.entries({ compare, success, failure }))
-    if (!Array.isArray(part))
-      throw invalidArgument(`The ${name} must be an array, not ${describeValue(part)}.`)
+    checkList(part, `The ${name}`)
   addCompares([], compare)
   addOps([], success)
   addOps([], failure)

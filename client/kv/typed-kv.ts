@@ -1,5 +1,6 @@
 /** A view of the key-value service that encodes and decodes values. */
 
+import { checkFunction } from '../checks.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -15,7 +16,7 @@ import type { KeyValue } from './key-value.js'
 import type { KvClient, PagesOptions } from './kv.js'
 import type { Range } from './range.js'
 import type { PiecesOptions } from './range-cursor.js'
-import { checkFunction, checkObject } from './request-checks.js'
+import { checkOptionsObject } from './request-checks.js'
 import type {
   DeleteOptions,
   DeleteResult,
@@ -253,7 +254,7 @@ export class TypedKv<Out, In = Out> {
 }
 
 function assertValuesRequested(options: RangeOptions, call: string): void {
-  checkObject(options, call)
+  checkOptionsObject(options, call)
   const { keysOnly, countOnly } = options
   if (keysOnly || countOnly)
     throw invalidArgument('Typed reads need values: keysOnly and countOnly are not allowed.')

@@ -2,18 +2,17 @@
 
 import type { Calls } from '../calls/calls.js'
 import { ObservedCall } from '../calls/observed-calls.js'
+import { checkFunction, checkTimeoutMs, toBoolean } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createAbortError, createError, invalidArgument } from '../errors.js'
-import { toBoolean, toBytes, toLeaseId } from '../kv/bytes.js'
+import { toBytes, toLeaseId } from '../kv/bytes.js'
 import { stringifiable } from '../kv/json-form.js'
 import {
-  checkFunction,
-  checkObject,
   checkOptions,
+  checkOptionsObject,
   checkRequestOptions,
   checkSignalAndMetadata,
-  checkTimeoutMs,
   checkTtlSeconds,
 } from '../kv/request-checks.js'
 import { rejectUnknownNames } from '../options/known-names.js'
@@ -213,7 +212,7 @@ export class LeaseClient {
  * @throws {ConclaveError} `invalid-argument`.
  */
 function checkListener(listener: KeepAliveListener): void {
-  checkObject(listener, 'lease.keepAlive()')
+  checkOptionsObject(listener, 'lease.keepAlive()')
   const prototype: unknown = Object.getPrototypeOf(listener)
   const isClassInstance = prototype !== Object.prototype && prototype !== null
   if (!isClassInstance) rejectUnknownNames(listener, LISTENER_NAMES, 'lease.keepAlive()')

@@ -1,5 +1,6 @@
 /** Checks the names and types of client options. */
 
+import { checkBoolean, checkObject, checkString } from '../checks.js'
 import type { DiscoveryOptions } from '../connection/discovery.js'
 import type { TokenCredentials } from '../connection/fixed-token.js'
 import type { TlsSettings } from '../connection/tls-settings.js'
@@ -72,8 +73,8 @@ export function checkConnectOptions(options: ConnectOptions): void {
   if (options.auth !== false) checkGroup(options.auth, AUTH, 'auth')
   checkGroup(options.retry, RETRY, 'retry')
   if (typeof options.tls !== 'boolean') checkTlsSettings(options.tls)
-  checkType(options.requireLeader, 'boolean', 'requireLeader')
-  checkType(options.preferLeader, 'boolean', 'preferLeader')
+  for (const name of ['requireLeader', 'preferLeader'] as const)
+    if (options[name] !== undefined) checkBoolean(options[name], name)
   checkGroup(options.env, undefined, 'env')
   for (const [name, methods] of Object.entries(REQUIRED_METHODS))
     checkMethods(options[name as keyof typeof REQUIRED_METHODS], name, methods)
@@ -82,9 +83,10 @@ export function checkConnectOptions(options: ConnectOptions): void {
 function checkTlsSettings(tls: TlsSettings | undefined): void {
   if (tls === undefined) return
   checkGroup(tls, TLS, 'tls')
-  checkType(tls.insecureSkipVerify, 'boolean', 'tls.insecureSkipVerify')
+  if (tls.insecureSkipVerify !== undefined)
+    checkBoolean(tls.insecureSkipVerify, 'tls.insecureSkipVerify')
   for (const name of ['serverName', 'caFile', 'certFile', 'keyFile'] as const)
-    checkType(tls[name], 'string', `tls.${name}`)
+    if (tls[name] !== undefined) checkString(tls[name], `tls.${name}`)
   for (const name of ['ca', 'cert', 'key'] as const) {
     const pem: unknown = tls[name]
     if (pem === undefined || typeof pem === 'string' || pem instanceof Uint8Array) continue
@@ -96,15 +98,8 @@ function checkTlsSettings(tls: TlsSettings | undefined): void {
 
 function checkGroup(group: unknown, known: Known<string> | undefined, name: string): void {
   if (group === undefined) return
-  if (typeof group !== 'object' || group === null || Array.isArray(group))
-    throw invalidArgument(`${name} must be an object, not ${describeValue(group)}.`)
-  if (known !== undefined) rejectUnknownOptions(group, known, name)
-}
-
-function checkType(value: unknown, type: 'boolean' | 'string', name: string): void {
-  if (value === undefined || typeof value === type) return
-  const expected = type === 'boolean' ? 'true or false' : 'a string'
-  throw invalidArgument(`${name} must be ${expected}, not ${describeValue(value)}.`)
+  checkObject(group, name)
+  if (known !== undefined) rejectUnknownOptions(group as object, known, name)
 }
 
 function checkMethods(port: unknown, name: string, methods: readonly string[]): void {

@@ -3,6 +3,7 @@
  * All options are checked before a connection is opened.
  */
 
+import { checkPositiveMs, checkTimeoutMs } from '../checks.js'
 import type { ConnectionOptions } from '../connection/connection.js'
 import { Discovery, type DiscoveryOptions } from '../connection/discovery.js'
 import { type TokenCredentials, withFixedToken } from '../connection/fixed-token.js'
@@ -28,7 +29,7 @@ import { nodeRandom } from '../host/random-node.js'
 import type { TlsOptions, Transport } from '../host/transport.js'
 import { GrpcTransport } from '../host/transport-grpc.js'
 import type { Bytes } from '../kv/bytes.js'
-import { checkPositiveMs, checkTimeoutMs, checkTtlSeconds } from '../kv/request-checks.js'
+import { checkTtlSeconds } from '../kv/request-checks.js'
 import type { PipelineMode } from '../pipeline/guarantees.js'
 import { checkConnectOptions } from './checks.js'
 import { EnvironmentVariables, invalidVariable } from './environment.js'

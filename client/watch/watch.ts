@@ -2,10 +2,11 @@
 
 import type { Calls } from '../calls/calls.js'
 import { LimitedCalls } from '../calls/limited-calls.js'
+import { toBoolean, toCount, toPositiveCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
-import { type Bytes, toBoolean, toCount, toPositiveCount } from '../kv/bytes.js'
+import type { Bytes } from '../kv/bytes.js'
 import { type Range, toRange } from '../kv/range.js'
 import { checkOptions, checkSignal } from '../kv/request-checks.js'
 import { WATCH_NAMES } from '../options/names.js'

@@ -3,13 +3,13 @@
 import { compare, type Keyspace, op, type RequestOptions } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
+import { type CommitResult, ConfirmedCommits } from '../commits/confirmed-commits.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
-import { type CommitResult, ConfirmedCommits } from '../retry/confirmed-commits.js'
 import type { Session } from '../session/session.js'
 import { checkSessionBase, type SessionBase, SessionRunner } from '../session/session-runner.js'
 import { SessionSource } from '../session/source.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 
 /** Prefix of the marker keys. They show whether a `hold` was applied if its response was lost. */
 const MARKER_PREFIX = 'conclave/marks/barrier'

@@ -1,14 +1,13 @@
 /** A barrier that a fixed number of clients enter and leave together. */
 
 import { ConclaveError, type GetOpResult, op, type RequestOptions } from '../../client/index.js'
-import { checkOptionNames, stringifiable } from '../../client/internal.js'
-import { checkInteger } from '../checks/numbers.js'
+import { checkInteger, checkOptionNames, stringifiable } from '../../client/internal.js'
 import { LostError, NotHeldError } from '../errors.js'
-import { WAIT_NAMES, WaitContext, type WaitOptions } from '../locks/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
 import { deleteKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { WAIT_NAMES, WaitContext, type WaitOptions } from '../waiting/wait-context.js'
 import { DoubleBarrierAttempt, type EnteredRound } from './double-barrier-attempt.js'
 import { DoubleBarrierKeys, decodeParticipant } from './double-barrier-keys.js'
 

@@ -7,14 +7,13 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkOptionNames, type Known, sleep } from '../../client/internal.js'
+import { checkInteger, checkOptionNames, type Known, sleep } from '../../client/internal.js'
 import { checkName, checkSegment } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
 import { checkClient } from '../checks/values.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { retryWhileWaiting } from '../locks/wait-for-change.js'
 import { generateOwner } from '../session/options.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 
 /** Options for a {@link Latch}. */
 export interface LatchOptions {

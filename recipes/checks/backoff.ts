@@ -1,7 +1,6 @@
 /** Backoff options, which have the same names in all recipes and in the client. */
 
-import { type BackoffBounds, invalidArgument } from '../../client/internal.js'
-import { checkPositive } from './numbers.js'
+import { type BackoffBounds, checkPositive, invalidArgument } from '../../client/internal.js'
 
 /** Bounds on a retry delay that doubles with each failure. */
 export interface BackoffOptions {

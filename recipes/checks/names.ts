@@ -1,6 +1,6 @@
 /** Validates names, ids and other strings that callers pass in. */
 
-import { describeValue, invalidArgument } from '../../client/internal.js'
+import { checkString, invalidArgument } from '../../client/internal.js'
 
 /**
  * Checks the name of a recipe object, whose keys are `<name>/…`.
@@ -27,7 +27,6 @@ export function checkSegment(segment: string, label: string): void {
 
 /** Checks that a value is a non-empty string. @throws {ConclaveError} `invalid-argument`. */
 export function checkNotEmpty(text: string, label: string): void {
-  if (typeof text !== 'string')
-    throw invalidArgument(`${label} must be a string, not ${describeValue(text)}.`)
+  checkString(text, label)
   if (text === '') throw invalidArgument(`${label} must not be empty.`)
 }

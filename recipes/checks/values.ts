@@ -1,29 +1,7 @@
-/** Validates functions, clients and other objects that callers pass in. */
+/** Validates clients, codecs and other objects that callers pass in. */
 
 import type { Keyspace } from '../../client/index.js'
 import { describeValue, invalidArgument } from '../../client/internal.js'
-
-/** Checks that a value is a function. @throws {ConclaveError} `invalid-argument`. */
-export function checkFunction(value: unknown, label: string): void {
-  if (typeof value === 'function') return
-  throw invalidArgument(`${label} must be a function, not ${describeValue(value)}.`)
-}
-
-/** Checks that a value is a boolean. @throws {ConclaveError} `invalid-argument`. */
-export function checkBoolean(value: unknown, label: string): void {
-  if (typeof value === 'boolean') return
-  throw invalidArgument(`${label} must be true or false, not ${describeValue(value)}.`)
-}
-
-/**
- * Checks that a value is a string or a `Uint8Array`.
- *
- * @throws {ConclaveError} `invalid-argument`.
- */
-export function checkBytes(value: unknown, label: string): void {
-  if (typeof value === 'string' || value instanceof Uint8Array) return
-  throw invalidArgument(`${label} must be a string or a Uint8Array, not ${describeValue(value)}.`)
-}
 
 /** Checks that a value is a client or a namespace. @throws {ConclaveError} `invalid-argument`. */
 export function checkClient(client: Keyspace): void {
@@ -48,38 +26,6 @@ export function checkCodec(codec: unknown, methods: readonly ('encode' | 'decode
   throw invalidArgument(
     `codec must be an object with ${needed}, such as json(), not ${describeValue(codec)}${lack}.`,
   )
-}
-
-/** Like {@link checkFunction}, but for an option that may be omitted. */
-export function checkOptionalFunction(value: unknown, name: string): void {
-  if (value !== undefined) checkFunction(value, name)
-}
-
-/**
- * Checks an argument or an option that must be an object.
- *
- * @param example shown in the error, such as `{ value: 'a' }`.
- * @throws {ConclaveError} `invalid-argument`: the value is not an object, or is an array.
- */
-export function checkObject(value: unknown, name: string, example: string): void {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return
-  throw invalidArgument(
-    `${name} must be an object, such as ${example}, not ${describeValue(value)}.`,
-  )
-}
-
-/** Checks that a value is an array. @throws {ConclaveError} `invalid-argument`. */
-export function checkList(value: unknown, name: string, example: string): void {
-  if (Array.isArray(value)) return
-  throw invalidArgument(
-    `${name} must be an array, such as ${example}, not ${describeValue(value)}.`,
-  )
-}
-
-/** Checks that a value is a string. @throws {ConclaveError} `invalid-argument`. */
-export function checkString(value: unknown, name: string): void {
-  if (typeof value === 'string') return
-  throw invalidArgument(`${name} must be a string, not ${describeValue(value)}.`)
 }
 
 /**

@@ -12,7 +12,7 @@ import {
 } from '../../client/index.js'
 import {
   checkOptionNames,
-  describeValue,
+  checkString,
   invalidArgument,
   type Known,
   messageOf,
@@ -20,8 +20,8 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkClient, checkCodec } from '../checks/values.js'
+import { guardedPut } from '../commits/guarded-put.js'
 import { hasCode } from '../errors.js'
-import { guardedPut } from '../retry/guarded-put.js'
 import { encodeChecked } from './config.js'
 import { LastValidValue } from './last-valid-value.js'
 
@@ -123,8 +123,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
 
 /** Checks a path below the prefix. @throws {ConclaveError} `invalid-argument`. */
 function checkPath(path: string): void {
-  if (typeof path !== 'string')
-    throw invalidArgument(`path must be a string, not ${describeValue(path)}.`)
+  checkString(path, 'path')
   if (path.split('/').some(isBadPart))
     throw invalidArgument(`path must not contain an empty part or '__proto__': '${path}'.`)
 }

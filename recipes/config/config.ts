@@ -9,15 +9,15 @@ import {
   type RequestOptions,
   type ValueCodec,
 } from '../../client/index.js'
-import { checkOptionNames, encodeValue, type Known } from '../../client/internal.js'
+import { checkFunction, checkOptionNames, encodeValue, type Known } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
-import { checkClient, checkCodec, checkFunction } from '../checks/values.js'
+import { checkClient, checkCodec } from '../checks/values.js'
+import { guardedPut } from '../commits/guarded-put.js'
 import { hasCode } from '../errors.js'
-import type { WaitContext } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
-import { guardedPut } from '../retry/guarded-put.js'
 import { REQUEST_NAMES } from '../session/options.js'
-import { Turn } from '../turn.js'
+import { runOperation } from '../waiting/operation.js'
+import { Turn } from '../waiting/turn.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { LastValidValue } from './last-valid-value.js'
 
 /** Options for a {@link Config}. */

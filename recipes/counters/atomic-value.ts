@@ -11,14 +11,14 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import { computeBackoffMs, sleep } from '../../client/internal.js'
-import type { WaitContext } from '../locks/wait-context.js'
 import {
   type CommitResult,
   ConfirmedCommits,
   commitWithoutMarker,
   type TransactionSpec,
-} from '../retry/confirmed-commits.js'
+} from '../commits/confirmed-commits.js'
 import { ConflictError } from '../stm/stm.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 
 /** State of the key at some point in time. */
 export interface AtomicValueState {

@@ -4,9 +4,9 @@ import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/
 import { describeValue, invalidArgument, recognizeCopies } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
-import { type PendingRequest, RequestQueue } from '../rate-limiter/request-queue.js'
-import { SharedBatches } from '../shared-batches.js'
+import { type PendingRequest, RequestQueue } from '../waiting/request-queue.js'
+import { SharedBatches } from '../waiting/shared-batches.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /**

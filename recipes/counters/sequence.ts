@@ -2,18 +2,18 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
+  checkInteger,
   checkOptionNames,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
 import { checkClient } from '../checks/values.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
-import { RequestQueue } from '../rate-limiter/request-queue.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { SharedBatches } from '../shared-batches.js'
+import { RequestQueue } from '../waiting/request-queue.js'
+import { SharedBatches } from '../waiting/shared-batches.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /** Options for a {@link Sequence}. */

@@ -8,6 +8,7 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import {
+  checkInteger,
   checkOptionNames,
   describeValue,
   invalidArgument,
@@ -15,17 +16,16 @@ import {
   stringifiable,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
 import { LostError } from '../errors.js'
-import { KeyOwnership } from '../locks/key-ownership.js'
 import { Mutex } from '../locks/mutex.js'
-import { type WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { waitForChange } from '../locks/wait-for-change.js'
-import { runOperation } from '../operation.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { KeyOwnership } from '../session/key-ownership.js'
 import { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
-import { Turn } from '../turn.js'
+import { runOperation } from '../waiting/operation.js'
+import { Turn } from '../waiting/turn.js'
+import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { WorkerId } from './worker-id-handle.js'
 
 /** Options for {@link WorkerIds}. */

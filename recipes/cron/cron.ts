@@ -11,18 +11,20 @@
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import {
+  checkFunction,
+  checkInteger,
+  checkNotNegative,
+  checkObject,
   checkOptionNames,
+  checkString,
   invalidArgument,
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkInteger, checkNotNegative } from '../checks/numbers.js'
-import { checkClient, checkFunction, checkObject, checkString } from '../checks/values.js'
+import { checkClient } from '../checks/values.js'
 import { hasCode } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
 import { onAbort } from '../retry/abort.js'
 import {
   checkSessionOptions,
@@ -30,6 +32,8 @@ import {
   generateOwner,
   REQUEST_NAMES,
 } from '../session/options.js'
+import { runOperation } from '../waiting/operation.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { runInOrder } from './store/call-order.js'
 import { checkJobName, checkTags, toPlainJob } from './store/check-job.js'
 import { readHistory } from './store/history.js'

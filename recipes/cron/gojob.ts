@@ -7,8 +7,8 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
+import { checkFunction, checkString } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { checkFunction, checkString } from '../checks/values.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { Cron, type CronOptions } from './cron.js'
 import { parseSchedule } from './schedule/schedule.js'

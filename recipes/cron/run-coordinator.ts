@@ -13,12 +13,12 @@
 import { ConclaveError, compare, type Keyspace, op } from '../../client/index.js'
 import {
   checkOptionNames,
+  checkPositive,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { checkName, checkNotEmpty } from '../checks/names.js'
-import { checkPositive } from '../checks/numbers.js'
 import { checkClient } from '../checks/values.js'
 import { hasCode } from '../errors.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'

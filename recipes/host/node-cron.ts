@@ -17,6 +17,7 @@ import {
 } from 'node-cron'
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
+  checkObject,
   checkOptionNames,
   describeValue,
   invalidArgument,
@@ -25,7 +26,7 @@ import {
   readProperty,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { checkClient, checkObject } from '../checks/values.js'
+import { checkClient } from '../checks/values.js'
 import { RunCoordinator, type RunCoordinatorOptions } from '../cron/run-coordinator.js'
 import { loadProgramCopies } from './program-copies.js'
 

@@ -4,13 +4,13 @@ import { request as requestHttps } from 'node:https'
 import { connect } from 'node:net'
 import { ConclaveError } from '../../client/index.js'
 import {
+  checkFunction,
   checkOptionNames,
   describeValue,
   invalidArgument,
   type Known,
   loadHttp,
 } from '../../client/internal.js'
-import { checkFunction } from '../checks/values.js'
 import type { HealthCheck } from '../registry/health.js'
 import { hostPort } from '../registry/instance.js'
 

@@ -10,14 +10,16 @@
 
 import { Agent, Dispatcher } from 'undici'
 import {
+  checkInteger,
+  checkOptionalFunction,
   checkOptionNames,
+  checkPositive,
+  checkString,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkInteger, checkPositive } from '../checks/numbers.js'
 import { checkSynchronous } from '../checks/promises.js'
-import { checkOptionalFunction } from '../checks/values.js'
 import { FailureReporter } from '../failure-reporter.js'
 import type { Registry } from '../registry/registry.js'
 import { SERVICE_NAMES, type ServiceOptions, withProtocols } from '../registry/service-options.js'
@@ -187,8 +189,7 @@ function checkDispatcherOptions(options: RegistryDispatcherOptions): void {
   const { agent, suffix = '.conclave', attemptsMax, retries, readyTimeoutMs = 1 } = options
   if (agent !== undefined && typeof agent?.dispatch !== 'function')
     throw invalidArgument(`agent must be an undici dispatcher, not ${describeValue(agent)}.`)
-  if (typeof suffix !== 'string')
-    throw invalidArgument(`suffix must be a string, not ${describeValue(suffix)}.`)
+  checkString(suffix, 'suffix')
   if (attemptsMax !== undefined) checkInteger(attemptsMax, 'attemptsMax', 1)
   if (retries !== undefined) checkInteger(retries, 'retries', 0)
   if (attemptsMax !== undefined && retries !== undefined && attemptsMax !== retries + 1)

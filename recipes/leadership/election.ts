@@ -1,15 +1,16 @@
 /** Leader election with fencing tokens. */
 
 import { type Compare, compare, op } from '../../client/index.js'
-import { checkBytes, checkInternalCall } from '../checks/values.js'
+import { checkBytes } from '../../client/internal.js'
+import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
-import { KeyOwnership } from '../locks/key-ownership.js'
 import { LockAcquirer } from '../locks/lock-acquirer.js'
-import type { WaitOptions } from '../locks/wait-context.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
+import { KeyOwnership } from '../session/key-ownership.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import type { WaitOptions } from '../waiting/wait-context.js'
 import { ElectionObserver } from './observer.js'
 
 /** Value that a candidate publishes, for example its address. Strings are encoded as UTF-8. */

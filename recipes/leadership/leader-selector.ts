@@ -3,17 +3,19 @@
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import {
   type BackoffBounds,
+  checkBoolean,
+  checkBytes,
+  checkFunction,
   checkOptionNames,
+  checkPositiveMs,
   checkSignal,
   computeBackoffMs,
-  describeValue,
   invalidArgument,
   type Known,
   readProperty,
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkBoolean, checkBytes, checkFunction } from '../checks/values.js'
 import { LostError, rethrowUnlessLost } from '../errors.js'
 import {
   createEmittingListener,
@@ -146,13 +148,10 @@ export class LeaderSelector implements AsyncDisposable {
       createEmittingListener(this.#events),
     )
     this.#options = options
-    this.#stopTimeoutMs = checkPositiveFinite(
-      options.stopTimeoutMs ?? STOP_TIMEOUT_MS,
-      'stopTimeoutMs',
-    )
-    const minMs = checkPositiveFinite(options.backoffMinMs ?? BACK_OFF_MS_MIN, 'backoffMinMs')
+    this.#stopTimeoutMs = checkPositiveMs(options.stopTimeoutMs ?? STOP_TIMEOUT_MS, 'stopTimeoutMs')
+    const minMs = checkPositiveMs(options.backoffMinMs ?? BACK_OFF_MS_MIN, 'backoffMinMs')
     const maxMs = options.backoffMaxMs ?? Math.max(BACK_OFF_MS_MAX, minMs)
-    if (checkPositiveFinite(maxMs, 'backoffMaxMs') < minMs)
+    if (checkPositiveMs(maxMs, 'backoffMaxMs') < minMs)
       throw invalidArgument(`backoffMaxMs must not be less than backoffMinMs: ${maxMs} < ${minMs}.`)
     this.#backoff = { minMs, maxMs }
   }
@@ -382,12 +381,4 @@ function pickSessionOptions(options: LeaderSelectorOptions): SessionOptions {
 
 function createStoppedError(): ConclaveError {
   return new ConclaveError('cancelled', 'The leader selector was stopped.')
-}
-
-function checkPositiveFinite(ms: number, label: string): number {
-  if (!Number.isFinite(ms) || ms <= 0)
-    throw invalidArgument(
-      `${label} must be a finite number greater than 0, not ${describeValue(ms)}.`,
-    )
-  return ms
 }

@@ -1,14 +1,14 @@
 /** Acquires the keys that represent locks, permits and leaderships. */
 
 import type { Compare } from '../../client/index.js'
+import { KeyOwnership } from '../session/key-ownership.js'
+import type { LocalLock } from '../session/local-lock.js'
 import type { Session } from '../session/session.js'
 import type { SessionRunner } from '../session/session-runner.js'
+import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import type { GrantPolicy } from './grant-policy.js'
-import { KeyOwnership } from './key-ownership.js'
-import type { LocalLock } from './local-lock.js'
 import { type AcquireRequest, LockAttempt } from './lock-attempt.js'
 import type { LockQueue } from './lock-queue.js'
-import { type WaitContext, type WaitOptions, withClientTimeout } from './wait-context.js'
 
 /** Runs the steps of an acquisition: get a session, get the local lock, queue on the server. */
 export class LockAcquirer {

@@ -11,12 +11,12 @@ import {
 import { sleep } from '../../client/internal.js'
 import { isTransient, LostError } from '../errors.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
+import { KeyOwnership } from '../session/key-ownership.js'
+import type { LocalLock } from '../session/local-lock.js'
 import { deleteKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
-import { KeyOwnership } from './key-ownership.js'
-import type { LocalLock } from './local-lock.js'
-import type { WaitContext } from './wait-context.js'
 import { waitForChange } from './wait-for-change.js'
 
 /** The key to create. */

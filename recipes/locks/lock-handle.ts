@@ -3,7 +3,7 @@
 import type { Compare } from '../../client/index.js'
 import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
-import { KeyOwnership } from './key-ownership.js'
+import { KeyOwnership } from '../session/key-ownership.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
 export class LockHandle implements AsyncDisposable {

@@ -4,12 +4,12 @@ import { ConclaveError, op } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
+import { KeyOwnership } from '../session/key-ownership.js'
+import type { LocalLock } from '../session/local-lock.js'
 import { deleteLeftoverKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
-import { KeyOwnership } from './key-ownership.js'
-import type { LocalLock } from './local-lock.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import type { LockQueue } from './lock-queue.js'
-import type { WaitContext } from './wait-context.js'
 
 /** Delay before a failed transaction is retried, in milliseconds. */
 const RETRY_MS = 100

@@ -3,23 +3,24 @@
 import { setMaxListeners } from 'node:events'
 import type { Compare, RequestOptions } from '../../client/index.js'
 import {
+  checkFunction,
   checkOptionNames,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { checkName, checkNotEmpty } from '../checks/names.js'
-import { checkFunction, checkInternalCall } from '../checks/values.js'
+import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
 import { onAbort } from '../retry/abort.js'
+import type { KeyOwnership } from '../session/key-ownership.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
-import type { KeyOwnership } from './key-ownership.js'
+import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { useHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
 import { MultiLockAttempt } from './multilock-attempt.js'
 import { Lock, Mutex, type Participant } from './mutex.js'
-import type { WaitContext, WaitOptions } from './wait-context.js'
 
 /** Options for a {@link MultiLock}. */
 export interface MultiLockOptions {

@@ -1,15 +1,20 @@
 /** A distributed mutex with fair ordering and fencing tokens. */
 
 import type { RequestOptions } from '../../client/index.js'
-import { checkOptionNames, type Known, stringifiable } from '../../client/internal.js'
+import {
+  checkBoolean,
+  checkFunction,
+  checkOptionNames,
+  type Known,
+  stringifiable,
+} from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { checkBoolean, checkFunction } from '../checks/values.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import type { WaitOptions } from '../waiting/wait-context.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle, useHandle } from './lock-handle.js'
 import { LockQueue, toHolder } from './lock-queue.js'
-import type { WaitOptions } from './wait-context.js'
 
 /** Options for a {@link Mutex}. */
 export interface MutexOptions {

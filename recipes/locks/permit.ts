@@ -2,7 +2,7 @@
 
 import { op } from '../../client/index.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import type { KeyOwnership } from './key-ownership.js'
+import type { KeyOwnership } from '../session/key-ownership.js'
 import { LockHandle } from './lock-handle.js'
 
 /** Permits that are held. */

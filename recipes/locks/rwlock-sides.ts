@@ -2,18 +2,19 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { KeyValue } from '../../client/index.js'
-import { checkFunction, checkInternalCall } from '../checks/values.js'
+import { checkFunction } from '../../client/internal.js'
+import { checkInternalCall } from '../checks/values.js'
 import { UpgradeError } from '../errors.js'
+import type { KeyOwnership } from '../session/key-ownership.js'
 import type { Session } from '../session/session.js'
 import type { SessionRunner } from '../session/session-runner.js'
+import type { WaitOptions } from '../waiting/wait-context.js'
 import type { GrantPolicy } from './grant-policy.js'
-import type { KeyOwnership } from './key-ownership.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
 import { ReadLock, WriteLock } from './rwlock-handles.js'
 import { type RWKind, RWLockKeys } from './rwlock-keys.js'
 import { Slots } from './slots.js'
-import type { WaitOptions } from './wait-context.js'
 
 /**
  * A read lock that `using` acquired in the current asynchronous context, and the read locks of the

@@ -10,10 +10,10 @@ import {
 } from '../../client/index.js'
 import { checkName } from '../checks/names.js'
 import { LimitError } from '../errors.js'
-import { SharedBatches } from '../shared-batches.js'
+import { SharedBatches } from '../waiting/shared-batches.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { SemaphoreLimit } from './semaphore-limit.js'
 import { decodeLimit, LIMIT_MAX, sumPermits } from './semaphore-value.js'
-import type { WaitContext } from './wait-context.js'
 import { retryWhileWaiting } from './wait-for-change.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */

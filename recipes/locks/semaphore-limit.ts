@@ -9,9 +9,9 @@
 import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
 import { hasCode, LimitError } from '../errors.js'
 import { ExpiringLeases } from '../session/expiring-leases.js'
-import { SharedBatches } from '../shared-batches.js'
+import { SharedBatches } from '../waiting/shared-batches.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { decodeLimit } from './semaphore-value.js'
-import type { WaitContext } from './wait-context.js'
 import { retryWhileWaiting } from './wait-for-change.js'
 
 /** How long a limit stays after it was written, in milliseconds. */

@@ -13,11 +13,11 @@ import {
 } from '../../client/index.js'
 import { stringifiable } from '../../client/internal.js'
 import { LimitError } from '../errors.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
 import { createNewestKeysOp, describeKeyInFront, LockQueue, toHolder } from './lock-queue.js'
 import type { SemaphoreKeys } from './semaphore-keys.js'
 import { decodeClaim, decodeLimit, sumPermits } from './semaphore-value.js'
-import type { WaitContext } from './wait-context.js'
 
 /** Number of claims to read while the limit is unknown. */
 const ASSUMED_LIMIT = 100

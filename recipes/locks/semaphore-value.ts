@@ -1,7 +1,7 @@
 /** Encodes and decodes the values of a semaphore's keys. */
 
 import { ConclaveError, type KeyValue } from '../../client/index.js'
-import { checkInteger } from '../checks/numbers.js'
+import { checkInteger } from '../../client/internal.js'
 
 /**
  * Upper bound on the limit. A waiting client may have to read that many claims to find out whether

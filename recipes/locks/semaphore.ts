@@ -2,16 +2,17 @@
 
 import type { KeyValue, RequestOptions } from '../../client/index.js'
 import {
+  checkFunction,
   checkOptionNames,
   invalidArgument,
   type Known,
   stringifiable,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { checkFunction } from '../checks/values.js'
+import type { KeyOwnership } from '../session/key-ownership.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
-import type { KeyOwnership } from './key-ownership.js'
+import type { WaitOptions } from '../waiting/wait-context.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
 import type { Participant } from './mutex.js'
@@ -27,7 +28,6 @@ import {
   type PermitClaim,
 } from './semaphore-value.js'
 import { Slots } from './slots.js'
-import type { WaitOptions } from './wait-context.js'
 
 /** Options for a {@link Semaphore}. */
 export interface SemaphoreOptions {

@@ -4,8 +4,8 @@ import type { Watcher } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import type { WatchTarget } from './grant-policy.js'
-import type { WaitContext } from './wait-context.js'
 
 /** Delay before a failed watch is retried, in milliseconds. */
 const RETRY_MS = 100

@@ -13,9 +13,15 @@ import {
   type PresentRead,
   type ValueCodec,
 } from '../../client/index.js'
-import { checkOptionNames, type Known, type Listener, TypedEvents } from '../../client/internal.js'
+import {
+  checkBoolean,
+  checkOptionNames,
+  type Known,
+  type Listener,
+  TypedEvents,
+} from '../../client/internal.js'
 import { checkName, checkSegment } from '../checks/names.js'
-import { checkBoolean, checkClient, checkCodec } from '../checks/values.js'
+import { checkClient, checkCodec } from '../checks/values.js'
 import { NotHeldError } from '../errors.js'
 import {
   createEmittingListener,
@@ -23,12 +29,12 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../failure-reporter.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import {
   resolveSessionSource,
   type SessionSourceOptions,
 } from '../session/resolve-session-source.js'
 import type { SessionSource } from '../session/source.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { type GroupEvents, GroupMember } from './group-member.js'
 import { type MemberChange, MemberList } from './member-list.js'
 import { PersistentNode } from './persistent-node.js'

@@ -4,15 +4,15 @@ import { ConclaveError, compare, type Keyspace, KeyValue, op } from '../../clien
 import { toError } from '../../client/internal.js'
 import { isPromise } from '../checks/promises.js'
 import { hasCode, LostError, TakenError } from '../errors.js'
-import type { LocalLock } from '../locks/local-lock.js'
-import { WaitContext } from '../locks/wait-context.js'
 import { BackOff } from '../retry/back-off.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { delayRevocation } from '../session/abandoned-leases.js'
+import type { LocalLock } from '../session/local-lock.js'
 import { DEFAULT_TTL_SECONDS } from '../session/options.js'
 import { readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
 import type { SessionSource } from '../session/source.js'
+import { WaitContext } from '../waiting/wait-context.js'
 import type { OwnKeyState } from './own-key-state.js'
 
 /**

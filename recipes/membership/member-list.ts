@@ -10,8 +10,8 @@ import type {
   KeyValue,
 } from '../../client/index.js'
 import type { FailureReporter } from '../failure-reporter.js'
-import { withClientTimeout } from '../locks/wait-context.js'
 import { BackOff } from '../retry/back-off.js'
+import { withClientTimeout } from '../waiting/wait-context.js'
 import type { GroupMember } from './group-member.js'
 
 /** A change to a member's key. */

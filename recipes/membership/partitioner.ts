@@ -2,6 +2,7 @@
 
 import type { CacheWait } from '../../client/index.js'
 import {
+  checkFunction,
   checkOptionNames,
   describeValue,
   invalidArgument,
@@ -11,7 +12,7 @@ import {
   toError,
 } from '../../client/internal.js'
 import { checkSynchronous } from '../checks/promises.js'
-import { checkFunction, checkInternalCall } from '../checks/values.js'
+import { checkInternalCall } from '../checks/values.js'
 import { hasCode } from '../errors.js'
 import {
   createFailureReporter,

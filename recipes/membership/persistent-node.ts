@@ -10,6 +10,7 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import {
+  checkFunction,
   checkOptionNames,
   describeValue,
   encodeValue,
@@ -19,7 +20,7 @@ import {
   TypedEvents,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
-import { checkClient, checkCodec, checkFunction } from '../checks/values.js'
+import { checkClient, checkCodec } from '../checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../errors.js'
 import {
   createEmittingListener,
@@ -27,11 +28,11 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../failure-reporter.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
 import { Waiters } from '../locks/waiters.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { resolveSessionSource } from '../session/resolve-session-source.js'
 import type { SessionSource } from '../session/source.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { type AbsenceReason, KeyReconciler } from './key-reconciler.js'
 import { OwnKeyState } from './own-key-state.js'
 import {

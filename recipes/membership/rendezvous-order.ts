@@ -1,9 +1,7 @@
 /** Rendezvous hashing: assigns keys to members so that few keys move when members change. */
 
-import { describeValue, invalidArgument } from '../../client/internal.js'
+import { checkBytes, checkInteger, describeValue, invalidArgument } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkBytes } from '../checks/values.js'
 import { type Hash64, xxh64, xxh64OfPair } from './xxh64.js'
 
 /** A member that can own keys. */

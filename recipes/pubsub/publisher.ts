@@ -16,8 +16,8 @@ import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
-import type { WaitContext } from '../locks/wait-context.js'
-import { SharedBatches } from '../shared-batches.js'
+import { SharedBatches } from '../waiting/shared-batches.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import {
   type Floor,
   formatRevision,

@@ -15,6 +15,8 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import {
+  checkInteger,
+  checkObject,
   checkOptionNames,
   describeValue,
   encodeValue,
@@ -23,11 +25,10 @@ import {
   leavable,
   recognizeCopies,
 } from '../../client/internal.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkClient, checkCodec, checkInternalCall, checkObject } from '../checks/values.js'
-import { type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
+import { checkClient, checkCodec, checkInternalCall } from '../checks/values.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { runOperation } from '../waiting/operation.js'
+import { type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { Publisher, RETENTION_NAMES, type Retention } from './publisher.js'
 import { Subscription, type TopicMessage } from './subscription.js'
 import { formatRevision, parseRevision, TopicStore } from './topic-store.js'

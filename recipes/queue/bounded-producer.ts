@@ -9,9 +9,9 @@
 import { type Keyspace, op, type TxnResult } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import type { WaitContext } from '../locks/wait-context.js'
 import { onAbort } from '../retry/abort.js'
 import { SortedList } from '../sorted-list.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { QueueFullError } from './errors.js'
 import { createDoubtError } from './guarded.js'
 import {

@@ -9,15 +9,18 @@
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type ErrorCode, type Keyspace } from '../../client/index.js'
 import {
+  checkFunction,
+  checkInteger,
+  checkNotNegative,
   checkOptionNames,
+  checkPositive,
   checkSignal,
   computeBackoffMs,
   type Known,
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkInteger, checkNotNegative, checkPositive } from '../checks/numbers.js'
-import { checkFunction, checkInternalCall } from '../checks/values.js'
+import { checkInternalCall } from '../checks/values.js'
 import { LostError, NotHeldError } from '../errors.js'
 import {
   createEmittingListener,

@@ -13,13 +13,12 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkOptionNames, type Known } from '../../client/internal.js'
+import { checkInteger, checkObject, checkOptionNames, type Known } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkInternalCall, checkObject } from '../checks/values.js'
+import { checkInternalCall } from '../checks/values.js'
 import { isOutcomeUnknown } from '../errors.js'
 import type { Failure } from '../failure-record.js'
-import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../locks/wait-context.js'
+import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../waiting/wait-context.js'
 import { createDoubtError, retryRequest } from './guarded.js'
 import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import { changeAll, toRangeAfter } from './key-batches.js'

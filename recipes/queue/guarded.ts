@@ -3,8 +3,8 @@
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
 import { isOutcomeUnknown } from '../errors.js'
-import type { WaitContext } from '../locks/wait-context.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { noteResponse } from './run-requests.js'
 
 /**

@@ -15,7 +15,7 @@ import {
   op,
 } from '../../client/index.js'
 import { hasCode, isOutcomeUnknown } from '../errors.js'
-import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
+import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { findLostAttempt } from './attempts.js'
 import { createDoubtError, retryRequest } from './guarded.js'
 import { changeAll } from './key-batches.js'

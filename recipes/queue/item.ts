@@ -1,8 +1,8 @@
 /** The object that represents a claimed item. */
 
 import type { Compare, Op } from '../../client/index.js'
-import { checkOptionNames, type Known } from '../../client/internal.js'
-import { checkBoolean, checkInternalCall, checkList } from '../checks/values.js'
+import { checkBoolean, checkList, checkOptionNames, type Known } from '../../client/internal.js'
+import { checkInternalCall } from '../checks/values.js'
 import { rethrowUnlessLost } from '../errors.js'
 import { ItemClaim } from './item-claim.js'
 import { checkDelay, type RetryRule } from './retry-rule.js'

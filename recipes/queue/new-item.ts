@@ -1,10 +1,14 @@
 /** Checks and encodes items before they are enqueued. */
 
 import type { Keyspace, ValueCodec } from '../../client/index.js'
-import { checkOptionNames, invalidArgument, type Known } from '../../client/internal.js'
+import {
+  checkInteger,
+  checkObject,
+  checkOptionNames,
+  invalidArgument,
+  type Known,
+} from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkObject } from '../checks/values.js'
 import { encodeItemValue, VALUE_BYTES_MAX } from './item-value.js'
 import type { ItemRecord } from './records.js'
 import { checkDelay, createDelay } from './retry-rule.js'

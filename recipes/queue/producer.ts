@@ -6,8 +6,8 @@
 import type { Keyspace, Lease } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
+import { runOperation } from '../waiting/operation.js'
+import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { BoundedProducer } from './bounded-producer.js'
 import { createDoubtError } from './guarded.js'
 import {

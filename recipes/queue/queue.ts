@@ -14,6 +14,9 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import {
+  checkInteger,
+  checkList,
+  checkObject,
   checkOptionNames,
   describeValue,
   invalidArgument,
@@ -21,14 +24,13 @@ import {
   nextTurn,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkClient, checkCodec, checkList, checkObject } from '../checks/values.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
+import { checkClient, checkCodec } from '../checks/values.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   type SessionOptions,
 } from '../session/options.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { type ConsumeOptions, Consumer, readDrainMs } from './consumer.js'
 import { DeadLetters } from './dead-letters.js'
 import { createClosedError } from './errors.js'

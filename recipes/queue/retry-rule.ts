@@ -3,14 +3,14 @@
 import type { Keyspace } from '../../client/index.js'
 import {
   type BackoffBounds,
+  checkInteger,
+  checkOptionalFunction,
   computeBackoffMs,
   describeValue,
   invalidArgument,
   messageOf,
 } from '../../client/internal.js'
 import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkOptionalFunction } from '../checks/values.js'
 import { formatFailure, recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { toReturnedRecord } from './attempts.js'

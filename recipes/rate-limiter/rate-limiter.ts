@@ -1,15 +1,21 @@
 /** Distributed rate limiter: one token bucket that all processes share. */
 
 import type { Keyspace, RequestOptions } from '../../client/index.js'
-import { applyJitter, checkOptionNames, type Known, sleep } from '../../client/internal.js'
+import {
+  applyJitter,
+  checkInteger,
+  checkObject,
+  checkOptionNames,
+  type Known,
+  sleep,
+} from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkClient, checkObject } from '../checks/values.js'
-import { type WaitContext, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
+import { checkClient } from '../checks/values.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { runOperation } from '../waiting/operation.js'
+import { RequestQueue } from '../waiting/request-queue.js'
+import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
-import { RequestQueue } from './request-queue.js'
 import { type Demand, TokenBucket } from './token-bucket.js'
 
 /**

@@ -1,7 +1,6 @@
 /** The rate of a limiter, and the stored state of its token bucket. */
 
-import { describeValue, invalidArgument } from '../../client/internal.js'
-import { checkInteger } from '../checks/numbers.js'
+import { checkInteger, describeValue, invalidArgument } from '../../client/internal.js'
 
 /** How many permits a rate limiter grants. */
 export interface RateLimit {

@@ -9,9 +9,9 @@
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
 import { hasCode } from '../errors.js'
-import { WaitContext } from '../locks/wait-context.js'
 import { ExpiringLeases } from '../session/expiring-leases.js'
-import { SharedBatches } from '../shared-batches.js'
+import { SharedBatches } from '../waiting/shared-batches.js'
+import { WaitContext } from '../waiting/wait-context.js'
 import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
 
 /** A request for tokens. */

@@ -13,12 +13,13 @@
 
 import { type Clock, ConclaveError, type Random } from '../../client/index.js'
 import {
+  checkBoolean,
   checkOptionNames,
+  checkString,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkBoolean } from '../checks/values.js'
 import { compareStrings, SortedList } from '../sorted-list.js'
 import { BalancerTarget } from './balancer-target.js'
 import {
@@ -232,8 +233,7 @@ const NO_IDS: readonly string[] = []
 
 /** @throws {ConclaveError} `invalid-argument`. */
 function checkPickOptions(key: unknown, exclude: unknown): void {
-  if (key !== undefined && typeof key !== 'string')
-    throw invalidArgument(`key must be a string, not ${describeValue(key)}.`)
+  if (key !== undefined) checkString(key, 'key')
   if (typeof exclude !== 'object' || exclude === null || !(Symbol.iterator in exclude))
     throw invalidArgument(`exclude must be a list of ids, not ${describeValue(exclude)}.`)
 }

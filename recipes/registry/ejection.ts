@@ -11,15 +11,16 @@ import type { Random } from '../../client/index.js'
 import {
   applyJitter,
   type BackoffBounds,
+  checkInteger,
+  checkObject,
   checkOptionNames,
+  checkPositive,
   computeBackoffMs,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
-import { checkInteger, checkPositive } from '../checks/numbers.js'
-import { checkObject } from '../checks/values.js'
 
 /** When instances are ejected after failures. */
 export interface EjectionOptions extends BackoffOptions {

@@ -15,7 +15,9 @@ import type { Keyspace, Timer } from '../../client/index.js'
 import { ConclaveError } from '../../client/index.js'
 import {
   applyJitter,
+  checkFunction,
   checkOptionNames,
+  checkPositive,
   describeValue,
   invalidArgument,
   isError,
@@ -23,8 +25,6 @@ import {
   readProperty,
   sleep,
 } from '../../client/internal.js'
-import { checkPositive } from '../checks/numbers.js'
-import { checkFunction } from '../checks/values.js'
 import { formatFailure, recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { hasSameAddress, type Instance } from './instance.js'

@@ -1,14 +1,15 @@
 /** Service instances, and checks for their fields. */
 
 import {
+  checkInteger,
+  checkObject,
   checkOptionNames,
+  checkString,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
-import { checkObject, checkString } from '../checks/values.js'
 import { parseAddress } from './address.js'
 
 /**
@@ -119,10 +120,8 @@ export function createInstance(newInstance: NewInstance, id: () => string): Inst
   checkSegment(instance.id, 'id')
   const { port, protocol, version } = instance
   checkInteger(port, 'port', 1, PORT_MAX)
-  if (typeof protocol !== 'string')
-    throw invalidArgument(`protocol must be a string, not ${describeValue(protocol)}.`)
-  if (typeof version !== 'string')
-    throw invalidArgument(`version must be a string, not ${describeValue(version)}.`)
+  checkString(protocol, 'protocol')
+  checkString(version, 'version')
   checkValues(instance)
   return instance
 }

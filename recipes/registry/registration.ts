@@ -13,21 +13,23 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
+  checkNotNegative,
+  checkOptionalFunction,
   checkOptionNames,
+  checkPositive,
   checkSignal,
   type Known,
   type Listener,
   randomId,
   sleep,
 } from '../../client/internal.js'
-import { checkNotNegative, checkPositive } from '../checks/numbers.js'
-import { checkInternalCall, checkOptionalFunction } from '../checks/values.js'
+import { checkInternalCall } from '../checks/values.js'
 import { formatFailure, recordFailure } from '../failure-record.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
 import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
 import { SessionSource } from '../session/source.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import {
   checkChange,
   createInstance,

@@ -9,13 +9,13 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, type Known, sleep } from '../../client/internal.js'
+import { checkObject, checkOptionNames, type Known, sleep } from '../../client/internal.js'
 import { checkName, checkSegment } from '../checks/names.js'
-import { checkClient, checkObject } from '../checks/values.js'
-import { WAIT_NAMES, type WaitOptions } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
+import { checkClient } from '../checks/values.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { SessionSource } from '../session/source.js'
+import { runOperation } from '../waiting/operation.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { findAddressProblem } from './address.js'
 import type { Instance, NewInstance } from './instance.js'
 import { checkDrainOptions, type DrainOptions, Registration } from './registration.js'

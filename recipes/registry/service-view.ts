@@ -15,6 +15,9 @@ import {
   type Timer,
 } from '../../client/index.js'
 import {
+  checkInteger,
+  checkNotNegative,
+  checkOptionalFunction,
   checkOptionNames,
   computeBackoffMs,
   describeValue,
@@ -22,15 +25,13 @@ import {
   TypedEvents,
   toError,
 } from '../../client/internal.js'
-import { checkInteger, checkNotNegative } from '../checks/numbers.js'
 import { createPromiseError, discardPromise } from '../checks/promises.js'
-import { checkOptionalFunction } from '../checks/values.js'
 import {
   createFailureReporter,
   type FailureReporter,
   logListenerErrors,
 } from '../failure-reporter.js'
-import type { WaitOptions } from '../locks/wait-context.js'
+import type { WaitOptions } from '../waiting/wait-context.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
 import { readInstance } from './instance-format.js'

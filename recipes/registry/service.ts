@@ -1,10 +1,16 @@
 /** A live view of a service's instances, from which an instance is picked for each request. */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkOptionNames, type Listener, toError } from '../../client/internal.js'
+import {
+  checkBoolean,
+  checkFunction,
+  checkOptionNames,
+  type Listener,
+  toError,
+} from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { checkBoolean, checkFunction, checkInternalCall } from '../checks/values.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../locks/wait-context.js'
+import { checkInternalCall } from '../checks/values.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import type { Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'

@@ -1,9 +1,8 @@
 /** Options for sessions and their validation. */
 
 import type { Keyspace, RequestOptions } from '../../client/index.js'
-import { describeValue, invalidArgument, type Known } from '../../client/internal.js'
+import { checkInteger, describeValue, invalidArgument, type Known } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
 
 /** Options for a `Session`. */
 export interface SessionOptions extends RequestOptions {

@@ -8,7 +8,7 @@ import {
   WaitContext,
   type WaitOptions,
   withClientTimeout,
-} from '../locks/wait-context.js'
+} from '../waiting/wait-context.js'
 import type { Session } from './session.js'
 import { SessionSource } from './source.js'
 

@@ -10,11 +10,11 @@ import {
 } from '../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { type LossReason, LostError } from '../errors.js'
-import { LocalLock } from '../locks/local-lock.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
 import { CLOSE_TIMEOUT_MS } from './closing.js'
 import { type ActiveLease, grantLease, renewLease } from './lease.js'
+import { LocalLock } from './local-lock.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,

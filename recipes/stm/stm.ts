@@ -20,6 +20,9 @@
 
 import { ConclaveError, json, type Keyspace } from '../../client/index.js'
 import {
+  checkFunction,
+  checkInteger,
+  checkOptionalFunction,
   checkOptionNames,
   computeBackoffMs,
   describeValue,
@@ -29,20 +32,19 @@ import {
   sleep,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
-import { checkInteger } from '../checks/numbers.js'
 import { isPromise } from '../checks/promises.js'
-import { checkClient, checkFunction, checkOptionalFunction } from '../checks/values.js'
-import { FailureReporter } from '../failure-reporter.js'
-import type { WaitContext, WaitOptions } from '../locks/wait-context.js'
-import { runOperation } from '../operation.js'
+import { checkClient } from '../checks/values.js'
 import {
   type CommitResult,
   ConfirmedCommits,
   commitWithoutMarker,
   MARKER_OPS,
   type TransactionSpec,
-} from '../retry/confirmed-commits.js'
-import { Turn } from '../turn.js'
+} from '../commits/confirmed-commits.js'
+import { FailureReporter } from '../failure-reporter.js'
+import { runOperation } from '../waiting/operation.js'
+import { Turn } from '../waiting/turn.js'
+import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
 import { type Prefetch, type ReadBase, ReadSet } from './read-set.js'

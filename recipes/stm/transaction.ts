@@ -10,6 +10,7 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import {
+  checkBytes,
   checkOptionNames,
   describeValue,
   encodeValue,
@@ -79,7 +80,7 @@ export class Transaction<Out = unknown, In = Out> {
    * @throws {ConclaveError} `invalid-argument`, `invalid-value`, `unavailable`, ….
    */
   async get<T extends Out = Out>(key: Bytes): Promise<T | undefined> {
-    checkKey(key)
+    checkBytes(key, 'key')
     const { reads, writes } = this.#getOpenAttempt()
     const written = writes.get(key)
     const kv = written === undefined ? await this.#readWithinLimit(reads.readKey(key)) : written.kv
@@ -104,7 +105,7 @@ export class Transaction<Out = unknown, In = Out> {
    * 0 if the key does not exist.
    */
   async rev(key: Bytes): Promise<number> {
-    checkKey(key)
+    checkBytes(key, 'key')
     return this.#readWithinLimit(this.#getOpenAttempt().reads.readRevision(key))
   }
 
@@ -114,7 +115,7 @@ export class Transaction<Out = unknown, In = Out> {
    * @throws {ConclaveError} `invalid-argument`, `too-many-operations`.
    */
   put(key: Bytes, value: In, options: { readonly lease?: Lease | bigint } = {}): void {
-    checkKey(key)
+    checkBytes(key, 'key')
     checkOptionNames(options, PUT_NAMES)
     const { writes, checkSize } = this.#getOpenAttempt()
     writes.put(key, encodeValue(this.#codec, value), options.lease ?? 0n)
@@ -123,7 +124,7 @@ export class Transaction<Out = unknown, In = Out> {
 
   /** Deletes a key on commit, if it exists. */
   delete(key: Bytes): void {
-    checkKey(key)
+    checkBytes(key, 'key')
     const { writes, checkSize } = this.#getOpenAttempt()
     writes.delete(key)
     checkSize()
@@ -169,12 +170,6 @@ export function createEndedError(): ConclaveError {
     'failed-precondition',
     'The transaction has ended. Use `tx` only inside the body, and await every call there.',
   )
-}
-
-/** @throws {ConclaveError} `invalid-argument`: neither a string nor bytes. */
-function checkKey(key: Bytes): void {
-  if (typeof key === 'string' || key instanceof Uint8Array) return
-  throw invalidArgument(`key must be a string or a Uint8Array, not ${describeValue(key)}.`)
 }
 
 /** @throws {ConclaveError} `invalid-argument`: not a range. */

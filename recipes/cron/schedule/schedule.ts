@@ -7,13 +7,13 @@
  */
 
 import {
+  checkInteger,
   checkOptionNames,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../../client/internal.js'
 import { checkNotEmpty } from '../../checks/names.js'
-import { checkInteger } from '../../checks/numbers.js'
 import { DAY_SECONDS, daysFromCivil, YEAR_MAX } from './civil-time.js'
 import { CronSchedule, type DstRule } from './cron-schedule.js'
 import {

@@ -5,8 +5,8 @@
  */
 
 import type { Keyspace, RequestOptions, Timer } from '../../../client/index.js'
-import { checkPositive } from '../../checks/numbers.js'
-import { WaitContext } from '../../locks/wait-context.js'
+import { checkPositive } from '../../../client/internal.js'
+import { WaitContext } from '../../waiting/wait-context.js'
 
 /** The unfinished calls for one key. */
 interface Line {

@@ -1,14 +1,17 @@
 /** Checks jobs before they are stored. */
 
 import {
+  checkBoolean,
+  checkInteger,
+  checkObject,
   checkOptionNames,
+  checkString,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../checks/names.js'
-import { checkInteger } from '../../checks/numbers.js'
-import { checkBoolean, checkJson, checkObject, checkString } from '../../checks/values.js'
+import { checkJson } from '../../checks/values.js'
 import { toPlainSchedule } from '../schedule/schedule.js'
 import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'

@@ -9,8 +9,7 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
-import { invalidArgument } from '../../../client/internal.js'
-import { checkInteger } from '../../checks/numbers.js'
+import { checkInteger, invalidArgument, pickRequestOptions } from '../../../client/internal.js'
 import { hasCode } from '../../errors.js'
 import { checkJobZone } from './check-job.js'
 import { type CronJob, jobCodec } from './job.js'
@@ -19,7 +18,7 @@ import { createJobRecord } from './job-record.js'
 import { computeCountedUpToMs, hasOtherDelay } from './job-times.js'
 import type { CronKeys } from './keys.js'
 import { readGroup, readJob } from './read-group.js'
-import { retryUnknownOutcome, toRequestOptions } from './requests.js'
+import { retryUnknownOutcome } from './requests.js'
 import { Slices } from './slices.js'
 import { listUpcomingTicks } from './ticks.js'
 
@@ -197,7 +196,7 @@ export class JobStore {
     // The stored jobs may already contain a cycle.
     while (before !== undefined && !path.has(before)) {
       path.add(before)
-      const kv = await this.#client.kv.get(this.#keys.job(before), toRequestOptions(options))
+      const kv = await this.#client.kv.get(this.#keys.job(before), pickRequestOptions(options))
       before = kv?.decode(jobCodec).after?.job
     }
     if (before !== name) return

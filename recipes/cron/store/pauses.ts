@@ -10,12 +10,12 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
-import { invalidArgument } from '../../../client/internal.js'
+import { invalidArgument, pickRequestOptions } from '../../../client/internal.js'
 import { type CronKeys, WHOLE_GROUP } from './keys.js'
 import { createPauseRecord } from './pause-record.js'
 import { createNoJobError } from './read-group.js'
 import { pauseCodec } from './records.js'
-import { retryUnknownOutcome, toRequestOptions } from './requests.js'
+import { retryUnknownOutcome } from './requests.js'
 
 /** Options for `Cron.pause` and `Cron.resume`. */
 export interface PauseOptions extends RequestOptions {
@@ -90,7 +90,7 @@ export async function checkNoteIsNotJobName(
 ): Promise<void> {
   // Job names are not empty and do not contain `/`.
   if (note === '' || note.includes('/')) return
-  if ((await client.kv.get(keys.job(note), toRequestOptions(options))) === null) return
+  if ((await client.kv.get(keys.job(note), pickRequestOptions(options))) === null) return
   throw invalidArgument(
     `${method}('${note}') would ${method} every job in the group, with '${note}' as the note. Call ${method}({ job: '${note}' }), or ${method}({ note: '${note}' }) for the whole group.`,
   )

@@ -8,10 +8,10 @@ import {
   type Range,
   type RequestOptions,
 } from '../../../client/index.js'
+import { pickRequestOptions } from '../../../client/internal.js'
 import { hasCode } from '../../errors.js'
 import type { CronKeys } from './keys.js'
 import { type IndexedJob, LiveIndex } from './live-index.js'
-import { toRequestOptions } from './requests.js'
 import { Slices } from './slices.js'
 
 /** Upper bound on the keys of a group, without its history. A job that has run has two. */
@@ -31,7 +31,7 @@ export async function readGroup(
   options: RequestOptions,
   createIndex = () => new LiveIndex(keys),
 ): Promise<{ readonly index: LiveIndex; readonly revision: number }> {
-  const request = toRequestOptions(options)
+  const request = pickRequestOptions(options)
   const slices = new Slices(client.clock)
   for (;;) {
     const first = await client.kv.getAll(keys.live, { ...request, limit: FIRST_PAGE_KEYS })
@@ -71,7 +71,7 @@ export async function readJob(
   const { responses } = await client
     .txn()
     .then(...reads)
-    .commit(toRequestOptions(options))
+    .commit(pickRequestOptions(options))
   const index = new LiveIndex(keys)
   for (const response of responses)
     if (response.type === 'get') for (const kv of response.kvs) index.put(kv)

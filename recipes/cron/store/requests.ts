@@ -1,7 +1,7 @@
 /** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
 
 import { type Keyspace, type Op, op, type RequestOptions } from '../../../client/index.js'
-import { sleep } from '../../../client/internal.js'
+import { pickRequestOptions, sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../errors.js'
 
 const ATTEMPTS_MAX = 10
@@ -20,12 +20,6 @@ export function getPendingMax({ guarantees }: Keyspace): number {
   return guarantees.transport === 'pipeline' ? 48 : 16
 }
 
-/** Returns only the options for a request, from an object that may have others too. */
-export function toRequestOptions(options: RequestOptions): RequestOptions {
-  const { signal, timeoutMs, metadata, requireLeader } = options
-  return { signal, timeoutMs, metadata, requireLeader }
-}
-
 /**
  * Calls `write` again while its outcome is unknown, until the time limit of the call has passed.
  *
@@ -39,7 +33,7 @@ export async function retryUnknownOutcome<T>(
 ): Promise<T> {
   const { clock, timeoutMs = Number.POSITIVE_INFINITY } = client
   const endMs = clock.now() + (options.timeoutMs ?? timeoutMs)
-  let request = toRequestOptions(options)
+  let request = pickRequestOptions(options)
   let unknown: unknown
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
     try {

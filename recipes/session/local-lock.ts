@@ -2,10 +2,10 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
-import { deleteLeftoverKey } from '../session/own-key.js'
-import type { Session } from '../session/session.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import type { KeyOwnership } from './key-ownership.js'
-import type { WaitContext } from './wait-context.js'
+import { deleteLeftoverKey } from './own-key.js'
+import type { Session } from './session.js'
 
 interface QueuedCaller {
   /** Callers with the same value share the lock. Undefined if the lock is not reentrant. */

@@ -9,8 +9,8 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { createOutcomeUnknownError } from '../errors.js'
-import type { WaitOptions } from '../locks/wait-context.js'
-import { type OperationInfo, runOperation } from '../operation.js'
+import { type OperationInfo, runOperation } from './operation.js'
+import type { WaitOptions } from './wait-context.js'
 
 /** One queued request. */
 export interface PendingRequest<Request, Grant> {

@@ -13,10 +13,10 @@ import {
   op,
 } from '../../client/index.js'
 import { createOutcomeUnknownError, hasCode, isOutcomeUnknown } from '../errors.js'
-import type { WaitContext } from '../locks/wait-context.js'
+import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { trackRequest } from '../retry/unanswered-requests.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { type CommitMarker, CommitMarkers } from './commit-markers.js'
-import { retryUntilSettled } from './retry-until-settled.js'
-import { trackRequest } from './unanswered-requests.js'
 
 /** A transaction. */
 export interface TransactionSpec {

@@ -1,6 +1,6 @@
 /** Lets the callers of one client that would conflict with each other run one after another. */
 
-import type { Keyspace, Timer } from '../client/index.js'
+import type { Keyspace, Timer } from '../../client/index.js'
 
 /**
  * How long one attempt may make the others wait, in milliseconds. After that they all continue, so

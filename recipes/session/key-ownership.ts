@@ -10,10 +10,10 @@ import {
 } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
-import { waitWithCloseTimeout } from '../session/closing.js'
-import { deleteKey, readKey } from '../session/own-key.js'
-import type { Session } from '../session/session.js'
+import { waitWithCloseTimeout } from './closing.js'
 import type { LocalLock } from './local-lock.js'
+import { deleteKey, readKey } from './own-key.js'
+import type { Session } from './session.js'
 
 /** How long a key must be held before it is watched for deletion, in milliseconds. */
 const WATCH_AFTER_MS = 1_000

@@ -1,15 +1,28 @@
 /** Ends a wait when it is aborted or times out, its session is lost, or its client is closed. */
 
 import { ConclaveError, type Keyspace, type Timer } from '../../client/index.js'
-import { checkOptionNames, checkSignal, type Known, readProperty } from '../../client/internal.js'
-import { checkPositive } from '../checks/numbers.js'
-import type { Session } from '../session/session.js'
+import {
+  checkOptionNames,
+  checkPositive,
+  checkSignal,
+  type Known,
+  readProperty,
+} from '../../client/internal.js'
 import {
   confirmBusy,
   createTimeoutError,
   type HolderReader,
   type Obstacle,
 } from './wait-timeout.js'
+
+/** The part of a `Session` that a wait depends on. */
+interface Session {
+  readonly client: Keyspace
+  /** Throws if the session is lost. */
+  check(): void
+  /** Returns a function that removes the listener. */
+  onLost(listener: (error: Error) => void): () => void
+}
 
 /** Options for calls that wait. */
 export interface WaitOptions {

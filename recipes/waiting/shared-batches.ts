@@ -1,6 +1,6 @@
 /** Merges the concurrent requests of one client for one key, so that they do not race each other. */
 
-import type { Keyspace } from '../client/index.js'
+import type { Keyspace } from '../../client/index.js'
 
 interface Batch<Request, Result> {
   readonly requests: Request[]

@@ -4,8 +4,8 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import {
   RecipeSimulation,
   type Worker,
-} from '../test/support/simulated-cluster/recipe-simulation.js'
-import { Queue, RateLimiter, Registry, stm, Topic, type WaitOptions } from './index.js'
+} from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { Queue, RateLimiter, Registry, stm, Topic, type WaitOptions } from '../index.js'
 
 let sim: RecipeSimulation
 let worker: Worker

@@ -1,8 +1,8 @@
 /** Runs a recipe's operation within the caller's time limit. */
 
-import type { Keyspace } from '../client/index.js'
-import { readProperty } from '../client/internal.js'
-import { WaitContext, type WaitOptions } from './locks/wait-context.js'
+import type { Keyspace } from '../../client/index.js'
+import { readProperty } from '../../client/internal.js'
+import { WaitContext, type WaitOptions } from './wait-context.js'
 
 /** What an operation waits for, as described in its timeout error. */
 export interface OperationInfo {
