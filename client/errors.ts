@@ -11,8 +11,12 @@ import {
 } from './error-codes.js'
 import { toJsonObject } from './kv/json-form.js'
 import { messageOf, readProperty } from './thrown-value.js'
-import { type EtcdErrorName, findEtcdErrorName, resolveStatus } from './wire/etcd-errors.js'
-import { answerTooLarge } from './wire/pipeline-errors.js'
+import {
+  answerTooLarge,
+  type EtcdErrorName,
+  findEtcdErrorName,
+  resolveStatus,
+} from './wire/etcd-errors.js'
 import { RpcError, Status } from './wire/status.js'
 
 export type { ErrorCode } from './error-codes.js'

@@ -20,7 +20,7 @@ export { asBuiltIn, invalidArgument } from './errors.js'
 export { nextTurn, sleep } from './host/clock.js'
 export { loadHttp } from './host/http-module.js'
 export { randomId } from './host/random.js'
-export { stringifiable } from './kv/json-form.js'
+export { withToJson } from './kv/json-form.js'
 export {
   checkOptions as checkOptionNames,
   checkSignal,

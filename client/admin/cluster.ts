@@ -5,7 +5,7 @@ import { toBoolean } from '../checks.js'
 import type { MemberSync } from '../connection/member-sync.js'
 import { describeValue } from '../describe-value.js'
 import { createError, invalidArgument } from '../errors.js'
-import { stringifiable } from '../kv/json-form.js'
+import { withToJson } from '../kv/json-form.js'
 import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { SERVICE_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -179,7 +179,7 @@ export class ClusterClient {
 }
 
 function toMember(member: WireMember): Member {
-  return stringifiable({
+  return withToJson({
     id: member.ID,
     name: member.name,
     peerUrls: member.peerURLs,

@@ -6,7 +6,7 @@ import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import { writeFileAtomically } from '../host/write-file-atomically.js'
-import { stringifiable } from '../kv/json-form.js'
+import { withToJson } from '../kv/json-form.js'
 import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { type Header, toHeader } from '../kv/requests.js'
 import { SERVICE_NAMES, SNAPSHOT_NAMES } from '../options/names.js'
@@ -109,7 +109,7 @@ export class MaintenanceClient {
     checkRequestOptions(options, 'maintenance.status()')
     const { status } = Maintenance
     const response = await this.#calls.call(status, {}, 'read', { ...options, endpoint })
-    return stringifiable({
+    return withToJson({
       version: response.version,
       storageVersion: response.storageVersion,
       dbSizeBytes: response.dbSize,
@@ -135,7 +135,7 @@ export class MaintenanceClient {
       checkRequestOptions(options, 'maintenance.alarms()'),
     )
     return alarms.map(({ memberID, alarm }) =>
-      stringifiable({ memberId: memberID, kind: toAlarmKind(alarm) }),
+      withToJson({ memberId: memberID, kind: toAlarmKind(alarm) }),
     )
   }
 

@@ -5,12 +5,12 @@ import { callChannel } from '../host/channels.js'
 import { checkSignalAndMetadata } from '../kv/request-checks.js'
 import type { StoreMonitor } from '../store/monitor.js'
 import type { Init } from '../wire/codec.js'
-import type { ResponseHeader } from '../wire/generated/rpc.js'
+import type { RangeRequest, RequestOp, ResponseHeader, TxnRequest } from '../wire/generated/rpc.js'
 import type { Method } from '../wire/method.js'
+import { KV, Lease } from '../wire/methods.js'
 import type { CallTrace } from './call-trace.js'
 import type { Calls, InternalRequestOptions } from './calls.js'
 import { explainDenial } from './explain-denial.js'
-import { isLinearizable } from './linearizable.js'
 import type { MethodCounter, Telemetry } from './telemetry.js'
 
 const channel = callChannel<CallTrace>('conclave:call')
@@ -120,4 +120,29 @@ export class ObservedCall {
 
 function createTrace(method: string, intent: Intent, transport: CallTrace['transport']): CallTrace {
   return { method, intent, transport, endpoint: undefined, tries: 0 }
+}
+
+/** Methods that are always replicated through the log. */
+const REPLICATED: ReadonlySet<string> = new Set([
+  KV.put.path,
+  KV.deleteRange.path,
+  KV.compact.path,
+  Lease.leaseGrant.path,
+  Lease.leaseRevoke.path,
+])
+
+/**
+ * Whether the revision in the response is at least that of every write completed before the
+ * request. False if the member responds from its own state, as it does to serializable reads, to
+ * transactions that contain only such reads, and to status requests.
+ */
+function isLinearizable({ path }: Pick<Method<unknown, unknown>, 'path'>, request: object) {
+  if (path === KV.range.path) return (request as Init<RangeRequest>).serializable !== true
+  if (path !== KV.txn.path) return REPLICATED.has(path)
+  const { success = [], failure = [] } = request as Init<TxnRequest>
+  return !(success.every(isSerializable) && failure.every(isSerializable))
+}
+
+function isSerializable({ requestRange }: Init<RequestOp>): boolean {
+  return requestRange?.serializable === true
 }

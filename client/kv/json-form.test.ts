@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals'
 import { CounterOverflowError, LostError } from '../../recipes/index.js'
 import { createFakeMembers } from '../../test/support/client/fake-members.js'
 import { ConclaveError, KeyValue } from '../index.js'
-import { stringifiable } from './json-form.js'
+import { withToJson } from './json-form.js'
 
 const parsed = (value: unknown) => JSON.parse(JSON.stringify(value))
 const kv = (value: Uint8Array) =>
@@ -43,8 +43,8 @@ test("the ids in a result's header become decimal strings", async () => {
   client.close()
 })
 
-test('stringifiable() adds no visible properties', () => {
-  const lease = stringifiable({ id: 1n, keys: [Buffer.from('a')] })
+test('withToJson() adds no visible properties', () => {
+  const lease = withToJson({ id: 1n, keys: [Buffer.from('a')] })
   expect(parsed({ lease })).toEqual({ lease: { id: '1', keys: ['a'] } })
   expect(Object.keys(lease)).toEqual(['id', 'keys'])
 })

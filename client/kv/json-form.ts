@@ -10,9 +10,9 @@ const TO_JSON = {
  * Adds a `toJSON` method that writes bigints as decimal strings. Returns the same object.
  *
  * @example
- * console.log(JSON.stringify(stringifiable({ leaseId: 7n })))
+ * console.log(JSON.stringify(withToJson({ leaseId: 7n })))
  */
-export function stringifiable<T extends object>(result: T): T {
+export function withToJson<T extends object>(result: T): T {
   return Object.defineProperty(result, 'toJSON', TO_JSON)
 }
 

@@ -17,7 +17,7 @@ import {
   SortTarget,
 } from '../wire/generated/rpc.js'
 import { type Bytes, toBytes, toKey, toLeaseId } from './bytes.js'
-import { stringifiable } from './json-form.js'
+import { withToJson } from './json-form.js'
 import { type KeyValue, toKeyValue, toKeyValues } from './key-value.js'
 import type { WireRange } from './range.js'
 
@@ -194,7 +194,7 @@ export function toDeleteResult(response: DeleteRangeResponse): DeleteResult {
 
 /** Converts a response header. All fields are zero if the server sent none. */
 export function toHeader(header: ResponseHeader | undefined): Header {
-  return stringifiable(header ?? { ...NO_HEADER })
+  return withToJson(header ?? { ...NO_HEADER })
 }
 
 const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 }

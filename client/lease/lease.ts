@@ -7,7 +7,7 @@ import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createAbortError, createError, invalidArgument } from '../errors.js'
 import { toBytes, toLeaseId } from '../kv/bytes.js'
-import { stringifiable } from '../kv/json-form.js'
+import { withToJson } from '../kv/json-form.js'
 import {
   checkOptions,
   checkOptionsObject,
@@ -83,7 +83,7 @@ export class LeaseClient {
     const { leaseGrant } = LeaseMethods
     const response = await this.#calls.call(leaseGrant, request, 'write', options)
     if (response.error !== '') throw new ConclaveError('internal', response.error)
-    const lease: Lease = stringifiable({
+    const lease: Lease = withToJson({
       id: response.ID,
       ttlSeconds: response.TTL,
       grantedAtMs,
@@ -187,7 +187,7 @@ export class LeaseClient {
     const { leaseTimeToLive } = LeaseMethods
     const response = await this.#calls.call(leaseTimeToLive, request, 'read', options)
     if (response.TTL < 0) throw createError('lease-not-found')
-    return stringifiable({
+    return withToJson({
       ttlSeconds: response.TTL,
       grantedTtlSeconds: response.grantedTTL,
       keys: response.keys.map((key) => toBytes(key, 'key')),
@@ -202,7 +202,7 @@ export class LeaseClient {
       'read',
       checkRequestOptions(options, 'lease.list()'),
     )
-    return stringifiable(response.leases.map((lease) => lease.ID))
+    return withToJson(response.leases.map((lease) => lease.ID))
   }
 }
 

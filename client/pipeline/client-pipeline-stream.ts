@@ -4,6 +4,7 @@ import type { Connection } from '../connection/connection.js'
 import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
 import { ConclaveError } from '../errors.js'
+import type { Clock, Timer } from '../host/clock.js'
 import type { Channel } from '../host/transport.js'
 import { findEtcdErrorName } from '../wire/etcd-errors.js'
 import type {
@@ -14,7 +15,6 @@ import type {
 import { Pipeline } from '../wire/methods.js'
 import { RpcError, Status } from '../wire/status.js'
 import { CallQueue } from './call-queue.js'
-import { DeadlineTimer } from './deadline-timer.js'
 import { moveToLeader } from './leader-move.js'
 import type { LeaderPreference } from './leader-preference.js'
 import type { PendingCall } from './pending-call.js'
@@ -440,4 +440,37 @@ function isLeaseNotFound(error: RpcError): boolean {
 
 function isOversized(error: RpcError): boolean {
   return ConclaveError.from(error).code === 'request-too-large'
+}
+
+/** Fires at the earliest scheduled time. The callback must then schedule the next one. */
+class DeadlineTimer {
+  readonly #clock: Clock
+  readonly #onDue: () => void
+  #timer: Timer | undefined
+  #dueMs = Number.POSITIVE_INFINITY
+
+  constructor(clock: Clock, onDue: () => void) {
+    this.#clock = clock
+    this.#onDue = onDue
+  }
+
+  /**
+   * Schedules the callback for `dueMs` on the monotonic clock, unless it is already scheduled for
+   * an earlier time. Infinity has no effect.
+   */
+  schedule(dueMs: number): void {
+    if (dueMs >= this.#dueMs) return
+    this.#timer?.cancel()
+    this.#dueMs = dueMs
+    this.#timer = this.#clock.after(Math.max(0, dueMs - this.#clock.now()), () => {
+      this.#dueMs = Number.POSITIVE_INFINITY
+      this.#onDue()
+    })
+  }
+
+  /** Cancels the scheduled callback. */
+  cancel(): void {
+    this.#timer?.cancel()
+    this.#dueMs = Number.POSITIVE_INFINITY
+  }
 }

@@ -2,16 +2,17 @@
 
 import type { Connection } from '../connection/connection.js'
 import type { SharedStream } from '../connection/shared-stream.js'
+import type { KeyValue } from '../wire/generated/kv.js'
 import {
   PipelineAnswer,
   type PipelineRequest,
   type PipelineResponse,
 } from '../wire/generated/pipeline.js'
+import { RangeResponse } from '../wire/generated/rpc.js'
 import { encodeBatch } from './batch.js'
 import type { CallQueue, Window } from './call-queue.js'
 import type { PendingCall } from './pending-call.js'
 import type { PipelineSession } from './pipeline-session.js'
-import { RangeParts } from './range-parts.js'
 
 /** After this number of unacknowledged responses, a message is sent just to acknowledge them. */
 export const ACKNOWLEDGE_CALLS = 256
@@ -178,5 +179,31 @@ export class PipelineBatcher {
     return (
       calls >= ACKNOWLEDGE_CALLS || (calls > 0 && this.#unacknowledgedBytes >= ACKNOWLEDGE_BYTES)
     )
+  }
+}
+
+/** Collects the keys that a member sends ahead of the answer to a large read. */
+class RangeParts {
+  /** Keys by the position of their range in a transaction; 0 for a plain range. */
+  readonly #kvs = new Map<number, KeyValue[]>()
+
+  /** Decodes a part. Returns false if it is malformed. */
+  add(rangeIndex: number, bytes: Uint8Array): boolean {
+    const kvs = this.#kvs.get(rangeIndex) ?? []
+    this.#kvs.set(rangeIndex, kvs)
+    try {
+      for (const kv of RangeResponse.decode(bytes).kvs) kvs.push(kv)
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /** Puts the collected keys in front of those in the answer. */
+  mergeInto({ range, txn }: PipelineAnswer): void {
+    for (const [rangeIndex, kvs] of this.#kvs) {
+      const target = range ?? txn?.responses[rangeIndex]?.responseRange
+      if (target !== undefined) target.kvs = kvs.concat(target.kvs)
+    }
   }
 }

@@ -204,3 +204,12 @@ export function resolveStatus({ code, details }: RpcError): Status {
   const name = code === Status.UNKNOWN ? findEtcdErrorName(details) : undefined
   return name === undefined ? code : etcdErrors[name].code
 }
+
+/**
+ * An error of conclave's pipeline: the write has been applied, but its response is too large to
+ * store for the case that the write is sent again. Any other error means that the write had no effect.
+ */
+export const answerTooLarge = new EtcdStatus(
+  Status.RESOURCE_EXHAUSTED,
+  'conclave: the write was carried out, but its answer is too large to be kept',
+)

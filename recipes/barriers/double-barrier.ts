@@ -1,7 +1,7 @@
 /** A barrier that a fixed number of clients enter and leave together. */
 
 import { ConclaveError, type GetOpResult, op, type RequestOptions } from '../../client/index.js'
-import { checkInteger, checkOptionNames, stringifiable } from '../../client/internal.js'
+import { checkInteger, checkOptionNames, withToJson } from '../../client/internal.js'
 import { LostError, NotHeldError } from '../errors.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
 import { deleteKey } from '../session/own-key.js'
@@ -135,7 +135,7 @@ export class DoubleBarrier {
     const [round, waiters] = responses
     const lastInside = Number(round?.kvs[0]?.text() ?? 0)
     return (waiters?.kvs ?? []).map((kv) =>
-      stringifiable({
+      withToJson({
         state: kv.createRevision <= lastInside ? 'inside' : 'waiting',
         owner: decodeParticipant(kv).owner,
         leaseId: kv.lease,

@@ -2,6 +2,7 @@
 
 import type { Keyspace, Lease } from '../../client/index.js'
 import { grantLease } from '../session/lease.js'
+import { RotatingLease } from '../session/rotating-lease.js'
 
 /** A marker key. Only one transaction at a time uses it. */
 export interface CommitMarker {
@@ -11,13 +12,6 @@ export interface CommitMarker {
   revision: number
   /** Number of transactions that have used it. */
   uses: number
-}
-
-/** A lease and its markers. */
-interface MarkerLease {
-  readonly lease: Lease
-  readonly free: CommitMarker[]
-  createdCount: number
 }
 
 const LEASE_TTL_SECONDS = 60
@@ -34,54 +28,38 @@ const LEASE_USE_MS = 30_000
  * one expire with it. There are as many markers as concurrent transactions.
  */
 export class CommitMarkers {
-  readonly #client: Keyspace
   readonly #prefix: string
-  #markerLease: MarkerLease | undefined
-  #granting: Promise<MarkerLease> | undefined
+  readonly #leases: RotatingLease<{ readonly free: CommitMarker[]; createdCount: number }>
 
   constructor(client: Keyspace, prefix: string) {
-    this.#client = client
     this.#prefix = prefix
+    this.#leases = new RotatingLease(client.clock, LEASE_USE_MS, async () => ({
+      lease: await grantLease(client, LEASE_TTL_SECONDS, {}),
+      keys: { free: [], createdCount: 0 },
+    }))
   }
 
   /** Returns a marker that no other transaction uses until {@link release}. */
   async acquire(): Promise<CommitMarker> {
-    const markerLease = await this.#getMarkerLease()
-    const marker = markerLease.free.pop() ?? this.#createMarker(markerLease)
+    const { lease, keys } = await (this.#leases.open ?? this.#leases.rotate())
+    const marker = keys.free.pop() ?? {
+      key: `${this.#prefix}/${lease.id.toString(16)}/${++keys.createdCount}`,
+      lease,
+      revision: 0,
+      uses: 0,
+    }
     marker.uses++
     return marker
   }
 
   /** Makes a marker available again. `marker.revision` must be its current mod revision. */
   release(marker: CommitMarker): void {
-    if (this.#markerLease?.lease === marker.lease) this.#markerLease.free.push(marker)
+    const { newest } = this.#leases
+    if (newest?.lease === marker.lease) newest.keys.free.push(marker)
   }
 
   /** Forgets an expired lease and its markers. */
   discardLease(lease: Lease): void {
-    if (this.#markerLease?.lease === lease) this.#markerLease = undefined
-  }
-
-  async #getMarkerLease(): Promise<MarkerLease> {
-    const { clock } = this.#client
-    const markerLease = this.#markerLease
-    if (markerLease !== undefined && clock.now() < markerLease.lease.grantedAtMs + LEASE_USE_MS)
-      return markerLease
-    this.#granting ??= this.#grant().finally(() => {
-      this.#granting = undefined
-    })
-    return this.#granting
-  }
-
-  async #grant(): Promise<MarkerLease> {
-    const lease = await grantLease(this.#client, LEASE_TTL_SECONDS, {})
-    this.#markerLease = { lease, free: [], createdCount: 0 }
-    return this.#markerLease
-  }
-
-  #createMarker(markerLease: MarkerLease): CommitMarker {
-    const { lease } = markerLease
-    const key = `${this.#prefix}/${lease.id.toString(16)}/${++markerLease.createdCount}`
-    return { key, lease, revision: 0, uses: 0 }
+    if (this.#leases.newest?.lease === lease) this.#leases.newest = undefined
   }
 }

@@ -13,7 +13,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
-  stringifiable,
+  withToJson,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { LostError } from '../errors.js'
@@ -155,7 +155,7 @@ export class WorkerIds {
     const { kvs } = await this.#sessionRunner.client.kv.getAll(this.#prefix, options)
     return kvs
       .map((kv) =>
-        stringifiable({
+        withToJson({
           id: this.#parseId(kv),
           owner: kv.text().slice(0, -1 - 2 * NONCE_BYTES),
           fencingToken: kv.createRevision,

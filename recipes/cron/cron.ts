@@ -10,6 +10,7 @@
  */
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
+import type { Known } from '../../client/internal.js'
 import {
   checkFunction,
   checkInteger,
@@ -42,13 +43,6 @@ import type { JobInfo } from './store/job-info.js'
 import { JobStore } from './store/job-store.js'
 import { CronKeys, WHOLE_GROUP } from './store/keys.js'
 import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js'
-import {
-  CRON_NAMES,
-  HISTORY_NAMES,
-  PAUSE_NAMES,
-  STOP_NAMES,
-  TRIGGER_NAMES,
-} from './store/option-names.js'
 import { checkNoteIsNotJobName, type PauseOptions, writePause } from './store/pauses.js'
 import type { RunRecord } from './store/records.js'
 import { CronReporter } from './worker/cron-reporter.js'
@@ -56,6 +50,32 @@ import type { CronEvents } from './worker/events.js'
 import { OwnJobs } from './worker/own-jobs.js'
 import type { JobHandler } from './worker/run-context.js'
 import { Worker } from './worker/worker.js'
+
+const CRON_NAMES: Known<keyof CronOptions> = {
+  node: true,
+  tags: true,
+  ttlSeconds: true,
+  standInMs: true,
+  prefix: true,
+  concurrency: true,
+}
+
+const STOP_NAMES: Known<keyof CronCloseOptions> = { drainMs: true }
+
+const TRIGGER_NAMES: Known<keyof TriggerOptions> = {
+  overlap: true,
+  data: true,
+  ...REQUEST_NAMES,
+}
+
+const PAUSE_NAMES: Known<keyof PauseOptions> = {
+  job: true,
+  note: true,
+  by: true,
+  ...REQUEST_NAMES,
+}
+
+const HISTORY_NAMES = { limit: true, ...REQUEST_NAMES } as const
 
 /** Options for a {@link Cron}. */
 export interface CronOptions {

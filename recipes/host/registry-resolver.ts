@@ -17,12 +17,6 @@ import type { Service } from '../registry/service.js'
 import { type ServiceOptions, withProtocols } from '../registry/service-options.js'
 import { createEndpoints, type GrpcEndpoint } from './grpc-endpoints.js'
 import { RegistryPolicyConfig } from './grpc-load-balancer.js'
-import {
-  hasOwnPolicy,
-  readServiceConfig,
-  replacePolicy,
-  type ServiceConfig,
-} from './grpc-service-config.js'
 
 /** Target of a channel, as grpc-js passes it. */
 interface GrpcTarget {
@@ -219,4 +213,38 @@ export class RegistryResolver {
     if (typeof this.#listener === 'function') this.#listener({ ok: false, error }, {}, null, '')
     else this.#listener.onError(error)
   }
+}
+
+/** The fields of a service config that are read here. Others are passed on. */
+interface ServiceConfig {
+  readonly loadBalancingConfig?: readonly object[]
+  readonly loadBalancingPolicy?: string
+  readonly methodConfig?: readonly { readonly timeout?: unknown }[]
+}
+
+/** Returns the channel's own service config, which grpc-js has already validated. */
+function readServiceConfig(options: ChannelOptions): ServiceConfig {
+  return JSON.parse(options['grpc.service_config'] || '{}') as ServiceConfig
+}
+
+/** Whether a service config chooses a policy other than `round_robin`. */
+function hasOwnPolicy({ loadBalancingConfig, loadBalancingPolicy }: ServiceConfig): boolean {
+  const [name = loadBalancingPolicy] = Object.keys(loadBalancingConfig?.[0] ?? {})
+  return name !== undefined && name.toLowerCase() !== 'round_robin'
+}
+
+/** Returns the config with another policy, in the form that grpc-js expects from a resolver. */
+function replacePolicy(config: ServiceConfig, policy: object): ServiceConfig {
+  const methodConfig = (config.methodConfig ?? []).map((method) =>
+    typeof method.timeout === 'string'
+      ? { ...method, timeout: parseDuration(method.timeout) }
+      : method,
+  )
+  return { ...config, loadBalancingConfig: [policy], methodConfig }
+}
+
+/** Parses a duration such as `1.5s`. */
+function parseDuration(text: string): { readonly seconds: number; readonly nanos: number } {
+  const seconds = Number.parseFloat(text)
+  return { seconds: Math.floor(seconds), nanos: Math.round((seconds % 1) * 1e9) }
 }

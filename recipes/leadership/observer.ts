@@ -14,8 +14,8 @@ import {
   type Known,
   leavable,
   sleep,
-  stringifiable,
   toError,
+  withToJson,
 } from '../../client/internal.js'
 import { checkClient, checkInternalCall } from '../checks/values.js'
 import { hasCode, isTransient } from '../errors.js'
@@ -44,7 +44,7 @@ export class Candidate {
     this.leaseId = kv.lease
     this.key = kv.keyString
     this.value = kv.value
-    stringifiable(this)
+    withToJson(this)
   }
 
   /** Returns the value as UTF-8 text. */

@@ -13,7 +13,7 @@ import {
   type Range,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkOptionNames, stringifiable } from '../../client/internal.js'
+import { checkOptionNames, withToJson } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { REQUEST_NAMES } from '../session/options.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
@@ -51,7 +51,7 @@ export class LockQueue implements GrantPolicy {
 
   async readHolder(options: RequestOptions): Promise<Holder | undefined> {
     const { kv } = await this.readFirst(options)
-    return kv && stringifiable(toHolder(kv))
+    return kv && withToJson(toHolder(kv))
   }
 
   /** Reads all keys, oldest first. */

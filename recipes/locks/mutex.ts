@@ -6,7 +6,7 @@ import {
   checkFunction,
   checkOptionNames,
   type Known,
-  stringifiable,
+  withToJson,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import type { Session } from '../session/session.js'
@@ -150,7 +150,7 @@ export class Mutex {
   async participants(options: RequestOptions = {}): Promise<Participant[]> {
     const keys = await this.#queue.readAll(options)
     return keys.map((kv, i) =>
-      stringifiable({ state: i === 0 ? 'holding' : 'waiting', ...toHolder(kv) }),
+      withToJson({ state: i === 0 ? 'holding' : 'waiting', ...toHolder(kv) }),
     )
   }
 

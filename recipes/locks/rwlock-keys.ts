@@ -17,8 +17,8 @@ import { createNewestKeysOp, describeKeyInFront, LockQueue } from './lock-queue.
 export type RWKind = 'read' | 'write'
 
 /**
- * The keys `<name>/read/…` and `<name>/write/…`, as in etcd's own recipe. Also the grant policy for
- * readers.
+ * The keys `<name>/read/…` and `<name>/write/…`, as in etcd's own recipe. As a
+ * {@link GrantPolicy}, it tells a waiting reader which keys to read, and which one blocks it.
  *
  * A writer waits for every older key. A reader waits only for the newest of the older writers,
  * which itself waits for all keys in front of it.
@@ -28,7 +28,7 @@ export type RWKind = 'read' | 'write'
  * lock at once. Writers still wait for the key.
  */
 export class RWLockKeys implements GrantPolicy {
-  /** All keys. Also the grant policy for writers. */
+  /** All keys. Tells a waiting writer which key blocks it. */
   readonly queue: LockQueue
   readonly #writerRange: { readonly prefix: string }
 

@@ -1,7 +1,7 @@
 /** A distributed read-write lock with fair ordering. */
 
 import type { RequestOptions } from '../../client/index.js'
-import { checkOptionNames, type Known, stringifiable } from '../../client/internal.js'
+import { checkOptionNames, type Known, withToJson } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
@@ -81,7 +81,7 @@ export class RWLock {
   async participants(options: RequestOptions = {}): Promise<RWParticipant[]> {
     const all = await this.#keys.readAll(options)
     return all.map(({ kv, kind, holds }) =>
-      stringifiable({
+      withToJson({
         kind,
         state: holds ? 'holding' : 'waiting',
         owner: kv.text(),

@@ -11,7 +11,7 @@ import {
   type RequestOptions,
   type WatchEvent,
 } from '../../client/index.js'
-import { stringifiable } from '../../client/internal.js'
+import { withToJson } from '../../client/internal.js'
 import { LimitError } from '../errors.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
@@ -117,7 +117,7 @@ export class SemaphorePolicy implements GrantPolicy {
 
   async readHolder(options: RequestOptions): Promise<Holder | undefined> {
     const { kv } = await new LockQueue(this.#keys.client, this.#keys.claimsName).readFirst(options)
-    return kv && stringifiable(toHolder(kv, decodeClaim(kv).owner))
+    return kv && withToJson(toHolder(kv, decodeClaim(kv).owner))
   }
 
   /**

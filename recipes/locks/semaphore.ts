@@ -6,7 +6,7 @@ import {
   checkOptionNames,
   invalidArgument,
   type Known,
-  stringifiable,
+  withToJson,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import type { KeyOwnership } from '../session/key-ownership.js'
@@ -196,7 +196,7 @@ export class Semaphore {
     return claims.map((kv) => {
       const { owner, permits, granted } = decodeClaim(kv)
       sum += permits
-      return stringifiable({
+      return withToJson({
         state: sum <= limit || granted ? 'holding' : 'waiting',
         owner,
         permits,

@@ -1,7 +1,7 @@
 /** The members of a group, and the events that a group emits. */
 
 import type { KeyValue, ValueCodec } from '../../client/index.js'
-import { stringifiable } from '../../client/internal.js'
+import { withToJson } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import type { RecoveryEvents } from '../failure-reporter.js'
 import type { AbsenceReason } from './key-reconciler.js'
@@ -25,7 +25,7 @@ export class GroupMember<T> {
     this.leaseId = kv.lease
     this.#kv = kv
     this.#codec = codec
-    stringifiable(this)
+    withToJson(this)
   }
 
   /**

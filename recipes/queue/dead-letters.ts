@@ -24,7 +24,7 @@ import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import { changeAll, toRangeAfter } from './key-batches.js'
 import { parseId, QueueKeys } from './keys.js'
 import { type DeadRecord, encodeRecord, getFirstKeyValue, parseDeadRecord } from './records.js'
-import { runInOrder, runRequests } from './run-requests.js'
+import { runAfterEarlierChanges, runRequests } from './run-requests.js'
 
 /** An item whose last attempt failed. */
 export interface DeadLetter<T> {
@@ -167,7 +167,7 @@ export class DeadLetters<T> {
     const key = this.#keys.deadItem(id)
     const info = { label: `the removal of the dead letter '${key}'` }
     return runRequests(this.#client, info, options, (waiting) =>
-      runInOrder(waiting, this.#keys.item(id), async () => {
+      runAfterEarlierChanges(waiting, this.#keys.item(id), async () => {
         const { signal } = waiting
         const kv = await retryRequest(waiting, () => this.#client.kv.get(key, { signal }))
         return kv !== null && (await this.#remove([kv], waiting, removal)) > 0

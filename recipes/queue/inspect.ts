@@ -1,7 +1,7 @@
 /** Reads the state of a queue for dashboards and debugging. */
 
 import { type Keyspace, type KeyValue, op, type RequestOptions } from '../../client/index.js'
-import { stringifiable } from '../../client/internal.js'
+import { withToJson } from '../../client/internal.js'
 import type { Failure } from '../failure-record.js'
 import { SortedList } from '../sorted-list.js'
 import { countAttempts } from './attempts.js'
@@ -112,7 +112,7 @@ export async function inspectQueue(
       const claim = workers.claims.get(id)
       const { createRevision } = kv
       const list = isDelayed(client, record) ? delayed : ready
-      if (claim !== undefined) inflight.push(stringifiable({ ...claim, priority, attempt }))
+      if (claim !== undefined) inflight.push(withToJson({ ...claim, priority, attempt }))
       else list.add({ id, priority, place, createRevision, report: toWaitingItem(id, record) })
     }
   }
@@ -189,7 +189,7 @@ class Workers {
       counts.set(leaseId, (counts.get(leaseId) ?? 0) + 1)
     return this.#consumers.map((kv) => {
       const { owner = '', slots = 0 } = parseConsumerRecord(kv) ?? {}
-      return stringifiable({ owner, leaseId: kv.lease, slots, inflight: counts.get(kv.lease) ?? 0 })
+      return withToJson({ owner, leaseId: kv.lease, slots, inflight: counts.get(kv.lease) ?? 0 })
     })
   }
 }

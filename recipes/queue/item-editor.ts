@@ -31,7 +31,7 @@ import {
   parseItemRecord,
 } from './records.js'
 import { createDelay } from './retry-rule.js'
-import { runInOrder, runRequests } from './run-requests.js'
+import { runAfterEarlierChanges, runRequests } from './run-requests.js'
 
 /** What to change about a waiting item. Fields that are undefined stay as they are. */
 export interface ItemChanges {
@@ -163,7 +163,7 @@ export class ItemEditor {
   ): Promise<T> {
     const info = { label: `the change of the item ${id} in the queue '${this.#keys.name}'` }
     return runRequests(this.#client, info, options, (waiting) =>
-      runInOrder(waiting, this.#keys.item(id), () => run(waiting)),
+      runAfterEarlierChanges(waiting, this.#keys.item(id), () => run(waiting)),
     )
   }
 

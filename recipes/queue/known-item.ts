@@ -20,7 +20,7 @@ export interface KnownClaim {
 export class KnownItem {
   readonly id: string
   record: ItemRecord | undefined
-  /** Create revision of the record: its position in the queue. */
+  /** Create revision of the record. Among items of one priority, the lowest comes first. */
   createRevision = 0
   /** Mod revision of the record. */
   itemRevision = 0
@@ -44,6 +44,7 @@ export class KnownItem {
     return this.record?.priority ?? 0
   }
 
+  /** Order among the items that one transaction enqueued, which share a create revision. */
   get place(): number {
     return this.record?.place ?? 0
   }
@@ -79,7 +80,7 @@ export class KnownItem {
   }
 }
 
-/** Fields that determine the position of an item. */
+/** Fields that determine the order of items; see {@link compareItems}. */
 export interface ItemPosition {
   readonly id: string
   readonly priority: number
@@ -87,7 +88,7 @@ export interface ItemPosition {
   readonly place: number
 }
 
-/** Compares by priority, highest first, then by create revision, so clocks do not matter. */
+/** Compares by priority, highest first, then in the order of enqueuing. Clocks do not matter. */
 export function compareItems(a: ItemPosition, b: ItemPosition): number {
   return (
     b.priority - a.priority ||

@@ -10,6 +10,7 @@
  */
 
 import type { Keyspace, Lease } from '../../client/index.js'
+import { RotatingLease } from '../session/rotating-lease.js'
 
 /** Upper bound on the keys of one lease. The server deletes them in one step. */
 const KEYS_MAX = 10_000
@@ -19,14 +20,15 @@ const instances = new WeakMap<Keyspace, Map<number, MarkerLease>>()
 /** Grants the leases for all queues of a client that have the same `dedupSeconds`. */
 export class MarkerLease {
   readonly dedupSeconds: number
-  readonly #client: Keyspace
-  #granting: Promise<void> | undefined
-  #lease: Lease | undefined
-  #keyCount = 0
+  /** Counts the keys of each lease. */
+  readonly #leases: RotatingLease<number>
 
   private constructor(client: Keyspace, dedupSeconds: number) {
-    this.#client = client
     this.dedupSeconds = dedupSeconds
+    this.#leases = new RotatingLease(client.clock, dedupSeconds * 1_000, async () => ({
+      lease: await client.lease.grant(2 * dedupSeconds),
+      keys: 0,
+    }))
   }
 
   static forClient(client: Keyspace, dedupSeconds: number): MarkerLease {
@@ -39,11 +41,10 @@ export class MarkerLease {
 
   /** Returns a lease that lives for at least `dedupSeconds`; undefined if one has to be granted. */
   find(keyCount: number): Lease | undefined {
-    const lease = this.#lease
-    if (lease === undefined || this.#keyCount >= KEYS_MAX) return undefined
-    if (this.#client.clock.now() >= lease.grantedAtMs + this.dedupSeconds * 1_000) return undefined
-    this.#keyCount += keyCount
-    return lease
+    const { open } = this.#leases
+    if (open === undefined || open.keys >= KEYS_MAX) return undefined
+    open.keys += keyCount
+    return open.lease
   }
 
   /** Like {@link find}, but grants a lease if necessary. @throws {ConclaveError} `unavailable`, …. */
@@ -51,20 +52,12 @@ export class MarkerLease {
     for (;;) {
       const lease = this.find(keyCount)
       if (lease !== undefined) return lease
-      this.#granting ??= this.#grant().finally(() => {
-        this.#granting = undefined
-      })
-      await this.#granting
+      await this.#leases.rotate()
     }
   }
 
   /** Forgets a lease that the server no longer has. */
   reset(): void {
-    this.#lease = undefined
-  }
-
-  async #grant(): Promise<void> {
-    this.#lease = await this.#client.lease.grant(2 * this.dedupSeconds)
-    this.#keyCount = 0
+    this.#leases.newest = undefined
   }
 }

@@ -27,18 +27,11 @@ export function runRequests<T>(
   const { clock, timeoutMs: limitMs = Number.POSITIVE_INFINITY } = client
   if (options.timeoutMs !== undefined || limitMs === Number.POSITIVE_INFINITY)
     return runOperation(client, info, options, run)
-  return runOperation(client, info, options, async (waiting) => {
-    const check = () => {
-      const leftMs = (respondedAtMs.get(client) ?? Number.NEGATIVE_INFINITY) + limitMs - clock.now()
-      if (leftMs > 0) timer = clock.after(leftMs, check)
-      else waiting.timeOut(limitMs)
-    }
-    let timer = clock.after(limitMs, check)
-    try {
-      return await run(waiting)
-    } finally {
-      timer.cancel()
-    }
+  return runOperation(client, info, options, (waiting) => {
+    const calledAtMs = clock.now()
+    const getStartMs = () => Math.max(calledAtMs, respondedAtMs.get(client) ?? calledAtMs)
+    waiting.timeOutWhenDue(limitMs, () => getStartMs() + limitMs - clock.now())
+    return run(waiting)
   })
 }
 
@@ -52,7 +45,7 @@ const changesByItem = new SharedBatches<() => Promise<void>, void>(async (change
  *
  * @throws the error that ended the wait, if it ends first.
  */
-export function runInOrder<T>(
+export function runAfterEarlierChanges<T>(
   waiting: WaitContext,
   itemKey: string,
   run: () => Promise<T>,

@@ -5,6 +5,7 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { grantLease } from './lease.js'
+import { RotatingLease } from './rotating-lease.js'
 
 /** Shortest time for which a lease takes new keys, and for which it then keeps them, in seconds. */
 const SECONDS_MIN = 4
@@ -16,20 +17,12 @@ const KEEP_SECONDS_MAX = 2 ** 30
  */
 const KEYS_MAX = 1_000
 
-interface OpenLease {
-  readonly id: bigint
-  /** End of the time in which it takes keys, on the monotonic clock. */
-  readonly openUntilMs: number
-  readonly keys: Set<string>
-}
-
 const instances = new WeakMap<Keyspace, ExpiringLeases>()
 
 /** The expiring leases of one client: one for each power of two of seconds that keys must stay. */
 export class ExpiringLeases {
   readonly #client: Keyspace
-  readonly #leases = new Map<number, OpenLease>()
-  readonly #grants = new Map<number, Promise<void>>()
+  readonly #leases = new Map<number, RotatingLease<Set<string>>>()
 
   private constructor(client: Keyspace) {
     this.#client = client
@@ -47,11 +40,10 @@ export class ExpiringLeases {
   find(key: string, keepMs: number): bigint | undefined {
     const keepSeconds = roundUp(keepMs)
     if (keepSeconds > KEEP_SECONDS_MAX) return 0n
-    const lease = this.#leases.get(keepSeconds)
-    if (lease === undefined || this.#client.clock.now() >= lease.openUntilMs) return undefined
-    if (lease.keys.size >= KEYS_MAX && !lease.keys.has(key)) return undefined
-    lease.keys.add(key)
-    return lease.id
+    const open = this.#leases.get(keepSeconds)?.open
+    if (open === undefined || (open.keys.size >= KEYS_MAX && !open.keys.has(key))) return undefined
+    open.keys.add(key)
+    return open.lease.id
   }
 
   /** Like {@link find}, but grants a lease if necessary. @throws {ConclaveError} `unavailable`, …. */
@@ -60,25 +52,22 @@ export class ExpiringLeases {
     for (;;) {
       const id = this.find(key, keepMs)
       if (id !== undefined) return id
-      if (!this.#grants.has(keepSeconds)) this.#grants.set(keepSeconds, this.#grant(keepSeconds))
-      await this.#grants.get(keepSeconds)
+      if (!this.#leases.has(keepSeconds)) this.#leases.set(keepSeconds, this.#create(keepSeconds))
+      await this.#leases.get(keepSeconds)!.rotate()
     }
   }
 
   /** Forgets all leases, after the server has reported that one of them does not exist. */
   reset(): void {
-    this.#leases.clear()
+    for (const leases of this.#leases.values()) leases.newest = undefined
   }
 
-  async #grant(keepSeconds: number): Promise<void> {
+  #create(keepSeconds: number): RotatingLease<Set<string>> {
     const openSeconds = Math.max(SECONDS_MIN, keepSeconds / 4)
-    try {
-      const { id, grantedAtMs } = await grantLease(this.#client, keepSeconds + openSeconds, {})
-      const openUntilMs = grantedAtMs + openSeconds * 1_000
-      this.#leases.set(keepSeconds, { id, openUntilMs, keys: new Set() })
-    } finally {
-      this.#grants.delete(keepSeconds)
-    }
+    return new RotatingLease(this.#client.clock, openSeconds * 1_000, async () => ({
+      lease: await grantLease(this.#client, keepSeconds + openSeconds, {}),
+      keys: new Set(),
+    }))
   }
 }
 

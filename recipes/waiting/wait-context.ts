@@ -208,6 +208,22 @@ export class WaitContext {
     })
   }
 
+  /**
+   * Calls {@link timeOut} once no time is left, for a limit that starts again on progress.
+   *
+   * @param getLeftMs returns the time that is left, in milliseconds. May be infinite.
+   */
+  timeOutWhenDue(timeoutMs: number, getLeftMs: () => number): void {
+    let timer: Timer | undefined
+    const check = () => {
+      const leftMs = getLeftMs()
+      if (leftMs <= 0) this.timeOut(timeoutMs)
+      else if (Number.isFinite(leftMs)) timer = this.client.clock.after(leftMs, check)
+    }
+    this.#closers.push(() => timer?.cancel())
+    check()
+  }
+
   /** Removes all listeners and timers. Idempotent. */
   close(): void {
     this.#isClosed = true

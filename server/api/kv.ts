@@ -4,6 +4,7 @@ import type { Clock } from '../../client/host/clock.js'
 import type { CallContext, ServiceTable } from '../../client/host/service.js'
 import type { Codec, Init } from '../../client/wire/codec.js'
 import { EncodedMessage } from '../../client/wire/encoded-message.js'
+import { answerTooLarge } from '../../client/wire/etcd-errors.js'
 import { encodeFlat } from '../../client/wire/flat-writer.js'
 import type {
   CompactionRequest,
@@ -17,7 +18,6 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { KV } from '../../client/wire/methods.js'
-import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import type { Member } from '../member/member.js'
 import { countRangeKeys, encodeRange } from '../mvcc/large-range.js'
 import { executeRange, type RangeSource } from '../mvcc/range-query.js'

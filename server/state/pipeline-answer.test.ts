@@ -3,9 +3,9 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
+import { answerTooLarge } from '../../client/wire/etcd-errors.js'
 import type { KeyValue } from '../../client/wire/generated/kv.js'
 import { PipelineAnswer } from '../../client/wire/generated/pipeline.js'
-import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
 import { encodeAnswer, encodePutAnswer } from './pipeline-answer.js'
 

@@ -7,11 +7,10 @@
 
 import { encodeBytes, type Init, varintSize, writeVarint } from '../../client/wire/codec.js'
 import { toField } from '../../client/wire/encoded-message.js'
-import { EtcdStatus } from '../../client/wire/etcd-errors.js'
+import { answerTooLarge, EtcdStatus } from '../../client/wire/etcd-errors.js'
 import { encodeFlat } from '../../client/wire/flat-writer.js'
 import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/pipeline.js'
 import type { PutResponse } from '../../client/wire/generated/rpc.js'
-import { answerTooLarge } from '../../client/wire/pipeline-errors.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
 import { SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
 import { type AnyResponse, estimateMinBytes, isLargeResponse } from './response-budget.js'

@@ -4,7 +4,7 @@
  * cluster is.
  */
 
-import type { Keyspace, RequestOptions, Timer } from '../../../client/index.js'
+import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { checkPositive } from '../../../client/internal.js'
 import { WaitContext } from '../../waiting/wait-context.js'
 
@@ -83,19 +83,12 @@ async function waitFor<Options extends RequestOptions>(
     return Math.ceil(startMs + timeoutMs - clock.now())
   }
   const waiting = new WaitContext(client, { signal }, `Earlier calls that change '${key}'`)
-  let timer: Timer | undefined
-  const checkTime = () => {
-    const leftMs = getLeftMs()
-    if (leftMs <= 0) waiting.timeOut(timeoutMs)
-    else if (Number.isFinite(leftMs)) timer = clock.after(leftMs, checkTime)
-  }
   try {
-    checkTime()
+    waiting.timeOutWhenDue(timeoutMs, getLeftMs)
     await waiting.race(earlier, 0)
     waiting.throwIfEnded()
     return { ...options, timeoutMs: Math.max(1, getLeftMs()) }
   } finally {
-    timer?.cancel()
     waiting.close()
   }
 }
