@@ -13,7 +13,7 @@ import type { Method } from '../wire/method.js'
 import { RpcError, Status } from '../wire/status.js'
 import { cancelOnTimeoutOrAbort, formatGrpcTimeout } from './call-limits.js'
 import { GrpcStream, toBuffer } from './stream-grpc.js'
-import type { TlsMismatch } from './tls-mismatch.js'
+import type { TlsMismatch } from './tls/mismatch.js'
 import type { CallOptions } from './transport.js'
 
 /** A grpc-js call, one level below its Client class. */

@@ -12,7 +12,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js'
 import { ConnectingSockets } from './connecting-sockets.js'
-import { connectTls, createTlsTarget, type TlsTarget } from './tls-connect.js'
+import { connectTls, createTlsTarget, type TlsTarget } from './tls/connect.js'
 import type { TlsOptions } from './transport.js'
 
 /** Credentials for a channel without TLS. */

@@ -26,7 +26,7 @@ import { PlainCredentials, TlsCredentials } from './credentials-grpc.js'
 import { failedStream } from './failed-stream.js'
 import { cancelled, channelClosed } from './failure.js'
 import type { MessageStream } from './stream.js'
-import { TlsMismatch } from './tls-mismatch.js'
+import { TlsMismatch } from './tls/mismatch.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from './transport.js'
 
 /**

@@ -6,9 +6,9 @@
  */
 
 import { createPrivateKey, createPublicKey, sign } from 'node:crypto'
-import { parseCertificate } from '../../client/host/x509/certificate.js'
-import { type Chain, checkLeaf, findChain } from '../../client/host/x509/chain.js'
-import { coversHost, describeHosts } from '../../client/host/x509/names.js'
+import { parseCertificate } from '../../client/host/tls/x509/certificate.js'
+import { type Chain, checkLeaf, findChain } from '../../client/host/tls/x509/chain.js'
+import { coversHost, describeHosts } from '../../client/host/tls/x509/names.js'
 import { fromHex, mutate, toHex } from '../support/bytes/mutate.js'
 import { defineTarget } from './target.js'
 

@@ -2,8 +2,8 @@
 
 import type { Socket } from 'node:net'
 import type { ServiceTable } from '../../../client/host/service.js'
-import type { TlsContext } from '../../../client/host/tls-context.js'
-import type { VerifiedCertificate } from '../../../client/host/tls-verify.js'
+import type { TlsContext } from '../../../client/host/tls/context.js'
+import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
 import type { HttpHandler } from './http.js'
 
 /** A server's certificate and the authorities that it trusts, in PEM format. */

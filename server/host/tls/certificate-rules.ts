@@ -1,9 +1,9 @@
 /** Checks a trusted certificate against the allowed names and the revocation list. */
 
-import type { VerifiedCertificate } from '../../../client/host/tls-verify.js'
-import { type Certificate, readSerial } from '../../../client/host/x509/certificate.js'
-import { invalidDer, readChildren, readElement, Tag } from '../../../client/host/x509/der.js'
-import { coversHost } from '../../../client/host/x509/names.js'
+import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
+import { type Certificate, readSerial } from '../../../client/host/tls/x509/certificate.js'
+import { invalidDer, readChildren, readElement, Tag } from '../../../client/host/tls/x509/der.js'
+import { coversHost } from '../../../client/host/tls/x509/names.js'
 import type { TlsSideConfig } from './config.js'
 import { cacheUntilChanged } from './file-cache.js'
 import { readTlsFile } from './files.js'

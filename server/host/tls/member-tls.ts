@@ -2,8 +2,8 @@
 
 import { join } from 'node:path'
 import { parseAddress } from '../../../client/host/address-grpc.js'
-import type { TlsTarget } from '../../../client/host/tls-connect.js'
-import type { TlsContext } from '../../../client/host/tls-context.js'
+import type { TlsTarget } from '../../../client/host/tls/connect.js'
+import type { TlsContext } from '../../../client/host/tls/context.js'
 import type { MemberConfig } from '../../config/config.js'
 import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../config/urls.js'
 import type { Host } from '../host.js'

@@ -2,8 +2,8 @@
 
 import { lookup, lookupService, Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
-import type { Certificate } from '../../../client/host/x509/certificate.js'
-import { coversHost, describeHosts } from '../../../client/host/x509/names.js'
+import type { Certificate } from '../../../client/host/tls/x509/certificate.js'
+import { coversHost, describeHosts } from '../../../client/host/tls/x509/names.js'
 
 const HOSTS_FILE =
   process.platform === 'win32'

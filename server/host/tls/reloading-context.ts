@@ -1,7 +1,7 @@
 /** A TLS context that follows its files. */
 
 import type { Log } from '../../../client/host/log.js'
-import type { TlsContext } from '../../../client/host/tls-context.js'
+import type { TlsContext } from '../../../client/host/tls/context.js'
 import { ConfigError } from '../../config/config.js'
 import { RepeatedWarning } from '../log/repeated-warning.js'
 import { createTlsContext, type TlsProtocol } from './context.js'

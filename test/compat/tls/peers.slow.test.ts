@@ -3,7 +3,7 @@
 import { X509Certificate } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
-import { parseCertificate } from '../../../client/host/x509/certificate.js'
+import { parseCertificate } from '../../../client/host/tls/x509/certificate.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import {
   checkPeerAddress,

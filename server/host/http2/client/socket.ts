@@ -2,7 +2,7 @@
 
 import { connect as connectTcp, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { GrpcAddress } from '../../../../client/host/address-grpc.js'
-import { connectTls, createTlsTarget, type TlsTarget } from '../../../../client/host/tls-connect.js'
+import { connectTls, createTlsTarget, type TlsTarget } from '../../../../client/host/tls/connect.js'
 import type { TlsOptions } from '../../../../client/host/transport.js'
 import type { TlsConnector } from '../../tls/member-tls.js'
 

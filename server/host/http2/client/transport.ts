@@ -6,8 +6,8 @@ import { failedStream } from '../../../../client/host/failed-stream.js'
 import { cancelled, channelClosed } from '../../../../client/host/failure.js'
 import { type Log, silentLog } from '../../../../client/host/log.js'
 import type { MessageStream } from '../../../../client/host/stream.js'
-import { isTlsFailure } from '../../../../client/host/tls-failure.js'
-import { TlsMismatch } from '../../../../client/host/tls-mismatch.js'
+import { isTlsFailure } from '../../../../client/host/tls/failure.js'
+import { TlsMismatch } from '../../../../client/host/tls/mismatch.js'
 import type {
   CallOptions,
   Channel,

@@ -2,10 +2,10 @@
 
 import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
-import { secureContextOptions } from './environment-node.js'
-import { createVerifyingContext, type TlsContext } from './tls-context.js'
-import { type VerifiedCertificate, verifyCertificate } from './tls-verify.js'
-import type { TlsOptions } from './transport.js'
+import { secureContextOptions } from '../environment-node.js'
+import type { TlsOptions } from '../transport.js'
+import { createVerifyingContext, type TlsContext } from './context.js'
+import { type VerifiedCertificate, verifyCertificate } from './verify.js'
 import { coversHost, describeHosts } from './x509/names.js'
 
 /** Settings for TLS connections to one server. */

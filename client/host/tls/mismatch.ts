@@ -1,9 +1,9 @@
 /** Replaces grpc-js's connection errors with plain reasons, such as a TLS mismatch. */
 
-import { RpcError, Status } from '../wire/status.js'
-import type { TlsTarget } from './tls-connect.js'
-import { diagnoseClientCertificate, diagnoseTls } from './tls-diagnosis.js'
-import { createTlsFailure, findTlsReason, mayBeTlsMismatch, simplifyReason } from './tls-failure.js'
+import { RpcError, Status } from '../../wire/status.js'
+import type { TlsTarget } from './connect.js'
+import { diagnoseClientCertificate, diagnoseTls } from './diagnosis.js'
+import { createTlsFailure, findTlsReason, mayBeTlsMismatch, simplifyReason } from './failure.js'
 
 /** Explains the connection failures of a channel. */
 export class TlsMismatch {

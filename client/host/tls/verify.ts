@@ -5,7 +5,7 @@
  */
 
 import type { TLSSocket } from 'node:tls'
-import type { TlsContext } from './tls-context.js'
+import type { TlsContext } from './context.js'
 import { getDefaultAuthorities } from './x509/authorities.js'
 import { type Certificate, parseCertificate } from './x509/certificate.js'
 import {

@@ -3,9 +3,9 @@
  * connection errors.
  */
 
-import { recognizeCopies } from '../copies.js'
-import { ConclaveError } from '../errors.js'
-import { RpcError, Status } from '../wire/status.js'
+import { recognizeCopies } from '../../copies.js'
+import { ConclaveError } from '../../errors.js'
+import { RpcError, Status } from '../../wire/status.js'
 
 /**
  * Cause of an `RpcError` for a failed TLS handshake. Retrying would not help, so a call fails at

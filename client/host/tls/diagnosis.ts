@@ -5,7 +5,7 @@
 
 import { connect as connectTcp, type Socket } from 'node:net'
 import { connect as connectUnverified } from 'node:tls'
-import { connectTls, type TlsTarget } from './tls-connect.js'
+import { connectTls, type TlsTarget } from './connect.js'
 
 /** Time limit for the diagnosis, in milliseconds. */
 const DIAGNOSIS_TIMEOUT_MS = 1_000
