@@ -8,8 +8,7 @@ const { name, exports } = JSON.parse(readFileSync('../package.json', 'utf8'))
 /** Import name by source file, without its extension: `recipes/index` is `conclave/recipes`. */
 const importNames = new Map(
   Object.entries(exports).flatMap(([subpath, target]) => {
-    const file = target['conclave-source'] ?? target.types
-    const source = file?.replace(/^\.\/(dist\/)?|(\.d)?\.ts$/g, '')
+    const source = target['conclave-source']?.replace(/^\.\/|\.ts$/g, '')
     return source === undefined ? [] : [[source, name + subpath.slice(1)]]
   }),
 )
