@@ -22,8 +22,8 @@ const DIST = join(ROOT, 'dist')
 const PRELUDE = 'bundled-require.js'
 /** Only grpc-js's debugging and load reporting services load this package, and nothing starts them. */
 const UNUSED_PACKAGE = '@grpc/proto-loader'
-/** Prefix of the ids of modules that have no file. */
-const VIRTUAL = '\0'
+/** Id of a module without code. */
+const EMPTY = '\0empty'
 
 /**
  * Writes the files that a manifest names to `dist/package` in a directory. Imported packages that
@@ -43,7 +43,7 @@ export async function writePackageFiles(manifest, directory, isIncluded = () => 
         join(DIST, MANIFEST.exports[path][SOURCE].replace(/\.ts$/, '.js')),
       ]),
   )
-  const command = manifest.bin && { main: join(DIST, 'server/cli/main.js') }
+  const command = manifest.bin && { main: join(DIST, 'server/cli/start.js') }
   const { dependencies, optionalDependencies, peerDependencies } = manifest
   const installed = { ...dependencies, ...optionalDependencies, ...peerDependencies }
   const included = new Set()
@@ -70,11 +70,11 @@ async function writeModules(input, dir, format, resolvePackage) {
     name: 'imports',
     resolveId(id, importer) {
       if (basename(id) === PRELUDE)
-        return format === 'esm' ? { id: prelude, external: 'absolute' } : `${VIRTUAL}empty`
+        return format === 'esm' ? { id: prelude, external: 'absolute' } : EMPTY
       if (importer === undefined || id.startsWith('.')) return null
       return { id: resolvePackage(id, importer), external: 'absolute' }
     },
-    load: (id) => (id === `${VIRTUAL}empty` ? '' : null),
+    load: (id) => (id === EMPTY ? '' : null),
     renderChunk(code, { fileName }) {
       // Files of the package outside of the bundle are imported by their relative path.
       return code.replace(/(?<=from |import |import\(|require\()"(?:[^"\\]|\\.)+"/g, (quoted) => {
@@ -100,27 +100,22 @@ async function writeModules(input, dir, format, resolvePackage) {
 /** Writes other packages as CommonJS, which both of our formats can load, and their licenses. */
 async function writeIncluded(ids, dir) {
   const plugin = {
-    name: 'named-exports',
-    resolveId: (id) =>
-      id === UNUSED_PACKAGE ? `${VIRTUAL}empty` : id.startsWith(VIRTUAL) ? id : null,
-    // Node finds the exports of a CommonJS file only if it lists them.
-    async load(id) {
-      if (id === `${VIRTUAL}empty`) return 'module.exports = {}'
-      if (!id.startsWith(`${VIRTUAL}package:`)) return null
-      const name = id.slice(`${VIRTUAL}package:`.length)
-      const names = Object.keys(await import(name)).filter((one) =>
-        /^(?!default$|__)\w+$/.test(one),
-      )
-      return `export { ${names} } from '${name}'`
-    },
+    name: 'unused-package',
+    resolveId: (id) => (id === UNUSED_PACKAGE ? EMPTY : null),
+    load: (id) => (id === EMPTY ? 'module.exports = {}' : null),
   }
-  const input = Object.fromEntries(ids.map((id) => [toFileName(id), `${VIRTUAL}package:${id}`]))
-  const { output } = await bundle(input, plugin, {
-    dir,
-    format: 'cjs',
-    entryFileNames: '[name].cjs',
-    chunkFileNames: 'chunks/[name].cjs',
-  })
+  const input = Object.fromEntries(ids.map((id) => [toFileName(id), id]))
+  const names = { entryFileNames: 'chunks/[name].cjs', chunkFileNames: 'chunks/[name].cjs' }
+  const { output } = await bundle(input, plugin, { dir, format: 'cjs', ...names })
+  // An `import` scans a CommonJS file for its exports, which is slow. A short file lists them.
+  for (const [file, id] of Object.entries(input)) {
+    const exported = Object.keys(await import(id)).filter((name) =>
+      /^(?!default$|__)\w+$/.test(name),
+    )
+    const lines = exported.map((name) => `exports.${name} = all.${name}\n`)
+    const code = `const all = require('./chunks/${file}.cjs')\n${lines.join('')}`
+    await writeFile(join(dir, `${file}.cjs`), code)
+  }
   const folders = output
     .flatMap(({ moduleIds }) => moduleIds)
     .map((id) => /^.*node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0])

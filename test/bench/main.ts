@@ -6,6 +6,7 @@ import { benchAuthorize } from './authorize.js'
 import { benchClient } from './client-bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
+import { benchImport } from './import-time.js'
 import { benchLarge } from './large.js'
 import { benchOperations } from './operations.js'
 import { benchRecipes } from './recipes-bench.js'
@@ -23,6 +24,7 @@ const BENCHMARKS = {
   failover: benchFailover,
   abuse: benchAbuse,
   authorize: benchAuthorize,
+  import: benchImport,
 }
 
 const NAMES = Object.keys(BENCHMARKS)

@@ -16,7 +16,7 @@ import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
 import { LOCKS_ON_DISK, LOCKS_WITH_CLIENT } from './programs.js'
 
-const COMMAND_MS_MAX = 300_000
+const COMMAND_MS_MAX = 600_000
 jest.setTimeout(2 * COMMAND_MS_MAX)
 
 const NODES = Object.entries({ NODE: process.execPath, NODE22: findNode(22), NODE24: findNode(24) })

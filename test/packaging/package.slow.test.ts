@@ -64,7 +64,8 @@ describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
   test('contains its license, but no tests and no sources other than examples', async () => {
     const files = await get().files()
     expect(files).toEqual(expect.arrayContaining(['README.md', 'LICENSE', 'NOTICE']))
-    const unwanted = /\.test\.|^dist\/(?!package\/)|^(?!examples\/).*(?<!\.d)\.ts$/
+    const unwanted =
+      /\.test\.|^dist\/(?!package\/|server\/cli\/main)|^(?!examples\/).*(?<!\.d)\.ts$/
     expect(files.filter((file) => unwanted.test(file))).toEqual([])
   })
 
@@ -233,12 +234,13 @@ describe('a client', () => {
   test.each([
     ['esm', 'client.mjs', 'watched works\nstill works\n'],
     ['cjs', 'client.cjs', 'works\n'],
+    ['esm', 'client.cjs', 'works\n'],
   ] as const)(
-    'works as an esbuild bundle in the format %s',
+    'works as an esbuild bundle in the format %s, from %s',
     async (format, program, stdout) => {
-      const alone = await packed.program(`esbuild-${format}`, [], {})
+      const alone = await packed.program(`esbuild-${format}-${program}`, [], {})
       await rm(join(alone, 'node_modules'), { recursive: true })
-      const outfile = join(alone, program)
+      const outfile = join(alone, format === 'esm' ? 'bundle.mjs' : 'bundle.cjs')
       await build({
         entryPoints: [join(at, program)],
         bundle: true,
@@ -247,7 +249,7 @@ describe('a client', () => {
         logLevel: 'error',
         outfile,
       })
-      const output = await runNode([program, cluster.endpoints[0]!], alone)
+      const output = await runNode([outfile, cluster.endpoints[0]!], alone)
       expect(output).toEqual({ stdout, stderr: '', code: 0 })
     },
     60_000,

@@ -40,13 +40,14 @@ test('takes a lock in memory, after the leader was killed', async () => {
   await cluster.stop()
 }, 60_000)
 
-test('takes a lock on disk, as a user with a JSON web token', async () => {
+test('takes a lock on disk, with self-signed certificates, as a user with a JSON web token', async () => {
   const secret = join(directory, 'secret')
   writeFileSync(secret, 'a secret of at least thirty-two bytes')
   const cluster = await startCluster({
     dataDir: join(directory, 'data'),
     authToken: `jwt,sign-method=HS256,priv-key=${secret}`,
     bcryptCost: 4,
+    peerAutoTls: true,
   })
   const { endpoints } = cluster
   const admin = connect({ endpoints })
