@@ -21,10 +21,18 @@ function useImportNames(app) {
   })
 }
 
+/** Hides the `= ...` after an option that is a row of a table. Its comment gives the default. */
+function hideInitializers(app) {
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    for (const property of project.getReflectionsByKind(ReflectionKind.Property))
+      if (property.defaultValue === '...') property.defaultValue = undefined
+  })
+}
+
 export default {
   name,
   entryPoints: [...importNames.keys()].map((source) => `../${source}.ts`),
-  plugin: [useImportNames],
+  plugin: [useImportNames, hideInitializers],
   out: '../dist/api',
   readme: 'none',
   disableSources: true,

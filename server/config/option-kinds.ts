@@ -128,16 +128,22 @@ export function choice<const Value extends string>(
   })
 }
 
-type List = readonly string[]
-
 /** Declares a list of texts. The flag separates them with commas. */
-export function list(value: List, help: string, details?: Details<List>): Option<List> {
+export function list(
+  value: readonly string[],
+  help: string,
+  details?: Details<readonly string[]>,
+): Option<readonly string[]> {
   const shown = { help, placeholder: 'names', defaultText: value.length > 0 ? `'${value}'` : '' }
   return { type: 'strings', kind: 'list', default: value, ...shown, ...details }
 }
 
 /** Declares a list of URLs. If the name begins with `listen`, their hosts must be IP addresses. */
-export function urls(value: List, help: string, details?: Details<List>): Option<List> {
+export function urls(
+  value: readonly string[],
+  help: string,
+  details?: Details<readonly string[]>,
+): Option<readonly string[]> {
   const shown = { help, placeholder: 'urls', defaultText: value.join() }
   return { type: 'urls', kind: 'urls', default: value, ...shown, ...details }
 }

@@ -41,6 +41,9 @@ test('shows signatures, defaults and deprecations', () => {
   expect(readPage('conclave', 'connect')).toMatch(/connect\(options\?: \w+\): Client/)
   const options = readPage('conclave/recipes', 'EjectionOptions')
   expect(options).toContain('Default: 300,000')
+  expect(readPage('conclave/server', 'ServerOptions')).toMatch(
+    /cors\?: readonly string\[\]\s*Origins from which/,
+  )
   expect(options).toMatch(/Deprecated\s*Use backoffMinMs/)
 })
 
