@@ -12,11 +12,6 @@ export type Listener<T> = (event: T) => void
  *
  * An error thrown by a listener does not affect the others. It is rethrown in a later microtask,
  * where it becomes an uncaught exception.
- *
- * @example
- * const events = new TypedEvents<{ moved: string }>({ moved: true })
- * events.on('moved', (where) => console.log(where))
- * events.emit('moved', 'rack 7')
  */
 export class TypedEvents<Events extends object> {
   readonly #known: Known<keyof Events & string>

@@ -150,8 +150,6 @@ function createDecodeError(cause: unknown, key: Uint8Array): unknown {
  * Encodes a value.
  *
  * @throws {ConclaveError} `invalid-argument`.
- * @example
- * await client.txn().then(op.put('limits', encodeValue(json(), { perSecond: 10 }))).commit()
  */
 export function encodeValue<T>(codec: Pick<ValueCodec<unknown, T>, 'encode'>, value: T): Bytes {
   try {
@@ -172,17 +170,6 @@ export function encodeValue<T>(codec: Pick<ValueCodec<unknown, T>, 'encode'>, va
  * Returns a function that validates values with a schema.
  *
  * @throws {ConclaveError} `invalid-argument`: not a schema.
- * @example
- * const text: StandardSchema<unknown, string> = {
- *   '~standard': {
- *     version: 1,
- *     vendor: 'ours',
- *     validate: (value) =>
- *       typeof value === 'string' ? { value } : { issues: [{ message: 'must be a string' }] },
- *   },
- * }
- * const check = schemaCheck(text)
- * console.log(check('green'))
  */
 export function schemaCheck<Out>(schema: StandardSchema<unknown, Out>): (value: unknown) => Out {
   const standard: unknown = schema?.['~standard']

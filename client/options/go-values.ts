@@ -36,9 +36,6 @@ export function readGoDuration(text: string): number | { readonly unit?: string 
 /**
  * Parses a duration in Go's format. Returns milliseconds, or undefined if the text is not valid or
  * the duration is negative.
- *
- * @example
- * console.log(goDurationMs('1h30m')) // 5400000
  */
 export function goDurationMs(text: string): number | undefined {
   const ms = readGoDuration(text)

@@ -91,12 +91,6 @@ export class Iteration<T> implements AsyncGenerator<T, void, undefined> {
  *
  * @param signal the caller's signal, which also aborts the generator.
  * @param begin creates the generator. Called by the first `next()`.
- * @example
- * const values = leavable(undefined, async function* (signal) {
- *   for await (const { kv } of client.watch('color', { signal })) yield kv.text()
- * })
- * setTimeout(() => values.return(), 1_000) // ends the loop even while it waits for an event
- * for await (const value of values) console.log(value)
  */
 export function leavable<T>(
   signal: AbortSignal | undefined,
