@@ -127,10 +127,16 @@ export class ClusterSimulation {
       ...machine.options,
       ...this.#options,
     })
-    const { member, listeners } = await this.#settle(assembleMember(host, config))
+    const connected = new AbortController()
+    machine.close = async () => connected.abort()
+    const opening = assembleMember(host, config, { signal: connected.signal })
+    const { member } = await this.#settle(opening).catch((error: unknown) => {
+      // A start on a disk that has lost power never ends, and would keep its ports.
+      connected.abort()
+      throw error
+    })
     machine.member = member
     machine.clock = clock
-    machine.close = () => listeners.close()
   }
 
   /** Kills a member, like SIGKILL. With `powerLoss`, unsynced data is lost as well. */
