@@ -123,7 +123,8 @@ async function findKeys(
       })
     return found.length < readMax ? kv.value.length : -1
   })
-  const readValue = (kv: FoundKey) =>
-    mayHoldValues ? kv.value : view.reader.value(kv.modRevision, kv.sub)
+  const readValue = mayHoldValues
+    ? undefined
+    : (kv: FoundKey) => view.reader.value(kv.modRevision, kv.sub)
   return runInTurns(sortAndLimit(found, request, readValue), () => view.pause())
 }

@@ -99,7 +99,8 @@ export function* executeRangeSteps(
   })
   const withValue = (kv: StoredKv) =>
     holdsValues ? kv : reader.range(toPointInterval(kv.key), { revision }).kvs[0]!
-  const { kvs, more } = yield* sortAndLimit(found, request, (kv) => withValue(kv).value)
+  const readValue = holdsValues ? undefined : (kv: StoredKv) => withValue(kv).value
+  const { kvs, more } = yield* sortAndLimit(found, request, readValue)
   for (const [at, kv] of kvs.entries()) {
     if (at > 0 && at % stepKeys === 0) yield
     if (!sink.add(keysOnly ? withoutValue(kv) : withValue(kv))) break
@@ -279,18 +280,18 @@ export function matchesFilters(kv: StoredKv, request: RangeRequest): boolean {
 /**
  * Sorts keys that are in key order, and applies the limit. May change `found`.
  *
- * @param readValue called for each comparison of a sort by value.
+ * @param readValue called for each comparison by value; undefined if the keys hold their values.
  */
 export function* sortAndLimit<Kv extends StoredKv>(
   found: Kv[],
   { sortOrder, sortTarget, limit }: RangeRequest,
-  readValue: (kv: Kv) => Uint8Array,
+  readValue: ((kv: Kv) => Uint8Array) | undefined,
 ): Steps<{ kvs: Kv[]; more: boolean }> {
   const isDescending = sortOrder === SortOrder.DESCEND
   let kvs = found
   if (sortTarget !== SortTarget.KEY) {
     const compare: (a: Kv, b: Kv) => number =
-      sortTarget === SortTarget.VALUE
+      sortTarget === SortTarget.VALUE && readValue
         ? (a, b) => Buffer.compare(readValue(a), readValue(b))
         : createComparator(sortTarget)
     kvs = yield* sortSteps(found, isDescending ? (a, b) => compare(b, a) : compare)
