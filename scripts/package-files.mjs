@@ -78,9 +78,11 @@ async function writeModules(input, dir, format, resolvePackage) {
     renderChunk(code, { fileName }) {
       // Files of the package outside of the bundle are imported by their relative path.
       return code.replace(/(?<=from |import |import\(|require\()"(?:[^"\\]|\\.)+"/g, (quoted) => {
-        const id = JSON.parse(quoted)
-        if (!id.startsWith(dirname(dir))) return quoted
-        const path = relative(dirname(join(dir, fileName)), id).replaceAll('\\', '/')
+        if (!quoted.startsWith(JSON.stringify(dirname(dir)).slice(0, -1))) return quoted
+        const path = relative(dirname(join(dir, fileName)), JSON.parse(quoted)).replaceAll(
+          '\\',
+          '/',
+        )
         return JSON.stringify(path.startsWith('.') ? path : `./${path}`)
       })
     },
