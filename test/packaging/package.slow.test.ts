@@ -143,8 +143,16 @@ describe('a program', () => {
   })
 
   test('loads few files for the client and the recipes, which keeps its start short', async () => {
-    const { modules } = await bundle(await write(at, 'all.mjs', EXPORTS_ALL))
-    expect(modules.filter((id) => id.includes('/node_modules/conclave/')).length).toBeLessThan(50)
+    const { metafile } = await build({
+      stdin: { contents: EXPORTS_ALL, resolveDir: at },
+      bundle: true,
+      platform: 'node',
+      write: false,
+      metafile: true,
+    })
+    const own = Object.keys(metafile.inputs).filter((id) => id.includes('node_modules/conclave/'))
+    expect(own.length).toBeGreaterThan(0)
+    expect(own.length).toBeLessThan(50)
   })
 
   test('sees the names of functions and classes in stack traces', async () => {
