@@ -8,6 +8,7 @@ export default {
     '<rootDir>/examples',
     '<rootDir>/test',
   ],
+  testRunner: '<rootDir>/test/support/jest/runner.mjs',
   testMatch: ['**/*.test.ts'],
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },

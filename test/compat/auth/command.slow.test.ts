@@ -2,7 +2,15 @@
 
 import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { describeWithTools } from '../../support/skip.js'
-import { conclave, findEtcdctl, isVersion34, Side, type Step, startMember, walk } from './walk.js'
+import {
+  compareSteps,
+  conclave,
+  findEtcdctl,
+  isVersion34,
+  type Step,
+  startMember,
+  ToolOnCluster,
+} from './steps.js'
 
 const etcdctl = findEtcdctl()
 
@@ -10,17 +18,17 @@ jest.setTimeout(300_000)
 
 const OK = 'exit 0'
 /** etcdctl 3.4 prints its help for `auth status`, which it does not have. */
-const NO_STATUS = { in34: 'USAGE' }
+const NO_STATUS = { withEtcd34: 'USAGE' }
 
 describeWithTools({ etcdctl }, 'conclave prints what etcdctl prints', () => {
-  let ours: Side
-  let theirs: Side
+  let ours: ToolOnCluster
+  let theirs: ToolOnCluster
   const compare = async (...steps: Step[]) =>
-    walk(steps, ours, theirs, await isVersion34(etcdctl!.program, 'version'))
+    compareSteps(steps, ours, theirs, await isVersion34(etcdctl!.program, 'version'))
 
   beforeEach(async () => {
-    ours = new Side(conclave, await startMember())
-    theirs = new Side(etcdctl!, await startMember())
+    ours = new ToolOnCluster(conclave, await startMember())
+    theirs = new ToolOnCluster(etcdctl!, await startMember())
   })
   afterEach(() => Promise.all([ours?.cluster.stop(), theirs?.cluster.stop()]))
 
@@ -86,7 +94,7 @@ describeWithTools({ etcdctl }, 'conclave prints what etcdctl prints', () => {
       [
         'role get root',
         '\t[, <open ended>\n',
-        { env: { ETCDCTL_USER: 'root:p:w' }, in34: '(prefix )' },
+        { env: { ETCDCTL_USER: 'root:p:w' }, withEtcd34: '(prefix )' },
       ],
       ['--user root user passwd ann', 'Password: \nPassword updated', { stdin: 'a b\na b\np:w' }],
       ['--user ann get k', 'permission denied\nexit 1', { stdin: 'a b\n' }],
@@ -98,8 +106,8 @@ describeWithTools({ etcdctl }, 'conclave prints what etcdctl prints', () => {
       ...['get k', 'watch k', 'lock l', 'endpoint status'].map(
         (line): Step => [`--user root:wrong ${line}`, 'invalid user ID or password\nexit 2'],
       ),
-      ['--auth-jwt-token=x get k', 'invalid auth token\nexit 1', { in34: 'unknown flag' }],
-      ['--auth-jwt-token=x watch k', 'exit 5', { in34: 'unknown flag' }],
+      ['--auth-jwt-token=x get k', 'invalid auth token\nexit 1', { withEtcd34: 'unknown flag' }],
+      ['--auth-jwt-token=x watch k', 'exit 5', { withEtcd34: 'unknown flag' }],
       ['--user root:p:w auth disable', 'Authentication Disabled'],
       ['--user root:wrong user list', 'a:b\nann\nroot\n'],
     ))

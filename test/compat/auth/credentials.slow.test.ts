@@ -14,7 +14,7 @@ import { type Certificates, makeCertificates } from '../../support/tools/certifi
 import { RunningCommand, type RunOptions, run } from '../../support/tools/command-run.js'
 import { findEtcd, findTool } from '../../support/tools/find-tool.js'
 import { endpointsFlag } from '../compared-clusters.js'
-import { conclave, findEtcdctl, startMember } from './walk.js'
+import { conclave, findEtcdctl, startMember } from './steps.js'
 
 const script = process.platform === 'linux' ? findTool('script', 'SCRIPT_BIN') : undefined
 const openssl = findTool('openssl', 'OPENSSL_BIN')

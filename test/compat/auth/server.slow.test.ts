@@ -4,7 +4,14 @@ import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { etcdServer } from '../../support/processes/process-cluster.js'
 import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
-import { findEtcdctl, isVersion34, Side, type Step, startMember, walk } from './walk.js'
+import {
+  compareSteps,
+  findEtcdctl,
+  isVersion34,
+  type Step,
+  startMember,
+  ToolOnCluster,
+} from './steps.js'
 
 const etcd = findEtcd()
 const etcdctl = findEtcdctl()
@@ -38,14 +45,14 @@ const SET_UP = allowed(
 )
 
 describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd', () => {
-  let ours: Side
-  let theirs: Side
+  let ours: ToolOnCluster
+  let theirs: ToolOnCluster
   const compare = async (...steps: Step[]) =>
-    walk(steps, ours, theirs, await isVersion34(etcd!, '--version'))
+    compareSteps(steps, ours, theirs, await isVersion34(etcd!, '--version'))
 
   beforeEach(async () => {
-    ours = new Side(etcdctl!, await startMember())
-    theirs = new Side(etcdctl!, await startMember(etcdServer(etcd!)))
+    ours = new ToolOnCluster(etcdctl!, await startMember())
+    theirs = new ToolOnCluster(etcdctl!, await startMember(etcdServer(etcd!)))
   })
   afterEach(() => Promise.all([ours?.cluster.stop(), theirs?.cluster.stop()]))
 
@@ -73,7 +80,7 @@ describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd
       ...allowed('role grant-permission a read c e', 'role grant-permission a read "" --prefix'),
       ['role get a', '\t[c, e)\nKV Write:\n\tk\n'],
       ['role grant-permission none read k', 'role name not found'],
-      ['role grant-permission b read z a', 'invalid auth management', { in34: OK }],
+      ['role grant-permission b read z a', 'invalid auth management', { withEtcd34: OK }],
       ['role revoke-permission a c', 'permission is not granted to the role'],
       ...allowed(
         'role revoke-permission a c e -w json',
@@ -123,7 +130,7 @@ describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd
       ...as(
         'ann',
         ['get e', DENIED],
-        ['txn', DENIED, { stdin: '\nput w/1 x --prev-kv\n\n\n', in34: 'SUCCESS' }],
+        ['txn', DENIED, { stdin: '\nput w/1 x --prev-kv\n\n\n', withEtcd34: 'SUCCESS' }],
       ),
     ))
 
@@ -141,9 +148,9 @@ describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd
         'ann',
         ...denied('lease revoke $lease', 'put key 1 --lease=$lease'),
         ['lease timetolive $lease', OK],
-        ['lease timetolive $lease --keys', DENIED, { in34: 'keys([secret])' }],
-        ['lease keep-alive --once $lease', DENIED, { in34: OK }],
-        ['lease list', DENIED, { in34: OK }],
+        ['lease timetolive $lease --keys', DENIED, { withEtcd34: 'keys([secret])' }],
+        ['lease keep-alive --once $lease', DENIED, { withEtcd34: OK }],
+        ['lease list', DENIED, { withEtcd34: OK }],
         ['watch r/ --prefix --rev=1', 'PUT\nr/1\none\n', { lines: 3 }],
         ['watch w/1', 'exit 5'],
         ['watch r --prefix', 'exit 5'],
@@ -152,7 +159,7 @@ describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd
       ),
       ['watch key', 'exit 5'],
       ['lease revoke $lease', NO_USER],
-      ['lease grant 600', NO_USER, { in34: OK }],
+      ['lease grant 600', NO_USER, { withEtcd34: OK }],
     ))
 
   test('logins and administration', () =>
@@ -168,7 +175,7 @@ describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd
         ...denied('user grant-role ann root', 'role grant-permission app read secret'),
         ...denied('auth disable', 'member remove 1', 'user delete root'),
         ['user passwd ann --interactive=false', DENIED, { stdin: 'new\n' }],
-        ['compaction 2', DENIED, { in34: OK }],
+        ['compaction 2', DENIED, { withEtcd34: OK }],
         ['endpoint health', 'is healthy'],
       ),
       ...as(
@@ -176,7 +183,11 @@ describeWithTools({ etcd, etcdctl }, 'etcdctl gets the same results as from etcd
         ['user delete root', 'invalid auth management'],
         ['role delete root', 'invalid auth management'],
         ['user revoke-role root root', 'invalid auth management'],
-        ['role get root -w json', '"perm":[{"permType":2,"range_end":"AA=="}]', { in34: '}}\n' }],
+        [
+          'role get root -w json',
+          '"perm":[{"permType":2,"range_end":"AA=="}]',
+          { withEtcd34: '}}\n' },
+        ],
         ...allowed('auth enable', 'user add cert --no-password'),
         ['user passwd ann --interactive=false', OK, { stdin: 'new\n' }],
       ),

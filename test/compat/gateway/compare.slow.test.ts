@@ -39,7 +39,7 @@ function normalize(body: string): string {
 interface Comparison {
   readonly status?: number
   /** Why etcd 3.4 responds differently. It is then not asked, and only our status is checked. */
-  readonly in34?: string
+  readonly withEtcd34?: string
   /** Text to leave out of the comparison. */
   readonly ignore?: RegExp
   /** A token for each server. */
@@ -48,9 +48,9 @@ interface Comparison {
 
 /** Posts to both servers, and returns both bodies. */
 async function compare(path: string, body = '{}', comparison: Comparison = {}): Promise<string[]> {
-  const { status = 200, in34, ignore = /^$/, tokens } = comparison
+  const { status = 200, withEtcd34, ignore = /^$/, tokens } = comparison
   comparedPaths.add(`/v3/${path}`)
-  const isCompared = !isOldEtcd || in34 === undefined
+  const isCompared = !isOldEtcd || withEtcd34 === undefined
   const responses = await Promise.all(
     urls
       .slice(0, isCompared ? 2 : 1)
@@ -183,18 +183,18 @@ describeWithTools({ etcd, curl: curlPath }, 'the JSON gateway responds like etcd
   })
 
   test('to maintenance', async () => {
-    await compare('maintenance/status', '', { in34: 'has fewer fields' })
-    await compare('maintenance/alarm', '{"action":"GET"}', { in34: 'leaves out the header' })
+    await compare('maintenance/status', '', { withEtcd34: 'has fewer fields' })
+    await compare('maintenance/alarm', '{"action":"GET"}', { withEtcd34: 'leaves out the header' })
     await compare('maintenance/downgrade', '{"version":"x"}', {
       status: 400,
-      in34: 'lacks the method',
+      withEtcd34: 'lacks the method',
     })
     await compare('maintenance/defragment')
-    await compare('maintenance/hash', '{}', { in34: 'has one path for Hash and HashKV' })
-    await compare('maintenance/hashkv', '{}', { in34: 'lacks the path' })
+    await compare('maintenance/hash', '{}', { withEtcd34: 'has one path for Hash and HashKV' })
+    await compare('maintenance/hashkv', '{}', { withEtcd34: 'lacks the path' })
     await compare('maintenance/transfer-leadership', '{"targetID":1}', {
       status: 400,
-      in34: 'uses status 412',
+      withEtcd34: 'uses status 412',
     })
   })
 
@@ -209,7 +209,7 @@ describeWithTools({ etcd, curl: curlPath }, 'the JSON gateway responds like etcd
   })
 
   test('to unknown paths and methods', async () => {
-    await compare('kv/nothing', '{}', { status: 404, in34: 'responds with plain text' })
+    await compare('kv/nothing', '{}', { status: 404, withEtcd34: 'responds with plain text' })
     for (const url of isOldEtcd ? urls.slice(0, 1) : urls) {
       const { status, body } = await curl(`${url}/v3/kv/range`)
       expect([status, normalize(body)]).toEqual([501, '{"code":12,"message":"Method Not Allowed"}'])
@@ -217,11 +217,11 @@ describeWithTools({ etcd, curl: curlPath }, 'the JSON gateway responds like etcd
   })
 
   test('to unusual and invalid JSON', async () => {
-    const in34 = 'has another JSON parser'
+    const withEtcd34 = 'has another JSON parser'
     for (const body of VALID_RANGES)
-      expect((await compare('kv/range', body, { in34 }))[0]).toContain('"key":"Zm9v"')
+      expect((await compare('kv/range', body, { withEtcd34 }))[0]).toContain('"key":"Zm9v"')
     for (const [path, body, message] of INVALID_REQUESTS) {
-      const [ours] = await compare(`kv/${path}`, body, { status: 400, in34 })
+      const [ours] = await compare(`kv/${path}`, body, { status: 400, withEtcd34 })
       expect(JSON.parse(ours!)).toEqual({ code: 3, message })
     }
   }, 60_000)
@@ -253,8 +253,8 @@ describeWithTools({ etcd, curl: curlPath }, 'the JSON gateway responds like etcd
     await compare('kv/put', put, { tokens })
     await compare('kv/put', put, { status: 400 })
     await compare('kv/put', put, { status: 401, tokens: ['x', 'x'] })
-    await compare('election/observe', '{"name":"ZQ=="}', { in34: 'has other headers' })
-    await compare('auth/status', '{}', { tokens, in34: 'lacks the method' })
+    await compare('election/observe', '{"name":"ZQ=="}', { withEtcd34: 'has other headers' })
+    await compare('auth/status', '{}', { tokens, withEtcd34: 'lacks the method' })
     await compare('auth/disable', '{}', { tokens })
   }, 60_000)
 

@@ -1,15 +1,12 @@
 /** Runs members and commands in the test's process, on loopback ports. */
 
 import { Readable, Writable } from 'node:stream'
-import { jest } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import { type ConnectOptions, connect } from '../../../client/index.js'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type ServerOptions, startServer } from '../../../server/start-server.js'
 import { cleanups } from '../cleanups.js'
-
-jest.setTimeout(60_000)
 
 /** Creates a client that closes after the test. */
 export function connectTo(url: string, options: ConnectOptions = {}) {

@@ -51,7 +51,7 @@ class ClientWatchReader implements TrackedWatcher {
     )
   }
 
-  isLevel(revision: number): boolean {
+  hasReached(revision: number): boolean {
     const { startRevision } = this.#record.request
     return startRevision > revision || this.#deliveredRevision >= revision
   }

@@ -43,7 +43,7 @@ class GroupObserver implements TrackedWatcher {
       })
   }
 
-  isLevel(revision: number): boolean {
+  hasReached(revision: number): boolean {
     return this.#view.first === undefined || this.#revision >= revision
   }
 

@@ -28,7 +28,7 @@ export interface TrackedWatcher {
   /** Description for messages. */
   readonly name: string
   /** Whether all events up to this revision have been received. */
-  isLevel(revision: number): boolean
+  hasReached(revision: number): boolean
   /** Requests a progress notification. */
   requestProgress(): void
   /**

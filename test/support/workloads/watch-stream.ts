@@ -119,7 +119,7 @@ export class WatchConnection {
    * Whether every watcher has received all events up to this revision. Watchers that start later
    * are ignored.
    */
-  isLevel(revision: number): boolean {
+  hasReached(revision: number): boolean {
     return this.next.every(({ startRevision }) => startRevision > revision)
   }
 

@@ -41,9 +41,9 @@ class Watches implements Workload, TrackedWatcher {
     else connection?.break('cancelled by the client')
   }
 
-  isLevel(revision: number): boolean {
+  hasReached(revision: number): boolean {
     const wanted = this.#pendingRequests.every(({ startRevision }) => startRevision > revision)
-    return wanted && (this.#connection?.isLevel(revision) ?? true)
+    return wanted && (this.#connection?.hasReached(revision) ?? true)
   }
 
   requestProgress(): void {

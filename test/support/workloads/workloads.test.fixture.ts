@@ -68,8 +68,8 @@ export class WorkBed {
     workloads.stop()
     await simulation.runUntilSettled(workloads.settled, 60_000)
     const { revision } = workloads
-    const isLevel = () => workloads.findLaggingWatchers(revision).length === 0
-    await simulation.until('watchers to catch up', isLevel, 30_000)
+    const hasReached = () => workloads.findLaggingWatchers(revision).length === 0
+    await simulation.until('watchers to catch up', hasReached, 30_000)
     await simulation.runUntilSettled(workloads.close())
   }
 

@@ -111,7 +111,7 @@ export class Workloads {
    */
   findLaggingWatchers(revision: number): string[] {
     for (const watcher of this.material.watchers) watcher.cancelFuture(revision)
-    const behind = [...this.material.watchers].filter((one) => !one.isLevel(revision))
+    const behind = [...this.material.watchers].filter((one) => !one.hasReached(revision))
     const { nowMs } = this.recorder
     if (behind.length > 0 && nowMs >= this.#progressRequestedMs + PROGRESS_INTERVAL_MS) {
       this.#progressRequestedMs = nowMs

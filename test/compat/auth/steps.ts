@@ -37,11 +37,11 @@ interface StepOptions {
   /** Kills the command after it has printed this number of lines. */
   readonly lines?: number
   /** A part of the result with version 3.4, if that differs from 3.7. */
-  readonly in34?: string
+  readonly withEtcd34?: string
 }
 
 /** A tool and the server that it talks to. */
-export class Side {
+export class ToolOnCluster {
   #lease = ''
 
   constructor(
@@ -71,10 +71,10 @@ export class Side {
 }
 
 /** Runs the steps on both sides, and fails with all steps whose result is wrong. */
-export async function walk(
+export async function compareSteps(
   steps: readonly Step[],
-  tested: Side,
-  reference: Side,
+  tested: ToolOnCluster,
+  reference: ToolOnCluster,
   isReference34: boolean,
 ): Promise<void> {
   const failures = []
@@ -83,8 +83,8 @@ export async function walk(
       tested.run(line, options),
       reference.run(line, options),
     ])
-    const in34 = isReference34 ? options?.in34 : undefined
-    const agrees = in34 === undefined ? ours === theirs : theirs.includes(in34)
+    const withEtcd34 = isReference34 ? options?.withEtcd34 : undefined
+    const agrees = withEtcd34 === undefined ? ours === theirs : theirs.includes(withEtcd34)
     if (!agrees || !ours.includes(expected)) failures.push({ line, expected, ours, theirs })
   }
   expect(failures).toEqual([])

@@ -1,0 +1,72 @@
+/**
+ * Runs quick test files in their worker's own context. Jest's sandbox would load and compile the
+ * product again for each file, which takes longer than most of them. A quick file also fails if it
+ * leaves a timer, socket or process behind.
+ */
+
+import { readFileSync } from 'node:fs'
+import { createRequire, register } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+
+const require = createRequire(import.meta.url)
+const runCircus = require('jest-circus/runner').default
+
+const CLOSE_MS_MAX = 2000
+const CLOSE_POLL_MS = 10
+
+let filesRun = 0
+
+export default async function runFile(globalConfig, config, environment, runtime, path, report) {
+  const run = ([environment, runtime]) =>
+    runCircus(globalConfig, config, environment, runtime, path, report)
+  if (path.endsWith('.slow.test.ts')) return run([environment, runtime])
+
+  const { collectCoverage, watch, watchAll } = globalConfig
+  const usesJestObject = /\bjest\.[a-z]/.test(readFileSync(path, 'utf8'))
+  const needsSandbox = collectCoverage || watch || watchAll || usesJestObject
+  const context = needsSandbox ? [environment, runtime] : prepareOwnContext(path)
+  const before = process.getActiveResourcesInfo()
+  const result = await run(context)
+  if (!result.failureMessage) await checkNothingIsLeft(before)
+  return result
+}
+
+/** Returns the parts of an environment and of a runtime that jest-circus uses. */
+function prepareOwnContext(path) {
+  if (filesRun++ === 0) {
+    process.setSourceMapsEnabled(true)
+    register('./loader.mjs', import.meta.url)
+  }
+  // Jest's formatter knows only the source maps of the sandbox.
+  Error.prepareStackTrace = undefined
+  const runtime = {
+    requireInternalModule: loadCircusAgain,
+    setGlobalsForRuntime() {},
+    enterTestCode() {},
+    leaveTestCode() {},
+    unstable_shouldLoadAsEsm: () => true,
+    unstable_importModule: () => import(`${pathToFileURL(path)}?file=${filesRun}`),
+    requireModule: require,
+  }
+  return [{ global: globalThis }, runtime]
+}
+
+/** Loads jest-circus without the tests and the event handlers of the previous file. */
+function loadCircusAgain(path) {
+  for (const key of Object.getOwnPropertySymbols(globalThis))
+    if (['JEST_STATE_SYMBOL', 'EVENT_HANDLERS'].includes(key.description)) delete globalThis[key]
+  delete require.cache[path]
+  return require(path)
+}
+
+async function checkNothingIsLeft(before) {
+  for (let waitedMs = 0; ; waitedMs += CLOSE_POLL_MS) {
+    const left = process.getActiveResourcesInfo()
+    for (const kind of before) if (left.includes(kind)) left.splice(left.indexOf(kind), 1)
+    if (left.length === 0) return
+    if (waitedMs >= CLOSE_MS_MAX)
+      throw new Error(`The tests left these open: ${left.join(', ')}. Close what they start.`)
+    await sleep(CLOSE_POLL_MS)
+  }
+}
