@@ -25,7 +25,7 @@ function run(program: string, argv: readonly string[]): Promise<CommandResult> {
 }
 
 test.each([
-  ['sim -- --help', 'sim/run', '--seeds N'],
+  ['sim -- --help', 'sim/command', '--seeds N'],
   ['chaos -- --help', 'process/chaos', '--minutes N'],
   ['fuzz -- --help', 'fuzz', '--seconds N'],
   ['bench -- --help', 'bench', 'npm run bench -- unary|client|'],
@@ -50,8 +50,8 @@ test.each([
 )
 
 test.each([
-  ['sim/run', '--what', /^Unknown option '--what'/],
-  ['sim/run', '--seeds 1 --json /nope/report.json', /^--json: cannot write the report/],
+  ['sim/command', '--what', /^Unknown option '--what'/],
+  ['sim/command', '--seeds 1 --json /nope/report.json', /^--json: cannot write the report/],
   ['process/chaos', '--what', /^Unknown option '--what'/],
   ['process/chaos', '--minutes never', /^--minutes must be a number above 0/],
   ['process/chaos', '--seed x', /^--seed must be a whole number/],

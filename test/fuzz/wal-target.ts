@@ -5,7 +5,7 @@
  *     it has the same content when it is opened again, including any new appends
  *
  * The number of missing appends is not checked: a log that is cut at the end of a record looks
- * complete. Single bits are covered in sim/corrupt-wal.ts.
+ * complete. Single bits are covered in support/disk/corrupt-wal.ts.
  */
 
 import { MemoryDisk } from '../../server/host/disk/memory.js'

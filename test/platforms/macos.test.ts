@@ -14,7 +14,7 @@ const runOnMacos = (code: string, env = {}) =>
 
 const lock = (directory: string) =>
   runOnMacos(`
-    import { NodeDisk } from './dist/server/host/disk-node.js'
+    import { NodeDisk } from './dist/server/host/disk/node.js'
     const locked = new NodeDisk(console).lock(${JSON.stringify(directory)})
     console.log(await locked.then((release) => release()).then(() => 'held', (error) => error.code))`)
 
@@ -40,7 +40,7 @@ describeWithTools({ Linux: process.platform === 'linux' }, 'on macOS', () => {
   test('a commit survives a power failure', async () => {
     const [directory, drive] = [createDirectory(), createDirectory()]
     const code = `
-      import { LmdbDatabases } from './dist/server/host/database-lmdb.js'
+      import { LmdbDatabases } from './dist/server/host/database/lmdb.js'
       const database = await new LmdbDatabases().open('${directory}/db', ['table'])
       await database.write([{ table: 'table', key: 'key', value: Uint8Array.of(7) }])
       process.kill(process.pid, 'SIGKILL')`

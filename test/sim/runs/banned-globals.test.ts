@@ -6,14 +6,14 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, test } from '@jest/globals'
 
-const built = (path: string) => JSON.stringify(pathToFileURL(resolve('dist/test/sim', path)).href)
+const built = (path: string) => JSON.stringify(pathToFileURL(resolve('dist/test', path)).href)
 const run = promisify(execFile)
 
 test('a banned call whose error is caught fails its run, but not the next one', async () => {
   // The banned call is on line 7.
-  const program = `import { banGlobals } from ${built('simulation/banned.js')}
-    import { runPlan } from ${built('swarm/run-plan.js')}
-    import { drawPlan } from ${built('swarm/plan.js')}
+  const program = `import { banGlobals } from ${built('support/simulator/banned.js')}
+    import { runPlan } from ${built('sim/runs/run-plan.js')}
+    import { drawPlan } from ${built('sim/plans/plan.js')}
     const { log } = console
     const plan = { ...drawPlan(1), safetyMs: 500 }
     banGlobals()
