@@ -113,13 +113,13 @@ const WRONG_ARGUMENTS: Readonly<Record<string, readonly Wrong[]>> = {
     [/^The range/, (x) => auth.roles.grant('r', 'read', x)],
   ],
   'roles.revoke': [[/^The range/, (x) => auth.roles.revoke('r', x)]],
-  'maintenance.status': [[/^endpoint /, (x) => maintenance.status(x)]],
+  'maintenance.status': [[/^The endpoint/, (x) => maintenance.status(x)]],
   'maintenance.disarm': [[/^The alarm/, (x) => maintenance.disarm(x)]],
   'maintenance.defragment': [[/^endpoint /, (x) => maintenance.defragment(x)]],
-  'maintenance.hash': [[/^endpoint /, (x) => maintenance.hash(x)]],
+  'maintenance.hash': [[/^The endpoint/, (x) => maintenance.hash(x)]],
   'maintenance.hashKv': [[/^The revision/, (x) => maintenance.hashKv('a', { revision: x })]],
   'maintenance.snapshot': [
-    [/^endpoint /, (x) => maintenance.snapshot({ endpoint: x }).next()],
+    [/^The endpoint/, (x) => maintenance.snapshot({ endpoint: x }).next()],
     [/^silenceMs/, (x) => maintenance.snapshot({ silenceMs: x }).next()],
   ],
   'maintenance.saveSnapshot': [

@@ -206,7 +206,7 @@ describe('test suites', () => {
   })
 
   test.each([
-    ['test/compat/edges.test.ts', 'test/process/run-program.ts'],
+    ['test/compat/edges.slow.test.ts', 'test/process/run-program.ts'],
     ['test/support/random.ts', 'test/sim/plans/plan.ts'],
     ['server/raft/raft.test.ts', 'test/raft/network.ts'],
   ])('%s may not import %s', (from, to) => {

@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process'
 import { expect, test } from '@jest/globals'
 import { testWithNode } from '../../test/support/node-versions.js'
 
-const UNDICI_TESTS = 'recipes/host/undici-dispatcher.test.ts'
+const UNDICI_TESTS = 'recipes/host/undici-dispatcher.slow.test.ts'
 
 /** Runs a test file in which imports of `peer` load `alias`. */
 async function expectToPass(node: string, file: string, peer: string, alias: string) {

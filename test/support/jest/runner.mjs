@@ -40,6 +40,8 @@ function prepareOwnContext(path) {
   }
   // Jest's formatter knows only the source maps of the sandbox.
   Error.prepareStackTrace = undefined
+  // Every `expect` captures a stack, of which Jest would keep 100 frames.
+  Error.stackTraceLimit = 15
   const runtime = {
     requireInternalModule: loadCircusAgain,
     setGlobalsForRuntime() {},
