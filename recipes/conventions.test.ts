@@ -104,7 +104,7 @@ test('every option that counts attempts is named attemptsMax, or is its deprecat
   }
 })
 
-test('close() of a recipe returns a promise', async () => {
+test('close() of a recipe can be awaited, and repeated', async () => {
   const { client } = sim.worker('a')
   const group = new recipes.GroupMembership(client, 'g')
   const registry = new recipes.Registry(client, 'r')
@@ -117,7 +117,8 @@ test('close() of a recipe returns a promise', async () => {
     registry,
     group,
   ]
-  for (const object of objects) await sim.settle(object.close().then(() => {}))
+  for (const object of [...objects, ...objects])
+    expect(await sim.settle(Promise.resolve(object.close()))).toBeUndefined()
 })
 
 describe('values of options', () => {

@@ -3,16 +3,14 @@
 import type { Reconnected } from '../client/index.js'
 import type { CronCloseOptions } from './cron/cron.js'
 import type { MissedMessages } from './pubsub/subscription.js'
-import type { HealthCheck, HealthCheckOptions } from './registry/health.js'
+import type { HealthCheck, HealthCheckOptions, RunningHealthChecks } from './registry/health.js'
 import { PickedInstance } from './registry/picked.js'
 
 /** @deprecated Use `HealthCheck`. */
 export type Check = HealthCheck
 
 /** @deprecated Use `RunningHealthChecks`. */
-export interface Checking extends Disposable {
-  close(): void
-}
+export type Checking = RunningHealthChecks
 
 /** @deprecated Use `HealthCheckOptions`. */
 export type CheckOptions = HealthCheckOptions

@@ -187,9 +187,7 @@ async function writeDeclarations(entries, dir) {
  * and imports that are there only for their effect.
  */
 function toStructural(declarations) {
-  return declarations
-    .replace(/^ *(#private|import '[^']+');\n/gm, '')
-    .replace(/^( *\/\*\*((?!\*\/)[\s\S])*\*\/\n)? *protected (?!constructor).*;\n/gm, '')
+  return declarations.replace(/^ *(#private|import '[^']+');\n/gm, '')
 }
 
 function toFileName(id) {

@@ -187,14 +187,14 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   }
 
   /** Stops watching the store. Idempotent. */
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true
     this.#failureReporter.close()
     this.#cache.close()
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   #assertOpen(): void {

@@ -32,8 +32,14 @@ import { RegistryResolver, SCHEME, ServicePool, servicePools } from './registry-
 
 export { type GrpcCheckOptions, grpcCheck } from './grpc-health.js'
 
-/** The part of `@grpc/grpc-js` that registers resolvers. */
-export type GrpcModule = Pick<typeof ownGrpc, 'experimental'>
+/** The part of `@grpc/grpc-js` that registers resolvers. Its types differ between versions. */
+export interface GrpcModule {
+  readonly experimental: {
+    registerResolver(scheme: string, resolver: never): void
+    registerLoadBalancerType(name: string, balancer: never, config: never): void
+    readonly createResolver?: unknown
+  }
+}
 
 /** Options for {@link registerConclaveResolver}. */
 export interface ConclaveResolverOptions extends Omit<ServiceOptions, 'policy'> {
@@ -137,12 +143,11 @@ function registerScheme(grpc: GrpcModule): void {
     throw invalidArgument(`grpc must be the module @grpc/grpc-js, not ${describeValue(grpc)}.`)
   if (!isSupported(grpc)) throw invalidArgument(OUTDATED_MESSAGE)
   if (registeredCopies.has(experimental)) return
-  // The declared types describe one version of grpc-js; these classes support several.
   experimental.registerResolver(SCHEME, RegistryResolver as never)
   experimental.registerLoadBalancerType(
     POLICY_NAME,
     RegistryLoadBalancer as never,
-    RegistryPolicyConfig,
+    RegistryPolicyConfig as never,
   )
   registeredCopies.add(experimental)
 }

@@ -174,12 +174,12 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   }
 
   /** Stops listening to the group, which stays open. Idempotent. */
-  async close(): Promise<void> {
+  close(): void {
     for (const name of GROUP_EVENTS) this.group.off(name, this.#onGroupChange)
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   #getOrder(): RendezvousOrder {

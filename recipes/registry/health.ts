@@ -68,7 +68,7 @@ type CheckRules = Required<HealthCheckOptions>
 /** Running health checks. */
 export interface RunningHealthChecks extends Disposable {
   /** Stops the checks. Idempotent. */
-  close(): Promise<void>
+  close(): void
 }
 
 /**
@@ -206,7 +206,7 @@ class HealthChecker implements RunningHealthChecks {
     this.#due.delete(id)
   }
 
-  async close(): Promise<void> {
+  close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
     for (const controller of this.#running) controller.abort()

@@ -168,11 +168,11 @@ export class Service implements AsyncDisposable {
   }
 
   /** Closes the view. Idempotent. */
-  async close(): Promise<void> {
+  close(): void {
     this.#view.close()
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 }

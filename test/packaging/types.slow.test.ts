@@ -71,6 +71,22 @@ export const session = Session.create(connect({ endpoints: 'a:1' }))\n`
     const program = { source, packages: [] }
     expect(await compile('nodenext', 'NodeNext', program)).toEqual({ stdout: '', code: 0 })
   }, 60_000)
+
+  test('compile the subclasses and fakes of a program for 0.1, and an older grpc-js', async () => {
+    const source = `import { registerConclaveResolver } from 'conclave/grpc'
+import * as recipes from 'conclave/recipes'
+import * as grpc from 'grpc-js-1.10'
+export class Settings extends recipes.Config<number> {
+  override close(): void { super.close() }
+  wait(revision: number) { return this.reached(revision) }
+}
+type Closing = recipes.ConfigTree<number> | recipes.Partitioner | recipes.Service | recipes.Checking
+export const stop = (object: Closing): void => object.close()
+export const fake: Pick<recipes.Service, 'close'> = { close() {} }
+export const register = (registry: recipes.Registry) => registerConclaveResolver(registry, { grpc })\n`
+    const program = { source, packages: ['grpc-js-1.10'] }
+    expect(await compile('nodenext', 'NodeNext', program)).toEqual({ stdout: '', code: 0 })
+  }, 60_000)
 })
 
 interface Program {

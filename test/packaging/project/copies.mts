@@ -77,7 +77,8 @@ const lightClient = light.connect({ endpoints, transport })
 assert.notEqual(whole.Client, light.Client)
 assert.ok((wholeClient as unknown) instanceof light.Client)
 await useRecipes(recipes, wholeClient, 'light')
-await useRecipes(wholeRecipes, lightClient, 'whole')
+// Classes with protected members, such as Config, are different types in each copy.
+await useRecipes(wholeRecipes as unknown as typeof recipes, lightClient, 'whole')
 
 // The server's errors pass through the transport of one copy to the client of the other.
 await assert.rejects(lightClient.lease.revoke(1n), { code: 'lease-not-found' })
