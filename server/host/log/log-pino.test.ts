@@ -5,6 +5,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { testWithTools } from '../../../test/support/skip.js'
 import { isAdjustable } from './log-level.js'
 import { createLog } from './log-pino.js'
 
@@ -48,15 +49,17 @@ test('fails if a file cannot be opened', () => {
   expect(() => createLog('info', { outputs })).toThrow(/ENOENT/)
 })
 
-const testOnLinux = existsSync('/dev/full') ? test : test.skip
-
-testOnLinux('an output on a full disk does not keep lines from the others', async () => {
-  const output = join(directory, 'log')
-  const log = createLog('info', { outputs: ['/dev/full', output] })
-  const messages = ['first', 'second', 'third']
-  for (const message of messages) log.info(message)
-  expect((await linesOf(output)).map((line) => JSON.parse(line).msg)).toEqual(messages)
-})
+testWithTools(
+  { '/dev/full': existsSync('/dev/full') },
+  'an output on a full disk does not keep lines from the others',
+  async () => {
+    const output = join(directory, 'log')
+    const log = createLog('info', { outputs: ['/dev/full', output] })
+    const messages = ['first', 'second', 'third']
+    for (const message of messages) log.info(message)
+    expect((await linesOf(output)).map((line) => JSON.parse(line).msg)).toEqual(messages)
+  },
+)
 
 test('a new level applies to the parent and to all children', async () => {
   const output = join(directory, 'log')
