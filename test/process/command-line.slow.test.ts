@@ -135,7 +135,7 @@ describe('a member that cannot start reports', () => {
       await damage(join(member!.dataDir, 'member', 'log'))
       member!.start()
       await waitFor('the member to exit', () => !member!.isUp)
-      expect(member!.stderr).toMatch(/^conclave: .*is damaged in the middle.*\n$/)
+      await member!.waitForLog(/^conclave: .*is damaged in the middle.*\n$/)
     } finally {
       await cluster.stop()
     }

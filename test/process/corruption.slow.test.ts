@@ -39,6 +39,6 @@ test('the periodic check raises an alarm for the member, and writes fail', async
 test('the initial check ends the member', async () => {
   const { member, id } = await startWithCorruptMember('--feature-gates=InitialCorruptCheck=true')
   await waitFor('the exit', () => !member.isUp && member.stderr.includes('This member is corrupt'))
-  expect(member.stderr).toContain(`${id.toString(16)} found data inconsistency with peers`)
+  await member.waitForLog(`${id.toString(16)} found data inconsistency with peers`)
   expect(member.exitCode).toBe(1)
 })

@@ -69,7 +69,7 @@ test('no write fails when a member gets SIGTERM, and each leader hands over', as
       const leader = await cluster.leader()
       const member = round % 2 === 0 ? leader : cluster.members.find((one) => one !== leader)!
       expect(await member.end('SIGTERM')).toBe(0)
-      if (member === leader) expect(member.stderr).toContain('handing over leadership')
+      if (member === leader) await member.waitForLog('handing over leadership')
       const sentBefore = sent
       await waitFor('more writes', () => sent >= sentBefore + 20)
       clearInterval(writer)

@@ -23,6 +23,7 @@ async function readLimits(program: string, memoryMiB: number, ...flags: string[]
   const [member] = cluster.members
   const quotaBytes = (await scrape(member!.endpoint))['conclave_heap_quota_bytes']!
   expect(await member!.end('SIGTERM')).toBe(0)
+  await member!.waitForLog(/limit \d+/)
   return { quota: quotaBytes / MiB, heap: Number(/limit (\d+)/.exec(member!.stderr)![1]) / MiB }
 }
 

@@ -119,12 +119,12 @@ test(
   'a client that only adds keys is refused, and deletes them after a restart',
   async () => {
     await fill(0n)
-    expect(member.stderr).toContain('fill the memory')
+    await member.waitForLog('fill the memory')
     await member.end()
     member.start({ server: withHeap(HEAP_MIB / 2) })
     await waitFor('the exit', () => !member.isUp, TIMEOUT_MS)
     expect(member.exitCode).toBe(1)
-    expect(member.stderr).toContain(`--max-old-space-size=${HEAP_MIB}`)
+    await member.waitForLog(`--max-old-space-size=${HEAP_MIB}`)
 
     await restart()
     const { count, header } = await channel.call(KV.range, { ...ALL, countOnly: true })

@@ -69,7 +69,7 @@ describe('a cluster of processes', () => {
     expect(members.map(({ name }) => name)).not.toContain(leader.name)
     await waitFor('the removed leader to exit', () => !leader.isUp)
     expect(leader.exitCode).toBe(0)
-    expect(leader.stderr).toContain('removed from the cluster')
+    await leader.waitForLog('removed from the cluster')
     await write(250, 300)
     const direct = connect({ endpoints: joining.endpoint, timeoutMs: 15_000 })
     try {
@@ -126,7 +126,7 @@ describe('a cluster of processes', () => {
       removed.start()
       await waitFor('the removed member to exit', () => !removed.isUp)
       expect(removed.exitCode).toBe(0)
-      expect(removed.stderr).toContain('removed from the cluster')
+      await removed.waitForLog('removed from the cluster')
     }
     expect((await leader.status())?.raftTerm).toBe(before?.raftTerm)
   })

@@ -71,7 +71,7 @@ test('the member refuses new clients with a reason, keeps writing, and accepts c
   await client.kv.put('k', 'v')
   for (let i = 0; i < FILES; i++) await idle()
   await waitFor('a refusal', async () => (await ask()).startsWith('14 too many connections'))
-  expect(member!.stderr).toContain('refusing connections')
+  await member!.waitForLog('refusing connections')
   // Write more data than fits into one log segment, so that the member has to open another file.
   const value = Buffer.alloc(1_000_000)
   for (let i = 0; i < 70; i++) await client.kv.put('k', value)

@@ -159,7 +159,7 @@ test.each([
   await member.end('SIGTERM')
   const data = await readAllFiles(member.dataDir)
   expect(data.includes('app/stored')).toBe(true)
-  expect(member.stderr).toContain('"level":"info"')
+  await member.waitForLog('"level":"info"')
   const output = member.stderr + inspect(failures, { depth: null })
   const secretPart = token.split('.').at(option === JWT ? -1 : 0)!
   const secrets = ['password-of-', JWT_SECRET.trim(), secretPart]

@@ -102,6 +102,18 @@ export class ProcessMember {
     return this.#stderr
   }
 
+  /**
+   * Waits until {@link stderr} contains the text or matches the pattern. A line that the process
+   * wrote first can arrive after its response or its exit, because these take other channels.
+   */
+  async waitForLog(expected: string | RegExp): Promise<void> {
+    const isLogged = () =>
+      typeof expected === 'string' ? this.#stderr.includes(expected) : expected.test(this.#stderr)
+    await waitFor(`${expected} in the log of ${this.name}`, isLogged).catch((error: Error) => {
+      throw new Error(`${error.message}, which has: ${this.#stderr}`)
+    })
+  }
+
   /** Starts the process. `server` and the additional `flags` apply to this start only. */
   start({ server = this.#server, flags = [] }: StartOptions = {}): void {
     if (this.#child !== undefined) throw new Error(`Member ${this.name} is already running`)
