@@ -18,7 +18,7 @@ import {
 import { findTool } from '../support/tools/find-tool.js'
 import { type BenchmarkCluster, findServers } from './benchmark-cluster.js'
 import { readUsage } from './process-usage.js'
-import { markdown } from './report.js'
+import { markdown, median } from './report.js'
 
 const KEYS = '--key-size=8 --val-size=256 --key-space-size=100000'
 
@@ -137,8 +137,4 @@ function formatTable(
     ...servers.map((server) => `${server}, CPU µs/request`),
   ]
   return markdown(header, lines)
-}
-
-function median(values: readonly number[]): number {
-  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)]!
 }

@@ -9,6 +9,7 @@ import { benchGo } from './go.js'
 import { benchImport } from './import-time.js'
 import { benchLarge } from './large.js'
 import { benchOperations } from './operations.js'
+import { benchPeers } from './peers/bench.js'
 import { benchRecipes } from './recipes-bench.js'
 import { benchUnary } from './unary.js'
 import { benchWatch } from './watch-bench.js'
@@ -19,6 +20,7 @@ const BENCHMARKS = {
   go: benchGo,
   watch: benchWatch,
   recipes: benchRecipes,
+  peers: benchPeers,
   large: benchLarge,
   operations: benchOperations,
   failover: benchFailover,

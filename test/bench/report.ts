@@ -76,3 +76,8 @@ export function formatQuantile(latenciesMs: readonly number[], fraction: number)
   const sorted = [...latenciesMs].sort((a, b) => a - b)
   return (sorted[Math.floor((sorted.length - 1) * fraction)] ?? Number.NaN).toFixed(1)
 }
+
+/** Returns the middle value; of an even number of values, the higher of the two. */
+export function median(values: readonly number[]): number {
+  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN
+}

@@ -1,0 +1,82 @@
+/**
+ * `npm run bench -- peers`: compares the recipes with redlock, BullMQ, rate-limiter-flexible and
+ * PostgreSQL's advisory locks. Each round starts new servers, and the contenders take turns.
+ */
+
+import { cpus } from 'node:os'
+import {
+  parseFlags,
+  positiveNumber,
+  printUsage,
+  someOf,
+  wholeNumber,
+} from '../../support/command-line.js'
+import { markdown, median } from '../report.js'
+import { type Measure, type PeerRow, ROWS } from './rows.js'
+
+const GROUPS = ['lock', 'queue', 'backlog', 'limiter'] as const
+
+const USAGE = `npm run bench -- peers [options]
+
+Needs redis-server and postgres, on the PATH or in REDIS_BIN and POSTGRES_BIN.
+
+  --only LIST   some of ${GROUPS.join(',')}
+  --rounds N    rounds, of which the median counts (3)
+  --seconds N   duration of each load, and of its warm-up (3)`
+
+const FLAGS = {
+  only: { type: 'string' },
+  rounds: { type: 'string' },
+  seconds: { type: 'string', default: '3' },
+  help: { type: 'boolean', short: 'h', default: false },
+} as const
+
+const HEADER = ['Workload', 'Members', 'Peer', 'conclave, per s', 'peer, per s', 'ratio', 'range']
+
+type Rates = ReadonlyMap<Measure, number>
+
+/** Runs the benchmark. @throws UsageError */
+export async function benchPeers(argv: readonly string[]): Promise<void> {
+  const values = parseFlags(argv, FLAGS)
+  if (values.help) return printUsage(USAGE)
+  const groups = someOf('only', values.only, GROUPS)
+  const roundCount = wholeNumber('rounds', values.rounds, 3, 1)
+  const seconds = positiveNumber('seconds', values.seconds)
+  const rows = ROWS.filter(({ group }) => groups.includes(group))
+  process.stderr.write(`${cpus().length} cores, Node ${process.version}\n`)
+  const rounds: Rates[] = []
+  while (rounds.length < roundCount) rounds.push(await measureRound(rows, seconds))
+  const lines = rows.map((row) => formatRow(row, rounds))
+  process.stdout.write(markdown(HEADER, lines))
+}
+
+async function measureRound(rows: readonly PeerRow[], seconds: number): Promise<Rates> {
+  // Other benchmarks do not load the peers' libraries.
+  const contenders = new (await import('./contenders.js')).Contenders()
+  const rates = new Map<Measure, number>()
+  try {
+    for (const row of rows) {
+      for (const measure of [row.ours, row.peer])
+        if (!rates.has(measure)) rates.set(measure, await measure(contenders, seconds))
+      process.stderr.write(`  ${formatRow(row, [rates]).slice(0, -1).join('  ')}\n`)
+    }
+  } finally {
+    await contenders.stop()
+  }
+  return rates
+}
+
+function formatRow(row: PeerRow, rounds: readonly Rates[]): string[] {
+  const formatRate = (measure: Measure) =>
+    Math.round(median(rounds.map((rates) => rates.get(measure)!))).toLocaleString('en-US')
+  const ratios = rounds.map((rates) => rates.get(row.ours)! / rates.get(row.peer)!)
+  return [
+    row.workload,
+    String(row.members),
+    row.peerName,
+    formatRate(row.ours),
+    formatRate(row.peer),
+    median(ratios).toFixed(2),
+    `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`,
+  ]
+}

@@ -1,0 +1,128 @@
+/** The workloads of the comparison with Redis and PostgreSQL. */
+
+import { closedLoop, createTimedWorkload, Tally } from '../closed-loop.js'
+import type { Contenders, JobQueue, NamedCall } from './contenders.js'
+
+const CONSUMED_ITEMS = 5_000
+const ITEMS_PER_CALL = 500
+
+/** Measures operations per second. A steady load runs for `seconds`, after as long a warm-up. */
+export type Measure = (contenders: Contenders, seconds: number) => Promise<number>
+
+/** A row of the table. */
+export interface PeerRow {
+  /** Value of `--only` that selects the row. */
+  readonly group: 'lock' | 'queue' | 'backlog' | 'limiter'
+  readonly workload: string
+  readonly members: number
+  readonly peerName: string
+  readonly ours: Measure
+  readonly peer: Measure
+}
+
+const LOCK_LOADS = [
+  { workload: 'lock and unlock, 1 caller', callers: 1, name: (n: number) => `one/${n}` },
+  { workload: 'lock and unlock, 100 callers', callers: 100, name: (n: number) => `many/${n}` },
+  { workload: 'lock and unlock, 10 callers, one name', callers: 10, name: () => 'contended' },
+]
+
+/** All rows. Rows that have the same function in `ours` share its measurement. */
+export const ROWS: readonly PeerRow[] = [
+  ...LOCK_LOADS.flatMap(({ workload, callers, name }): PeerRow[] => {
+    const row = { group: 'lock', workload } as const
+    const load = (create: (contenders: Contenders) => Promise<NamedCall>) =>
+      callsPerSecond(create, callers, name)
+    const [one, three] = [load((all) => all.mutex(1)), load((all) => all.mutex(3))]
+    return [
+      { ...row, members: 1, ours: one, peerName: 'redlock', peer: load((all) => all.redlock(1)) },
+      {
+        ...row,
+        members: 3,
+        ours: three,
+        peerName: 'redlock, 3 Redis',
+        peer: load((all) => all.redlock(3)),
+      },
+      {
+        ...row,
+        members: 1,
+        ours: one,
+        peerName: 'advisory locks',
+        peer: load((all) => all.advisoryLock()),
+      },
+    ]
+  }),
+  queueRow('queue', 'enqueue, 100 callers', (queue, seconds) =>
+    measureRate(100, seconds, (n) => queue.add({ n })),
+  ),
+  queueRow('queue', 'consume, backlog of 5,000', (queue) => measureConsumer(queue, 5_000)),
+  queueRow('backlog', 'consume, backlog of 100,000', (queue) => measureConsumer(queue, 100_000)),
+  {
+    group: 'limiter',
+    workload: 'rate limiter, 100 callers, 1,000 limits',
+    members: 1,
+    peerName: 'rate-limiter-flexible',
+    ours: callsPerSecond((all) => all.rateLimiter(), 100, userName),
+    peer: callsPerSecond((all) => all.flexibleRateLimiter(), 100, userName),
+  },
+]
+
+function userName(n: number): string {
+  return `user/${n % 1_000}`
+}
+
+function callsPerSecond(
+  create: (contenders: Contenders) => Promise<NamedCall>,
+  callers: number,
+  name: (n: number) => string,
+): Measure {
+  return async (contenders, seconds) => {
+    const call = await create(contenders)
+    return measureRate(callers, seconds, (n) => call(name(n)))
+  }
+}
+
+function queueRow(
+  group: PeerRow['group'],
+  workload: string,
+  measure: (queue: JobQueue, seconds: number) => Promise<number>,
+): PeerRow {
+  const using =
+    (method: 'queue' | 'bullQueue'): Measure =>
+    async (contenders, seconds) => {
+      const queue = await contenders[method](workload.replaceAll(/\W+/g, '-'))
+      return measure(queue, seconds).finally(() => queue.close())
+    }
+  const [ours, peer] = [using('queue'), using('bullQueue')]
+  return { group, workload, members: 1, peerName: 'BullMQ', ours, peer }
+}
+
+async function measureRate(
+  callers: number,
+  seconds: number,
+  call: (n: number) => Promise<unknown>,
+): Promise<number> {
+  let n = 0
+  const workload = createTimedWorkload(callers, () => call(n++))
+  const [warmUp, measured] = [new Tally(), new Tally()]
+  for (const tally of [warmUp, measured]) {
+    await closedLoop(workload, seconds, tally)
+    if (tally.failures > 0) throw new Error(`${tally.failures} calls failed: ${tally.firstFailure}`)
+  }
+  return measured.latenciesMs.length / measured.seconds
+}
+
+/** Measures a new consumer on the first 5,000 items of a backlog, its start included. */
+async function measureConsumer(queue: JobQueue, backlog: number): Promise<number> {
+  const values = Array.from({ length: ITEMS_PER_CALL }, (_, n) => ({ n }))
+  const calls = { length: CONSUMED_ITEMS / ITEMS_PER_CALL }
+  for (let added = 0; added < backlog; added += CONSUMED_ITEMS)
+    await Promise.all(Array.from(calls, () => queue.addMany(values)))
+  const startedMs = performance.now()
+  let count = 0
+  await new Promise<void>((resolve) =>
+    queue.consume(async () => {
+      if (++count === CONSUMED_ITEMS) resolve()
+    }),
+  )
+  return (CONSUMED_ITEMS * 1_000) / (performance.now() - startedMs)
+}
