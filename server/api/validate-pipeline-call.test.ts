@@ -25,15 +25,8 @@ describe('isMultiKey', () => {
   test.each<[string, Init<PipelineCall>]>([
     ['a range deletion', { deleteRange: del('a', 'b') }],
     ['a lease revocation', { leaseRevoke: { ID: 5n } }],
-    ['a transaction that reads a range', { txn: txn([], [op.put('a', ''), op.range('a', 'b')]) }],
-    [
-      'a transaction that compares a range',
-      { txn: txn([compare('a', { rangeEnd: Buffer.from('b') })], [op.put('a', '')]) },
-    ],
-    [
-      'a nested transaction that reads a range',
-      { txn: nested(txn([], [op.put('a', ''), op.range('a', 'b')])) },
-    ],
+    ['a transaction that deletes a range', { txn: txn([], [], [op.del('a', 'b')]) }],
+    ['a nested transaction that deletes a range', { txn: nested(txn([], [op.del('a', 'b')])) }],
   ])('is true for %s', (_, call) => expect(isMultiKey(call)).toBe(true))
 
   test.each<[string, Init<PipelineCall>]>([
@@ -42,6 +35,15 @@ describe('isMultiKey', () => {
     [
       'a transaction on individual keys',
       { txn: txn([compare('a', {})], [op.put('a', ''), op.range('b')]) },
+    ],
+    ['a transaction that reads a range', { txn: txn([], [op.put('a', ''), op.range('a', 'b')]) }],
+    [
+      'a transaction that compares a range',
+      { txn: txn([compare('a', { rangeEnd: Buffer.from('b') })], [op.put('a', '')]) },
+    ],
+    [
+      'a nested transaction that reads a range',
+      { txn: nested(txn([], [op.put('a', ''), op.range('a', 'b')])) },
     ],
     ['an invalid call', { put: put('', '') }],
   ])('is false for %s', (_, call) => expect(isMultiKey(call)).toBe(false))

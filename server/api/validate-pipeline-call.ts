@@ -6,7 +6,7 @@
  * if it retries the write. An invalid read fails immediately.
  */
 
-import { encodeBytes, NO_BYTES } from '../../client/wire/codec.js'
+import { encodeBytes } from '../../client/wire/codec.js'
 import { EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import type { RequestOp, TxnRequest } from '../../client/wire/generated/rpc.js'
@@ -37,8 +37,6 @@ const errors = {
     'conclave: this member does not support this call in pipelines; send a unary call',
   ),
 } as const
-
-const NO_RANGE = { rangeEnd: NO_BYTES }
 
 /** The parts of a member that validation needs. */
 type PipelineValidationContext = ValidationContext & {
@@ -125,20 +123,19 @@ function checkWrite(member: ValidationContext, call: PipelineCall, bytes: Uint8A
   return bytes
 }
 
-/**
- * Whether a write contains a range or revokes a lease, so that it may affect any number of keys.
- */
+/** Whether a write deletes a range or revokes a lease, so that it may change any number of keys. */
 function isMultiKey({ txn, deleteRange, leaseRevoke }: PipelineCall): boolean {
-  if (txn !== undefined) return hasRangeOperation(txn)
+  if (txn !== undefined) return hasRangeDeletion(txn)
   return leaseRevoke !== undefined || (deleteRange !== undefined && isRange(deleteRange))
 }
 
-function hasRangeOperation({ compare, success, failure }: TxnRequest): boolean {
-  const hasRange = ({ requestRange, requestDeleteRange, requestTxn }: RequestOp): boolean =>
-    requestTxn !== undefined
-      ? hasRangeOperation(requestTxn)
-      : isRange(requestRange ?? requestDeleteRange ?? NO_RANGE)
-  return compare.some(isRange) || success.some(hasRange) || failure.some(hasRange)
+function hasRangeDeletion({ success, failure }: TxnRequest): boolean {
+  return success.some(deletesRange) || failure.some(deletesRange)
+}
+
+function deletesRange({ requestDeleteRange, requestTxn }: RequestOp): boolean {
+  if (requestTxn !== undefined) return hasRangeDeletion(requestTxn)
+  return requestDeleteRange !== undefined && isRange(requestDeleteRange)
 }
 
 function isRange({ rangeEnd }: { readonly rangeEnd: Uint8Array }): boolean {

@@ -215,8 +215,8 @@ export const PIPELINE_CALLS_MAX = 8_192
 export const PIPELINE_BYTES_MAX = 8 * MiB
 
 /**
- * Maximum number of a pipeline's writes in one proposal. They are applied in one slice, which takes
- * a few milliseconds for puts.
+ * Maximum number of a pipeline's writes in one proposal. Applying that many puts takes
+ * a few milliseconds.
  */
 export const PIPELINE_BATCH_CALLS_MAX = 512
 

@@ -39,7 +39,8 @@ export class ApplyQueue {
   }
 
   /**
-   * Applies entries until the queue is empty or `sliceMs` milliseconds have passed.
+   * Applies entries until the queue is empty or `sliceMs` milliseconds have passed. An entry that
+   * took several slices ends the slice, because the database commits only between entries.
    *
    * @returns the index of the last entry that was completely applied, or 0.
    */
@@ -48,6 +49,7 @@ export class ApplyQueue {
     let index = 0
     while (this.#head < this.#entries.length) {
       const entry = this.#entries[this.#head]!
+      const isResumed = this.hasPartialEntry
       const steps = this.#remainingSteps ?? this.#apply(entry)
       this.#remainingSteps = undefined
       if (!steps.next().done) {
@@ -56,7 +58,7 @@ export class ApplyQueue {
       }
       this.#head++
       index = entry.index
-      if (this.#clock.now() > untilMs) break
+      if (isResumed || this.#clock.now() > untilMs) break
     }
     if (this.length === 0) this.#reset()
     return index

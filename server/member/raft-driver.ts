@@ -263,7 +263,8 @@ export class RaftDriver {
   }
 
   #applySlice(): void {
-    if (this.#isInstalling || this.#queue.length === 0) return
+    // One slice per turn: the responses and the commit that a slice schedules precede the next one.
+    if (this.#isApplyScheduled || this.#isInstalling || this.#queue.length === 0) return
     // Wait, because too many applied writes are not committed to the database yet. An entry that
     // has been started waits only for a running commit: some of its writes are committed at its end.
     const { hasRoom, isCommitting } = this.#options.booted.state

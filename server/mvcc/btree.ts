@@ -116,20 +116,25 @@ export class BTree<T extends Weighed> {
   /**
    * Visits the items in `[from, to)` in order until `visit` returns false. The tree must not be
    * changed during the scan.
+   *
+   * @returns the number of visited items.
    */
-  scan(from: string, to: string | undefined, visit: (item: T) => boolean): void {
+  scan(from: string, to: string | undefined, visit: (item: T) => boolean): number {
+    let visited = 0
     let leaf: Node<T> | undefined = this.#findLeaf(from)
     let index = lowerBound(leaf.items, from)
     while (leaf) {
       const items: readonly T[] = leaf.items
       for (; index < items.length; index++) {
         const item = items[index]!
-        if (to !== undefined && item.key >= to) return
-        if (!visit(item)) return
+        if (to !== undefined && item.key >= to) return visited
+        visited++
+        if (!visit(item)) return visited
       }
       leaf = leaf.next
       index = 0
     }
+    return visited
   }
 
   #findLeaf(key: string): Node<T> {

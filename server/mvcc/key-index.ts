@@ -80,6 +80,8 @@ export class KeyEntry implements Weighed, Revision {
 
 /** The entries of all keys, in key order. */
 export class KeyIndex implements HeapData {
+  /** Number of keys that {@link get} and {@link scan} have visited, including deleted ones. */
+  visitedKeys = 0
   readonly #recordHeapBytes: number
   #tree = new BTree<KeyEntry>()
   #heapBytes = 0
@@ -111,6 +113,7 @@ export class KeyIndex implements HeapData {
 
   /** Returns the entry of a key, live or deleted. */
   get(key: string): KeyEntry | undefined {
+    this.visitedKeys++
     return this.#tree.get(key)
   }
 
@@ -121,7 +124,8 @@ export class KeyIndex implements HeapData {
 
   /** Visits entries in key order, including deleted ones, until `visit` returns false. */
   scan({ from, to }: Interval, visit: (entry: KeyEntry) => boolean): void {
-    this.#tree.scan(from, to, visit)
+    const visited = this.#tree.scan(from, to, visit)
+    this.visitedKeys += visited
   }
 
   /** Whether any key was live at `revision`. */

@@ -106,6 +106,11 @@ export class Store {
     return this.#state.reader.index.liveCount
   }
 
+  /** Number of keys that reads and writes have visited so far, including deleted ones. */
+  get visitedKeys(): number {
+    return this.#state.reader.index.visitedKeys
+  }
+
   /**
    * Returns the keys in an interval at the newest or a given revision.
    *

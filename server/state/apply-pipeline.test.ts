@@ -4,8 +4,15 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { answerTooLarge } from '../../client/wire/etcd-errors.js'
+import { Command } from '../../client/wire/generated/command.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
-import { AlarmAction, AlarmType, type TxnRequest } from '../../client/wire/generated/rpc.js'
+import {
+  AlarmAction,
+  AlarmType,
+  SortOrder,
+  SortTarget,
+  type TxnRequest,
+} from '../../client/wire/generated/rpc.js'
 import { Status } from '../../client/wire/status.js'
 import { compare, del, op, put, range, txn } from '../../test/support/model/requests.js'
 import { MachineBed } from '../../test/support/state/machine-bed.js'
@@ -267,5 +274,42 @@ describe('limits', () => {
       answerTooLarge.text,
     )
     expect(content(client)).toHaveProperty('b', '1')
+  })
+})
+
+describe('steps', () => {
+  const newest = { sortOrder: SortOrder.DESCEND, sortTarget: SortTarget.CREATE, limit: 1 }
+
+  /** Applies 20 copies of a transaction in one batch. Returns the most that ran in one step. */
+  function countTxnsPerStep(client: SessionBed, request: TxnRequest): number {
+    const { bed, id: session } = client
+    const { applied, grantedIndex } = client.view!
+    const calls = Array(20).fill(encodeBytes(PipelineCall, { txn: request }))
+    const pipeline = { session, grantedIndex, first: applied + 1, calls }
+    const steps = bed.machine.applySteps(bed.entry(encodeBytes(Command, { pipeline })))
+    let most = 0
+    for (let isDone = false; !isDone; ) {
+      const before = client.view!.applied
+      isDone = steps.next().done!
+      most = Math.max(most, client.view!.applied - before)
+    }
+    expect(client.view!.applied).toBe(applied + 20)
+    return most
+  }
+
+  test.each([
+    ['sort keys', false, txn([], [op.put('x', ''), op.range('k', 'l', newest)])],
+    [
+      'compare keys',
+      false,
+      txn([compare('k', { rangeEnd: Buffer.from('l'), result: 1 })], [op.put('x', '')]),
+    ],
+    ['cross deleted keys', true, txn([], [op.put('x', ''), op.range('k', 'l')])],
+  ])('transactions that %s share the budget of a step', async (_, isDeleted, request) => {
+    const client = SessionBed.granted(await MachineBed.founded(3, { sliceRecords: 100 }))
+    expect(countTxnsPerStep(client, request)).toBe(20)
+    for (let i = 0; i < 40; i++) client.bed.ok({ put: put(`k${i}`, '') })
+    if (isDeleted) client.bed.ok({ deleteRange: del('k', 'l') })
+    expect(countTxnsPerStep(client, request)).toBeLessThanOrEqual(3)
   })
 })

@@ -36,6 +36,8 @@ import {
   sessionErrors,
 } from './pipeline-answer.js'
 import { cost } from './quota.js'
+import type { OpenBatch } from './sessions.js'
+import { StepBudget } from './step-budget.js'
 import { applyTxn, isReadOnly } from './txn.js'
 
 /** Nesting depth at which a call is decoded, so that the request in it is at depth 0. */
@@ -75,23 +77,9 @@ export function* applyPipeline(
 ): Steps<PipelineOutcome> {
   const { store, sessions } = state
   if (!mayUseSession(state, caller, batch.session)) throw etcdErrors.leaseNotFound.error()
-  const { calls, first } = batch
   const open = sessions.open(batch.session, batch.grantedIndex, batch.acknowledged)
   const run = new BatchRun(state, caller, index)
-  const next = open.session.applied + 1 - first
-  yield* store.group(function* () {
-    for (let i = next; i >= 0 && i < calls.length; i++) {
-      if (open.ended) break
-      if (sessions.isStuck(open)) {
-        sessions.notifyWaiting(open)
-        break
-      }
-      sessions.notifyApplying(open)
-      const answer = yield* run.applyCall(calls[i]!, first + i, sessions.isFull(open))
-      run.answers.push(answer)
-      sessions.addAnswer(open, answer)
-    }
-  })
+  yield* store.group(() => run.applyCalls(batch, open))
   sessions.close(open)
   return run
 }
@@ -103,6 +91,7 @@ class BatchRun implements PipelineOutcome {
   readonly #state: ReplicatedState
   readonly #caller: Caller
   readonly #index: number
+  readonly #step: StepBudget
   /** Constant within a batch, because no call raises or disarms an alarm. */
   readonly #isCorrupt: boolean
   readonly #isOutOfSpace: boolean
@@ -111,12 +100,31 @@ class BatchRun implements PipelineOutcome {
     this.#state = state
     this.#caller = renewCaller(state.auth, caller)
     this.#index = index
+    this.#step = new StepBudget(state.store)
     this.#isCorrupt = state.alarms.isActive(AlarmType.CORRUPT)
     this.#isOutOfSpace = state.alarms.isActive(AlarmType.NOSPACE)
   }
 
+  /** Runs the calls that have not been applied yet. */
+  *applyCalls({ calls, first }: PipelineBatch, open: OpenBatch): Steps<void> {
+    const { sessions } = this.#state
+    const next = open.session.applied + 1 - first
+    for (let i = next; i >= 0 && i < calls.length; i++) {
+      if (open.ended) break
+      if (sessions.isStuck(open)) {
+        sessions.notifyWaiting(open)
+        break
+      }
+      if (this.#step.isSpent) yield* this.#step.pause()
+      sessions.notifyApplying(open)
+      const answer = yield* this.#applyCall(calls[i]!, first + i, sessions.isFull(open))
+      this.answers.push(answer)
+      sessions.addAnswer(open, answer)
+    }
+  }
+
   /** Runs a call. Returns the encoded answer, which contains an error if the call is rejected. */
-  *applyCall(bytes: Uint8Array, sequence: number, full: boolean): Steps<Uint8Array> {
+  *#applyCall(bytes: Uint8Array, sequence: number, full: boolean): Steps<Uint8Array> {
     const { store } = this.#state
     const before = store.revision
     let call: PipelineCall | undefined
@@ -154,7 +162,7 @@ class BatchRun implements PipelineOutcome {
     if (txn) {
       if (isReadOnly(txn)) throw sessionErrors.numberedRead.error()
       checkTxn(txn, Number.POSITIVE_INFINITY)
-      return encodeAnswer('txn', this.#report(call, yield* applyTxn(state, txn)))
+      return encodeAnswer('txn', this.#report(call, yield* applyTxn(state, txn, this.#step)))
     }
     if (deleteRange) {
       checkDeleteRange(deleteRange)

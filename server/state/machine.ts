@@ -229,8 +229,8 @@ export class StateMachine {
   }
 
   /**
-   * Applies an entry in steps; most entries take one. Between the steps, reads see the state before
-   * the entry. The caller must run all steps, and must not apply anything else in the meantime.
+   * Applies an entry in steps; most entries take one. Between the steps, reads see only complete
+   * revisions. The caller must run all steps, and must not apply anything else in the meantime.
    */
   *applySteps(entry: Entry): Steps<AppliedEntry | undefined> {
     if (!this.#isNext(entry, EntryType.NORMAL)) return undefined

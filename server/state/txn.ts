@@ -35,6 +35,7 @@ import { checkRange } from './check.js'
 import { compareHolds } from './compare.js'
 import type { Lessor } from './lessor.js'
 import { ResponseBudget } from './response-budget.js'
+import { StepBudget } from './step-budget.js'
 
 /** A transaction whose compares have been evaluated. */
 interface ExecutionPath {
@@ -60,11 +61,16 @@ export function isSerializable(request: TxnRequest): boolean {
  * Applies a transaction. If the response is too large, the writes still take effect, and the response
  * has `isIncomplete`.
  *
+ * @param step shared by all transactions in a log entry.
  * @throws leaseNotFound, keyNotFound, compacted, futureRev
  */
-export function* applyTxn(state: KvState, request: TxnRequest): Steps<Init<TxnResponse>> {
+export function* applyTxn(
+  state: KvState,
+  request: TxnRequest,
+  step = new StepBudget(state.store),
+): Steps<Init<TxnResponse>> {
   const stepKeys = state.store.sliceRecords
-  const path = yield* resolvePath(state.store, request, stepKeys)
+  const path = yield* resolvePath(state.store, request, stepKeys, step)
   checkPath(state, path)
   const transaction = state.store.begin()
   const running: TxnExecution = {
@@ -72,7 +78,7 @@ export function* applyTxn(state: KvState, request: TxnRequest): Steps<Init<TxnRe
     lessor: state.lessor,
     stepKeys,
     heldKeysMax: state.store.heldKeysMax,
-    keysRead: 0,
+    step,
     response: new ResponseBudget(state.heapQuota?.bytesMax),
     isIncomplete: false,
   }
@@ -91,7 +97,6 @@ export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResp
   const budget = {
     stepKeys: Number.POSITIVE_INFINITY,
     heldKeysMax: Number.POSITIVE_INFINITY,
-    keysRead: 0,
     response: new ResponseBudget(),
     isIncomplete: false,
   }
@@ -127,15 +132,17 @@ function* resolvePath(
   reader: RangeSource,
   request: TxnRequest,
   stepKeys: number,
+  step?: StepBudget,
 ): Steps<ExecutionPath> {
   let succeeded = true
   for (const compare of request.compare) {
+    if (step?.isSpent) yield* step.pause()
     succeeded = yield* compareHolds(reader, compare, stepKeys)
     if (!succeeded) break
   }
   const steps: (RequestOp | ExecutionPath)[] = []
   for (const op of succeeded ? request.success : request.failure)
-    steps.push(op.requestTxn ? yield* resolvePath(reader, op.requestTxn, stepKeys) : op)
+    steps.push(op.requestTxn ? yield* resolvePath(reader, op.requestTxn, stepKeys, step) : op)
   return { succeeded, steps }
 }
 
@@ -189,8 +196,7 @@ function keepsValueOrLease(request: PutRequest): boolean {
 
 /** Limits how many keys a transaction reads: before it yields, and in total. */
 interface ReadBudget extends Omit<RangeSink, 'add'> {
-  /** Keys read since the last step. */
-  keysRead: number
+  readonly step?: StepBudget
   readonly response: ResponseBudget
   /** Whether a range has left out keys. */
   isIncomplete: boolean
@@ -236,11 +242,8 @@ function* runRange(
   revision: number,
   budget: ReadBudget,
 ): Steps<Init<ResponseOp>> {
-  const { stepKeys, heldKeysMax, response } = budget
-  if (budget.keysRead >= stepKeys) {
-    yield
-    budget.keysRead = 0
-  }
+  const { stepKeys, heldKeysMax, response, step } = budget
+  if (step?.isSpent) yield* step.pause()
   if (budget.isIncomplete) return {}
   const list = response.createList()
   const { more, count } = yield* executeRangeSteps(reader, request, {
@@ -252,7 +255,5 @@ function* runRange(
       return !budget.isIncomplete
     },
   })
-  const { kvs } = list
-  budget.keysRead += kvs.length
-  return { responseRange: { header: { revision }, kvs, more, count } }
+  return { responseRange: { header: { revision }, kvs: list.kvs, more, count } }
 }

@@ -45,6 +45,8 @@ export interface BackendOptions {
 
 /** A batch of more than this many times `commitWritesMax` writes is written in parts. */
 const LARGE_BATCH_COMMITS = 4
+/** Size of held writes from which some are committed early, however few they are. */
+const EARLY_COMMIT_BYTES = 4 * 1024 * 1024
 
 /** Reads and writes the state of one member. */
 export class Backend implements DatabaseReader {
@@ -216,6 +218,11 @@ export class Backend implements DatabaseReader {
     this.#timer = undefined
     this.#isCommitDue = false
     if (batch.writes === 0) return
+    // Most holds end soon, and one commit then writes everything.
+    if (this.#held && batch.writes < this.#commitWritesMax && batch.bytes < EARLY_COMMIT_BYTES) {
+      this.#isCommitDue = true
+      return
+    }
     if (this.#held || batch.writes > LARGE_BATCH_COMMITS * this.#commitWritesMax) {
       const early = batch.split(EARLY_COMMIT_TABLE, this.#commitWritesMax)
       // The next commit writes the rest.

@@ -3,8 +3,8 @@
  *
  *     add -> batch -> propose -> applied, or proposed again
  *
- * A batch is one log entry, applied in one slice. It is therefore limited in size, and ends after a
- * call that may change any number of keys.
+ * A batch is one log entry, and its writes are committed together. It is therefore limited in size,
+ * and ends after a call that may change any number of keys.
  *
  * A write takes effect only if the one before it has been applied. If a batch is lost, the later
  * ones therefore have no effect, and all of them are proposed again. This is always safe, because
