@@ -1,5 +1,6 @@
 /** The process clock: performance.now, Date and Node's timers. */
 
+import { type Link, LinkedList } from '../linked-list.js'
 import type { Clock, Timer } from './clock.js'
 
 /** Longest delay that setTimeout supports, in milliseconds. Longer waits use several timers. */
@@ -9,23 +10,22 @@ const TIMEOUT_MS_MAX = 2_147_483_647
 class NodeTimer implements Timer {
   readonly #dueMs: number
   readonly #run: () => void
-  readonly #pending: Set<NodeTimer> | undefined
+  readonly #link: Link<NodeTimer> | undefined
   #handle: NodeJS.Timeout | undefined
   #isReleased = false
 
   /** @param pending holds the timer until it has fired or been cancelled. */
-  constructor(ms: number, run: () => void, pending?: Set<NodeTimer>) {
+  constructor(ms: number, run: () => void, pending?: LinkedList<NodeTimer>) {
     this.#dueMs = performance.now() + ms
     this.#run = run
-    this.#pending = pending
-    pending?.add(this)
+    this.#link = pending?.add(this)
     this.#arm(ms)
   }
 
   cancel(): void {
     clearTimeout(this.#handle)
     this.#handle = undefined
-    this.#pending?.delete(this)
+    this.#link?.remove()
   }
 
   /** Lets the process exit before the timer fires. */
@@ -46,7 +46,7 @@ class NodeTimer implements Timer {
       this.#arm(leftMs)
       return
     }
-    this.#pending?.delete(this)
+    this.#link?.remove()
     this.#run()
   }
 }
@@ -63,7 +63,7 @@ export const nodeClock: Clock = {
 
 /** The clock of one client: `release` lets the process exit while its timers are pending. */
 export class ClientClock implements Clock {
-  readonly #pending = new Set<NodeTimer>()
+  readonly #pending = new LinkedList<NodeTimer>()
   #isReleased = false
 
   now(): number {
@@ -86,6 +86,6 @@ export class ClientClock implements Clock {
 
   release(): void {
     this.#isReleased = true
-    for (const timer of this.#pending) timer.release()
+    for (const timer of this.#pending.drain()) timer.release()
   }
 }

@@ -10,9 +10,14 @@ export type Bytes = string | Uint8Array
 /** `String.isWellFormed` from ES2024, which the type library lacks. */
 type Wellformedness = { isWellFormed(): boolean }
 
+/** Up to this length, a loop encodes text faster than the native calls of `Buffer.from`. */
+const SHORT_TEXT_LENGTH = 64
+
 /** Returns the bytes of a key or value. @param name name of the argument in error messages. */
 export function toBytes(bytes: Bytes, name: string): Uint8Array {
   if (typeof bytes === 'string') {
+    const ascii = bytes.length <= SHORT_TEXT_LENGTH ? encodeAscii(bytes) : undefined
+    if (ascii !== undefined) return ascii
     // Lone surrogates would all become U+FFFD, so different keys could have the same bytes.
     if ((bytes as unknown as Wellformedness).isWellFormed()) return Buffer.from(bytes, 'utf8')
     throw invalidArgument(`The ${name} contains a lone surrogate, which UTF-8 cannot encode.`)
@@ -21,6 +26,17 @@ export function toBytes(bytes: Bytes, name: string): Uint8Array {
   throw invalidArgument(
     `The ${name} must be a string or a Uint8Array, not ${describeValue(bytes)}.`,
   )
+}
+
+/** Returns undefined if the text is not ASCII. */
+function encodeAscii(text: string): Uint8Array | undefined {
+  const bytes = Buffer.allocUnsafe(text.length)
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (code > 0x7f) return undefined
+    bytes[at] = code
+  }
+  return bytes
 }
 
 /** Returns the bytes of a key, which must not be empty. */

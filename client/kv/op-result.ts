@@ -70,11 +70,22 @@ export function toTxnResult(response: TxnResponse): TxnOutcome<boolean> {
 
 function toOpResult(response: ResponseOp): OpResult {
   const { responseRange, responsePut, responseDeleteRange, responseTxn } = response
-  // The spread comes last, because it is slow if other properties follow it.
-  if (responseRange !== undefined) return { type: 'get', ...toRangeResult(responseRange) }
-  if (responsePut !== undefined) return { type: 'put', ...toPutResult(responsePut) }
-  if (responseDeleteRange !== undefined)
-    return { type: 'delete', ...toDeleteResult(responseDeleteRange) }
-  if (responseTxn !== undefined) return { type: 'txn', ...toTxnResult(responseTxn) }
+  // A spread would take longer than the conversion.
+  if (responseRange !== undefined) {
+    const { kvs, count, more, revision, header } = toRangeResult(responseRange)
+    return { type: 'get', kvs, count, more, revision, header }
+  }
+  if (responsePut !== undefined) {
+    const { revision, prev, header } = toPutResult(responsePut)
+    return { type: 'put', revision, prev, header }
+  }
+  if (responseDeleteRange !== undefined) {
+    const { deleted, prev, revision, header } = toDeleteResult(responseDeleteRange)
+    return { type: 'delete', deleted, prev, revision, header }
+  }
+  if (responseTxn !== undefined) {
+    const { succeeded, responses, revision, header } = toTxnResult(responseTxn)
+    return { type: 'txn', succeeded, responses, revision, header }
+  }
   throw new ConclaveError('internal', 'The server returned no result for an operation.')
 }

@@ -52,11 +52,11 @@ export function toRange(range: Bytes | Range): WireRange {
  * the range could be larger than intended, and a delete could remove too many keys.
  */
 function hasExtraFields(range: object): boolean {
-  const neededCount = 'from' in range && 'to' in range ? 2 : 1
-  if (RANGE_FIELDS.filter((field) => field in range).length > neededCount) return true
-  return Object.entries(range).some(
-    ([name, value]) => value !== undefined && !RANGE_FIELDS.includes(name),
-  )
+  const hasBound = 'from' in range || 'to' in range
+  if (+hasBound + +('prefix' in range) + +('fromKey' in range) + +('all' in range) > 1) return true
+  for (const name of Object.keys(range))
+    if (!RANGE_FIELDS.includes(name) && Reflect.get(range, name) !== undefined) return true
+  return false
 }
 
 /** Converts a range to wire form. A string or byte array is a key prefix. */
@@ -84,7 +84,8 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length
   while (length > 0 && prefix[length - 1] === 0xff) length--
   if (length === 0) return ZERO_BYTE
-  const end = Uint8Array.from(prefix.subarray(0, length))
+  const end = new Uint8Array(length)
+  for (let at = 0; at < length; at++) end[at] = prefix[at]!
   end[length - 1]! += 1
   return end
 }

@@ -116,6 +116,6 @@ export function createNewestKeysOp(
     order: 'descending',
     limit,
     keysOnly,
-    ...(before !== undefined && { maxCreateRevision: before - 1 }),
+    maxCreateRevision: before === undefined ? 0 : before - 1,
   })
 }

@@ -1,17 +1,20 @@
 /** Tracks requests that have not received a response, to explain why a wait timed out. */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
+import { LinkedList } from '../../client/internal.js'
 
 /** Start times of requests without a response, on the monotonic clock of their client. */
-const startTimes = new WeakMap<Keyspace, Set<{ readonly startedAtMs: number }>>()
+const startTimes = new WeakMap<Keyspace, LinkedList<number>>()
 
 /** Records the start of a request. Returns a function to call when it settles. */
 export function trackRequest(client: Keyspace): () => void {
-  const requests = startTimes.get(client) ?? new Set()
-  startTimes.set(client, requests)
-  const request = { startedAtMs: client.clock.now() }
-  requests.add(request)
-  return () => requests.delete(request)
+  let times = startTimes.get(client)
+  if (times === undefined) {
+    times = new LinkedList()
+    startTimes.set(client, times)
+  }
+  const link = times.add(client.clock.now())
+  return () => link.remove()
 }
 
 /**
@@ -22,8 +25,8 @@ export function trackRequest(client: Keyspace): () => void {
 export function findOutage(client: Keyspace, minMs: number): Error | undefined {
   if (client.connectionError !== undefined) return client.connectionError
   const latestMs = client.clock.now() - minMs
-  const [oldest] = startTimes.get(client) ?? []
-  if (oldest === undefined || oldest.startedAtMs > latestMs) return undefined
+  const oldestMs = startTimes.get(client)?.first
+  if (oldestMs === undefined || oldestMs > latestMs) return undefined
   return new ConclaveError(
     'unavailable',
     'No member of the cluster responded. Check the endpoints and the health of the cluster.',

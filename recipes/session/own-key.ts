@@ -22,7 +22,7 @@ export function readKey(
  * @returns undefined if the session is lost before a member responds. `sure` is false after a
  *   retry, since an earlier request may have deleted the key.
  */
-export async function deleteKey(
+export function deleteKey(
   session: Session,
   key: string,
   createRevision: number,

@@ -6,6 +6,7 @@ import {
   checkOptionNames,
   describeValue,
   invalidArgument,
+  LinkedList,
   shareWithCopies,
 } from '../../client/internal.js'
 import { checkClient } from '../checks/values.js'
@@ -63,8 +64,9 @@ export class Session implements AsyncDisposable {
   #resolveDone: (error: LostError) => void = () => {}
   readonly #controller = new AbortController()
   readonly #marginMs: number
+  readonly #keySuffix: string
   readonly #keepAlive: KeepAlive
-  readonly #lossListeners = new Set<(error: LostError) => void>()
+  readonly #lossListeners = new LinkedList<(error: LostError) => void>()
   readonly #localLocks = new Map<string, LocalLock>()
   /** Earliest time at which the lease can expire on the server, on the client's monotonic clock. */
   #leaseEndsAtMs: number
@@ -81,6 +83,7 @@ export class Session implements AsyncDisposable {
       )
     this.client = client
     this.id = lease.id
+    this.#keySuffix = `/${lease.id.toString(16)}`
     this.ttlSeconds = lease.ttlSeconds
     this.isResumed = lease.isResumed
     this.owner = options.owner ?? generateOwner(client)
@@ -204,8 +207,8 @@ export class Session implements AsyncDisposable {
    * @internal Adds a listener that runs before `signal` aborts. Returns a function that removes it.
    */
   onLost(listener: (error: LostError) => void): () => void {
-    this.#lossListeners.add(listener)
-    return () => this.#lossListeners.delete(listener)
+    const link = this.#lossListeners.add(listener)
+    return () => link.remove()
   }
 
   /**
@@ -234,7 +237,7 @@ export class Session implements AsyncDisposable {
    * @internal Returns `<name>/<lease id>`, in lower-case hex without padding, as etcd's clients do.
    */
   keyUnder(name: string): string {
-    return `${name}/${this.id.toString(16)}`
+    return name + this.#keySuffix
   }
 
   get #remainingMs(): number {
@@ -272,9 +275,7 @@ export class Session implements AsyncDisposable {
     // A restored backup may contain the lease and its keys.
     if (reason === 'store-reset')
       abandonLease(this.client, this.id, this.client.clock.now() + this.#marginMs)
-    const listeners = [...this.#lossListeners]
-    this.#lossListeners.clear()
-    for (const listener of listeners) listener(this.#lost)
+    for (const listener of [...this.#lossListeners.drain()]) listener(this.#lost)
     this.#controller.abort(this.#lost)
     this.#resolveDone(this.#lost)
   }

@@ -6,6 +6,7 @@ import {
   checkPositive,
   checkSignal,
   type Known,
+  LinkedList,
   readProperty,
 } from '../../client/internal.js'
 import {
@@ -67,7 +68,7 @@ export class WaitContext {
   #controller: AbortController | undefined
   /** The error that ended the wait. */
   #endError: Error | undefined
-  #endListeners: Set<EndListener> | undefined
+  #endListeners: LinkedList<EndListener> | undefined
   readonly #closers: (() => void)[] = []
   readonly client: Keyspace
   /** Undefined if the wait does not depend on a session. */
@@ -102,7 +103,7 @@ export class WaitContext {
     const onAbort = () => this.#end(this.#createAbortError(signal?.reason))
     if (signal?.aborted) onAbort()
     else this.#listen(signal, timeoutMs, onAbort)
-    if (outer !== undefined) this.#closers.push(outer.#onEnd((error) => this.#end(error)))
+    if (outer !== undefined) this.#closers.push(outer.onEnd((error) => this.#end(error)))
   }
 
   #listen(
@@ -186,7 +187,7 @@ export class WaitContext {
   race<T>(promise: Promise<T>, graceMs: number): Promise<T> {
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined
-      const removeListener = this.#onEnd((error) => {
+      const removeListener = this.onEnd((error) => {
         if (this.#isClosed) return
         timer = this.client.clock.after(graceMs, () => reject(error))
         this.#closers.push(() => timer?.cancel())
@@ -227,7 +228,18 @@ export class WaitContext {
   /** Removes all listeners and timers. Idempotent. */
   close(): void {
     this.#isClosed = true
-    for (const close of this.#closers.splice(0)) close()
+    for (let close = this.#closers.pop(); close; close = this.#closers.pop()) close()
+  }
+
+  /** Calls the listener when the wait ends, or at once if it has. Returns a function to remove it. */
+  onEnd(listener: EndListener): () => void {
+    this.#endListeners ??= new LinkedList()
+    const link = this.#endListeners.add(listener)
+    if (this.#endError !== undefined) {
+      link.remove()
+      listener(this.#endError)
+    }
+    return () => link.remove()
   }
 
   #checkAlive(): void {
@@ -236,21 +248,10 @@ export class WaitContext {
       throw new ConclaveError('closed', 'The client is closed. Create a new one.')
   }
 
-  /** Calls the listener when the wait ends, or at once if it has. Returns a function to remove it. */
-  #onEnd(listener: EndListener): () => void {
-    if (this.#endError !== undefined) listener(this.#endError)
-    else {
-      this.#endListeners ??= new Set()
-      this.#endListeners.add(listener)
-    }
-    return () => this.#endListeners?.delete(listener)
-  }
-
   #end(error: Error): void {
     if (this.#endError !== undefined) return
     this.#endError = error
-    for (const listener of this.#endListeners ?? []) listener(error)
-    this.#endListeners = undefined
+    for (const listener of this.#endListeners?.drain() ?? []) listener(error)
     this.#controller?.abort(error)
   }
 
