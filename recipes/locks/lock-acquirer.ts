@@ -38,7 +38,7 @@ export class LockAcquirer {
   ): Promise<KeyOwnership> {
     return this.#runWithLocalLock(options, async (localLock, waiting) => {
       waiting.setHolderReader((read) => policy.readHolder(read))
-      const shared = await localLock.acquire(waiting, request.shareAs)
+      const shared = await localLock.acquire(waiting, request.shareAs, true)
       if (shared !== undefined) return shared
       const held = await new LockAttempt(policy, localLock, waiting, this.#label, request).run()
       return held!

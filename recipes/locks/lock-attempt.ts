@@ -4,6 +4,7 @@ import {
   type Compare,
   ConclaveError,
   compare,
+  type KeyValue,
   type OpResult,
   op,
   type TxnResult,
@@ -148,6 +149,7 @@ export class LockAttempt {
     for (let mayExist = false; ; ) {
       this.#waiting.throwIfEnded()
       let result: TxnResult
+      const { pendingDeletion } = this.#localLock
       const settle = trackRequest(session.client)
       try {
         result = await session.client
@@ -171,6 +173,11 @@ export class LockAttempt {
         settle()
       }
       if (result.succeeded) return this.#recordJoin(result)
+      if (pendingDeletion !== undefined) {
+        // The request may have overtaken the previous holder's deletion.
+        await pendingDeletion
+        continue
+      }
       const own = result.responses[0]
       const kv = own?.type === 'get' ? own.kvs[0] : undefined
       if (kv === undefined) {
@@ -179,12 +186,17 @@ export class LockAttempt {
         await policy.handleRefusedJoin(this.#waiting)
         continue
       }
-      if (mayExist && !session.isResumed) {
+      if (mayExist && this.#isOwnKey(kv)) {
         this.#token = kv.createRevision
         return this.#decide()
       }
       await deleteKey(session, key, kv.createRevision)
     }
+  }
+
+  /** Whether a key that exists after an unknown outcome can only have been created for this attempt. */
+  #isOwnKey({ createRevision }: KeyValue): boolean {
+    return !this.#session.isResumed && createRevision !== this.#localLock.lastToken
   }
 
   #recordJoin({ responses, revision }: TxnResult): QueuePosition {
@@ -210,7 +222,7 @@ export class LockAttempt {
     this.#session.check()
     if (error.outcomeUnknown) {
       const found = await readKey(this.#session, this.#localLock.key)
-      if (found?.kv !== undefined && !this.#session.isResumed) {
+      if (found?.kv !== undefined && this.#isOwnKey(found.kv)) {
         this.#token = found.kv.createRevision
         return true
       }

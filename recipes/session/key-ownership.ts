@@ -57,6 +57,7 @@ export class KeyOwnership {
     this.#label = label
     this.fencingToken = fencingToken
     localLock.setConfirmed(true)
+    localLock.lastToken = fencingToken
     this.#removeLossListener = this.session.onLost((error) => this.lose(error.reason, error))
     this.#timer = this.session.client.clock.after(WATCH_AFTER_MS, () => void this.#watchKey())
   }
@@ -127,8 +128,10 @@ export class KeyOwnership {
   }
 
   async #delete(): Promise<void> {
+    const deletion = deleteKey(this.session, this.key, this.fencingToken)
+    const isPassedOn = this.#localLock.releaseDuring(deletion)
     try {
-      const result = await deleteKey(this.session, this.key, this.fencingToken)
+      const result = await deletion
       // Once the session is lost, the server deletes the key itself.
       if (result === undefined || result.deleted || !result.sure || !this.session.alive) return
       const lost = new LostError(this.#label, 'deleted')
@@ -139,7 +142,7 @@ export class KeyOwnership {
       if (!(error instanceof LostError)) this.#localLock.deleteKeyLater()
       throw error
     } finally {
-      this.#localLock.release()
+      if (!isPassedOn) this.#localLock.release()
     }
   }
 

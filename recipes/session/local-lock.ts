@@ -10,6 +10,8 @@ import type { Session } from './session.js'
 interface QueuedCaller {
   /** Callers with the same value share the lock. Undefined if the lock is not reentrant. */
   readonly shareAs: string | undefined
+  /** Whether the caller checks {@link LocalLock.pendingDeletion}. */
+  readonly mayOverlap: boolean
   readonly resolve: (shared: KeyOwnership | undefined) => void
 }
 
@@ -32,9 +34,12 @@ const SWEEP_RETRY_DELAY_MS = 1_000
 export class LocalLock {
   readonly session: Session
   readonly key: string
+  /** Fencing token of the last holder, whose key still exists if its deletion is late or failed. */
+  lastToken: number | undefined
   readonly #onUnused: () => void
   readonly #queue: QueuedCaller[] = []
   #isLocked = false
+  #pendingDeletion: Promise<void> | undefined
   #sharedOwnership: { readonly held: KeyOwnership; readonly shareAs: string } | undefined
   #isWatchingForStrayKey = false
   #isSweeping = false
@@ -53,6 +58,14 @@ export class LocalLock {
   /** Whether a caller holds the lock. */
   get isLocked(): boolean {
     return this.#isLocked
+  }
+
+  /**
+   * Set while the previous holder is still deleting its key; see {@link releaseDuring}. Never
+   * rejects.
+   */
+  get pendingDeletion(): Promise<void> | undefined {
+    return this.#pendingDeletion
   }
 
   /**
@@ -98,6 +111,7 @@ export class LocalLock {
    * Waits for the lock.
    *
    * @param shareAs owner of a reentrant lock. If this owner already holds the lock, it is shared.
+   * @param mayOverlap whether the caller may get the lock during a {@link pendingDeletion}.
    * @returns the shared ownership. Undefined if the caller is the only holder, which must
    *   {@link release} the lock.
    * @throws the error that ended the wait.
@@ -105,6 +119,7 @@ export class LocalLock {
   async acquire(
     waiting: WaitContext | undefined,
     shareAs?: string,
+    mayOverlap = false,
   ): Promise<KeyOwnership | undefined> {
     try {
       waiting?.throwIfEnded()
@@ -125,17 +140,16 @@ export class LocalLock {
       )
     waiting?.setObstacle('another caller on the same session is in front')
     return new Promise((resolve, reject) => {
-      const onAbort = () => {
-        this.#queue.splice(this.#queue.indexOf(caller), 1)
-        reject(waiting?.signal.reason)
-      }
       const grant = (ownership: KeyOwnership | undefined) => {
-        waiting?.signal.removeEventListener('abort', onAbort)
+        removeListener?.()
         resolve(ownership)
       }
-      const caller: QueuedCaller = { shareAs, resolve: grant }
+      const caller: QueuedCaller = { shareAs, mayOverlap, resolve: grant }
       this.#queue.push(caller)
-      waiting?.signal.addEventListener('abort', onAbort, { once: true })
+      const removeListener = waiting?.onEnd((error) => {
+        this.#queue.splice(this.#queue.indexOf(caller), 1)
+        reject(error)
+      })
     })
   }
 
@@ -162,10 +176,31 @@ export class LocalLock {
     if (!this.#isLocked && !this.#isWatchingForStrayKey && !this.#isSweeping) this.#onUnused()
   }
 
-  /** Passes the lock to the next caller. */
+  /**
+   * Passes the lock on while the key is being deleted, so that the deletion and the next caller's
+   * request share one write to the log. Only the pipeline keeps them in order.
+   *
+   * @returns false if the lock was not passed on. The caller must then {@link release} it.
+   */
+  releaseDuring(deletion: Promise<unknown>): boolean {
+    const mayOverlap = this.#queue[0]?.mayOverlap && this.#pendingDeletion === undefined
+    if (!mayOverlap || this.session.client.guarantees.order !== 'as issued') return false
+    this.release()
+    const forget = () => {
+      this.#pendingDeletion = undefined
+    }
+    this.#pendingDeletion = deletion.then(forget, forget)
+    return true
+  }
+
+  /** Passes the lock to the next caller, once no deletion is pending. */
   release(): void {
     this.#sharedOwnership = undefined
     this.#isConfirmed = false
+    if (this.#pendingDeletion !== undefined) {
+      void this.#pendingDeletion.then(() => this.release())
+      return
+    }
     const next = this.#queue.shift()
     if (next !== undefined) next.resolve(undefined)
     else {

@@ -1,0 +1,72 @@
+/** A lock passes between callers on one session while the holder's key is still being deleted. */
+
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { PIPELINED } from '../../client/pipeline/guarantees.js'
+import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
+import type { RequestFault } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { Mutex } from '../index.js'
+
+const FAULTS: RequestFault[] = ['answerLost', 'arrivesLate', 'held', 'refused']
+
+let sim: MutexSimulation
+
+beforeEach(async () => {
+  sim = await MutexSimulation.start()
+})
+afterEach(() => sim.stop())
+
+/** A process whose single requests can fail or be late, although its client promises their order. */
+async function createHolder() {
+  const { mutex, worker } = await sim.createContestant('a')
+  Object.defineProperty(worker.client, 'guarantees', { value: PIPELINED })
+  return { mutex, worker, lock: await sim.acquire(mutex) }
+}
+
+test('a release and the next acquisition share one message', async () => {
+  const { client } = sim.worker('a', undefined, 'auto')
+  const mutex = new Mutex(client, 'm')
+  await sim.settle(mutex.using(() => {}))
+  const before = client.metrics().pipeline.batches
+  const use = () => mutex.using((lock) => lock.fencingToken)
+  const tokens = await sim.settle(Promise.all(Array.from({ length: 10 }, use)))
+  expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
+  expect(client.metrics().pipeline.batches - before).toBe(11)
+})
+
+test.each(FAULTS.flatMap((deletion) => FAULTS.map((creation) => [deletion, creation])))(
+  'the next caller gets a new key and token: deletion %s, creation %s',
+  async (deletion, creation) => {
+    const { mutex, worker, lock } = await createHolder()
+    const next = mutex.acquire().catch(() => mutex.acquire())
+    await sim.run(10)
+    const faults = [deletion, creation].map((fault) => worker.injectFault('Txn', fault!))
+    const released = lock.release().catch((error) => error.code)
+    for (const fault of faults.reverse()) {
+      const proceed = await sim.settle(fault)
+      await sim.run(20)
+      await sim.settle(proceed())
+    }
+    const second = await sim.settle(next)
+    await sim.run(2_000)
+    expect(await sim.settle(released)).toBe(deletion === 'refused' ? 'no-space' : undefined)
+    expect(second.fencingToken).toBeGreaterThan(lock.fencingToken)
+    const stored = await sim.settle(worker.client.kv.get(second.key))
+    expect([second.held, stored?.createRevision]).toEqual([true, second.fencingToken])
+  },
+)
+
+test('a caller that gives up does not let a later one delete the key of the holder', async () => {
+  const { mutex, worker, lock } = await createHolder()
+  const controller = new AbortController()
+  const abandoned = mutex.acquire({ signal: controller.signal }).catch((error) => error.code)
+  await sim.run(10)
+  const deletion = worker.injectFault('Txn', 'held')
+  const released = lock.release()
+  controller.abort()
+  expect(await sim.settle(abandoned)).toBe('cancelled')
+  const next = mutex.acquire()
+  await sim.run(100)
+  await (await deletion)()
+  await sim.settle(released)
+  expect((await sim.settle(next)).held).toBe(true)
+})
