@@ -12,7 +12,7 @@ import {
 import { checkName } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { runOperation } from '../waiting/operation.js'
+import { type OperationInfo, runOperation } from '../waiting/operation.js'
 import { RequestQueue } from '../waiting/request-queue.js'
 import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
@@ -82,6 +82,8 @@ export class RateLimiter {
   readonly client: Keyspace
   readonly name: string
   readonly #label: string
+  /** What a call waits for, in its timeout error. */
+  readonly #permitInfo: OperationInfo
   readonly #bucket: TokenBucket
   readonly #blockSize: number
   readonly #burstOption: number | undefined
@@ -114,12 +116,13 @@ export class RateLimiter {
     this.client = client
     this.name = name
     this.#label = `The rate limiter '${name}'`
+    this.#permitInfo = { label: `a permit from the rate limiter '${name}'` }
     this.#bucket = new TokenBucket(client, `${name}/bucket`, this.#label, rate)
     this.#blockSize = blockSize
     this.#burstOption = options.burst
     this.#requests = new RequestQueue(client, this.#label, {
       sizeMax: waitersMax,
-      label: this.#permitLabel,
+      label: this.#permitInfo.label,
       getObstacle: () => (this.#isExhausted ? 'its permits are used up' : undefined),
     })
   }
@@ -171,8 +174,8 @@ export class RateLimiter {
   async take(options: AcquireOptions = {}): Promise<RateLimitResult> {
     const { permits, wait } = this.#readOptions(options)
     if (permits > this.burst) await this.#checkBurst(permits, wait)
-    const info = { label: this.#permitLabel }
-    return runOperation(this.client, info, withClientTimeout(this.client, wait), (waiting) =>
+    if (wait.timeoutMs === undefined) wait.timeoutMs = this.client.timeoutMs
+    return await runOperation(this.client, this.#permitInfo, wait, (waiting) =>
       waiting.race(this.#take(permits, waiting), 0),
     )
   }
@@ -203,15 +206,11 @@ export class RateLimiter {
     await this.#bucket.reset(options)
   }
 
-  get #permitLabel(): string {
-    return `a permit from the rate limiter '${this.name}'`
-  }
-
-  #readOptions(options: AcquireOptions): { permits: number; wait: WaitOptions } {
+  #readOptions(options: AcquireOptions) {
     checkOptionNames(options, ACQUIRE_NAMES)
-    const { permits = 1, ...wait } = options
+    const { permits = 1, signal, timeoutMs } = options
     checkInteger(permits, 'permits', 1)
-    return { permits, wait }
+    return { permits, wait: { signal, timeoutMs } }
   }
 
   /** Refuses more permits than the burst, unless the bucket shows that it has been raised. */

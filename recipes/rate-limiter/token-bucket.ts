@@ -34,6 +34,8 @@ export interface Supply {
 interface Request {
   readonly bucket: TokenBucket
   readonly demand: Demand
+  /** The answer from the latest attempt to update the bucket. */
+  supply: Supply | undefined
 }
 
 /**
@@ -55,6 +57,10 @@ export class TokenBucket {
   readonly #label: string
   readonly #ownRate: Rate
   readonly #value: AtomicValue
+  /** Objects with the same key and rate share their updates. */
+  readonly #batchKey: string
+  /** The value that this object last tried to write, which it need not parse. */
+  #written: { readonly text: string; readonly bucket: Bucket } | undefined
 
   /** @param label subject of error messages, such as "The rate limiter 'a'". */
   constructor(client: Keyspace, key: string, label: string, rate: Rate) {
@@ -63,6 +69,7 @@ export class TokenBucket {
     this.#label = label
     this.#ownRate = rate
     this.#value = new AtomicValue(client, key, label)
+    this.#batchKey = `${rate.limit} ${rate.intervalMs} ${rate.burst} ${key}`
   }
 
   /** Returns the number of tokens, including a fraction. */
@@ -93,26 +100,23 @@ export class TokenBucket {
    * have taken are granted to no caller.
    */
   async take(demand: Demand): Promise<Supply> {
-    const { limit, intervalMs, burst } = this.#ownRate
-    const batchKey = `${limit} ${intervalMs} ${burst} ${this.#value.key}`
-    const request = { bucket: this, demand }
-    return (await TokenBucket.#batches.add(this.#client, batchKey, request)).get(request)!
+    const request: Request = { bucket: this, demand, supply: undefined }
+    await TokenBucket.#batches.add(this.#client, this.#batchKey, request)
+    return request.supply!
   }
 
-  async #serve(requests: readonly Request[]): Promise<Map<Request, Supply>> {
-    const supplies = new Map<Request, Supply>()
-    await this.#update((tokens) => {
+  #serve(requests: readonly Request[]): Promise<void> {
+    return this.#update((tokens) => {
       let left = tokens
       for (const request of requests) {
         const { min, max, isAbandoned } = request.demand
         const taken = left < min || isAbandoned() ? 0 : Math.min(Math.floor(left), max)
         left -= taken
-        supplies.set(request, { taken, left })
+        request.supply = { taken, left }
         request.bucket.rate = this.rate
       }
       return left
     })
-    return supplies
   }
 
   /** @param spend returns the tokens that are left. May be called several times. */
@@ -130,7 +134,7 @@ export class TokenBucket {
           if (tokens === bucket.tokens) return undefined
           const keepMs = this.#computeKeepMs(bucket)
           const lease = leases.find(key, keepMs)
-          if (lease !== undefined) return { text: JSON.stringify({ ...bucket, tokens }), lease }
+          if (lease !== undefined) return { text: this.#encode(bucket, tokens), lease }
           missingLeaseMs = keepMs
           return undefined
         }, waiting)
@@ -143,11 +147,22 @@ export class TokenBucket {
     }
   }
 
+  #encode(refilled: Bucket, tokens: number): string {
+    const bucket = { ...refilled }
+    bucket.tokens = tokens
+    this.#written = { text: JSON.stringify(bucket), bucket }
+    return this.#written.text
+  }
+
+  #decode(text: string): Bucket | undefined {
+    return text === this.#written?.text ? this.#written.bucket : parseBucket(text)
+  }
+
   /** Returns how long the key must stay after a write, in milliseconds. */
   #computeKeepMs(bucket: Bucket): number {
     if (bucket.override !== undefined) return Number.POSITIVE_INFINITY
     const own = this.#ownRate
-    const refillMs = Math.max(...[own, bucket].map((rate) => rate.burst * msPerToken(rate)))
+    const refillMs = Math.max(own.burst * msPerToken(own), bucket.burst * msPerToken(bucket))
     const isSame =
       own.limit === bucket.limit &&
       own.intervalMs === bucket.intervalMs &&
@@ -168,7 +183,7 @@ export class TokenBucket {
     const wallMs = clock.wall()
     const own = this.#ownRate
     const bucket: Bucket | undefined =
-      text === undefined ? { tokens: own.burst, atMs: wallMs, ...own } : parseBucket(text)
+      text === undefined ? { tokens: own.burst, atMs: wallMs, ...own } : this.#decode(text)
     if (bucket === undefined)
       throw new ConclaveError(
         'invalid-value',
@@ -178,6 +193,10 @@ export class TokenBucket {
     if (text === undefined) return bucket
     const elapsedMs = Math.max(0, wallMs - bucket.atMs, clock.now() - receivedAtMs)
     const tokens = Math.min(this.rate.burst, bucket.tokens + elapsedMs / msPerToken(this.rate))
-    return { ...bucket, tokens, atMs: bucket.atMs + elapsedMs }
+    // A spread is slow if other properties follow it.
+    const refilled = { ...bucket }
+    refilled.tokens = tokens
+    refilled.atMs += elapsedMs
+    return refilled
   }
 }

@@ -5,6 +5,8 @@ import type { Keyspace } from '../../client/index.js'
 interface Batch<Request, Result> {
   readonly requests: Request[]
   readonly result: Promise<Result>
+  /** A batch takes no more requests once it has started. */
+  hasStarted: boolean
 }
 
 /**
@@ -14,9 +16,8 @@ interface Batch<Request, Result> {
  */
 export class SharedBatches<Request, Result> {
   readonly #run: (requests: readonly Request[]) => Promise<Result>
-  /** The newest batch of each key, and whether it still takes requests. */
+  /** The newest batch of each key. */
   readonly #newest = new WeakMap<Keyspace, Map<string, Batch<Request, Result>>>()
-  readonly #started = new WeakSet<readonly Request[]>()
 
   /** @param run serves the requests, oldest first. All of them get its result or its error. */
   constructor(run: (requests: readonly Request[]) => Promise<Result>) {
@@ -28,21 +29,21 @@ export class SharedBatches<Request, Result> {
     if (!this.#newest.has(client)) this.#newest.set(client, new Map())
     const batches = this.#newest.get(client)!
     const newest = batches.get(key)
-    if (newest !== undefined && !this.#started.has(newest.requests)) {
+    if (newest !== undefined && !newest.hasStarted) {
       newest.requests.push(request)
       return newest.result
     }
-    const requests = [request]
     const start = async () => {
-      this.#started.add(requests)
+      batch.hasStarted = true
       try {
-        return await this.#run(requests)
+        return await this.#run(batch.requests)
       } finally {
-        if (batches.get(key)?.requests === requests) batches.delete(key)
+        if (batches.get(key) === batch) batches.delete(key)
       }
     }
     const result = (newest?.result ?? Promise.resolve()).then(start, start)
-    batches.set(key, { requests, result })
+    const batch: Batch<Request, Result> = { requests: [request], result, hasStarted: false }
+    batches.set(key, batch)
     return result
   }
 }
