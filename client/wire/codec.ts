@@ -78,9 +78,24 @@ export function invalid(name: string, cause: unknown): InvalidMessage {
 /** Value of absent `bytes` fields. */
 export const NO_BYTES: Uint8Array = new Uint8Array(0)
 
-/** Encodes a message. */
-export function encodeBytes<T>(codec: Codec<T>, message: Init<T>): Uint8Array {
-  return codec.encode(message).finish()
+/** A writer whose buffer has grown beyond this many bytes is not used again. */
+const REUSED_BYTES_MAX = 64 * 1024
+/** Kept because a new writer starts with 128 bytes, and copies them each time it grows. */
+let idleWriter: Writer | undefined
+
+/** Encodes a message. @param allocate returns the memory for the result. Default: Node's pool. */
+export function encodeBytes<T>(
+  codec: Pick<Codec<T>, 'encode'>,
+  message: Init<T>,
+  allocate: (length: number) => Uint8Array = Buffer.allocUnsafe,
+): Uint8Array {
+  const writer = idleWriter ?? Writer.create()
+  // A nested call gets another writer, and one that has failed is dropped.
+  idleWriter = undefined
+  const written = codec.encode(message, writer)
+  const bytes = written.finishInto(allocate(written.len), 0)
+  if (writer.len <= REUSED_BYTES_MAX) idleWriter = writer.reset()
+  return bytes
 }
 
 const TWO_32 = 0x1_0000_0000
@@ -160,6 +175,28 @@ export function readInt53(reader: Reader): number {
   readVarint(reader)
   const value = (high | 0) * TWO_32 + low
   return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value))
+}
+
+/** Returns the size in bytes of a bigint as a 64-bit varint, in two's complement if negative. */
+export function bigVarintSize(value: bigint): number {
+  UNSIGNED[0] = value
+  const upper = HALVES[1 - LOW]!
+  return Math.ceil((upper === 0 ? 32 - Math.clz32(HALVES[LOW]! | 1) : 64 - Math.clz32(upper)) / 7)
+}
+
+/** Writes a bigint as a 64-bit varint, and returns the next position. */
+export function writeBigVarint(into: Uint8Array, from: number, value: bigint): number {
+  UNSIGNED[0] = value
+  let at = from
+  let lower = HALVES[LOW]!
+  let upper = HALVES[1 - LOW]!
+  while (upper !== 0 || lower >= 0x80) {
+    into[at++] = lower | 0x80
+    lower = ((lower >>> 7) | (upper << 25)) >>> 0
+    upper >>>= 7
+  }
+  into[at++] = lower
+  return at
 }
 
 /** Writes a bigint as a 64-bit integer, in two's complement if negative. */

@@ -3,7 +3,7 @@
  * the event loop for too long.
  */
 
-import { type Codec, type Init, Writer } from './codec.js'
+import { type Codec, encodeBytes, type Init, Writer } from './codec.js'
 
 /** Protobuf's wire type for a nested message. */
 const LENGTH_DELIMITED = 2
@@ -37,5 +37,5 @@ export function toField(fieldNumber: number, pieces: readonly Uint8Array[]): Uin
 /** Encodes a response, unless it is already encoded. */
 export function encodeAnswer<T>(codec: Codec<T>, response: Init<T>): Uint8Array {
   if (response instanceof EncodedMessage) return Buffer.concat(response.pieces)
-  return codec.encode(response).finish()
+  return encodeBytes(codec, response)
 }

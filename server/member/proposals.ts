@@ -18,7 +18,7 @@
  */
 
 import type { Clock, Timer } from '../../client/host/clock.js'
-import type { Init } from '../../client/wire/codec.js'
+import { encodeBytes, type Init, type Writer } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { Command } from '../../client/wire/generated/command.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
@@ -116,8 +116,12 @@ export class Proposals {
     const { selfId: proposer } = this.#options
     return this.#start((requestId, waiter) => {
       // Encoded separately, because spreading the objects into one costs several times as much.
-      const origin = Command.encode(source, Command.encode({ requestId, proposer }))
-      const data = Command.encode(command, origin).finish()
+      const encode = (message: Init<Command>, writer?: Writer) =>
+        Command.encode(
+          message,
+          Command.encode(source, Command.encode({ requestId, proposer }, writer)),
+        )
+      const data = encodeBytes<Command>({ encode }, command)
       if (data.length > requestBytesMax) return etcdErrors.requestTooLarge.error()
       if (this.#keptBytes + data.length <= this.#options.parkedBytesMax) this.#keep(waiter, data)
       return this.#propose(requestId, waiter, data)

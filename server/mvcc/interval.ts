@@ -12,9 +12,18 @@ export interface Interval {
   readonly to: string | undefined
 }
 
+/** A class, so that {@link isPoint} need not compare the keys. */
+class PointInterval implements Interval {
+  readonly to: string
+
+  constructor(readonly from: string) {
+    this.to = `${from}\0`
+  }
+}
+
 /** Returns the interval of a single key. */
 export function toPointInterval(key: string): Interval {
-  return { from: key, to: `${key}\0` }
+  return new PointInterval(key)
 }
 
 /** Converts a key to a latin1 string: one character per byte, in the same order. */
@@ -48,6 +57,7 @@ export function contains(interval: Interval, key: string): boolean {
 
 /** Whether the interval contains a single key. */
 export function isPoint(interval: Interval): boolean {
+  if (interval instanceof PointInterval) return true
   const { from, to } = interval
   return to !== undefined && to.length === from.length + 1 && to === `${from}\0`
 }

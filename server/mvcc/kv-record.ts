@@ -6,7 +6,13 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
-import { NO_BYTES, varintSize, writeVarint } from '../../client/wire/codec.js'
+import {
+  bigVarintSize,
+  NO_BYTES,
+  varintSize,
+  writeBigVarint,
+  writeVarint,
+} from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
 import type { Table } from '../storage/tables.js'
 import { decodeKey } from './interval.js'
@@ -26,15 +32,15 @@ const TAG_LEASE = 0x30
 const SHORT_KEY_LENGTH = 48
 
 export function encodeRecord(kv: StoredKv): Uint8Array {
-  const { key, value, createRevision, modRevision, version } = kv
-  const lease = kv.lease === 0n ? 0n : BigInt.asUintN(64, kv.lease)
+  const { key, value, createRevision, modRevision, version, lease } = kv
+  const hasLease = lease !== 0n
   const size =
     (key.length > 0 ? 1 + varintSize(key.length) + key.length : 0) +
     (createRevision > 0 ? 1 + varintSize(createRevision) : 0) +
     (modRevision > 0 ? 1 + varintSize(modRevision) : 0) +
     (version > 0 ? 1 + varintSize(version) : 0) +
     (value.length > 0 ? 1 + varintSize(value.length) + value.length : 0) +
-    (lease > 0n ? 1 + bigVarintSize(lease) : 0)
+    (hasLease ? 1 + bigVarintSize(lease) : 0)
   const bytes = Buffer.allocUnsafe(size)
   let at = 0
   if (key.length > 0) {
@@ -51,7 +57,10 @@ export function encodeRecord(kv: StoredKv): Uint8Array {
     bytes.set(value, at)
     at += value.length
   }
-  if (lease > 0n) at = writeBigField(bytes, at, TAG_LEASE, lease)
+  if (hasLease) {
+    bytes[at] = TAG_LEASE
+    at = writeBigVarint(bytes, at + 1, lease)
+  }
   if (at !== size) throw new Error(`Encoded a record with ${at} bytes, expected ${size}`)
   return bytes
 }
@@ -120,25 +129,7 @@ function readLength(bytes: Uint8Array, start: number): void {
   lengthEnd = at
 }
 
-function bigVarintSize(value: bigint): number {
-  let size = 1
-  for (let rest = value; rest >= 0x80n; rest >>= 7n) size++
-  return size
-}
-
 function writeField(bytes: Uint8Array, start: number, tag: number, value: number): number {
   bytes[start] = tag
   return writeVarint(bytes, start + 1, value)
-}
-
-function writeBigField(bytes: Uint8Array, start: number, tag: number, value: bigint): number {
-  let at = start
-  bytes[at++] = tag
-  let rest = value
-  while (rest >= 0x80n) {
-    bytes[at++] = Number(rest & 0x7fn) | 0x80
-    rest >>= 7n
-  }
-  bytes[at++] = Number(rest)
-  return at
 }

@@ -39,6 +39,8 @@ export interface RangeAnswer {
  * @throws etcdErrors.compacted, etcdErrors.futureRev
  */
 export function executeRange(reader: RangeSource, request: RangeRequest): RangeAnswer {
+  const small = executeSmallRange(reader, request)
+  if (small !== undefined) return small
   const kvs: StoredKv[] = []
   const { more, count } = runAtOnce(
     executeRangeSteps(reader, request, {
@@ -47,6 +49,43 @@ export function executeRange(reader: RangeSource, request: RangeRequest): RangeA
       add: (kv) => kvs.push(kv) > 0,
     }),
   )
+  return { kvs, more, count }
+}
+
+/** A range with at most this many keys is read in one scan, which also counts them. */
+const SMALL_RANGE_KEYS = 16
+
+const SMALL_SCAN = { limit: SMALL_RANGE_KEYS + 1, keysOnly: true, uncounted: true }
+
+/** Returns the newest keys in an interval, without values. Undefined if there are too many. */
+export function readFewKeys(reader: RangeSource, interval: Interval): StoredKv[] | undefined {
+  const { kvs } = reader.range(interval, SMALL_SCAN)
+  return kvs.length > SMALL_RANGE_KEYS ? undefined : kvs
+}
+
+/** Executes a request without steps. Undefined unless it reads only a few keys. */
+export function executeSmallRange(
+  reader: RangeSource,
+  request: RangeRequest,
+): RangeAnswer | undefined {
+  const { keysOnly, limit, sortTarget } = request
+  if (request.revision !== 0 || request.countOnly || sortTarget === SortTarget.VALUE)
+    return undefined
+  const interval = toInterval(request.key, request.rangeEnd)
+  const isFiltered = hasFilters(request)
+  const isLimited = limit > 0 && limit <= SMALL_RANGE_KEYS && isInKeyOrder(request)
+  if (isLimited || (isPoint(interval) && !isFiltered)) {
+    const { kvs, count } = reader.range(interval, { keysOnly, limit })
+    return { kvs, more: count > kvs.length, count }
+  }
+  let kvs = readFewKeys(reader, interval)
+  if (kvs === undefined) return undefined
+  const count = kvs.length
+  if (isFiltered) kvs = kvs.filter((kv) => matchesFilters(kv, request))
+  else if (limit > 0 && count > limit + 1 && canLimitEarly(request)) kvs.length = limit + 1
+  const more = limit > 0 && kvs.length > limit
+  if (kvs.length > 1) kvs = runAtOnce(sortAndLimit(kvs, request, undefined)).kvs
+  if (!keysOnly) kvs = kvs.map(({ key }) => reader.range(toPointInterval(key), {}).kvs[0]!)
   return { kvs, more, count }
 }
 
@@ -71,11 +110,6 @@ export function* executeRangeSteps(
   const { stepKeys, heldKeysMax } = sink
   const countKeys = () => reader.range(interval, { revision, countOnly: true }).count
   if (request.countOnly) return { more: false, count: countKeys() }
-  if (isPoint(interval) && !hasFilters(request)) {
-    const { kvs, count } = reader.range(interval, { revision, keysOnly })
-    if (kvs[0] !== undefined) sink.add(kvs[0])
-    return { more: false, count }
-  }
   if (isInKeyOrder(request)) {
     const query = { revision, keysOnly, limit }
     const count = yield* visitSteps(reader, interval, query, stepKeys, (kv) => sink.add(kv))

@@ -187,17 +187,30 @@ export class WriteTransaction {
     return deleted
   }
 
+  /** Deletes one key. Returns its last version, whose `value` must be read in the same turn. */
+  deleteKey(key: string): StoredKv | undefined {
+    this.#assertOpen()
+    const { reader } = this.#scope
+    const entry = reader.index.get(key)
+    if (!entry?.isLive) return undefined
+    const prev = reader.newestWithLazyValue(entry)
+    reader.index.delete(entry, this.revision + 1, this.#changes.length)
+    this.#writeTombstone(entry.key)
+    return prev
+  }
+
   /** Deletes consecutive live entries. */
   #delete(entries: readonly KeyEntry[], onDelete: DeleteListener): void {
-    const { backend, reader } = this.#scope
-    const main = this.revision + 1
-    const firstSub = this.#changes.length
+    const { reader } = this.#scope
     for (const entry of entries) onDelete(() => reader.newestWithLazyValue(entry), entry)
-    reader.index.deleteRun(entries, main, firstSub)
-    for (const { key } of entries) {
-      backend.put(KV_TABLE, tombstoneKey(main, this.#changes.length), encodeTombstone(key))
-      this.#changes.push(key)
-    }
+    reader.index.deleteRun(entries, this.revision + 1, this.#changes.length)
+    for (const { key } of entries) this.#writeTombstone(key)
+  }
+
+  #writeTombstone(key: string): void {
+    const position = tombstoneKey(this.revision + 1, this.#changes.length)
+    this.#scope.backend.put(KV_TABLE, position, encodeTombstone(key))
+    this.#changes.push(key)
   }
 
   /** Ends the transaction and publishes its revision. Without changes, the revision stays the same. */

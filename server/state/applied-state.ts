@@ -5,7 +5,7 @@
  * skipped or applied twice after a crash (etcd #13766).
  */
 
-import { NO_BYTES } from '../../client/wire/codec.js'
+import { encodeBytes, NO_BYTES } from '../../client/wire/codec.js'
 import { ConfState, SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import type { DatabaseReader } from '../host/database/database.js'
 import type { Backend } from '../storage/backend.js'
@@ -54,7 +54,7 @@ export class AppliedState {
   advance(index: number, term: number): void {
     this.index = index
     this.term = term
-    this.#backend.put(TABLE, APPLIED, SnapshotMetadata.encode({ index, term }).finish())
+    this.#backend.put(TABLE, APPLIED, encodeBytes(SnapshotMetadata, { index, term }))
   }
 
   setConfState(confState: ConfState): void {

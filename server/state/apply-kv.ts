@@ -106,6 +106,17 @@ export function executePut(
   return { header: { revision: kv.modRevision }, prevKv }
 }
 
+/** Like {@link executeDeleteRange} for a request without `rangeEnd` and `prevKv`, without steps. */
+export function executeDeleteKey(
+  transaction: WriteTransaction,
+  lessor: Lessor,
+  request: DeleteRangeRequest,
+): Init<DeleteRangeResponse> {
+  const prev = transaction.deleteKey(decodeKey(request.key))
+  if (prev !== undefined) lessor.detach(prev.key, prev.lease)
+  return { header: { revision: revisionIn(transaction) }, deleted: prev ? 1 : 0, prevKvs: [] }
+}
+
 /** Deletes all keys in the range, in key order, and detaches them from their leases. */
 export function* executeDeleteRange(
   transaction: WriteTransaction,

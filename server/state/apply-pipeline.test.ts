@@ -280,11 +280,11 @@ describe('limits', () => {
 describe('steps', () => {
   const newest = { sortOrder: SortOrder.DESCEND, sortTarget: SortTarget.CREATE, limit: 1 }
 
-  /** Applies 20 copies of a transaction in one batch. Returns the most that ran in one step. */
-  function countTxnsPerStep(client: SessionBed, request: TxnRequest): number {
+  /** Applies copies of a transaction in one batch. Returns the most that ran in one step. */
+  function countTxnsPerStep(client: SessionBed, request: TxnRequest, count = 20): number {
     const { bed, id: session } = client
     const { applied, grantedIndex } = client.view!
-    const calls = Array(20).fill(encodeBytes(PipelineCall, { txn: request }))
+    const calls = Array(count).fill(encodeBytes(PipelineCall, { txn: request }))
     const pipeline = { session, grantedIndex, first: applied + 1, calls }
     const steps = bed.machine.applySteps(bed.entry(encodeBytes(Command, { pipeline })))
     let most = 0
@@ -293,7 +293,7 @@ describe('steps', () => {
       isDone = steps.next().done!
       most = Math.max(most, client.view!.applied - before)
     }
-    expect(client.view!.applied).toBe(applied + 20)
+    expect(client.view!.applied).toBe(applied + count)
     return most
   }
 
@@ -311,5 +311,9 @@ describe('steps', () => {
     for (let i = 0; i < 40; i++) client.bed.ok({ put: put(`k${i}`, '') })
     if (isDeleted) client.bed.ok({ deleteRange: del('k', 'l') })
     expect(countTxnsPerStep(client, request)).toBeLessThanOrEqual(3)
+  })
+
+  test('the first half of a hundred transactions is answered before the rest runs', async () => {
+    expect(countTxnsPerStep(await session(), txn([], [op.put('x', '')]), 100)).toBe(50)
   })
 })

@@ -34,6 +34,7 @@ import {
   encodePutAnswer,
   encodeRefusal,
   sessionErrors,
+  TxnAnswerEncoder,
 } from './pipeline-answer.js'
 import { cost } from './quota.js'
 import type { OpenBatch } from './sessions.js'
@@ -42,6 +43,12 @@ import { applyTxn, isReadOnly } from './txn.js'
 
 /** Nesting depth at which a call is decoded, so that the request in it is at depth 0. */
 const CALL_DEPTH = -1
+
+/**
+ * Number of transactions after which a step ends and their answers are sent. The client then works
+ * on them while the member applies the rest.
+ */
+const STEP_TXNS = 50
 
 /** Outcome of a batch. */
 export interface PipelineOutcome {
@@ -92,6 +99,7 @@ class BatchRun implements PipelineOutcome {
   readonly #caller: Caller
   readonly #index: number
   readonly #step: StepBudget
+  readonly #txnAnswers = new TxnAnswerEncoder()
   /** Constant within a batch, because no call raises or disarms an alarm. */
   readonly #isCorrupt: boolean
   readonly #isOutOfSpace: boolean
@@ -105,65 +113,69 @@ class BatchRun implements PipelineOutcome {
     this.#isOutOfSpace = state.alarms.isActive(AlarmType.NOSPACE)
   }
 
-  /** Runs the calls that have not been applied yet. */
+  /** Runs the calls that have not been applied yet. A rejected call has an error as its answer. */
   *applyCalls({ calls, first }: PipelineBatch, open: OpenBatch): Steps<void> {
-    const { sessions } = this.#state
+    const { store, sessions } = this.#state
     const next = open.session.applied + 1 - first
+    let txns = 0
     for (let i = next; i >= 0 && i < calls.length; i++) {
       if (open.ended) break
       if (sessions.isStuck(open)) {
         sessions.notifyWaiting(open)
         break
       }
-      if (this.#step.isSpent) yield* this.#step.pause()
+      const callsLeft = calls.length - i
+      if (this.#step.isSpent || (txns >= STEP_TXNS && callsLeft >= STEP_TXNS / 2)) {
+        yield* this.#step.pause()
+        txns = 0
+      }
       sessions.notifyApplying(open)
-      const answer = yield* this.#applyCall(calls[i]!, first + i, sessions.isFull(open))
+      const before = store.revision
+      let call: PipelineCall | undefined
+      let answer: Uint8Array
+      try {
+        if (sessions.isFull(open)) throw etcdErrors.requestTooManyRequests.error()
+        call = readCall(calls[i]!, first + i)
+        if (call.txn) txns++
+        answer = call.refusal
+          ? encodeError(before, call.refusal)
+          : yield* this.#run(call, callsLeft)
+      } catch (error) {
+        if (!(error instanceof RpcError)) throw error
+        if (store.revision !== before)
+          throw new Error('A rejected call changed the state', { cause: error })
+        if (call !== undefined) this.#report(call, error)
+        answer = encodeRefusal(before, error)
+      }
       this.answers.push(answer)
       sessions.addAnswer(open, answer)
     }
   }
 
-  /** Runs a call. Returns the encoded answer, which contains an error if the call is rejected. */
-  *#applyCall(bytes: Uint8Array, sequence: number, full: boolean): Steps<Uint8Array> {
-    const { store } = this.#state
-    const before = store.revision
-    let call: PipelineCall | undefined
-    try {
-      if (full) throw etcdErrors.requestTooManyRequests.error()
-      call = readCall(bytes, sequence)
-      return yield* this.#run(call)
-    } catch (error) {
-      if (!(error instanceof RpcError)) throw error
-      if (store.revision !== before)
-        throw new Error('A rejected call changed the state', { cause: error })
-      if (call !== undefined) this.#report(call, error)
-      return encodeRefusal(before, error)
-    }
-  }
-
   /** @throws {RpcError} if the call is rejected. It then has no effect. */
-  *#run(call: PipelineCall): Steps<Uint8Array> {
-    if (call.refusal) return encodeError(this.#state.store.revision, call.refusal)
+  *#run(call: PipelineCall, callsLeft: number): Steps<Uint8Array> {
+    const state = this.#state
     const bytes = cost(call)
     if (this.#isCorrupt) throw etcdErrors.corrupt.error()
     if (this.#isOutOfSpace && bytes > 0) throw etcdErrors.noSpace.error()
-    if (this.#state.auth.isEnabled)
-      yield* authorizeWrite(this.#state, this.#caller, callEffects(call))
-    const answer = yield* this.#execute(call)
+    if (state.auth.isEnabled) yield* authorizeWrite(state, this.#caller, callEffects(call))
+    const { put, txn } = call
+    let answer: Uint8Array
+    if (put) answer = encodePutAnswer(this.#report(call, applyPut(state, put)))
+    else if (txn) {
+      if (isReadOnly(txn)) throw sessionErrors.numberedRead.error()
+      checkTxn(txn, Number.POSITIVE_INFINITY)
+      const response = this.#report(call, yield* applyTxn(state, txn, this.#step))
+      answer = this.#txnAnswers.encode(response, callsLeft)
+    } else answer = yield* this.#runOther(call)
     this.writes++
     this.costBytes += bytes
     return answer
   }
 
-  *#execute(call: PipelineCall): Steps<Uint8Array> {
-    const { put, txn, deleteRange, compaction, leaseGrant, leaseRevoke } = call
+  *#runOther(call: PipelineCall): Steps<Uint8Array> {
+    const { deleteRange, compaction, leaseGrant, leaseRevoke } = call
     const state = this.#state
-    if (put) return encodePutAnswer(this.#report(call, applyPut(state, put)))
-    if (txn) {
-      if (isReadOnly(txn)) throw sessionErrors.numberedRead.error()
-      checkTxn(txn, Number.POSITIVE_INFINITY)
-      return encodeAnswer('txn', this.#report(call, yield* applyTxn(state, txn, this.#step)))
-    }
     if (deleteRange) {
       checkDeleteRange(deleteRange)
       return encodeAnswer(

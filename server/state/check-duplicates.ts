@@ -33,7 +33,19 @@ interface Changes {
 
 /** Checks one branch of a transaction. @throws duplicateKey */
 export function checkDuplicates(ops: readonly RequestOp[]): void {
-  collectChanges(ops)
+  if (mayConflict(ops)) collectChanges(ops)
+}
+
+/** Whether there is a nested transaction, or a put and another change. */
+function mayConflict(ops: readonly RequestOp[]): boolean {
+  let puts = 0
+  let changes = 0
+  for (const { requestTxn, requestPut, requestRange } of ops) {
+    if (requestTxn) return true
+    if (requestPut) puts++
+    if (!requestRange) changes++
+  }
+  return puts > 0 && changes > 1
 }
 
 function collectChanges(ops: readonly RequestOp[]): Changes {

@@ -8,9 +8,12 @@
 import { NO_BYTES } from '../../client/wire/codec.js'
 import { type Compare, CompareResult, CompareTarget } from '../../client/wire/generated/rpc.js'
 import { toInterval } from '../mvcc/interval.js'
-import { type RangeSource, visitSteps } from '../mvcc/range-query.js'
+import { type RangeSource, readFewKeys, visitSteps } from '../mvcc/range-query.js'
 import type { Steps } from '../mvcc/steps.js'
 import type { StoredKv } from '../mvcc/store.js'
+
+const WITH_VALUES = { keysOnly: false, uncounted: true }
+const WITHOUT_VALUES = { keysOnly: true, uncounted: true }
 
 /** Whether the compare holds for the data that `reader` returns. */
 export function* compareHolds(
@@ -18,15 +21,31 @@ export function* compareHolds(
   compare: Compare,
   stepKeys: number,
 ): Steps<boolean> {
-  const wantsValue = compare.target === CompareTarget.VALUE
-  const query = { keysOnly: !wantsValue, uncounted: true }
+  const query = compare.target === CompareTarget.VALUE ? WITH_VALUES : WITHOUT_VALUES
   const interval = toInterval(compare.key, compare.rangeEnd)
   let holds: boolean | undefined
   yield* visitSteps(reader, interval, query, stepKeys, (kv) => {
-    holds = resultHolds(compare.result, compareToOperand(compare, kv))
+    holds = holdsFor(compare, kv)
     return holds
   })
-  return holds ?? (!wantsValue && resultHolds(compare.result, compareToOperand(compare, undefined)))
+  return holds ?? holdsFor(compare, undefined)
+}
+
+/** Like {@link compareHolds}, without steps. Undefined if the compare covers more than a few keys. */
+export function smallCompareHolds(reader: RangeSource, compare: Compare): boolean | undefined {
+  const wantsValue = compare.target === CompareTarget.VALUE
+  if (wantsValue && compare.rangeEnd.length > 0) return undefined
+  const interval = toInterval(compare.key, compare.rangeEnd)
+  const kvs = wantsValue ? reader.range(interval, WITH_VALUES).kvs : readFewKeys(reader, interval)
+  if (kvs === undefined) return undefined
+  for (const kv of kvs) if (!holdsFor(compare, kv)) return false
+  return kvs.length > 0 || holdsFor(compare, undefined)
+}
+
+/** @param kv undefined if there is no key. */
+function holdsFor(compare: Compare, kv: StoredKv | undefined): boolean {
+  if (kv === undefined && compare.target === CompareTarget.VALUE) return false
+  return resultHolds(compare.result, compareToOperand(compare, kv))
 }
 
 /**

@@ -5,12 +5,18 @@
  * belong to puts and contain only a revision; those are encoded by hand, without the codec.
  */
 
-import { encodeBytes, type Init, varintSize, writeVarint } from '../../client/wire/codec.js'
+import {
+  encodeBytes,
+  type Init,
+  NO_BYTES,
+  varintSize,
+  writeVarint,
+} from '../../client/wire/codec.js'
 import { toField } from '../../client/wire/encoded-message.js'
 import { answerTooLarge, EtcdStatus } from '../../client/wire/etcd-errors.js'
 import { encodeFlat } from '../../client/wire/flat-writer.js'
 import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/pipeline.js'
-import type { PutResponse } from '../../client/wire/generated/rpc.js'
+import type { PutResponse, TxnResponse } from '../../client/wire/generated/rpc.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
 import { SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
 import { type AnyResponse, estimateMinBytes, isLargeResponse } from './response-budget.js'
@@ -63,6 +69,41 @@ export function encodeAnswer(kind: AnswerKind, response: AnyResponse): Uint8Arra
     if (bytes.length <= SESSION_ANSWERS_BYTES_MAX) return copyFromPool(bytes)
   }
   return encodeRefusal(revision, answerTooLarge.error())
+}
+
+/** V8 keeps up to this many bytes on its heap, which is cheaper than a view of shared memory. */
+const ON_HEAP_BYTES_MAX = 64
+/** Larger answers get memory of their own. */
+const SHARED_ANSWER_BYTES_MAX = 1024
+const SHARED_BLOCK_BYTES_MAX = 8192
+
+/** Encodes the answers to the transactions of one batch. Small ones share blocks of memory. */
+export class TxnAnswerEncoder {
+  #block = NO_BYTES.buffer
+  #usedBytes = 0
+  #callsLeft = 0
+
+  /** @param callsLeft number of calls in the batch without an answer, including this one. */
+  encode(response: Init<TxnResponse>, callsLeft: number): Uint8Array {
+    if (estimateMinBytes(response, SHARED_ANSWER_BYTES_MAX) > SHARED_ANSWER_BYTES_MAX)
+      return encodeAnswer('txn', response)
+    const { header, succeeded, responses } = response
+    this.#callsLeft = callsLeft
+    const answer = { revision: header!.revision, txn: { succeeded, responses } }
+    const bytes = encodeBytes(PipelineAnswer, answer as Init<PipelineAnswer>, this.#allocate)
+    return bytes.length <= SESSION_ANSWERS_BYTES_MAX ? bytes : encodeAnswer('txn', response)
+  }
+
+  readonly #allocate = (length: number): Uint8Array => {
+    if (length <= ON_HEAP_BYTES_MAX || length > SHARED_ANSWER_BYTES_MAX)
+      return new Uint8Array(length)
+    if (this.#usedBytes + length > this.#block.byteLength) {
+      this.#block = new ArrayBuffer(Math.min(SHARED_BLOCK_BYTES_MAX, length * this.#callsLeft))
+      this.#usedBytes = 0
+    }
+    this.#usedBytes += length
+    return new Uint8Array(this.#block, this.#usedBytes - length, length)
+  }
 }
 
 /** Encodes the answer to a read from the pieces of its encoded response. */

@@ -10,6 +10,7 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
+import { encodeBytes } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { AnswersRecord, SessionRecord } from '../../client/wire/generated/command.js'
 import {
@@ -69,6 +70,8 @@ export interface SessionState extends SessionView {
 /** A batch that is being applied. */
 export interface OpenBatch {
   readonly session: ClientSession
+  /** Kept here because looking up a bigint for each write is slow. */
+  observers: ReadonlySet<SessionObserver> | undefined
   /** Record of the new answers. Undefined before the first one. */
   answers: AnswersRecord | undefined
   /** Whether the session must be written when the batch is closed. */
@@ -174,6 +177,7 @@ export class Sessions {
     const observers = this.#observers.get(id) ?? new Set()
     this.#observers.set(id, observers)
     observers.add(observer)
+    if (this.#openBatch?.session.id === id) this.#openBatch.observers = observers
     return () => {
       observers.delete(observer)
       if (observers.size === 0 && this.#observers.get(id) === observers) this.#observers.delete(id)
@@ -199,7 +203,8 @@ export class Sessions {
     if (this.#openBatch) throw new Error('The previous batch has not been closed')
     if (this.#lessor.grantedIndex(id) !== grantedIndex) throw etcdErrors.leaseNotFound.error()
     const session = this.#sessions.get(id) ?? new ClientSession(id, grantedIndex)
-    const batch = { session, answers: undefined, changed: false, ended: false }
+    const observers = this.#observers.get(id)
+    const batch = { session, observers, answers: undefined, changed: false, ended: false }
     this.#openBatch = batch
     const forgotten = Math.min(acknowledged, session.applied)
     if (forgotten > session.acknowledged) {
@@ -228,28 +233,23 @@ export class Sessions {
   }
 
   /** Reports that the next write must wait. */
-  notifyWaiting({ session }: OpenBatch): void {
-    const observers = this.#observers.get(session.id)
+  notifyWaiting({ observers }: OpenBatch): void {
     if (observers) for (const observer of observers) observer.waiting?.()
   }
 
   /** Reports that the next write is about to be applied. */
-  notifyApplying({ session }: OpenBatch): void {
-    if (this.#observers.size === 0) return
-    const observers = this.#observers.get(session.id)
+  notifyApplying({ session, observers }: OpenBatch): void {
     if (observers) for (const observer of observers) observer.applying?.(session.applied + 1)
   }
 
   /** Stores and reports the answer to the next write, even if the write ended the session. */
   addAnswer(batch: OpenBatch, answer: Uint8Array): void {
-    const { session } = batch
+    const { session, observers } = batch
     if (session.applied === 0) this.#sessions.set(session.id, session)
     batch.answers ??= session.startBatch()
     session.addAnswer(batch.answers, answer)
     this.#answerCount++
     batch.changed = true
-    if (this.#observers.size === 0) return
-    const observers = this.#observers.get(session.id)
     if (observers) for (const observer of observers) observer.applied(session.applied, answer)
   }
 
@@ -259,10 +259,10 @@ export class Sessions {
     if (ended) this.end(session.id)
     else if (changed) {
       if (answers) {
-        const record = AnswersRecord.encode(answers).finish()
+        const record = encodeBytes(AnswersRecord, answers)
         this.#backend.put(TABLE, answersKey(session, answers.first), record)
       }
-      this.#backend.put(TABLE, session.key, SessionRecord.encode(session).finish())
+      this.#backend.put(TABLE, session.key, encodeBytes(SessionRecord, session))
     }
   }
 

@@ -11,7 +11,6 @@
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type {
-  PutRequest,
   RangeRequest,
   RequestOp,
   ResponseOp,
@@ -19,20 +18,27 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { contains, decodeKey, type Interval, toInterval } from '../mvcc/interval.js'
-import { executeRangeSteps, type RangeSink, type RangeSource } from '../mvcc/range-query.js'
+import {
+  executeRangeSteps,
+  executeSmallRange,
+  type RangeSink,
+  type RangeSource,
+} from '../mvcc/range-query.js'
 import { runAtOnce, type Steps } from '../mvcc/steps.js'
-import { toWire } from '../mvcc/store.js'
+import { type StoredKv, toWire } from '../mvcc/store.js'
 import type { ReadableStore } from '../mvcc/store-at.js'
 import type { WriteTransaction } from '../mvcc/write-transaction.js'
 import {
   checkPutState,
+  executeDeleteKey,
   executeDeleteRange,
   executePut,
   type KvState,
   revisionIn,
 } from './apply-kv.js'
 import { checkRange } from './check.js'
-import { compareHolds } from './compare.js'
+import { compareHolds, smallCompareHolds } from './compare.js'
+import type { KvList } from './kv-list.js'
 import type { Lessor } from './lessor.js'
 import { ResponseBudget } from './response-budget.js'
 import { StepBudget } from './step-budget.js'
@@ -49,7 +55,11 @@ interface ExecutionPath {
  * writes, as in etcd.
  */
 export function isReadOnly(request: TxnRequest): boolean {
-  return [...request.success, ...request.failure].every((op) => op.requestRange !== undefined)
+  return request.success.every(isRead) && request.failure.every(isRead)
+}
+
+function isRead(op: RequestOp): boolean {
+  return op.requestRange !== undefined
 }
 
 /** Whether every range in a read-only transaction accepts stale data. */
@@ -102,7 +112,11 @@ export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResp
   }
   const { succeeded, ranges } = runAtOnce(selectRanges(store, request, budget.stepKeys))
   const { revision } = store
-  const responses = ranges.map((range) => runAtOnce(runRange(store, range, revision, budget)))
+  const responses = ranges.map(
+    (range) =>
+      runSmallRange(store, range, revision, budget) ??
+      runAtOnce(runRange(store, range, revision, budget)),
+  )
   return { header: { revision }, succeeded, responses }
 }
 
@@ -137,7 +151,8 @@ function* resolvePath(
   let succeeded = true
   for (const compare of request.compare) {
     if (step?.isSpent) yield* step.pause()
-    succeeded = yield* compareHolds(reader, compare, stepKeys)
+    succeeded =
+      smallCompareHolds(reader, compare) ?? (yield* compareHolds(reader, compare, stepKeys))
     if (!succeeded) break
   }
   const steps: (RequestOp | ExecutionPath)[] = []
@@ -147,19 +162,21 @@ function* resolvePath(
 }
 
 /** All operations in a path in order, including nested ones. */
-function* iterateOperations(path: ExecutionPath): Iterable<RequestOp> {
+function listOperations(path: ExecutionPath, into: RequestOp[] = []): RequestOp[] {
   for (const step of path.steps) {
-    if ('steps' in step) yield* iterateOperations(step)
-    else yield step
+    if ('steps' in step) listOperations(step, into)
+    else into.push(step)
   }
+  return into
 }
 
 function checkPath(state: KvState, path: ExecutionPath): void {
-  for (const { requestPut, requestRange } of iterateOperations(path)) {
+  const operations = listOperations(path)
+  for (const { requestPut, requestRange } of operations) {
     if (requestPut) checkPutState(state, requestPut)
     else if (requestRange) checkRangeState(state.store, requestRange)
   }
-  checkKeptKeys(path)
+  if (operations.some(keepsValueOrLease)) checkKeptKeys(operations)
 }
 
 /**
@@ -178,25 +195,25 @@ function checkRangeState(store: ReadableStore, request: RangeRequest): void {
  * Rejects a put that keeps the value of a key that an earlier operation deletes. Request validation
  * misses the conflict if the deletion is open-ended. etcd panics in this case.
  */
-function checkKeptKeys(path: ExecutionPath): void {
+function checkKeptKeys(operations: readonly RequestOp[]): void {
   const deleted: Interval[] = []
-  for (const { requestPut, requestDeleteRange } of iterateOperations(path)) {
+  for (const op of operations) {
+    const { requestPut, requestDeleteRange } = op
     if (requestDeleteRange)
       deleted.push(toInterval(requestDeleteRange.key, requestDeleteRange.rangeEnd))
-    else if (requestPut && keepsValueOrLease(requestPut)) {
+    else if (requestPut && keepsValueOrLease(op)) {
       const key = decodeKey(requestPut.key)
       if (deleted.some((interval) => contains(interval, key))) throw etcdErrors.keyNotFound.error()
     }
   }
 }
 
-function keepsValueOrLease(request: PutRequest): boolean {
-  return request.ignoreValue || request.ignoreLease
+function keepsValueOrLease({ requestPut }: RequestOp): boolean {
+  return requestPut !== undefined && (requestPut.ignoreValue || requestPut.ignoreLease)
 }
 
 /** Limits how many keys a transaction reads: before it yields, and in total. */
 interface ReadBudget extends Omit<RangeSink, 'add'> {
-  readonly step?: StepBudget
   readonly response: ResponseBudget
   /** Whether a range has left out keys. */
   isIncomplete: boolean
@@ -206,12 +223,31 @@ interface ReadBudget extends Omit<RangeSink, 'add'> {
 interface TxnExecution extends ReadBudget {
   readonly transaction: WriteTransaction
   readonly lessor: Lessor
+  readonly step: StepBudget
 }
 
 function* runAll(path: ExecutionPath, running: TxnExecution): Steps<Init<ResponseOp>[]> {
   const responses: Init<ResponseOp>[] = []
-  for (const step of path.steps) responses.push(yield* run(step, running))
+  for (const step of path.steps) {
+    if (running.step.isSpent) yield* running.step.pause()
+    responses.push(runSmall(step, running) ?? (yield* run(step, running)))
+  }
   return responses
+}
+
+/** Runs an operation that covers only a few keys, without steps. Undefined for any other. */
+function runSmall(
+  step: RequestOp | ExecutionPath,
+  running: TxnExecution,
+): Init<ResponseOp> | undefined {
+  if ('steps' in step) return undefined
+  const { transaction, lessor } = running
+  const { requestRange, requestPut, requestDeleteRange: deletion } = step
+  if (requestPut) return { responsePut: executePut(transaction, lessor, requestPut) }
+  if (requestRange)
+    return runSmallRange(transaction, requestRange, revisionIn(transaction), running)
+  if (deletion === undefined || deletion.rangeEnd.length > 0 || deletion.prevKv) return undefined
+  return { responseDeleteRange: executeDeleteKey(transaction, lessor, deletion) }
 }
 
 function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Init<ResponseOp>> {
@@ -220,8 +256,7 @@ function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Ini
     const responses = yield* runAll(step, running)
     return { responseTxn: { header: {}, succeeded: step.succeeded, responses } }
   }
-  const { requestRange, requestPut, requestDeleteRange } = step
-  if (requestPut) return { responsePut: executePut(transaction, lessor, requestPut) }
+  const { requestRange, requestDeleteRange } = step
   if (requestRange)
     return yield* runRange(transaction, requestRange, revisionIn(transaction), running)
   if (requestDeleteRange) {
@@ -236,24 +271,40 @@ function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Ini
   return {}
 }
 
+function runSmallRange(
+  reader: RangeSource,
+  request: RangeRequest,
+  revision: number,
+  budget: ReadBudget,
+): Init<ResponseOp> | undefined {
+  const answer = budget.isIncomplete ? undefined : executeSmallRange(reader, request)
+  if (answer === undefined) return undefined
+  const { more, count } = answer
+  const list = budget.response.createList()
+  for (const kv of answer.kvs) addKv(budget, list, kv)
+  return { responseRange: { header: { revision }, kvs: list.kvs, more, count } }
+}
+
 function* runRange(
   reader: RangeSource,
   request: RangeRequest,
   revision: number,
   budget: ReadBudget,
 ): Steps<Init<ResponseOp>> {
-  const { stepKeys, heldKeysMax, response, step } = budget
-  if (step?.isSpent) yield* step.pause()
+  const { stepKeys, heldKeysMax, response } = budget
   if (budget.isIncomplete) return {}
   const list = response.createList()
   const { more, count } = yield* executeRangeSteps(reader, request, {
     stepKeys,
     heldKeysMax,
-    add(kv) {
-      budget.isIncomplete ||= response.isSpent
-      if (!budget.isIncomplete) response.add(list, toWire(kv))
-      return !budget.isIncomplete
-    },
+    add: (kv) => addKv(budget, list, kv),
   })
   return { responseRange: { header: { revision }, kvs: list.kvs, more, count } }
+}
+
+/** Adds a key to the response. Returns false if the response is too large for it. */
+function addKv(budget: ReadBudget, list: KvList, kv: StoredKv): boolean {
+  budget.isIncomplete ||= budget.response.isSpent
+  if (!budget.isIncomplete) budget.response.add(list, toWire(kv))
+  return !budget.isIncomplete
 }

@@ -11,6 +11,7 @@
  * writes that have already been applied are skipped.
  */
 
+import { encodeBytes } from '../../../client/wire/codec.js'
 import { Command } from '../../../client/wire/generated/command.js'
 import { PIPELINE_BATCH_CALLS_MAX } from '../../config/limits.js'
 import type { Caller } from '../../state/authorize.js'
@@ -148,6 +149,6 @@ export class PipelineWrites {
     const { session, grantedIndex, caller } = this.#options
     const { username, revision: authRevision } = caller
     const pipeline = { session, grantedIndex, acknowledged: this.#acknowledged, first, calls }
-    return Command.encode({ username, authRevision, pipeline }).finish()
+    return encodeBytes(Command, { username, authRevision, pipeline })
   }
 }

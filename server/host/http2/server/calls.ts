@@ -1,7 +1,7 @@
 /** Passes the messages of calls to their handlers, and sends what the handlers return. */
 
 import { toRpcError } from '../../../../client/host/failure.js'
-import { Reader } from '../../../../client/wire/codec.js'
+import { encodeBytes, Reader } from '../../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../../client/wire/encoded-message.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import { CallStream } from '../frames/call-stream.js'
@@ -84,8 +84,7 @@ export class UnaryCall extends Call {
     if (response instanceof EncodedMessage) {
       this.connection.send(this, response.pieces, undefined)
       this.connection.finish(this, undefined)
-    } else
-      this.connection.respond(this, this.headers.route!.method.response.encode(response).finish())
+    } else this.connection.respond(this, encodeBytes(this.headers.route!.method.response, response))
     if (this.unsent === undefined) return
     const unsentBytes = this.unsent.reduce((sum, { bytes }) => sum + bytes.length, 0)
     this.connection.backlogs.open(this.headers).addResponse(this, unsentBytes)
