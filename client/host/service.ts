@@ -22,6 +22,16 @@ export interface CallContext {
    * unless many responses are unread. Only for unary calls, and not on every transport.
    */
   waitForReader?(): Promise<void> | undefined
+  /**
+   * Stops the pings on the caller's connection, and sets {@link hangUp} when it ends. Returns both
+   * ends of the connection, or '' if they have no address. Not on every transport.
+   */
+  watchHangUp?(): string
+  /**
+   * How the caller ended a stream that it had not half-closed: `connection` for a TCP FIN that
+   * nothing had announced, `stream` for a reset of the stream. Undefined for all other ends.
+   */
+  readonly hangUp?: 'connection' | 'stream' | undefined
 }
 
 /** Handles one request. Errors other than `RpcError` become UNKNOWN. */

@@ -20,8 +20,11 @@ import {
   HealthListRequest,
   HealthListResponse,
 } from './generated/health.js'
+import { LifelineRequest, LifelineResponse } from './generated/lifeline.js'
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from './generated/lock.js'
 import {
+  AwaitHangUpRequest,
+  AwaitHangUpResponse,
   DescribeRequest,
   DescribeResponse,
   PeerAck,
@@ -175,6 +178,20 @@ export const Health = {
   } satisfies Method<HealthCheckRequest, HealthCheckResponse, 'serverStream'>,
 } as const
 
+/** Service `conclavepb.Lifeline`. */
+export const Lifeline = {
+  /**
+   * The member sends a welcome, and then a response to each request except those with `unbind`. The
+   * client's half-close is the goodbye; status OK confirms that the member will revoke nothing.
+   */
+  hold: {
+    path: '/conclavepb.Lifeline/Hold',
+    kind: 'bidi',
+    request: LifelineRequest,
+    response: LifelineResponse,
+  } satisfies Method<LifelineRequest, LifelineResponse, 'bidi'>,
+} as const
+
 /** Service `v3lockpb.Lock`. */
 export const Lock = {
   lock: {
@@ -241,6 +258,13 @@ export const Peer = {
     request: PeerHashRequest,
     response: PeerHashResponse,
   } satisfies Method<PeerHashRequest, PeerHashResponse, 'unary'>,
+  /** Waits for the end of the receiver's lifeline of a pair. */
+  awaitHangUp: {
+    path: '/conclavepb.Peer/AwaitHangUp',
+    kind: 'unary',
+    request: AwaitHangUpRequest,
+    response: AwaitHangUpResponse,
+  } satisfies Method<AwaitHangUpRequest, AwaitHangUpResponse, 'unary'>,
 } as const
 
 /** Service `conclavepb.Pipeline`. */

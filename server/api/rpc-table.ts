@@ -87,6 +87,9 @@ const TABLE: { readonly [Name in keyof Services]: Rows<Services[Name]> } = {
   Pipeline: {
     open: { access: 'by message', gateway: [] },
   },
+  Lifeline: {
+    hold: { access: 'by message', gateway: [] },
+  },
   Lease: {
     leaseGrant: { access: 'on apply', gateway: ['lease/grant'] },
     leaseRevoke: { access: 'on apply', gateway: ['lease/revoke', 'kv/lease/revoke'] },

@@ -9,6 +9,7 @@ import { createConcurrencyServices } from './concurrency/routes.js'
 import { createHealthService } from './health.js'
 import { createKvService } from './kv.js'
 import { createLeaseService } from './lease.js'
+import { createLifelineService } from './lifeline.js'
 import { createMaintenanceService } from './maintenance.js'
 import { measureRoute } from './metering/measure-route.js'
 import { createPipelineService } from './pipeline.js'
@@ -34,6 +35,7 @@ export function createClientServices(
     ...createMaintenanceService(member),
     createSnapshotRoute(member, clock),
     ...createPipelineService(member, clock),
+    ...createLifelineService(member, clock),
     ...createHealthService(member),
   ]
   return routes.map((route) => measureRoute(member, route))

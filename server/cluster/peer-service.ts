@@ -64,6 +64,8 @@ export interface PeerTarget {
   describe(): Init<DescribeResponse>
   /** Hashes the history for a corruption check. @throws {RpcError} if it cannot be compared. */
   hash(request: PeerHashRequest): Promise<Init<PeerHashResponse>>
+  /** Waits for the end of this member's lifeline of a pair. Returns whether it was hung up. */
+  awaitHangUp(pair: bigint): Promise<boolean>
 }
 
 /** Creates the handlers of the Peer service. */
@@ -88,6 +90,7 @@ export function createPeerService(target: PeerTarget): ServiceTable {
     unary(Peer.memberPromote, (request: MemberPromoteRequest) => target.memberPromote(request)),
     unary(Peer.describe, () => target.describe()),
     unary(Peer.hash, (request: PeerHashRequest) => target.hash(request)),
+    unary(Peer.awaitHangUp, async ({ pair }) => ({ isHungUp: await target.awaitHangUp(pair) })),
   ]
 }
 

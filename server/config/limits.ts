@@ -184,6 +184,15 @@ export const LEASE_EXPIRY_INTERVAL_MS = 500
  */
 export const LEASE_REVOKES_MAX = 500
 
+/** Maximum number of leases that are bound to one lifeline. Further ones only expire. */
+export const LIFELINE_LEASES_MAX = 10_000
+
+/** Maximum number of revocations after hang-ups that wait for {@link LEASE_REVOKES_MAX}. */
+export const LIFELINE_REVOKES_WAITING_MAX = 100_000
+
+/** The hang-ups on a pair of lifelines count only if at most this many milliseconds lie between. */
+export const LIFELINE_PAIR_WINDOW_MS = 1_000
+
 /** Interval in milliseconds at which the leader checks for due lease checkpoints. */
 export const LEASE_CHECKPOINT_CHECK_INTERVAL_MS = 1_000
 

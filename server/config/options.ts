@@ -454,6 +454,11 @@ export const OPTIONS = {
   hostWhitelist: list(['*'], 'Host names that HTTP requests without TLS may name', {
     placeholder: 'hosts',
   }),
+  /** Whether to revoke the leases of a client that has asked for it and hangs up. Default true. */
+  enableLifelines: bool(
+    true,
+    'Revoke the leases of sessions with releaseOn when their process ends',
+  ),
   /** Whether to serve etcd's v2 API under `/v2/`. Default false. */
   enableV2: bool(false, 'Serve the v2 API under /v2/'),
   /** Whether to serve profiles under `/debug/pprof/`. Default false. */

@@ -31,6 +31,7 @@ import { LeaderFailover } from './leader/leader-failover.js'
 import { LeaderTracker } from './leader/leader-tracker.js'
 import { LeaseCalls } from './leader/lease-calls.js'
 import { LeaseDuty } from './leader/lease-duty.js'
+import { Lifelines } from './lifelines.js'
 import { LinearizableReads } from './linearizable-reads.js'
 import { AttributePublisher } from './membership/attribute-publisher.js'
 import { Reconfiguration } from './membership/reconfiguration.js'
@@ -93,6 +94,8 @@ export class MemberComponents {
   /** Lease keep-alives and time-to-live requests. */
   readonly leaseCalls: LeaseCalls
   readonly pipelines: Pipelines
+  /** Revokes the leases of clients that hang up. */
+  readonly lifelines: Lifelines
   /** Logins and tokens. */
   readonly authentication: Authentication
   /** Membership changes and leadership transfers. */
@@ -268,6 +271,15 @@ export class MemberComponents {
       timeoutError,
       calls: this.calls,
     })
+    this.lifelines = new Lifelines({
+      clock,
+      log,
+      peers: this.peers,
+      audit: this.monitor.audit,
+      revokesMax: tuning.leaseRevokesMax,
+      auth: () => this.machine.auth,
+      propose: (command, caller) => this.proposals.submit(command, caller),
+    })
     const tokens = this.#createTokenProvider()
     this.authentication = new Authentication({
       random: host.random,
@@ -329,6 +341,7 @@ export class MemberComponents {
     this.machine.onPermissionsChanged = (wasEnabled) => {
       if (!this.machine.auth.isEnabled) tokens.clear?.()
       else if (!wasEnabled) this.pipelines.detach(etcdErrors.userEmpty.error())
+      this.lifelines.checkCallers()
       void this.watchHub.checkPermissions()
     }
   }

@@ -115,6 +115,7 @@ export class Lifecycle {
     components.reconfiguration.stop(error)
     components.reads.stop(error)
     components.pipelines.stop(error)
+    components.lifelines.stop()
     components.watchHub.close()
     components.peers.close()
     for (const run of [...this.#onStop]) run()

@@ -29,6 +29,7 @@ import { runInitialCheck } from './corruption/initial-check.js'
 import type { InFlightCalls } from './in-flight-calls.js'
 import type { LeaseCalls } from './leader/lease-calls.js'
 import { Lifecycle } from './lifecycle.js'
+import type { Lifelines } from './lifelines.js'
 import type { MemberState } from './member-state.js'
 import type { MembershipService } from './membership/membership-service.js'
 import type { Monitor } from './monitoring/monitor.js'
@@ -65,6 +66,8 @@ export class Member {
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly pipelines: Pipelines
+  /** Revokes the leases of clients that hang up. */
+  readonly lifelines: Lifelines
   /** Logins and tokens. */
   readonly authentication: Authentication
   /** Client calls in progress. */
@@ -118,6 +121,7 @@ export class Member {
     this.space = components.space
     this.historyUse = components.historyUse
     this.pipelines = components.pipelines
+    this.lifelines = components.lifelines
     this.authentication = components.authentication
     this.calls = components.calls
     this.monitor = components.monitor

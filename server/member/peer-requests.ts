@@ -40,6 +40,7 @@ export function createPeerTarget(
     },
     memberPromote: ({ ID }) => reconfiguration.membership.promoteAsLeader(ID),
     hash: createHashHandler(components, assertReadable),
+    awaitHangUp: (pair) => components.lifelines.awaitHangUp(pair),
     describe: () => {
       assertReadable()
       const members = components.machine.members.list().map(memberToWire)

@@ -3,7 +3,7 @@
 import type { Log } from '../../client/host/log.js'
 import type { ServiceTable } from '../../client/host/service.js'
 import type { MemberListResponse } from '../../client/wire/generated/rpc.js'
-import { Cluster, Pipeline } from '../../client/wire/methods.js'
+import { Cluster, Lifeline, Pipeline } from '../../client/wire/methods.js'
 import { RPCS } from '../api/rpc-table.js'
 import type { HttpHandler, HttpResponse } from '../host/network/http.js'
 import { JSON_HEADERS, send } from '../http/responses.js'
@@ -30,8 +30,9 @@ export function createProxyServices(
     },
   })
   // The keys in a pipeline are not translated. Without the service, clients use unary calls.
+  // A forwarded lifeline would end with the proxy, not with the client.
   const methods = RPCS.map(({ method }) => method).filter(
-    ({ path }) => namespace === '' || path !== Pipeline.open.path,
+    ({ path }) => path !== Lifeline.hold.path && (namespace === '' || path !== Pipeline.open.path),
   )
   const calls = new Map<string, number>()
   const grpc = methods.map((method) => {

@@ -63,7 +63,7 @@ export interface Command {
   authRevision: number
   proposer: bigint
   /**
-   * For commands about leases that the leader proposes by itself: the last log index that it had
+   * For commands about leases that a member proposes by itself: the last log index that it had
    * applied. They do not affect a lease that was granted later with the same id. 0 if a client sent
    * the command.
    */

@@ -12,6 +12,7 @@ import {
   openReader,
   type Reader,
   readInt53,
+  readInt64,
   readString,
   readUint53,
   readUint64,
@@ -21,6 +22,102 @@ import {
 } from '../codec.js'
 import { Message } from './raft.js'
 import { Member } from './rpc.js'
+
+/** Message `conclavepb.AwaitHangUpRequest`. */
+export interface AwaitHangUpRequest {
+  pair: bigint
+}
+/** Codec for `conclavepb.AwaitHangUpRequest`. */
+export const AwaitHangUpRequest: Codec<AwaitHangUpRequest> = {
+  name: 'conclavepb.AwaitHangUpRequest',
+  create(init: Init<AwaitHangUpRequest> = {}): AwaitHangUpRequest {
+    return {
+      pair: init.pair ?? 0n,
+    }
+  },
+  encode(message: Init<AwaitHangUpRequest>, w: Writer = Writer.create()): Writer {
+    if (message.pair) writeBigint(w.uint32(8), message.pair)
+    return w
+  },
+  decode(
+    source: Reader | Uint8Array,
+    length?: number,
+    depth = 0,
+    into?: AwaitHangUpRequest,
+  ): AwaitHangUpRequest {
+    const reader = openReader(source, depth, 'conclavepb.AwaitHangUpRequest')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: AwaitHangUpRequest = into ?? {
+        pair: 0n,
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 8:
+            message.pair = readInt64(reader)
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('conclavepb.AwaitHangUpRequest', error)
+    }
+  },
+}
+
+/** Message `conclavepb.AwaitHangUpResponse`. */
+export interface AwaitHangUpResponse {
+  isHungUp: boolean
+}
+/** Codec for `conclavepb.AwaitHangUpResponse`. */
+export const AwaitHangUpResponse: Codec<AwaitHangUpResponse> = {
+  name: 'conclavepb.AwaitHangUpResponse',
+  create(init: Init<AwaitHangUpResponse> = {}): AwaitHangUpResponse {
+    return {
+      isHungUp: init.isHungUp ?? false,
+    }
+  },
+  encode(message: Init<AwaitHangUpResponse>, w: Writer = Writer.create()): Writer {
+    if (message.isHungUp) w.uint32(8).bool(message.isHungUp)
+    return w
+  },
+  decode(
+    source: Reader | Uint8Array,
+    length?: number,
+    depth = 0,
+    into?: AwaitHangUpResponse,
+  ): AwaitHangUpResponse {
+    const reader = openReader(source, depth, 'conclavepb.AwaitHangUpResponse')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: AwaitHangUpResponse = into ?? {
+        isHungUp: false,
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 8:
+            message.isHungUp = reader.bool()
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('conclavepb.AwaitHangUpResponse', error)
+    }
+  },
+}
 
 /** Message `conclavepb.PeerBatch`. */
 export interface PeerBatch {

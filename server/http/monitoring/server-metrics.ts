@@ -8,7 +8,7 @@ import { formatAlarm } from './health.js'
 
 /** Returns the current values. Some totals are gauges, as in etcd. */
 export function collectServerMetrics(member: Member): MetricFamily[] {
-  const { raft, machine, monitor, config } = member
+  const { raft, machine, monitor, config, lifelines } = member
   const { proposals, reads, raft: driver } = member.monitored
   const { pendingPipelineWrites, failedPipelineWrites } = monitor.calls
   const clusterVersion = (machine.clusterVersion || CLUSTER_VERSION).split('.', 2).join('.')
@@ -61,6 +61,12 @@ export function collectServerMetrics(member: Member): MetricFamily[] {
       'Whether a snapshot is being installed.',
       driver.isInstalling,
     ),
+    gauge('conclave_lifelines', 'Open lifelines.', lifelines.openCount),
+    counter('conclave_lifeline_hang_ups_total', 'Clients that hung up.', lifelines.hangUpCount),
+    counter('conclave_lifeline_revocations_total', 'Revocations after hang-ups.', [
+      [{ result: 'ok' }, lifelines.revokedCount],
+      [{ result: 'failed' }, lifelines.failedCount],
+    ]),
     counter('conclave_audit_records_total', 'Written audit records.', audit?.writtenCount ?? []),
     counter('conclave_audit_dropped_total', 'Lost audit records.', audit?.droppedCount ?? []),
     gauge('etcd_debugging_auth_revision', 'Revision of users and roles.', machine.auth.revision),

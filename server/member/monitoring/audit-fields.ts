@@ -18,6 +18,7 @@ export type AuditedResponse = Init<
 type Describe = (request: never, response: AuditedResponse | undefined) => LogFields
 
 const describeMember = ({ ID }: { ID: bigint }) => ({ member: ID.toString(16) })
+const describeLease = ({ ID }: { ID: bigint }) => ({ lease: formatLease(ID) })
 const describeUser = ({ name }: { name: string }) => ({ targetUser: clip(name) })
 
 const DESCRIBERS: Readonly<Record<string, Describe>> = {
@@ -30,7 +31,8 @@ const DESCRIBERS: Readonly<Record<string, Describe>> = {
   Txn: describeTxn,
   Compact: ({ revision }: rpc.CompactionRequest) => ({ compactRevision: revision }),
   LeaseGrant: ({ ID, TTL }: rpc.LeaseGrantRequest) => ({ lease: formatLease(ID), ttlSeconds: TTL }),
-  LeaseRevoke: ({ ID }: rpc.LeaseRevokeRequest) => ({ lease: formatLease(ID) }),
+  LeaseRevoke: describeLease,
+  HangUp: describeLease,
   Alarm: ({ action, alarm, memberID }: rpc.AlarmRequest) => ({
     action: findName(AlarmAction, action),
     alarm: findName(AlarmType, alarm),

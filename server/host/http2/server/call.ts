@@ -14,6 +14,8 @@ export interface CallConnection {
   readonly peer: string
   readonly commonName?: string | undefined
   readonly backlogs: MethodBacklogs
+  /** See {@link CallContext.watchHangUp}. */
+  watchHangUp(): string
   /** Sends the response to a unary call, which ends the call. */
   respond(call: Call, message: Uint8Array): void
   /** Sends one message in pieces. Calls `onWritten` when the operating system has accepted it. */
@@ -57,6 +59,7 @@ export abstract class Call implements CallContext {
   /** The result of the call, whose status is sent after `unsent`. */
   outcome: { readonly error: RpcError | undefined } | undefined
   deadline: NodeJS.Timeout | undefined
+  hangUp: CallContext['hangUp']
   #abortController: AbortController | undefined
   #isAborted = false
 
@@ -79,6 +82,10 @@ export abstract class Call implements CallContext {
 
   get peer(): string {
     return this.connection.peer
+  }
+
+  watchHangUp(): string {
+    return this.connection.watchHangUp()
   }
 
   get signal(): AbortSignal {

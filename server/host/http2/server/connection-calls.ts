@@ -66,6 +66,8 @@ export interface CallsConnection {
   readonly writer: ResponseWriter
   readonly meter: AbuseMeter
   readonly peer: string
+  /** See {@link CallConnection.watchHangUp}. */
+  watchHangUp(): string
   /** Called when the last open call has ended. */
   onIdle(): void
   /** Called when a call was refused because the server accepts no more clients. */
@@ -105,6 +107,10 @@ export class ConnectionCalls implements CallConnection {
 
   get peer(): string {
     return this.#connection.peer
+  }
+
+  watchHangUp(): string {
+    return this.#connection.watchHangUp()
   }
 
   get open(): Iterable<Call> {
@@ -217,6 +223,7 @@ export class ConnectionCalls implements CallConnection {
     if (ageMs < WAITED_MS) this.#connection.meter.add(score)
     else if (ageMs < WAITED_LONG_MS) this.#recordWaste(score, 0)
     if (call === undefined) return
+    if (call.isReceiving) call.hangUp = 'stream'
     if (call.isEnding) this.#close(call, undefined)
     else this.#cancel(call, cancelled())
   }

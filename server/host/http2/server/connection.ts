@@ -6,6 +6,7 @@
  */
 
 import type { Socket } from 'node:net'
+import { watchSocket } from '../../../../client/host/lifeline-socket.js'
 import type { RepeatedWarning } from '../../log/repeated-warning.js'
 import type { FlushScheduler } from '../frames/flush-scheduler.js'
 import {
@@ -61,6 +62,8 @@ const STREAM_ID_MAX = 2 ** 31 - 1
 /** Payloads of this server's own PING frames. */
 const SHUTDOWN_PING = Buffer.from('shutdown', 'latin1')
 const ALIVE_PING = Buffer.from('is alive', 'latin1')
+/** A complete PING frame. */
+const PROBE = Buffer.from([0, 0, 8, FrameType.PING, 0, 0, 0, 0, 0, ...ALIVE_PING])
 
 function encodeServerSettings({ limits }: ConnectionOptions): Buffer {
   return encodeSettings([
@@ -84,6 +87,7 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
   #hasSettings = false
   #isClosing = false
   #hasFailed = false
+  #watchesHangUp = false
   /** Whether the socket has written all its bytes since the last check. */
   #hasDrained = false
   #sentBytesAtCheck = 0
@@ -123,7 +127,7 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
       this.#hasDrained = true
     })
     socket.on('error', () => socket.destroy())
-    socket.on('end', () => socket.destroy())
+    socket.on('end', () => this.#onEnd())
     socket.on('close', () => {
       this.#keepAlive.stop()
       calls.onConnectionClosed()
@@ -147,6 +151,13 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
 
   get sentBytes(): number {
     return this.#calls.sender.sentBytes
+  }
+
+  watchHangUp(): string {
+    this.#watchesHangUp = true
+    // A process that dies with an unread ping sends RST instead of FIN.
+    this.#keepAlive.stop()
+    return watchSocket(this.#socket, 'server')
   }
 
   destroy(): void {
@@ -190,6 +201,22 @@ export class Connection implements ServedConnection, CallsConnection, ResponseRe
   onRefused(): void {
     this.#isClosing = true
     this.#stopAccepting()
+  }
+
+  #onEnd(): void {
+    const socket = this.#socket
+    const isAnnounced = this.#isClosing || this.#hasFailed || this.#controlFrames.hasGoAway
+    if (!this.#watchesHangUp || isAnnounced || socket.writableLength > 0) {
+      socket.destroy()
+      return
+    }
+    // Node also emits `end` for a RST that arrives together with data. A write succeeds only after
+    // a FIN.
+    socket.write(PROBE, (error) => {
+      if (!error)
+        for (const call of this.#calls.open) if (call.isReceiving) call.hangUp = 'connection'
+      socket.destroy()
+    })
   }
 
   #startKeepAlive(): KeepAlive {

@@ -36,6 +36,8 @@ export interface ControlledConnection {
 
 /** The control frames of one connection. */
 export class ControlFrames {
+  /** Whether the client has announced that it closes the connection. */
+  hasGoAway = false
   readonly #connection: ControlledConnection
   #sentBytesAtPing = 0
 
@@ -76,6 +78,7 @@ export class ControlFrames {
         checkPriority(streamId, payload)
         break
       case FrameType.GOAWAY:
+        this.hasGoAway = true
         assertProtocol(streamId === 0)
         meter.add(FrameScore.CHEAP)
         break
