@@ -196,7 +196,8 @@ describe('the error message names the wrong argument and its value', () => {
     const isMethod = (of: object, name: string) =>
       typeof Object.getOwnPropertyDescriptor(of, name)?.value === 'function'
     /** Methods that take only options, or no arguments at all. */
-    const exempt = /\.(constructor|list|sync|alarms|cancelDowngrade|metrics|txn|close|catchUp)$/
+    const exempt =
+      /\.(constructor|list|sync|alarms|cancelDowngrade|metrics|txn|close|catchUp|bind)$/
     const methods = Object.entries(services).flatMap(([service, object]) => {
       const prototype = Object.getPrototypeOf(object) as object
       return Object.getOwnPropertyNames(prototype)

@@ -27,6 +27,7 @@ export {
   pickRequestOptions,
 } from './kv/request-checks.js'
 export { encodeValue, schemaCheck } from './kv/value-codec.js'
+export type { LeaseBinding } from './lease/lease-binder.js'
 export { LinkedList } from './linked-list.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'

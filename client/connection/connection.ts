@@ -276,6 +276,15 @@ export class Connection {
     return this.#transport.connect(address, this.#channelOptions)
   }
 
+  /**
+   * Like {@link openSeparateChannel}, but without pings: after an unanswered one, grpc-js would hang
+   * up although the process runs.
+   */
+  openLifelineChannel(address: string, onConnected: (ends: string) => void): Channel {
+    const { keepAliveIntervalMs: _, ...options } = this.#channelOptions
+    return this.#transport.connect(address, { ...options, onConnected })
+  }
+
   /** Closes the connection and everything registered with it. Idempotent. */
   close(): void {
     if (this.#isClosed) return

@@ -15,13 +15,18 @@ import { ConnectingSockets } from './connecting-sockets.js'
 import { connectTls, createTlsTarget, type TlsTarget } from './tls/connect.js'
 import type { TlsOptions } from './transport.js'
 
+/** Called with each socket that has connected. */
+type OnSocket = (socket: Socket) => void
+
 /** Credentials for a channel without TLS. */
 export class PlainCredentials extends ChannelCredentials {
   readonly #port: number
+  readonly #onSocket: OnSocket
 
   /** @param port the port that the channel connects to. */
-  constructor(port: number) {
+  constructor(port: number, onSocket: OnSocket) {
     super()
+    this.#onSocket = onSocket
     this.#port = port
   }
 
@@ -40,7 +45,10 @@ export class PlainCredentials extends ChannelCredentials {
   ): experimental.SecureConnector {
     const connecting = new ConnectingSockets(this.#port)
     return {
-      connect: async (socket) => ({ socket, secure: false }),
+      connect: async (socket) => {
+        this.#onSocket(socket)
+        return { socket, secure: false }
+      },
       async waitForReady() {
         connecting.expectSocket()
       },
@@ -56,14 +64,16 @@ export class TlsCredentials extends ChannelCredentials {
   readonly mutualTls: TlsTarget | undefined
   readonly #target: TlsTarget
   readonly #port: number
+  readonly #onSocket: OnSocket
 
   /**
    * @param host host name of the endpoint.
    * @param port port of the endpoint.
    * @throws {Error} if the certificates or the key are not valid.
    */
-  constructor(tls: TlsOptions, host: string, port: number) {
+  constructor(tls: TlsOptions, host: string, port: number, onSocket: OnSocket) {
     super()
+    this.#onSocket = onSocket
     this.#port = port
     this.#target = createTlsTarget(tls, host)
     this.mutualTls = tls.cert === undefined ? undefined : this.#target
@@ -88,6 +98,7 @@ export class TlsCredentials extends ChannelCredentials {
     return {
       connect: (socket) => {
         if (isDestroyed) return Promise.reject(new Error('the channel is closed'))
+        this.#onSocket(socket)
         return this.#handshake(socket, handshakes)
       },
       async waitForReady() {

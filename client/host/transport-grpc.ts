@@ -7,6 +7,7 @@
 
 import './bundled-require.js'
 
+import type { Socket } from 'node:net'
 import {
   connectivityState,
   Channel as GrpcJsChannel,
@@ -25,6 +26,7 @@ import {
 import { PlainCredentials, TlsCredentials } from './credentials-grpc.js'
 import { failedStream } from './failed-stream.js'
 import { cancelled, channelClosed } from './failure.js'
+import { watchSocket } from './lifeline-socket.js'
 import type { MessageStream } from './stream.js'
 import { TlsMismatch } from './tls/mismatch.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from './transport.js'
@@ -49,9 +51,10 @@ export class GrpcTransport implements Transport {
   /** Opens a channel. @throws {TypeError} if the address is not valid. */
   connect(address: string, options: ChannelOptions = {}): Channel {
     const { target, secure, host, port } = parseAddress(address)
+    const onSocket = (socket: Socket) => options.onConnected?.(watchSocket(socket, 'client'))
     const credentials = secure
-      ? new TlsCredentials(options.tls ?? {}, host, port)
-      : new PlainCredentials(port)
+      ? new TlsCredentials(options.tls ?? {}, host, port, onSocket)
+      : new PlainCredentials(port, onSocket)
     const channel = new GrpcJsChannel(target, credentials, toGrpcOptions(options))
     const mutualTls = credentials instanceof TlsCredentials ? credentials.mutualTls : undefined
     const tlsMismatch = new TlsMismatch(channel.getTarget(), secure, mutualTls)

@@ -48,6 +48,11 @@ export interface ChannelOptions {
   readonly connectTimeoutMs?: number
   /** Largest message that is accepted, in bytes. Default 2^31 - 1. */
   readonly receiveBytesMax?: number
+  /**
+   * For lifelines: called with the addresses and ports of both ends of each new connection. A
+   * transport that never calls it counts as a proxy.
+   */
+  readonly onConnected?: (ends: string) => void
 }
 
 /**

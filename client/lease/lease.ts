@@ -21,6 +21,7 @@ import type { RequestOptions } from '../options/request-options.js'
 import { Lease as LeaseMethods } from '../wire/methods.js'
 import type { Lease } from './granted-lease.js'
 import { type KeepAlive, KeepAliveHub, type KeepAliveListener } from './keep-alive.js'
+import { bindLease, type LeaseBinding, type LeaseBindingOptions } from './lease-binder.js'
 
 /** Result of `lease.grant()`. `await using` revokes it at the end of the block. */
 export interface GrantedLease extends Lease, AsyncDisposable {
@@ -170,6 +171,11 @@ export class LeaseClient {
           `The lease must be one returned by lease.grant(), or its id, not ${describeValue(lease)} whose ${name} is ${describeValue(lease[name])}.`,
         )
     return this.#hub.add(id, lease, listener)
+  }
+
+  /** @internal Asks the members to revoke a lease when this process ends. */
+  bind(id: bigint, options: LeaseBindingOptions): LeaseBinding {
+    return bindLease(this.#connection, id, options)
   }
 
   /**
