@@ -13,6 +13,7 @@ import { recognizeCopies } from '../client/internal.js'
  * - `client-closed`: the client was closed before the session.
  * - `refused`: the server rejected the renewal of the lease; see `cause`.
  * - `store-reset`: the cluster lost its data or was restored from a backup.
+ * - `disconnected`: with `releaseOn: 'disconnect'`, the lifelines through a proxy have broken.
  */
 export type LossReason =
   | 'expired'
@@ -22,10 +23,12 @@ export type LossReason =
   | 'client-closed'
   | 'refused'
   | 'store-reset'
+  | 'disconnected'
 
 const LOSS_MESSAGES: Readonly<Record<LossReason, string>> = {
   expired: 'the lease expired. Stop all work that depends on it.',
   deleted: 'the key was deleted. Stop all work that depends on it.',
+  disconnected: 'the connections to the cluster have broken. Stop all work that depends on it.',
   closed: 'the session was closed.',
   orphaned: 'the session was orphaned, and this process stopped renewing its lease.',
   'client-closed': 'the client was closed. Close sessions before their client.',

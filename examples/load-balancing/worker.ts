@@ -12,7 +12,8 @@ await once(server, 'listening')
 const { port } = server.address() as AddressInfo
 
 const client = connect({ endpoints: endpoints.split(',') })
-const registry = new Registry(client, 'example-balancing')
+// A killed worker then stays registered, like one whose host has died.
+const registry = new Registry(client, 'example-balancing', { releaseOn: 'expiry' })
 await registry.register({
   name: 'web',
   id: name,

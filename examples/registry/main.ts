@@ -2,7 +2,7 @@
  * A gRPC service whose instances are found through the registry.
  *
  * Three instances are replaced one at a time under load, and no request fails. Then one
- * instance is killed; it disappears when its lease expires.
+ * instance is killed; it disappears as soon as its connection closes.
  */
 
 import { connect } from 'conclave'
@@ -59,7 +59,7 @@ async function replaceInstances(
   const { served, failed, by } = await load.stop()
   console.log(`${served} requests served by ${[...by].sort().join(', ')}; ${failed} failed`)
 
-  console.log('Killing one; it disappears when its lease of 4 s expires:')
+  console.log('Killing one; it disappears as soon as its connection closes:')
   const gone = new Promise<void>((resolve) =>
     view.on('down', ({ id }) => {
       if (id === 'dot') resolve()

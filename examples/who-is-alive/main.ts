@@ -28,7 +28,7 @@ await withWorkers(new URL('./worker.js', import.meta.url), async (client, start)
   await Promise.all([waitForLeave(ann), ann.stop()])
   await printMembers()
 
-  console.log('bob is killed and leaves when its lease of 4 s expires:')
+  console.log('bob is killed and leaves as soon as its connection closes:')
   await Promise.all([waitForLeave(bob), bob.kill()])
   await printMembers()
   await group.close()

@@ -1,13 +1,15 @@
 /** A barrier that blocks all waiting clients until it is released. */
 
 import { compare, type Keyspace, op, type RequestOptions } from '../../client/index.js'
-import { sleep } from '../../client/internal.js'
+import { checkOptionNames, sleep } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { type CommitResult, ConfirmedCommits } from '../commits/confirmed-commits.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
-import { checkSessionBase, type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import { SessionSource } from '../session/source.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 
@@ -45,16 +47,17 @@ export class Barrier implements AsyncDisposable {
    * Creates the barrier without sending anything.
    *
    * @param base with a session or a session source, the barrier opens when the session is lost;
-   *   with a client, it stays closed until {@link release}.
+   *   with a client, it stays closed until {@link release}, unless `releaseOn` is set.
    * @param name the barrier's key. Must not be empty or end in `/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(base: SessionBase, name: string) {
-    checkSessionBase(base)
+  constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
+    checkOptionNames(options, RELEASE_NAMES)
+    const holder = withRelease(base, options, false)
     checkName(name)
     this.name = name
-    this.#sessionRunner = base instanceof SessionSource ? new SessionRunner(base) : undefined
-    this.#sessionOrClient = base instanceof SessionSource ? base.client : base
+    this.#sessionRunner = holder instanceof SessionSource ? new SessionRunner(holder) : undefined
+    this.#sessionOrClient = holder instanceof SessionSource ? holder.client : holder
     this.#session = 'onLost' in this.#sessionOrClient ? this.#sessionOrClient : undefined
     this.#client =
       'onLost' in this.#sessionOrClient ? this.#sessionOrClient.client : this.#sessionOrClient

@@ -5,8 +5,10 @@ import { checkInteger, checkOptionNames, withToJson } from '../../client/interna
 import { LostError, NotHeldError } from '../errors.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
 import { deleteKey } from '../session/own-key.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import { WAIT_NAMES, WaitContext, type WaitOptions } from '../waiting/wait-context.js'
 import { DoubleBarrierAttempt, type EnteredRound } from './double-barrier-attempt.js'
 import { DoubleBarrierKeys, decodeParticipant } from './double-barrier-keys.js'
@@ -60,8 +62,9 @@ export class DoubleBarrier {
    * @param count number of participants, from 1 to 10,000. All clients must use the same number.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(base: SessionBase, name: string, count: number) {
-    const sessionRunner = new SessionRunner(base)
+  constructor(base: SessionBase, name: string, count: number, options: ReleaseOptions = {}) {
+    checkOptionNames(options, RELEASE_NAMES)
+    const sessionRunner = new SessionRunner(withRelease(base, options))
     checkInteger(count, 'count', 1, COUNT_MAX)
     this.#barrierKeys = new DoubleBarrierKeys(name, count)
     this.#sessionRunner = sessionRunner

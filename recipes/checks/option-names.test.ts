@@ -74,6 +74,7 @@ function callsOn(
   const registered = (then: (one: recipes.Registration) => unknown) =>
     registry.register(instance).then(then)
   return {
+    Barrier: (o) => new recipes.Barrier(client, 'b', o),
     'Barrier.hold': (o) => barrier.hold(o),
     'Barrier.wait': (o) => barrier.wait(o),
     'Barrier.release': (o) => barrier.release(o),
@@ -87,9 +88,11 @@ function callsOn(
     'Counter.get': (o) => counter.get(o),
     'Counter.set': (o) => counter.set(1, o),
     'Counter.compareAndSet': (o) => counter.compareAndSet(1, 2, o),
+    DoubleBarrier: (o) => new recipes.DoubleBarrier(client, 'd', 2, o),
     'DoubleBarrier.enter': (o) => double.enter(o),
     'DoubleBarrier.leave': (o) => double.leave(o),
     'DoubleBarrier.participants': (o) => double.participants(o),
+    Election: (o) => new recipes.Election(client, 'e', o),
     'Election.campaign': (o) => election.campaign('a', o),
     'Election.resume': (o) => election.resume(o),
     'ElectionObserver.leader': (o) => observer.leader(o),

@@ -21,15 +21,17 @@ import { Mutex } from '../locks/mutex.js'
 import { waitForChange } from '../locks/wait-for-change.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { KeyOwnership } from '../session/key-ownership.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import { runOperation } from '../waiting/operation.js'
 import { Turn } from '../waiting/turn.js'
 import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { WorkerId } from './worker-id-handle.js'
 
 /** Options for {@link WorkerIds}. */
-export interface WorkerIdOptions {
+export interface WorkerIdOptions extends ReleaseOptions {
   /**
    * Size of an id in bits, from 1 to 20: ids range from 0 to 2^bits - 1. Default: 10, as in
    * snowflake ids.
@@ -41,7 +43,12 @@ export interface WorkerIdOptions {
   readonly quarantineMs?: number
 }
 
-const OPTION_NAMES: Known<keyof WorkerIdOptions> = { bits: true, max: true, quarantineMs: true }
+const OPTION_NAMES: Known<keyof WorkerIdOptions> = {
+  bits: true,
+  max: true,
+  quarantineMs: true,
+  ...RELEASE_NAMES,
+}
 
 /** The holder of an id. During the quarantine, this is the last holder. */
 export interface WorkerIdHolder {
@@ -91,7 +98,7 @@ export class WorkerIds {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: WorkerIdOptions = {}) {
-    const sessionRunner = new SessionRunner(base)
+    const sessionRunner = new SessionRunner(withRelease(base, options))
     checkOptionNames(options, OPTION_NAMES)
     const { bits = BITS, quarantineMs = 0 } = options
     checkName(name)

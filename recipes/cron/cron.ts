@@ -33,6 +33,11 @@ import {
   generateOwner,
   REQUEST_NAMES,
 } from '../session/options.js'
+import {
+  pickReleaseOptions,
+  RELEASE_NAMES,
+  type ReleaseOptions,
+} from '../session/release-options.js'
 import { runOperation } from '../waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { runInOrder } from './store/call-order.js'
@@ -55,6 +60,7 @@ const CRON_NAMES: Known<keyof CronOptions> = {
   node: true,
   tags: true,
   ttlSeconds: true,
+  ...RELEASE_NAMES,
   standInMs: true,
   prefix: true,
   concurrency: true,
@@ -78,7 +84,7 @@ const PAUSE_NAMES: Known<keyof PauseOptions> = {
 const HISTORY_NAMES = { limit: true, ...REQUEST_NAMES } as const
 
 /** Options for a {@link Cron}. */
-export interface CronOptions {
+export interface CronOptions extends ReleaseOptions {
   /** Name of the node, unique among the running nodes in the group. Default: random. */
   readonly node?: string
   /** Properties of the node that jobs can require. */
@@ -177,7 +183,7 @@ export class Cron implements AsyncDisposable {
     this.#keys = new CronKeys(prefix, group)
     if (node !== undefined) checkSegment(node, 'node')
     if (tags !== undefined) checkTags(tags)
-    checkSessionOptions({}, ttlSeconds)
+    checkSessionOptions(pickReleaseOptions(options), ttlSeconds)
     checkNotNegative(standInMs, 'standInMs')
     if (options.concurrency !== undefined) checkInteger(options.concurrency, 'concurrency', 1)
     this.client = client
@@ -381,6 +387,7 @@ export class Cron implements AsyncDisposable {
       signal.throwIfAborted()
       this.#worker ??= new Worker(this.client, this.#keys, {
         ...{ node: this.node, tags, ttlSeconds, standInMs, concurrency },
+        release: pickReleaseOptions(this.#options),
         ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
       })
       const aborted = new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)))

@@ -1,15 +1,17 @@
 /** Leader election with fencing tokens. */
 
 import { type Compare, compare, op } from '../../client/index.js'
-import { checkBytes } from '../../client/internal.js'
+import { checkBytes, checkOptionNames } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
 import { LockAcquirer } from '../locks/lock-acquirer.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import { KeyOwnership } from '../session/key-ownership.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import type { WaitOptions } from '../waiting/wait-context.js'
 import { ElectionObserver } from './observer.js'
 
@@ -44,8 +46,9 @@ export class Election extends ElectionObserver {
    * @param name must not be empty or end in `/`. All keys under `<name>/` belong to the election.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(base: SessionBase, name: string) {
-    const sessionRunner = new SessionRunner(base)
+  constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
+    checkOptionNames(options, RELEASE_NAMES)
+    const sessionRunner = new SessionRunner(withRelease(base, options))
     super(sessionRunner.client, name)
     this.#sessionRunner = sessionRunner
     this.#acquirer = new LockAcquirer(sessionRunner, `The leadership of '${name}'`, (session) =>

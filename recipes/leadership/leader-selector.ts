@@ -26,6 +26,7 @@ import {
 } from '../failure-reporter.js'
 import { onAbort } from '../retry/abort.js'
 import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
+import { RELEASE_NAMES } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { SessionSource } from '../session/source.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
@@ -59,6 +60,7 @@ const OPTION_NAMES: Known<keyof LeaderSelectorOptions> = {
   backoffMinMs: true,
   backoffMaxMs: true,
   ttlSeconds: true,
+  ...RELEASE_NAMES,
   marginMs: true,
   owner: true,
   signal: true,

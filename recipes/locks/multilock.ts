@@ -14,8 +14,10 @@ import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
 import { onAbort } from '../retry/abort.js'
 import type { KeyOwnership } from '../session/key-ownership.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { useHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
@@ -23,13 +25,13 @@ import { MultiLockAttempt } from './multilock-attempt.js'
 import { Lock, Mutex, type Participant } from './mutex.js'
 
 /** Options for a {@link MultiLock}. */
-export interface MultiLockOptions {
+export interface MultiLockOptions extends ReleaseOptions {
   /** Value of the keys, shown to other contenders. Default: the session's owner. */
   readonly owner?: string
 }
 
 /** Names of the {@link MultiLockOptions}. */
-const OPTION_NAMES: Known<keyof MultiLockOptions> = { owner: true }
+const OPTION_NAMES: Known<keyof MultiLockOptions> = { owner: true, ...RELEASE_NAMES }
 
 /** Upper bound on the number of names: etcd's limit on operations in one transaction. */
 const NAMES_MAX = 128
@@ -67,12 +69,12 @@ export class MultiLock {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, names: readonly string[], options: MultiLockOptions = {}) {
-    const sessionRunner = new SessionRunner(base)
+    this.#base = withRelease(base, options)
+    const sessionRunner = new SessionRunner(this.#base)
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner } = options
     checkNotEmpty(owner, 'owner')
     checkNames(names)
-    this.#base = base
     this.#sessionRunner = sessionRunner
     this.names = names.toSorted()
     this.owner = owner

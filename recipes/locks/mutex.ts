@@ -9,15 +9,17 @@ import {
   withToJson,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
-import type { WaitOptions } from '../waiting/wait-context.js'
+import { withRelease } from '../session/shared-sources.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle, useHandle } from './lock-handle.js'
 import { LockQueue, toHolder } from './lock-queue.js'
 
 /** Options for a {@link Mutex}. */
-export interface MutexOptions {
+export interface MutexOptions extends ReleaseOptions {
   /** Value of the key, shown to other contenders. Default: the session's owner. */
   readonly owner?: string
   /**
@@ -28,7 +30,7 @@ export interface MutexOptions {
 }
 
 /** Names of the {@link MutexOptions}. */
-const OPTION_NAMES: Known<keyof MutexOptions> = { owner: true, reentrant: true }
+const OPTION_NAMES: Known<keyof MutexOptions> = { owner: true, reentrant: true, ...RELEASE_NAMES }
 
 /** A client that holds a lock or waits for it. */
 export interface Participant {
@@ -74,7 +76,7 @@ export class Mutex {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: MutexOptions = {}) {
-    const sessionRunner = new SessionRunner(base)
+    const sessionRunner = new SessionRunner(withRelease(base, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner, reentrant = false } = options
     checkNotEmpty(owner, 'owner')
@@ -163,7 +165,7 @@ export class Mutex {
 export class Lock extends LockHandle {}
 
 /**
- * Acquires the mutex with the given name: short for `new Mutex(base, name).acquire(options)`.
+ * Acquires the mutex with the given name: short for `new Mutex(base, name).acquire()`.
  *
  * @param base usually a client.
  * @example
@@ -174,7 +176,10 @@ export class Lock extends LockHandle {}
 export async function lock(
   base: SessionBase,
   name: string,
-  options: WaitOptions = {},
+  options: WaitOptions & ReleaseOptions = {},
 ): Promise<Lock> {
-  return new Mutex(base, name).acquire(options)
+  const mutex = new Mutex(withRelease(base, options), name)
+  checkOptionNames(options, { ...WAIT_NAMES, ...RELEASE_NAMES })
+  const { releaseOn: _, releaseDelayMs: __, ...waitOptions } = options
+  return mutex.acquire(waitOptions)
 }

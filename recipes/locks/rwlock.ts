@@ -3,20 +3,22 @@
 import type { RequestOptions } from '../../client/index.js'
 import { checkOptionNames, type Known, withToJson } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import type { Participant } from './mutex.js'
 import { type RWKind, RWLockKeys } from './rwlock-keys.js'
 import { ReadSide, WriteSide } from './rwlock-sides.js'
 
 /** Options for a {@link RWLock}. */
-export interface RWLockOptions {
+export interface RWLockOptions extends ReleaseOptions {
   /** Value of the keys, shown to other contenders. Default: the session's owner. */
   readonly owner?: string
 }
 
 /** Names of the {@link RWLockOptions}. */
-const OPTION_NAMES: Known<keyof RWLockOptions> = { owner: true }
+const OPTION_NAMES: Known<keyof RWLockOptions> = { owner: true, ...RELEASE_NAMES }
 
 /** A client that holds a read-write lock or waits for it. */
 export interface RWParticipant extends Participant {
@@ -56,7 +58,7 @@ export class RWLock {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: RWLockOptions = {}) {
-    const sessionRunner = new SessionRunner(base)
+    const sessionRunner = new SessionRunner(withRelease(base, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner } = options
     checkNotEmpty(owner, 'owner')

@@ -10,8 +10,10 @@ import {
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import type { KeyOwnership } from '../session/key-ownership.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner } from '../session/session-runner.js'
+import { withRelease } from '../session/shared-sources.js'
 import type { WaitOptions } from '../waiting/wait-context.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
@@ -30,7 +32,7 @@ import {
 import { Slots } from './slots.js'
 
 /** Options for a {@link Semaphore}. */
-export interface SemaphoreOptions {
+export interface SemaphoreOptions extends ReleaseOptions {
   /**
    * Total number of permits, from 1 to 10,000. The first client stores it; all others must pass the
    * same number. It expires after an hour without use. Default: the stored limit, which then stays.
@@ -41,7 +43,7 @@ export interface SemaphoreOptions {
 }
 
 /** Names of the {@link SemaphoreOptions}. */
-const OPTION_NAMES: Known<keyof SemaphoreOptions> = { limit: true, owner: true }
+const OPTION_NAMES: Known<keyof SemaphoreOptions> = { limit: true, owner: true, ...RELEASE_NAMES }
 
 /** How many permits to acquire, and how long to wait for them. */
 export interface PermitOptions extends WaitOptions {
@@ -84,7 +86,7 @@ export class Semaphore {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: SemaphoreOptions = {}) {
-    const sessionRunner = new SessionRunner(base)
+    const sessionRunner = new SessionRunner(withRelease(base, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner, limit } = options
     checkNotEmpty(owner, 'owner')

@@ -29,6 +29,7 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../failure-reporter.js'
+import { defaultToExit, RELEASE_NAMES } from '../session/release-options.js'
 import {
   resolveSessionSource,
   type SessionSourceOptions,
@@ -59,6 +60,7 @@ const OPTION_NAMES: Known<keyof GroupOptions<unknown>> = {
   takeOver: true,
   sessions: true,
   ttlSeconds: true,
+  ...RELEASE_NAMES,
 }
 
 const READ_NAMES: Known<keyof ConsistentRead> = { consistent: true, signal: true, timeoutMs: true }
@@ -125,7 +127,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
     if (memberId !== undefined) checkSegment(memberId, 'memberId')
     checkCodec(codec, ['encode', 'decode'])
     checkBoolean(takeOver, 'takeOver')
-    const { sessions, ownsSessions } = resolveSessionSource(client, options)
+    const { sessions, ownsSessions } = resolveSessionSource(client, options, defaultToExit)
     this.client = client
     this.name = name
     this.#events = new TypedEvents(EVENTS, logListenerErrors(client, `the group '${name}'`))

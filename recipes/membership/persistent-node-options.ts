@@ -3,6 +3,7 @@
 import type { KeyValue, ValueCodec } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
 import type { RecoveryEvents } from '../failure-reporter.js'
+import { RELEASE_NAMES } from '../session/release-options.js'
 import type { SessionSourceOptions } from '../session/resolve-session-source.js'
 import type { AbsenceReason } from './key-reconciler.js'
 
@@ -30,6 +31,7 @@ export const PERSISTENT_NODE_NAMES: Known<keyof PersistentNodeOptions<unknown>> 
   takeOver: true,
   sessions: true,
   ttlSeconds: true,
+  ...RELEASE_NAMES,
 }
 
 /** Events of a {@link PersistentNode}. */

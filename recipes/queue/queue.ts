@@ -30,6 +30,11 @@ import {
   DEFAULT_TTL_SECONDS,
   type SessionOptions,
 } from '../session/options.js'
+import {
+  pickReleaseOptions,
+  RELEASE_NAMES,
+  type ReleaseOptions,
+} from '../session/release-options.js'
 import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { type ConsumeOptions, Consumer, readDrainMs } from './consumer.js'
 import { DeadLetters } from './dead-letters.js'
@@ -63,6 +68,7 @@ import { checkDelay, type RetryOptions, RetryRule } from './retry-rule.js'
 /** Options for a {@link Queue}. */
 export interface QueueOptions<Out, In = Out>
   extends RetryOptions,
+    ReleaseOptions,
     Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'owner'> {
   /** How values are stored. Default: JSON. */
   readonly codec?: ValueCodec<Out, In>
@@ -88,6 +94,7 @@ const OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
   backoffMaxMs: true,
   backoffMs: true,
   ttlSeconds: true,
+  ...RELEASE_NAMES,
   marginMs: true,
   owner: true,
 }
@@ -440,6 +447,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
       ...(ttlSeconds !== undefined && { ttlSeconds }),
       ...(marginMs !== undefined && { marginMs }),
       ...(owner !== undefined && { owner }),
+      ...pickReleaseOptions(this.#options),
     }
     this.#claimer ??= new ItemClaimer(this.client, this.#keys, this.#codec, this.#rule, session)
     return this.#claimer

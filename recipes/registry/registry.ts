@@ -13,6 +13,7 @@ import { checkObject, checkOptionNames, type Known, sleep } from '../../client/i
 import { checkName, checkSegment } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
+import { defaultToExit, RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import { SessionSource } from '../session/source.js'
 import { runOperation } from '../waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
@@ -24,15 +25,15 @@ import type { ServiceOptions } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
 /** Options for a {@link Registry}. */
-export interface RegistryOptions {
+export interface RegistryOptions extends ReleaseOptions {
   /**
-   * Time to live of the lease, in seconds, after which the instances of a dead process are removed.
-   * Default: 15.
+   * Time to live of the lease, in seconds, after which the instances of a dead process are removed
+   * at the latest. Default: 15.
    */
   readonly ttlSeconds?: number
 }
 
-const OPTION_NAMES: Known<keyof RegistryOptions> = { ttlSeconds: true }
+const OPTION_NAMES: Known<keyof RegistryOptions> = { ttlSeconds: true, ...RELEASE_NAMES }
 
 const TTL_SECONDS = 15
 /**
@@ -83,7 +84,7 @@ export class Registry implements AsyncDisposable {
     const { ttlSeconds = TTL_SECONDS } = options
     this.client = client
     this.prefix = prefix
-    this.#sessions = new SessionSource(client, { ttlSeconds })
+    this.#sessions = new SessionSource(client, { ttlSeconds, ...defaultToExit(options) })
   }
 
   /**

@@ -16,6 +16,27 @@ export interface ActiveLease extends Lease {
 }
 
 const TRIES_MAX = 3
+/** The upper 24 bits of the id of a lease that cannot be passed to another process. */
+const BOUND_TAG = 0xb0_04_d1n
+const BOUND_RANDOM_BITS = 39n
+
+/**
+ * Throws for the lease of a session with `releaseOn`. A member that notices the end of its process
+ * late would revoke the lease under the successor.
+ *
+ * @throws {ConclaveError} `failed-precondition`.
+ */
+export function assertTransferable(id: bigint): void {
+  if (id >> BOUND_RANDOM_BITS !== BOUND_TAG) return
+  const text = `The lease ${id.toString(16)} ends with the process that created it, so it cannot be orphaned or resumed. Create the session without releaseOn.`
+  throw new ConclaveError('failed-precondition', text)
+}
+
+function chooseId(client: Keyspace, isTransferable: boolean): bigint {
+  const id = randomId(client.random)
+  if (!isTransferable) return (BOUND_TAG << BOUND_RANDOM_BITS) | (id % (1n << BOUND_RANDOM_BITS))
+  return id >> BOUND_RANDOM_BITS === BOUND_TAG ? id ^ (1n << BOUND_RANDOM_BITS) : id
+}
 
 /**
  * Grants a lease without leaving an unused one behind.
@@ -23,15 +44,17 @@ const TRIES_MAX = 3
  * The client chooses the lease id. If the outcome is unknown, the same request is retried;
  * `lease-exists` then means that the first one was applied.
  *
+ * @param isTransferable see {@link assertTransferable}.
  * @throws {ConclaveError} `unavailable`, `outcome-unknown`, ….
  */
 export async function grantLease(
   client: Keyspace,
   ttlSeconds: number,
   { signal, timeoutMs, metadata }: RequestOptions,
+  isTransferable = true,
 ): Promise<ActiveLease> {
   const beganAtMs = client.clock.now()
-  let id = randomId(client.random)
+  let id = chooseId(client, isTransferable)
   let outcomeUnknown = false
   for (let tries = 1; ; tries++) {
     const leftMs = timeoutMs && timeoutMs - (client.clock.now() - beganAtMs)
@@ -45,7 +68,7 @@ export async function grantLease(
         return { ...(await renewLease(client, id, options)), isResumed: false }
       const isOver = tries === TRIES_MAX || signal?.aborted === true || (leftMs ?? 1) <= 0
       if (isOver || !(exists || error.outcomeUnknown)) throw error
-      if (exists) id = randomId(client.random)
+      if (exists) id = chooseId(client, isTransferable)
       outcomeUnknown = error.outcomeUnknown
     }
   }

@@ -3,9 +3,10 @@
 import type { Keyspace, RequestOptions } from '../../client/index.js'
 import { checkInteger, describeValue, invalidArgument, type Known } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
+import { pickReleaseOptions, RELEASE_NAMES, type ReleaseOptions } from './release-options.js'
 
 /** Options for a `Session`. */
-export interface SessionOptions extends RequestOptions {
+export interface SessionOptions extends RequestOptions, ReleaseOptions {
   /** TTL of the lease, in whole seconds. Default: 10. */
   readonly ttlSeconds?: number
   /**
@@ -31,6 +32,7 @@ export const SESSION_NAMES: Known<keyof SessionOptions> = {
   ttlSeconds: true,
   marginMs: true,
   owner: true,
+  ...RELEASE_NAMES,
   ...REQUEST_NAMES,
 }
 
@@ -44,10 +46,9 @@ const OWNER_BYTES = 8
  * @param ttlSeconds TTL of the lease, if it is known. It limits `marginMs`.
  * @throws {ConclaveError} `invalid-argument`.
  */
-export function checkSessionOptions(
-  { marginMs = 0, owner }: SessionOptions,
-  ttlSeconds = TTL_SECONDS_MAX,
-): void {
+export function checkSessionOptions(options: SessionOptions, ttlSeconds = TTL_SECONDS_MAX): void {
+  const { marginMs = 0, owner } = options
+  pickReleaseOptions(options)
   checkInteger(ttlSeconds, 'ttlSeconds', 1)
   if (!(typeof marginMs === 'number' && marginMs >= 0 && marginMs <= ttlSeconds * 500))
     throw invalidArgument(

@@ -6,15 +6,17 @@ import {
   checkOptionNames,
   describeValue,
   invalidArgument,
+  type LeaseBinding,
   LinkedList,
   shareWithCopies,
+  sleep,
 } from '../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { type LossReason, LostError } from '../errors.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
 import { CLOSE_TIMEOUT_MS } from './closing.js'
-import { type ActiveLease, grantLease, renewLease } from './lease.js'
+import { type ActiveLease, assertTransferable, grantLease, renewLease } from './lease.js'
 import { LocalLock } from './local-lock.js'
 import {
   checkSessionOptions,
@@ -23,6 +25,10 @@ import {
   SESSION_NAMES,
   type SessionOptions,
 } from './options.js'
+import { IS_DEFAULT, type ReleaseOn, rejectReleaseOptions } from './release-options.js'
+
+/** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
+const BIND_TIMEOUT_MS = 1_000
 
 /** Leases that the live sessions of a client renew. */
 const renewedLeases = shareWithCopies('renewed-leases', new WeakMap<Keyspace, Set<bigint>>())
@@ -67,6 +73,7 @@ export class Session implements AsyncDisposable {
   readonly #keySuffix: string
   readonly #keepAlive: KeepAlive
   readonly #lossListeners = new LinkedList<(error: LostError) => void>()
+  readonly #binding: LeaseBinding | undefined
   readonly #localLocks = new Map<string, LocalLock>()
   /** Earliest time at which the lease can expire on the server, on the client's monotonic clock. */
   #leaseEndsAtMs: number
@@ -99,12 +106,19 @@ export class Session implements AsyncDisposable {
       onRenewed: (sentAtMs, ttlSeconds) => this.#extendLease(sentAtMs, ttlSeconds),
       onLost: (error) => this.lose(toLossReason(error), error),
     })
+    if (isBound(options))
+      this.#binding = client.lease.bind(this.id, {
+        allowsProxies: options.releaseOn === 'disconnect',
+        delayMs: options.releaseDelayMs,
+        onLost: () => this.lose('disconnected'),
+      })
     client.on?.('store-reset', this.#onReset)
     this.#scheduleExpiry()
   }
 
   /**
-   * Creates a session: grants a lease and keeps it alive. 1 round trip.
+   * Creates a session: grants a lease and keeps it alive. 1 round trip. With `releaseOn`, it also
+   * waits up to a second until a member has bound the lease to this process.
    *
    * @throws {ConclaveError} `invalid-argument`, `unavailable`, `deadline-exceeded`, ….
    */
@@ -113,9 +127,13 @@ export class Session implements AsyncDisposable {
     checkOptionNames(options, SESSION_NAMES)
     const { ttlSeconds = DEFAULT_TTL_SECONDS } = options
     checkSessionOptions(options, ttlSeconds)
-    const lease = await grantLease(client, ttlSeconds, options)
+    // Programs that have not asked for `releaseOn` may resume any lease.
+    const isTransferable = !isBound(options) || IS_DEFAULT in options
+    const lease = await grantLease(client, ttlSeconds, options, isTransferable)
     revokeAbandonedLeases(client)
-    return new Session(client, lease, options)
+    const session = new Session(client, lease, options)
+    if (session.#binding !== undefined) await waitForBinding(client, session.#binding, options)
+    return session
   }
 
   /**
@@ -124,18 +142,21 @@ export class Session implements AsyncDisposable {
    * held.
    *
    * @throws {LostError} if the lease has expired.
-   * @throws {ConclaveError} `failed-precondition`: a session of this client already renews it.
+   * @throws {ConclaveError} `failed-precondition`: a session of this client already renews it, or
+   *   the lease's session was created with `releaseOn`.
    */
   static async resume(
     client: Keyspace,
     leaseId: bigint,
-    options: Omit<SessionOptions, 'ttlSeconds'> = {},
+    options: Omit<SessionOptions, 'ttlSeconds' | 'releaseOn' | 'releaseDelayMs'> = {},
   ): Promise<Session> {
     checkClient(client)
     if (typeof leaseId !== 'bigint')
       throw invalidArgument(`leaseId must be a bigint, not ${describeValue(leaseId)}.`)
     checkOptionNames(options, SESSION_NAMES)
     checkSessionOptions(options)
+    rejectReleaseOptions(options as SessionOptions)
+    assertTransferable(leaseId)
     const assertFree = () => {
       if (!getRenewedLeases(client).has(leaseId)) return
       const text = `A session of this client already renews the lease ${leaseId.toString(16)}.`
@@ -160,6 +181,15 @@ export class Session implements AsyncDisposable {
     return this.#controller.signal
   }
 
+  /**
+   * What would free the keys if the process died now. `expiry` unless a member has confirmed more:
+   * on etcd, on older members, through a proxy with `exit`, and while the client changes members.
+   * On a direct connection, `disconnect` is the same as `exit`, and is reported as that.
+   */
+  get releaseOn(): ReleaseOn {
+    return this.#binding?.releaseOn ?? 'expiry'
+  }
+
   /** Whether the session is alive. False as soon as the clock has reached {@link aliveUntilMs}. */
   get alive(): boolean {
     if (this.#lost === undefined && this.#remainingMs <= 0)
@@ -180,8 +210,11 @@ export class Session implements AsyncDisposable {
   /**
    * Stops renewing the lease without revoking it: another process can {@link resume} it within its
    * TTL. In this process, the session counts as lost.
+   *
+   * @throws {ConclaveError} `failed-precondition`: the session was created with `releaseOn`.
    */
   orphan(): void {
+    assertTransferable(this.id)
     this.lose('orphaned')
   }
 
@@ -269,11 +302,13 @@ export class Session implements AsyncDisposable {
     this.#lost = new LostError(`The session ${this.id.toString(16)}`, reason, cause)
     this.#timer?.cancel()
     this.#keepAlive.close()
+    this.#binding?.close()
     this.client.off?.('store-reset', this.#onReset)
     getRenewedLeases(this.client).delete(this.id)
     if (reason === 'expired') abandonLease(this.client, this.id, this.#leaseEndsAtMs)
-    // A restored backup may contain the lease and its keys.
-    if (reason === 'store-reset')
+    // A restored backup may contain the lease and its keys. After a disconnection, the members may
+    // have seen no hang-up.
+    if (reason === 'store-reset' || reason === 'disconnected')
       abandonLease(this.client, this.id, this.client.clock.now() + this.#marginMs)
     for (const listener of [...this.#lossListeners.drain()]) listener(this.#lost)
     this.#controller.abort(this.#lost)
@@ -299,6 +334,24 @@ export class Session implements AsyncDisposable {
       if (code !== 'lease-not-found' && code !== 'closed') throw error
     }
   }
+}
+
+function isBound({ releaseOn = 'expiry' }: SessionOptions): boolean {
+  return releaseOn !== 'expiry'
+}
+
+/** Waits for the first attempt, so that it covers the keys that the caller puts next. */
+async function waitForBinding(
+  { clock }: Keyspace,
+  { attempted }: LeaseBinding,
+  { signal, timeoutMs = BIND_TIMEOUT_MS }: SessionOptions,
+): Promise<void> {
+  const done = new AbortController()
+  const end = () => done.abort()
+  void attempted.then(end)
+  signal?.addEventListener('abort', end, { signal: done.signal })
+  if (!signal?.aborted) await sleep(clock, Math.min(timeoutMs, BIND_TIMEOUT_MS), done.signal)
+  end()
 }
 
 function getRenewedLeases(client: Keyspace): Set<bigint> {

@@ -8,6 +8,6 @@ test('all instances are replaced without a failed request', async () => {
   expect(stderr).toBe('')
   expect(stdout).toMatch(/\d+ requests served by .*dot, eve, fay; 0 failed/)
   expect(stdout).toMatch(/change {2}ann is draining/)
-  expect(stdout).toMatch(/lease of 4 s expires:.*down {4}dot/s)
+  expect(stdout).toMatch(/its connection closes:.*down {4}dot/s)
   expect(code).toBe(0)
 }, 90_000)

@@ -12,6 +12,7 @@
 import { ConclaveError, type Keyspace, type StoreReset, type Timer } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../session/closing.js'
+import type { ReleaseOptions } from '../../session/release-options.js'
 import type { Session } from '../../session/session.js'
 import { SessionSource } from '../../session/source.js'
 import { type CronKeys, type KeyParts, parseLaneName, WHOLE_GROUP } from '../store/keys.js'
@@ -34,6 +35,7 @@ import { type GroupSnapshot, restoreGroup } from './store-recovery.js'
 export interface WorkerOptions extends ProcessorOptions {
   readonly node: string
   readonly ttlSeconds: number
+  readonly release: ReleaseOptions
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   readonly ownJobs: OwnJobs
@@ -125,7 +127,7 @@ export class Worker {
     this.#pruner = new HistoryPruner(this.#context, getWallMs)
     const parts = { runs: this.#runs, pruner: this.#pruner }
     this.#processor = new JobProcessor(this.#context, options, parts, this.#touch.bind(this))
-    this.#sessionSource = new SessionSource(client, { ttlSeconds, owner: node })
+    this.#sessionSource = new SessionSource(client, { ttlSeconds, owner: node, ...options.release })
     this.#sessionSource.failureReporter.addListener(reports.listener)
     client.on?.('store-reset', this.#onReset)
     const record = () => {
