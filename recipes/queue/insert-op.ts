@@ -7,7 +7,15 @@
  * Removing an item replaces its marker with a receipt, which stops only the call that enqueued it.
  */
 
-import { compare, type Lease, type Op, type OpResult, op } from '../../client/index.js'
+import {
+  compare,
+  type Keyspace,
+  type Lease,
+  type Op,
+  type OpResult,
+  op,
+  type Txn,
+} from '../../client/index.js'
 import type { QueueKeys } from './keys.js'
 import type { NewItem } from './new-item.js'
 import { encodeRecord, getFirstKeyValue } from './records.js'
@@ -17,6 +25,9 @@ import { encodeRecord, getFirstKeyValue } from './records.js'
  * queue-room.ts relies on that.
  */
 export const ITEMS_PER_TXN = 31
+
+/** Upper bound on the values of several calls in one transaction, in bytes. */
+const MERGED_BYTES_MAX = 256 * 1024
 
 /** Start of the message for an enqueue whose outcome is unknown. */
 export const DOUBT_TEXT = 'The items may have been enqueued'
@@ -34,20 +45,64 @@ export interface Insert {
   readonly nonce: string
 }
 
+/** Returns how many calls, from this index on, fit into one transaction: at least one. */
+export function countFittingCalls(
+  calls: readonly { readonly items: readonly NewItem[] }[],
+  from: number,
+): number {
+  const chosenIds = new Set<string>()
+  let [itemCount, bytes, to] = [0, 0, from]
+  for (; to < calls.length; to++) {
+    const { items } = calls[to]!
+    itemCount += items.length
+    for (const { id, isIdRandom, record } of items) {
+      // A transaction must not write a key twice.
+      if (chosenIds.has(id)) return to - from
+      if (!isIdRandom) chosenIds.add(id)
+      bytes += record.bytes
+    }
+    if (to > from && (itemCount > ITEMS_PER_TXN || bytes > MERGED_BYTES_MAX)) break
+  }
+  return to - from
+}
+
 /** @param place position of the item in its transaction. */
 export function createInsertOp(keys: QueueKeys, insert: Insert, place: number, lease: Lease): Op {
-  const { id, isIdRandom, value, record } = insert.item
+  const { id, isIdRandom } = insert.item
   const markers = [keys.seen(id), keys.receipt(id, insert.nonce)]
   const absentKeys = isIdRandom ? markers : [...markers, keys.item(id), keys.deadItem(id)]
   return op.txn({
     compare: absentKeys.map((key) => compare(key).missing()),
-    success: [
-      op.put(keys.value(id), value),
-      op.put(keys.item(id), encodeRecord({ ...record, place })),
-      op.put(keys.seen(id), insert.nonce, { lease }),
-    ],
+    success: createPuts(keys, insert, place, lease),
     failure: markers.map((key) => op.get(key)),
   })
+}
+
+/**
+ * Creates a transaction for items that all have random ids. None of them can be a duplicate, so one
+ * receipt replaces their conditions: it exists only if an earlier request has enqueued them all.
+ */
+export function createJointInsertTxn(
+  client: Keyspace,
+  keys: QueueKeys,
+  items: readonly NewItem[],
+  nonce: string,
+  lease: Lease,
+): Txn {
+  const receipt = keys.receipt(items[0]!.id, 'batch')
+  const txn = client.txn().if(compare(receipt).missing())
+  for (const [place, item] of items.entries())
+    txn.then(...createPuts(keys, { item, nonce }, place, lease))
+  return txn.then(op.put(receipt, '', { lease }))
+}
+
+function createPuts(keys: QueueKeys, { item, nonce }: Insert, place: number, lease: Lease): Op[] {
+  const { id, value, record } = item
+  return [
+    op.put(keys.value(id), value),
+    op.put(keys.item(id), encodeRecord({ ...record, place })),
+    op.put(keys.seen(id), nonce, { lease }),
+  ]
 }
 
 /** Creates an operation that only finds out whether an earlier request has enqueued the item. */

@@ -1,14 +1,9 @@
 /** Checks and encodes items before they are enqueued. */
 
 import type { Keyspace, ValueCodec } from '../../client/index.js'
-import {
-  checkInteger,
-  checkObject,
-  checkOptionNames,
-  invalidArgument,
-  type Known,
-} from '../../client/internal.js'
+import { checkInteger, invalidArgument, type Known } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
+import { createItemId } from './item-id.js'
 import { encodeItemValue, VALUE_BYTES_MAX } from './item-value.js'
 import type { ItemRecord } from './records.js'
 import { checkDelay, createDelay } from './retry-rule.js'
@@ -24,14 +19,12 @@ export interface ItemOptions {
   /**
    * Prevents duplicates: an item is not enqueued if one with the same id is in the queue, is a dead
    * letter, or was enqueued less than `dedupSeconds` ago. Must not be empty, contain `/` or exceed
-   * 256 bytes. Default: random.
+   * 256 bytes. Default: a new unique id.
    */
   readonly id?: string
 }
 
 export const ITEM_NAMES: Known<keyof ItemOptions> = { priority: true, delayMs: true, id: true }
-
-const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
 
 /** An item ready to be sent. */
 export interface NewItem {
@@ -44,24 +37,18 @@ export interface NewItem {
 
 const ID_BYTES_MAX = 256
 const PRIORITY_MAX = 1_000
-/** Length of a generated id, in bytes. */
-const RANDOM_ID_BYTES = 12
 
 /**
  * Checks and encodes an item.
  *
- * @param label name of the item in error messages, such as `items[0]`.
  * @throws {ConclaveError} `invalid-argument`, `request-too-large`.
  */
 export function createNewItem<In>(
   client: Keyspace,
   codec: Pick<ValueCodec<unknown, In>, 'encode'>,
-  item: ItemOptions & { readonly value: In },
-  label = 'item',
+  value: In,
+  { id, priority = 0, delayMs = 0 }: ItemOptions,
 ): NewItem {
-  checkObject(item, label, "{ value: 'a' }")
-  checkOptionNames(item, NEW_ITEM_NAMES)
-  const { value, id, priority = 0, delayMs = 0 } = item
   if (id !== undefined) {
     checkSegment(id, 'id')
     if (Buffer.byteLength(id) > ID_BYTES_MAX)
@@ -74,7 +61,7 @@ export function createNewItem<In>(
   const { encoded, bytes } = encodeItemValue(codec, value)
   const record = { priority, place: 0, attempts: 0, bytes, ...createDelay(client, delayMs) }
   return {
-    id: id ?? Buffer.from(client.random.bytes(RANDOM_ID_BYTES)).toString('hex'),
+    id: id ?? createItemId(client.random),
     isIdRandom: id === undefined,
     value: encoded,
     record,

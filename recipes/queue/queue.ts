@@ -113,6 +113,8 @@ const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = { whenFull: true, signal: tru
 
 const ENQUEUE_ITEM_NAMES = { ...ITEM_NAMES, ...ENQUEUE_NAMES }
 
+const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
+
 /** Options for {@link Queue.replace}. */
 export interface ReplaceOptions extends WaitOptions {
   /** New priority, an integer from -1000 to 1000. Default: unchanged. */
@@ -209,10 +211,12 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    */
   async enqueue(value: In, options: ItemOptions & EnqueueOptions = {}): Promise<string> {
     checkOptionNames(options, ENQUEUE_ITEM_NAMES)
-    const { whenFull, signal, timeoutMs, ...item } = options
-    const enqueueOptions = { signal, timeoutMs, ...(whenFull !== undefined && { whenFull }) }
-    const [enqueued] = await this.enqueueMany([{ ...item, value }], enqueueOptions)
-    return enqueued!.id
+    const { signal, timeoutMs } = options
+    const waitsForRoom = readWhenFull(options) === 'wait'
+    this.#checkOpen()
+    const item = createNewItem(this.client, this.#codec, value, options)
+    await this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
+    return item.id
   }
 
   /**
@@ -228,9 +232,8 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   ): Promise<Enqueued[]> {
     checkList(items, 'items', "[{ value: 'a' }]")
     checkOptionNames(options, ENQUEUE_NAMES)
-    const { whenFull = 'fail', signal, timeoutMs } = options
-    if (whenFull !== 'fail' && whenFull !== 'wait')
-      throw invalidArgument(`whenFull must be 'fail' or 'wait', not ${describeValue(whenFull)}.`)
+    const { signal, timeoutMs } = options
+    const waitsForRoom = readWhenFull(options) === 'wait'
     this.#checkOpen()
     const newItems: NewItem[] = []
     let [count, bytes] = [0, 0]
@@ -239,10 +242,12 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
         await nextTurn(this.client.clock)
         ;[count, bytes] = [0, 0]
       }
-      newItems.push(createNewItem(this.client, this.#codec, item, `items[${i}]`))
+      checkObject(item, `items[${i}]`, "{ value: 'a' }")
+      checkOptionNames(item, NEW_ITEM_NAMES)
+      newItems.push(createNewItem(this.client, this.#codec, item.value, item))
       bytes += newItems[i]!.record.bytes
     }
-    return this.#producer.enqueue(newItems, { signal, timeoutMs }, whenFull === 'wait')
+    return this.#producer.enqueue(newItems, { signal, timeoutMs }, waitsForRoom)
   }
 
   /**
@@ -334,7 +339,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     checkOptionNames(options, REPLACE_NAMES)
     this.#checkOpen()
     const { signal, timeoutMs, ...rest } = options
-    const item = createNewItem(this.client, this.#codec, { ...rest, id, value })
+    const item = createNewItem(this.client, this.#codec, value, { ...rest, id })
     await this.#editor.upsert(item, this.#producer, { signal, timeoutMs })
   }
 
@@ -452,6 +457,11 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     this.#claimer ??= new ItemClaimer(this.client, this.#keys, this.#codec, this.#rule, session)
     return this.#claimer
   }
+}
+
+function readWhenFull({ whenFull = 'fail' }: EnqueueOptions): 'fail' | 'wait' {
+  if (whenFull === 'fail' || whenFull === 'wait') return whenFull
+  throw invalidArgument(`whenFull must be 'fail' or 'wait', not ${describeValue(whenFull)}.`)
 }
 
 /** Checks options that are passed on to the client, whose error would name its own method. */
