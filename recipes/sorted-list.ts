@@ -52,6 +52,9 @@ export class SortedList<T> {
   add(item: T): void {
     this.#size++
     const isLater = (other: T) => this.#compare(other, item) >= 0
+    const last = this.#chunks.at(-1)
+    if (last !== undefined && last.length < CHUNK_ITEMS_MAX && !isLater(last.at(-1)!))
+      return void last.push(item)
     const chunkIndex = this.#findChunk(isLater)
     const chunk = this.#chunks[chunkIndex]
     if (chunk === undefined) return void this.#chunks.push([item])

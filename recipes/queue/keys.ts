@@ -24,7 +24,7 @@ export interface LiveKey {
   readonly id: string
 }
 
-const LIVE_KEY = /^(item|claim|consumer)\/([^/]+)$/
+const LIVE_KINDS = ['item', 'claim', 'consumer'] as const
 
 /** Names and parses the keys of one queue. */
 export class QueueKeys {
@@ -81,9 +81,13 @@ export class QueueKeys {
 
   /** Parses a key under `live/`. Returns undefined for a key in any other format. */
   parse(key: string): LiveKey | undefined {
-    const [, kind, id] = LIVE_KEY.exec(key.slice(this.live.prefix.length)) ?? []
-    if (kind === undefined || id === undefined) return undefined
-    return { kind: kind as LiveKey['kind'], id }
+    const from = this.live.prefix.length
+    const slash = key.indexOf('/', from)
+    if (slash < 0 || slash === key.length - 1 || key.includes('/', slash + 1)) return undefined
+    for (const kind of LIVE_KINDS)
+      if (kind.length === slash - from && key.startsWith(kind, from))
+        return { kind, id: key.slice(slash + 1) }
+    return undefined
   }
 }
 

@@ -6,14 +6,13 @@
  */
 
 import { compareStrings } from '../sorted-list.js'
-import type { ClaimRecord, ItemRecord } from './records.js'
+import type { ItemRecord } from './records.js'
 
 /** A claim on an item. */
 export interface KnownClaim {
   readonly leaseId: bigint
   /** Create revision of the claim key. */
   readonly token: number
-  readonly record: ClaimRecord | undefined
 }
 
 /** An item in a consumer's copy of the queue. */
@@ -29,12 +28,14 @@ export class KnownItem {
   claimRevision = 0
   /** The list of {@link KnownItems} that contains it. */
   listName: 'ready' | 'waiting' | 'none' = 'none'
-  /** When it may be claimed, on the monotonic clock. */
+  /** When an item in the list `waiting` may be claimed, on the monotonic clock. */
   dueAtMs = 0
   /** Which consumer is expected to claim it, and since when, on the monotonic clock. */
   #offer: { readonly leaseId: bigint | undefined; readonly sinceMs: number } | undefined
   /** Whether a failed claim proved that this state is outdated. Reset by the next update. */
   isOutdated = false
+  /** Whether a transaction of this process that claims the item is in flight. */
+  isBeingClaimed = false
 
   constructor(id: string) {
     this.id = id

@@ -13,19 +13,16 @@
 
 import type { Clock, KeyValue, WatchEvent } from '../../client/index.js'
 import { SortedList } from '../sorted-list.js'
-import type { QueueKeys } from './keys.js'
+import type { LiveKey, QueueKeys } from './keys.js'
 import { compareItems, KnownItem } from './known-item.js'
-import {
-  type ItemRecord,
-  parseClaimRecord,
-  parseConsumerRecord,
-  parseItemRecord,
-} from './records.js'
+import { type ItemRecord, parseConsumerRecord, parseItemRecord } from './records.js'
 
 /** Upper bound on the delayed items that become ready in one turn of the event loop. */
 const DUE_ITEMS_MAX = 1_000
 /** How often an item that was left to other consumers is checked again, in milliseconds. */
 const RECHECK_MS = 5_000
+/** Upper bound on the records that are kept for sharing. */
+const RECORDS_MAX = 2_000
 
 /** What a revision changed about an item. */
 interface ItemChange {
@@ -51,6 +48,8 @@ export class KnownItems {
   readonly #waiting = new SortedList<KnownItem>(
     (a, b) => a.dueAtMs - b.dueAtMs || compareItems(a, b),
   )
+  /** Records of new items by their text. */
+  readonly #records = new Map<string, ItemRecord>()
   /** Consumers by lease id in hex. */
   readonly #consumers = new Map<string, KnownConsumer>()
   /** For each lease id, the number of claimed items and the revision of the last claim. */
@@ -134,6 +133,7 @@ export class KnownItems {
     this.#isPaused = false
     this.#pausedRevision = 0
     this.#entries.clear()
+    this.#records.clear()
     this.#ready.clear()
     this.#waiting.clear()
     this.#consumers.clear()
@@ -145,7 +145,7 @@ export class KnownItems {
     if (this.revision === 0) this.setPaused(false, revision)
     this.revision = revision
     for (const kv of kvs) {
-      const entry = this.#applyKey(kv, true)
+      const entry = this.#applyKey(kv, this.#keys.parse(kv.keyString), true)
       if (entry !== undefined) this.#updateList(entry, this.#remainingDelayMs(entry))
     }
   }
@@ -158,9 +158,10 @@ export class KnownItems {
     const all = new Set<KnownItem>()
     let changes = new Map<KnownItem, ItemChange>()
     for (const [i, { type, kv }] of events.entries()) {
-      const entry = this.#applyKey(kv, type === 'put')
+      const key = this.#keys.parse(kv.keyString)
+      const entry = this.#applyKey(kv, key, type === 'put')
       if (entry !== undefined) {
-        const isItem = this.#keys.parse(kv.keyString)?.kind === 'item'
+        const isItem = key?.kind === 'item'
         const change = changes.get(entry) ?? { isRecordPut: false, isClaimDeleted: false }
         if (type === 'put') change.isRecordPut ||= isItem
         else change.isClaimDeleted ||= !isItem
@@ -183,7 +184,7 @@ export class KnownItems {
     this.#removeFromList(entry)
     this.#countClaim(entry.claim, -1)
     entry.updateRecord(record, createRevision, token)
-    entry.updateClaim({ leaseId, token, record: undefined }, token)
+    entry.updateClaim({ leaseId, token }, token)
     this.#countClaim(entry.claim, 1)
   }
 
@@ -202,13 +203,12 @@ export class KnownItems {
 
   #remainingDelayMs({ record }: KnownItem): number {
     const { delayMs = 0, dueMs = 0 } = record ?? {}
-    return Math.max(0, Math.min(delayMs, dueMs - this.#clock.wall()))
+    return delayMs === 0 ? 0 : Math.max(0, Math.min(delayMs, dueMs - this.#clock.wall()))
   }
 
   /** Applies one key. Returns the item that it belongs to. */
-  #applyKey(kv: KeyValue, exists: boolean): KnownItem | undefined {
+  #applyKey(kv: KeyValue, key: LiveKey | undefined, exists: boolean): KnownItem | undefined {
     const { modRevision: revision } = kv
-    const key = this.#keys.parse(kv.keyString)
     if (key === undefined) {
       if (kv.keyString === this.#keys.paused)
         this.setPaused(exists, Math.max(revision, this.revision))
@@ -227,15 +227,29 @@ export class KnownItems {
     }
     this.#removeFromList(entry)
     if (key.kind === 'item') {
-      entry.updateRecord(exists ? parseItemRecord(kv) : undefined, kv.createRevision, revision)
+      if (revision > entry.itemRevision)
+        entry.updateRecord(exists ? this.#parseRecord(kv) : undefined, kv.createRevision, revision)
       return entry
     }
     this.#countClaim(entry.claim, -1)
-    const token = kv.createRevision
-    const claim = { leaseId: kv.lease, token, record: exists ? parseClaimRecord(kv) : undefined }
-    entry.updateClaim(exists ? claim : undefined, revision)
+    entry.updateClaim(
+      exists ? { leaseId: kv.lease, token: kv.createRevision } : undefined,
+      revision,
+    )
     this.#countClaim(entry.claim, 1)
     return entry
+  }
+
+  /** Many waiting items have the same record, which they then share. */
+  #parseRecord(kv: KeyValue): ItemRecord | undefined {
+    if (kv.version > 1) return parseItemRecord(kv)
+    const text = kv.text()
+    let record = this.#records.get(text)
+    if (record !== undefined) return record
+    record = parseItemRecord(kv)
+    if (this.#records.size === RECORDS_MAX) this.#records.clear()
+    if (record !== undefined && record.dueMs === undefined) this.#records.set(text, record)
+    return record
   }
 
   #countClaim(claim: KnownItem['claim'], by: 1 | -1): void {
@@ -268,7 +282,7 @@ export class KnownItems {
       return
     }
     const waitMs = delayMs > 0 || !this.#isLeftToOthers(entry.record) ? delayMs : RECHECK_MS
-    entry.dueAtMs = this.#clock.now() + waitMs
+    if (waitMs > 0) entry.dueAtMs = this.#clock.now() + waitMs
     entry.listName = waitMs > 0 ? 'waiting' : 'ready'
     ;(waitMs > 0 ? this.#waiting : this.#ready).add(entry)
   }

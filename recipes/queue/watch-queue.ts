@@ -1,6 +1,7 @@
 /** Keeps a consumer's copy of a queue up to date: lists the queue, then watches for changes. */
 
-import { ConclaveError, type Keyspace } from '../../client/index.js'
+import { ConclaveError, type Keyspace, type RangeResult } from '../../client/index.js'
+import { nextTurn } from '../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
 import { BackOff } from '../retry/back-off.js'
 import type { QueueKeys } from './keys.js'
@@ -10,6 +11,10 @@ import type { KnownItems } from './known-items.js'
 const RETRY_MS = 200
 /** Upper bound on the keys under `live/` that a consumer keeps. */
 const KEYS_MAX = 500_000
+/** Keys per request. For each request, the server counts all keys that are left. */
+const PAGE_KEYS = 5_000
+/** Keys that are added to the copy in one turn of the event loop. */
+const SLICE_KEYS = 1_000
 
 /** Receives the updates. */
 export interface QueueWatchListener {
@@ -53,13 +58,31 @@ async function listQueue(
   signal: AbortSignal,
 ): Promise<void> {
   items.clear()
-  for await (const { kvs, count, revision } of client.kv.pages(keys.live, { signal })) {
-    if (count > KEYS_MAX)
-      throw new ConclaveError(
-        'too-many-keys',
-        `The queue '${keys.name}' has ${count} keys; consumers support at most ${KEYS_MAX}.`,
-      )
-    items.addPage(kvs, revision)
+  const pages = client.kv.pages(keys.live, { signal, pageSize: PAGE_KEYS })
+  try {
+    for (let page = await pages.next(); !page.done; ) {
+      const { count } = page.value
+      if (count > KEYS_MAX)
+        throw new ConclaveError(
+          'too-many-keys',
+          `The queue '${keys.name}' has ${count} keys; consumers support at most ${KEYS_MAX}.`,
+        )
+      // The server reads the next page while this one is added.
+      const next = pages.next()
+      next.catch(() => {})
+      await addInSlices(client, items, page.value)
+      page = await next
+    }
+  } finally {
+    await pages.return()
   }
   items.isSynced = true
+}
+
+async function addInSlices(client: Keyspace, items: KnownItems, page: RangeResult): Promise<void> {
+  const { kvs, count, revision } = page
+  for (let from = 0; from === 0 || from < kvs.length; from += SLICE_KEYS) {
+    if (count > SLICE_KEYS) await nextTurn(client.clock)
+    items.addPage(kvs.slice(from, from + SLICE_KEYS), revision)
+  }
 }
