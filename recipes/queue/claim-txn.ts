@@ -6,9 +6,13 @@
  * claim key on the session's lease, counts the attempt and reads the value. After a lost response,
  * the whole transaction is retried: a nonce in the claim keys shows which items the first request
  * claimed.
+ *
+ * A transaction that is sent while another is in flight could overtake it. It therefore requires
+ * that the other's first item has changed, and is retried only after the other has ended.
  */
 
 import {
+  type Bytes,
   ConclaveError,
   compare,
   type KeyValue,
@@ -20,7 +24,7 @@ import { applyJitter, sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
 import type { Session } from '../session/session.js'
 import type { PlannedAttempt } from './attempts.js'
-import { limitToSession } from './item-claim.js'
+import { limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import { encodeRecord, getFirstKeyValue, parseClaimRecord } from './records.js'
@@ -48,6 +52,13 @@ export interface ClaimedItem {
   readonly kv: KeyValue | undefined
 }
 
+/** A claim transaction that is in flight. */
+export interface EarlierClaim {
+  readonly first: ClaimCandidate
+  /** Never rejects. */
+  readonly ended: Promise<void>
+}
+
 /** Response to a {@link ClaimTxn}. */
 export interface ClaimResult {
   /** For each candidate; undefined if it has changed, or another session has claimed it. */
@@ -64,6 +75,7 @@ export class ClaimTxn {
   readonly #keys: QueueKeys
   readonly #candidates: readonly ClaimCandidate[]
   readonly #nonce: string
+  #earlier: EarlierClaim | undefined
 
   /** @param candidates at most {@link CLAIMS_PER_TXN} items. */
   constructor(
@@ -71,7 +83,9 @@ export class ClaimTxn {
     keys: QueueKeys,
     candidates: readonly ClaimCandidate[],
     nonce: string,
+    earlier: EarlierClaim | undefined,
   ) {
+    this.#earlier = earlier
     this.#session = session
     this.#keys = keys
     this.#candidates = candidates
@@ -81,7 +95,7 @@ export class ClaimTxn {
   /**
    * Retries the transaction until the cluster responds.
    *
-   * @returns undefined if the session was lost first.
+   * @returns undefined if the session was lost first, or the earlier transaction has to go first.
    * @throws {ConclaveError} for failures that are not transient.
    */
   async run(): Promise<ClaimResult | undefined> {
@@ -95,30 +109,37 @@ export class ClaimTxn {
         if (error.code === 'lease-not-found') this.#session.lose('expired', error)
         else if (!isTransient(error)) throw error
       }
+      await this.#earlier?.ended
+      this.#earlier = undefined
       const pauseMs = applyJitter(RETRY_MS, 'centered', client.random)
       await sleep(client.clock, pauseMs, this.#session.signal)
     }
     return undefined
   }
 
-  async #commit(): Promise<ClaimResult> {
+  async #commit(): Promise<ClaimResult | undefined> {
     const candidates = this.#candidates
     const doubted = this.isInDoubt ? candidates : []
-    const { succeeded, responses, revision } = await this.#session.client
+    const first = this.#earlier?.first
+    const order =
+      first && compare(this.#keys.item(first.entry.id)).modRevision('!=', first.itemRevision)
+    const { client, owner } = this.#session
+    const claim = encodeRecord({ owner, sinceMs: client.clock.wall(), nonce: this.#nonce })
+    const { succeeded, responses, revision } = await client
       .txn()
-      .if(compare(this.#keys.paused).missing())
-      .then(...candidates.map((candidate) => this.#createOp(candidate)))
+      .if(compare(this.#keys.paused).missing(), ...(order ? [order] : []))
+      .then(...candidates.map((candidate) => this.#createOp(candidate, claim)))
       .else(...doubted.map(({ entry }) => op.txn({ success: this.#createReads(entry.id) })))
       .commit(limitToSession(this.#session))
     this.isInDoubt = false
+    if (!succeeded && order) return undefined
     const items = candidates.map((_, i) => this.#parseResult(responses[i], revision))
     return { items, isPaused: !succeeded, revision }
   }
 
-  #createOp({ entry: { id }, attempt, itemRevision }: ClaimCandidate): Op {
-    const { client, id: lease, owner } = this.#session
+  #createOp({ entry: { id }, attempt, itemRevision }: ClaimCandidate, claim: Bytes): Op {
+    const lease = this.#session.id
     const keys = this.#keys
-    const claim = encodeRecord({ owner, sinceMs: client.clock.wall(), nonce: this.#nonce })
     return op.txn({
       compare: [
         compare(keys.item(id)).modRevision('=', itemRevision),

@@ -143,6 +143,7 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #attempts = new Set<HandlerAttempt<T>>()
   readonly #gate: HandlerGate
   readonly #hooks: ClaimingConsumer<T> = {
+    getCapacity: () => this.#capacity,
     getMode: (position) => {
       const freeCount = this.#concurrency - this.#running.size
       if (position >= freeCount || !this.#gate.isOpen) return 'prefetched'
@@ -279,6 +280,10 @@ export class Consumer<T> implements AsyncDisposable {
         )
   }
 
+  get #capacity(): number {
+    return this.#claimedMax - this.#running.size - this.#prefetched.length
+  }
+
   get #sharingMode(): 'shared' | 'alone' {
     return this.#gate.slots > 1 ? 'shared' : 'alone'
   }
@@ -289,7 +294,7 @@ export class Consumer<T> implements AsyncDisposable {
     let rejections = 0
     try {
       while (!signal.aborted) {
-        const capacity = this.#claimedMax - this.#running.size - this.#prefetched.length
+        const capacity = this.#capacity
         if (capacity === 0) await this.#waitForFreePlace()
         else if (await this.#claim(capacity)) rejections = 0
         else await this.#backOff(rejections++, signal)
@@ -361,6 +366,7 @@ export class Consumer<T> implements AsyncDisposable {
         this.#running.delete(run)
         this.#startAttempts()
         this.#onFreePlace?.()
+        this.#claimer.onCapacity()
       })
       this.#running.add(run)
     }

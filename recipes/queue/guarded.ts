@@ -1,9 +1,10 @@
 /** Retries the requests of a queue until the cluster responds. */
 
-import { ConclaveError, type Keyspace } from '../../client/index.js'
+import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
 import { isOutcomeUnknown } from '../errors.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import type { Session } from '../session/session.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { noteResponse } from './run-requests.js'
 
@@ -55,6 +56,11 @@ export async function retryRequest<T>(waiting: WaitContext, send: () => Promise<
   if (response === undefined) waiting.throwIfEnded()
   noteResponse(client)
   return response!.value
+}
+
+/** Returns options that end a request when its session would have expired, if not before. */
+export function limitToSession({ client, ttlSeconds }: Session): RequestOptions {
+  return { timeoutMs: Math.min(client.timeoutMs ?? Number.POSITIVE_INFINITY, ttlSeconds * 1_000) }
 }
 
 /** Creates the error for a call that has ended after a write without a response. */

@@ -11,13 +11,14 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { type Compare, compare, type Op, op, type RequestOptions } from '../../client/index.js'
+import { type Compare, compare, type Op, op } from '../../client/index.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
 import type { Failure } from '../failure-record.js'
 import type { Session } from '../session/session.js'
 import { type PlannedAttempt, toUncountedRecord } from './attempts.js'
-import { commitGuarded } from './guarded.js'
+import { commitGuarded, limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
+import type { MergedAcks } from './merged-acks.js'
 import {
   type ClaimMode,
   createDeadRecord,
@@ -35,11 +36,6 @@ export interface ClaimListener {
   onDead(record: DeadRecord): void
 }
 
-/** Returns options that end a request when its session would have expired, if not before. */
-export function limitToSession({ client, ttlSeconds }: Session): RequestOptions {
-  return { timeoutMs: Math.min(client.timeoutMs ?? Number.POSITIVE_INFINITY, ttlSeconds * 1_000) }
-}
-
 /** The claim that one session has on one item. */
 export class ItemClaim {
   readonly session: Session
@@ -50,6 +46,7 @@ export class ItemClaim {
   /** Called when the item is lost, before {@link signal} aborts. */
   onLost: ((error: LostError) => void) | undefined
   readonly #keys: QueueKeys
+  readonly #acks: MergedAcks
   readonly #listener: ClaimListener
   /** Created on first use, because it is expensive and most handlers have their own signal. */
   #controller: AbortController | undefined
@@ -61,12 +58,13 @@ export class ItemClaim {
   #isReplaced = false
 
   constructor(
-    session: Session,
+    acks: MergedAcks,
     keys: QueueKeys,
     { id, attempt, token }: { id: string; attempt: PlannedAttempt; token: number },
     listener: ClaimListener,
   ) {
-    this.session = session
+    this.session = acks.session
+    this.#acks = acks
     this.#keys = keys
     this.id = id
     this.#attempt = attempt
@@ -127,19 +125,22 @@ export class ItemClaim {
     this.#checkHeld()
     const record = { ...this.record, lastClaim: { ...this.record.lastClaim!, mode } }
     this.#attempt = { record, preparation: 'none' }
-    const outcome = await this.#commit([op.put(this.#keys.item(this.id), encodeRecord(record))])
+    const ops = [op.put(this.#keys.item(this.id), encodeRecord(record))]
+    const outcome = await this.#retry(() => this.#commit(ops))
     if (outcome !== 'done') this.lose(this.session.alive ? 'deleted' : 'expired')
     this.#checkHeld()
   }
 
   /** Removes the item from the queue. */
   ack(also: readonly Op[] = []): Promise<void> {
+    const { id, token } = this
     const keys = this.#keys
-    return this.#settle(
-      [op.delete(keys.item(this.id)), op.delete(keys.value(this.id))],
-      false,
-      also,
-    )
+    // The caller may change its list before a retry.
+    const alsoOps = [...also]
+    const commitAlone = () =>
+      this.#commitSettling([op.delete(keys.item(id)), op.delete(keys.value(id))], alsoOps)
+    if (also.length > 0) return this.#settle(commitAlone)
+    return this.#settle(async () => (await this.#acks.tryAck(id, token)) || commitAlone())
   }
 
   /** Returns the item to the queue without counting the attempt. */
@@ -151,12 +152,14 @@ export class ItemClaim {
       ...changes,
       ...(this.isInterrupted && { closeCount: this.closeCount }),
     }
-    return this.#settle([op.put(this.#keys.item(this.id), encodeRecord(record))])
+    const ops = [op.put(this.#keys.item(this.id), encodeRecord(record))]
+    return this.#settle(() => this.#commitSettling(ops))
   }
 
   /** Returns the item to the queue with this record, after a failed attempt. */
   returnToQueue(record: ItemRecord): Promise<void> {
-    return this.#settle([op.put(this.#keys.item(this.id), encodeRecord(record))], true)
+    const ops = [op.put(this.#keys.item(this.id), encodeRecord(record))]
+    return this.#settle(() => this.#commitSettling(ops), true)
   }
 
   /** Turns the item into a dead letter. Returns false if it has been replaced. */
@@ -164,7 +167,7 @@ export class ItemClaim {
     const keys = this.#keys
     const record = createDeadRecord(this.session.client, this.record, failure)
     const put = op.put(keys.deadItem(this.id), encodeRecord(record))
-    await this.#settle([op.delete(keys.item(this.id)), put], true)
+    await this.#settle(() => this.#commitSettling([op.delete(keys.item(this.id)), put]), true)
     if (!this.#isReplaced) this.#listener.onDead(record)
     return !this.#isReplaced
   }
@@ -175,11 +178,12 @@ export class ItemClaim {
     if (state === 'settled') throw new NotHeldError(this.#description)
   }
 
-  #settle(ops: readonly Op[], hasFailed = false, also: readonly Op[] = []): Promise<void> {
+  /** @param commit sends one request; returns whether the claim was still there. */
+  #settle(commit: () => Promise<boolean>, hasFailed = false): Promise<void> {
     this.#checkHeld()
     this.#state = 'settled'
     const { session } = this
-    this.#settling = this.#commit(ops, [op.delete(this.#keys.claim(this.id)), ...also]).then(
+    this.#settling = this.#retry(commit).then(
       (outcome) => {
         const isDone = outcome === 'done' || (outcome === 'perhaps' && session.alive)
         this.#listener.onEnd(!isDone && !hasFailed)
@@ -196,25 +200,31 @@ export class ItemClaim {
     return this.#settling
   }
 
+  #retry(commit: () => Promise<boolean>) {
+    const { session } = this
+    return commitGuarded(session.client, () => !session.alive, commit, session.signal)
+  }
+
+  #commitSettling(itemOps: readonly Op[], also: readonly Op[] = []): Promise<boolean> {
+    return this.#commit(itemOps, [op.delete(this.#keys.claim(this.id)), ...also])
+  }
+
   /** @param itemOps operations that are omitted if the item has been replaced. */
-  #commit(itemOps: readonly Op[], otherOps: readonly Op[] = []) {
+  async #commit(itemOps: readonly Op[], otherOps: readonly Op[] = []): Promise<boolean> {
     const { session, token } = this
     const key = this.#keys.claim(this.id)
-    const commit = async () => {
-      if (!this.#isReplaced) {
-        const { succeeded, responses } = await session.client
-          .txn()
-          .if(compare(key).modRevision('=', token))
-          .then(...otherOps, ...itemOps)
-          .else(op.get(key))
-          .commit(limitToSession(session))
-        if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
-        this.#isReplaced = true
-      }
-      const txn = session.client.txn().if(...this.guard())
-      return (await txn.then(...otherOps).commit(limitToSession(session))).succeeded
+    if (!this.#isReplaced) {
+      const { succeeded, responses } = await session.client
+        .txn()
+        .if(compare(key).modRevision('=', token))
+        .then(...otherOps, ...itemOps)
+        .else(op.get(key))
+        .commit(limitToSession(session))
+      if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
+      this.#isReplaced = true
     }
-    return commitGuarded(session.client, () => !session.alive, commit, session.signal)
+    const txn = session.client.txn().if(...this.guard())
+    return (await txn.then(...otherOps).commit(limitToSession(session))).succeeded
   }
 
   get #description(): string {

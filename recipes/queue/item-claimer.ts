@@ -4,7 +4,7 @@
  * 1. Keep a copy of the queue's records with a watch (watch-queue.ts, known-items.ts).
  * 2. Choose this process's share of the ready items (shares.ts), so that consumers do not contend.
  * 3. Claim them in one transaction, which counts the attempts and returns the values
- *    (claim-txn.ts).
+ *    (claim-txn.ts). A consumer with room for more items has several transactions in flight.
  *
  * Claims are keys on the session's lease, so the items of a crashed worker become ready when its
  * lease expires. An item that has used up its attempts becomes a dead letter the next time it would
@@ -14,7 +14,7 @@
 
 import { types } from 'node:util'
 import type { Keyspace, Timer } from '../../client/index.js'
-import { sleep } from '../../client/internal.js'
+import { nextTurn, sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
 import { recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
@@ -25,7 +25,14 @@ import { SessionSource } from '../session/source.js'
 import { RequestQueue } from '../waiting/request-queue.js'
 import type { WaitOptions } from '../waiting/wait-context.js'
 import { countAttempts, planAttempt } from './attempts.js'
-import { CLAIMS_PER_TXN, type ClaimCandidate, type ClaimedItem, ClaimTxn } from './claim-txn.js'
+import {
+  CLAIMS_PER_TXN,
+  type ClaimCandidate,
+  type ClaimedItem,
+  type ClaimResult,
+  ClaimTxn,
+  type EarlierClaim,
+} from './claim-txn.js'
 import { type DeadLetter, toDeadLetter } from './dead-letters.js'
 import { DemandPublisher } from './demand-publisher.js'
 import { createClosedError } from './errors.js'
@@ -37,6 +44,7 @@ import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import { KnownItems } from './known-items.js'
+import { MergedAcks } from './merged-acks.js'
 import { type ClaimMode, createNonce } from './records.js'
 import type { RetryRule } from './retry-rule.js'
 import { chooseShare } from './shares.js'
@@ -49,11 +57,15 @@ import { watchQueue } from './watch-queue.js'
 const CLAIM_BYTES_MAX = 1024 * 1024
 /** Upper bound on the consumers that try to decode an item before the attempt counts. */
 const REJECTIONS_MAX = 100
+/** Upper bound on the items in the transactions that are in flight. */
+const CLAIMING_MAX = 4 * CLAIMS_PER_TXN
 const RETRY_MS = 200
 const VALUE_DELETED_REASON = 'The key that held the value was deleted.'
 
 /** A consumer, as its claimer sees it. */
 export interface ClaimingConsumer<T> {
+  /** Returns how many more items the consumer can take now. */
+  getCapacity(): number
   /** Returns how the item at this position of its request would run. */
   getMode(position: number): ClaimMode
   /** Returns whether the program listens for dead letters. */
@@ -93,9 +105,14 @@ export class ItemClaimer<T> {
   #requestedCount = 0
   #watching: Promise<void> | undefined
   #session: Session | undefined
+  #acks: MergedAcks | undefined
   #demandPublisher: DemandPublisher | undefined
-  /** The claim that is in flight. Never rejects. */
+  /** Resolves when the transactions in flight have ended, which they do in order. Never rejects. */
   #claiming: Promise<void> | undefined
+  /** The last of these transactions, if another may follow it. */
+  #lastClaim: EarlierClaim | undefined
+  /** Number of items in these transactions. */
+  #claimingCount = 0
   #isOpening = false
   #timer: Timer | undefined
 
@@ -154,6 +171,11 @@ export class ItemClaimer<T> {
     }
   }
 
+  /** Called when the capacity of a consumer has grown. */
+  onCapacity(): void {
+    if (this.#claiming !== undefined) this.#claimIfNeeded()
+  }
+
   /** Returns an item without counting the attempt, in the background. */
   release(claim: ItemClaim, delayMs = 0): void {
     this.#claims.settleInBackground(claim, () => claim.release(delayMs))
@@ -195,28 +217,39 @@ export class ItemClaimer<T> {
 
   /** Claims ready items for waiting callers. Called whenever that may have become possible. */
   #claimIfNeeded(): void {
-    if (this.#claiming || this.#requests.size === 0 || this.#controller.signal.aborted) return
+    if (this.#requests.size === 0 || this.#controller.signal.aborted) return
+    if (this.#claiming !== undefined && !this.#mayClaimAhead) return
     this.#watching ??= this.#watch()
     if (!this.#session?.alive) return void this.#openSession()
     this.#updateDemand()
     const known = this.#knownItems
     if (!known.isSynced || known.isPaused || this.#claims.isRefunding) return
     const nowMs = this.#client.clock.now()
-    const wantedCount = Math.min(this.#requestedCount, CLAIMS_PER_TXN)
+    const wantedCount = this.#claiming
+      ? CLAIMS_PER_TXN
+      : Math.min(this.#requestedCount, CLAIMS_PER_TXN)
     const { take, nextCheckMs } = known.promoteDueItems()
       ? chooseShare(known, this.#session.id, wantedCount, nowMs)
       : { take: [], nextCheckMs: nowMs }
     this.#timer?.cancel()
     this.#timer = undefined
-    if (take.length > 0)
-      this.#claiming = this.#claimReadyItems(this.#session, take).then(() => {
-        this.#claiming = undefined
-        this.#claimIfNeeded()
-      })
+    if (take.length >= (this.#claiming ? CLAIMS_PER_TXN : 1)) this.#startClaim(this.#session, take)
     else if (nextCheckMs !== undefined)
       this.#timer = this.#client.clock.after(Math.max(1, nextCheckMs - nowMs), () =>
         this.#claimIfNeeded(),
       )
+  }
+
+  /** Whether the only caller is a consumer with room for the items of one more transaction. */
+  get #mayClaimAhead(): boolean {
+    const countMax = Math.min(this.#soleCapacity ?? 0, CLAIMING_MAX)
+    return this.#lastClaim !== undefined && this.#claimingCount + CLAIMS_PER_TXN <= countMax
+  }
+
+  /** If the only caller is a consumer, its capacity, which may have grown since its request. */
+  get #soleCapacity(): number | undefined {
+    if (this.#requests.size !== 1) return undefined
+    return this.#requests.first!.request.consumer?.getCapacity()
   }
 
   async #openSession(): Promise<void> {
@@ -226,6 +259,7 @@ export class ItemClaimer<T> {
       const session = await this.sessions.get({ signal: this.#controller.signal })
       this.#session = session
       this.#knownItems.leaseId = session.id
+      this.#acks = new MergedAcks(session, this.#keys)
       this.#demandPublisher = new DemandPublisher(session, this.#keys)
       session.onLost((error) => {
         this.#claims.loseAll(session, error)
@@ -263,28 +297,69 @@ export class ItemClaimer<T> {
   }
 
   /** Claims items. Those that have used up their attempts become dead letters first. */
-  async #claimReadyItems(session: Session, take: readonly KnownItem[]): Promise<void> {
+  #startClaim(session: Session, take: readonly KnownItem[]): void {
     const { attemptsMax } = this.#rule
     const exhausted = take.filter(
       ({ record }) => countAttempts(record!, attemptsMax) >= attemptsMax,
     )
-    try {
-      if (exhausted.length === 0) await this.#claim(session, take)
-      else await Promise.all(exhausted.map((entry) => this.#moveToDeadLetters(entry)))
-    } catch (error) {
-      if (!isTransient(error)) this.#requests.rejectAll(error)
-      await sleep(this.#client.clock, RETRY_MS, this.#controller.signal)
+    if (exhausted.length > 0) {
+      this.#lastClaim = undefined
+      void this.#track(Promise.all(exhausted.map((entry) => this.#moveToDeadLetters(entry))))
+      return
     }
-  }
-
-  async #claim(session: Session, take: readonly KnownItem[]): Promise<void> {
     const nonce = createNonce(this.#client)
     const candidates = this.#planAttempts(take, nonce)
-    const txn = new ClaimTxn(session, this.#keys, candidates, nonce)
-    const result = await txn.run().finally(() => {
-      if (!txn.isInDoubt) return
-      for (const { entry, attempt } of candidates) this.#claims.abandon(session, entry.id, attempt)
+    this.#setBeingClaimed(candidates, true)
+    const ended = this.#track(this.#claim(session, candidates, nonce, this.#lastClaim))
+    // Large values are claimed one transaction at a time.
+    this.#lastClaim = candidates.length < take.length ? undefined : { first: candidates[0]!, ended }
+    this.#claimIfNeeded()
+  }
+
+  /** Adds work to {@link #claiming}, with a delay if it fails. */
+  #track(work: Promise<unknown>): Promise<void> {
+    const earlier = this.#claiming
+    const onFailure = (error: unknown) => {
+      this.#lastClaim = undefined
+      if (!isTransient(error)) this.#requests.rejectAll(error)
+      return sleep(this.#client.clock, RETRY_MS, this.#controller.signal)
+    }
+    const ended: Promise<void> = Promise.all([earlier, work.catch(onFailure)]).then(() => {
+      if (this.#claiming === ended) [this.#claiming, this.#lastClaim] = [undefined, undefined]
+      this.#claimIfNeeded()
     })
+    this.#claiming = ended
+    return ended
+  }
+
+  #setBeingClaimed(candidates: readonly ClaimCandidate[], isBeingClaimed: boolean): void {
+    for (const { entry } of candidates) entry.isBeingClaimed = isBeingClaimed
+    this.#claimingCount += isBeingClaimed ? candidates.length : -candidates.length
+  }
+
+  async #claim(
+    session: Session,
+    candidates: readonly ClaimCandidate[],
+    nonce: string,
+    earlier: EarlierClaim | undefined,
+  ): Promise<void> {
+    const txn = new ClaimTxn(session, this.#keys, candidates, nonce, earlier)
+    let result: ClaimResult | undefined
+    try {
+      result = await txn.run()
+    } finally {
+      if (txn.isInDoubt)
+        for (const { entry, attempt } of candidates)
+          this.#claims.abandon(session, entry.id, attempt)
+      if (earlier !== undefined) {
+        await earlier.ended
+        // The consumer asks again after it has started the earlier items.
+        if (this.#requests.size === 0) await nextTurn(this.#client.clock)
+      }
+      this.#setBeingClaimed(candidates, false)
+    }
+    // These items are still ready, and later transactions must not pass them.
+    if (result === undefined || result.isPaused) this.#lastClaim = undefined
     if (result === undefined) return
     if (result.isPaused) this.#knownItems.setPaused(true, result.revision)
     const deliveries: Delivery<T>[] = []
@@ -303,12 +378,13 @@ export class ItemClaimer<T> {
     const candidates: ClaimCandidate[] = []
     let bytes = 0
     for (const { request } of this.#requests) {
-      for (let position = 0; position < request.max; position++) {
+      const max = this.#soleCapacity ?? request.max
+      for (let position = 0; position < max; position++) {
         const entry = take[candidates.length]
         if (entry?.record === undefined) return candidates
         bytes += entry.record.bytes
         if (candidates.length > 0 && bytes > CLAIM_BYTES_MAX) return candidates
-        const mode = request.consumer?.getMode(position)
+        const mode = request.consumer?.getMode(this.#claimingCount + position)
         const attempt = planAttempt(entry.record, this.#rule.attemptsMax, mode, nonce)
         candidates.push({ entry, itemRevision: entry.itemRevision, attempt })
       }
@@ -333,7 +409,7 @@ export class ItemClaimer<T> {
     this.#knownItems.recordClaim(entry, attempt.record, session.id, token)
     let delivery: Delivery<T> | undefined
     const claim = new ItemClaim(
-      session,
+      this.#acks!,
       this.#keys,
       { id, attempt, token },
       {
@@ -383,7 +459,7 @@ export class ItemClaimer<T> {
       const { first } = this.#requests
       if (first === undefined) break
       const { max, consumer } = first.request
-      const granted = deliveries.splice(0, max)
+      const granted = deliveries.splice(0, this.#soleCapacity ?? max)
       for (const delivery of granted) delivery.consumer = consumer
       this.#requestedCount -= max
       first.grant(granted)

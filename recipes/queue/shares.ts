@@ -50,10 +50,11 @@ export function chooseShare(
     if (entry.isOutdated) continue
     // Some consumers cannot decode this item, so the others do not wait for them.
     if (entry.record?.rejectedBy !== undefined) {
-      take.push(entry)
+      if (!entry.isBeingClaimed) take.push(entry)
       continue
     }
     const consumerIndex = assign()
+    if (entry.isBeingClaimed) continue
     const isAssigned = ownIndex >= 0 && consumerIndex >= 0
     const distance = isAssigned
       ? (ownIndex - consumerIndex + consumers.length) % consumers.length

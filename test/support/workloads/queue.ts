@@ -2,6 +2,7 @@
  * Queues whose items are enqueued, sometimes twice with the same id, and claimed. They are then
  * acknowledged, returned, or kept until the session ends. Dead letters are requeued.
  *
+ * Bursts of enqueues and consumers with many handlers make calls share their transactions.
  * Some calls have short timeouts, so that their outcome is unknown.
  */
 
@@ -23,6 +24,8 @@ export const QUEUE_ATTEMPTS_MAX = 3
 /** Maximum number of concurrent claims per process. */
 const CLAIMS_MAX = 3
 const ITEMS_MAX = 4
+const BURST_ITEMS_MAX = 100
+const CONSUME_MS_MAX = 3_000
 const WAIT_MS_MAX = 10_000
 const WORK_MS_MAX = 2_000
 const DELAY_MS_MAX = 3_000
@@ -50,6 +53,7 @@ class Queues implements Workload {
     const name = `queue/${random.between(1, this.#worker.plan.locks)}`
     if (random.chance(0.02)) return this.#closeQueue(name)
     if (random.chance(0.05)) return this.#requeueDeadLetter(name)
+    if (this.#enqueues && random.chance(0.02)) return this.#burst(name)
     if (this.#enqueues && random.chance(0.6)) return this.#enqueue(name)
     if (this.#claims >= CLAIMS_MAX) return
     this.#claims++
@@ -75,6 +79,29 @@ class Queues implements Workload {
     })
     this.#queues.set(name, queue)
     return queue
+  }
+
+  /** Enqueues many items at once, and then consumes the queue for a while. */
+  async #burst(name: string): Promise<void> {
+    const random = this.#random
+    const enqueue = random.chance(0.5) ? this.#enqueue : this.#enqueueWithoutId
+    const length = random.between(2, BURST_ITEMS_MAX)
+    await Promise.all(Array.from({ length }, () => enqueue.call(this, name)))
+    if (this.#worker.stopping.aborted) return
+    const work = (item: QueueItem<string>) => this.#ack(item, this.#recordDelivery(name, item))
+    const consumer = this.#queue(name).consume(work, { concurrency: BURST_ITEMS_MAX })
+    await this.#worker.sleep(random.between(1, CONSUME_MS_MAX))
+    await consumer.close({ drainMs: 0 })
+  }
+
+  async #enqueueWithoutId(name: string): Promise<void> {
+    const { process, material } = this.#worker
+    try {
+      const id = await this.#queue(name).enqueue(this.#worker.createUniqueValue(), this.#options)
+      material.queues.enqueues.push({ process, queue: name, id, outcome: 'done' })
+    } catch (error) {
+      if (!isExpected(error)) throw error
+    }
   }
 
   async #enqueue(name: string): Promise<void> {
@@ -116,23 +143,35 @@ class Queues implements Workload {
     }
   }
 
-  async #work(name: string, item: QueueItem<string>): Promise<void> {
+  #recordDelivery(name: string, item: QueueItem<string>): DeliveryRecord {
     const { process, material } = this.#worker
     const { id, attempt, fencingToken: token } = item
     const record: DeliveryRecord = { process, queue: name, id, attempt, token, ack: undefined }
     material.queues.deliveries.push(record)
     this.#worker.log(`${name} has ${id}, attempt ${attempt}, token ${token}`)
+    return record
+  }
+
+  async #work(name: string, item: QueueItem<string>): Promise<void> {
+    const record = this.#recordDelivery(name, item)
     await this.#worker.sleep(this.#random.between(0, WORK_MS_MAX))
     const action = this.#random.weighted({ ack: 6, nack: 2, release: 1, keep: 1 })
     try {
-      if (action === 'ack') {
-        await item.ack()
-        record.ack = 'done'
-      } else if (action === 'nack') await item.nack()
+      if (action === 'ack') await this.#ack(item, record)
+      else if (action === 'nack') await item.nack()
       else if (action === 'release') await item.release()
     } catch (error) {
       if (!isExpected(error)) throw error
-      if (error instanceof LostError && action === 'ack') record.ack = 'lost'
+    }
+  }
+
+  async #ack(item: QueueItem<string>, record: DeliveryRecord): Promise<void> {
+    try {
+      await item.ack()
+      record.ack = 'done'
+    } catch (error) {
+      if (error instanceof LostError) record.ack = 'lost'
+      throw error
     }
   }
 

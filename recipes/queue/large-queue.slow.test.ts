@@ -1,0 +1,46 @@
+/** Queues that exceed one page of a list, or the limits of their server. */
+
+import { expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
+import { type Client, connect } from '../../client/index.js'
+import { ProcessCluster } from '../../test/support/processes/process-cluster.js'
+import { Queue } from '../index.js'
+
+async function withClient(flags: string[], run: (client: Client) => Promise<void>): Promise<void> {
+  const cluster = await ProcessCluster.start(1, { flags: ['--storage=memory', ...flags] })
+  const client = connect({ endpoints: cluster.endpoints, log: silentLog, timeoutMs: 30_000 })
+  try {
+    await run(client)
+  } finally {
+    client.close()
+    await cluster.stop()
+  }
+}
+
+const range = (length: number) => Array.from({ length }, (_, i) => i)
+
+test('a consumer starts with the most urgent item of a backlog, and keeps the order', () =>
+  withClient([], async (client) => {
+    await using queue = new Queue<number>(client, 'q')
+    await Promise.all(range(11_000).map((value) => queue.enqueue(value)))
+    await queue.enqueue(-1, { id: 'zzz', priority: 1 })
+    const values: number[] = []
+    await new Promise<void>((resolve) => {
+      const handle = ({ value }: { value: number }) => values.push(value) === 11_001 && resolve()
+      queue.consume(handle, { concurrency: 200 })
+    })
+    expect(values).toEqual([-1, ...range(11_000)])
+  }))
+
+test('on a server with low limits, only the call that exceeds them fails', () =>
+  withClient(['--max-txn-ops=40', '--max-request-bytes=50000'], async (client) => {
+    await using queue = new Queue<string>(client, 'q')
+    const calls = ['a', 'x'.repeat(60_000), 'b'].map((value) => queue.enqueue(value))
+    const results = await Promise.allSettled(calls)
+    expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
+    await queue.enqueueMany(range(29).map((i) => ({ value: `${i}` })))
+    const items = await queue.claim({ max: 31 })
+    expect(items.map(({ value }) => value)).toEqual(['a', 'b', ...range(29).map(String)])
+    await Promise.all(items.map((item) => item.ack()))
+    expect(await queue.length()).toBe(0)
+  }))
