@@ -6,6 +6,7 @@ import { benchAuthorize } from './authorize.js'
 import { benchClient } from './client-bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
+import { benchHandover } from './handover/bench.js'
 import { benchImport } from './import-time.js'
 import { benchLarge } from './large.js'
 import { benchOperations } from './operations.js'
@@ -21,6 +22,7 @@ const BENCHMARKS = {
   watch: benchWatch,
   recipes: benchRecipes,
   peers: benchPeers,
+  handover: benchHandover,
   large: benchLarge,
   operations: benchOperations,
   failover: benchFailover,
