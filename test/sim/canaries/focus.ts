@@ -7,6 +7,7 @@
 
 import type { Tuning } from '../../../server/config/tuning.js'
 import type { WorkPlan } from '../../support/workloads/work-plan.js'
+import type { HangUpPlan } from '../faults/hang-ups.js'
 import type { FaultSettings, Faults } from '../plans/fault-kinds.js'
 import type { DisksPlan, LinksPlan, MemberPlan, Plan } from '../plans/plan.js'
 import type { AuthPlan } from '../users/auth-plan.js'
@@ -21,6 +22,8 @@ export interface Focus {
   readonly disks?: DisksPlan
   /** Enables authentication. */
   readonly auth?: AuthPlan
+  /** Adds holders with lifelines. */
+  readonly hangUps?: HangUpPlan
   readonly work?: Partial<Omit<WorkPlan, 'weights'>>
   /** Workloads that are not listed are disabled. */
   readonly weights?: Partial<WorkPlan['weights']>
@@ -70,6 +73,7 @@ export function applyFocus(plan: Plan, focus: Focus): Plan {
     faults: focus.faults ? onlyOf(plan.faults, focus.faults, null) : plan.faults,
     beyondPromise: null,
     ...(focus.auth && { auth: focus.auth }),
+    ...(focus.hangUps && { hangUps: focus.hangUps }),
   }
 }
 

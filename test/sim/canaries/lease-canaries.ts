@@ -1,7 +1,7 @@
 /** Canaries in leases: bugs that make leases expire too early. */
 
 import type { Canary } from './canary.js'
-import { faultEvery, SHORT_LEASES } from './focus.js'
+import { type Focus, faultEvery, SHORT_LEASES } from './focus.js'
 
 /** Canaries in leases. */
 export const LEASE_CANARIES: readonly Canary[] = [
@@ -85,4 +85,35 @@ export const LEASE_CANARIES: readonly Canary[] = [
     },
     seedsMax: 50,
   },
+  {
+    name: 'reset-is-hang-up',
+    description: 'A member takes a RST, which any firewall can send, for the end of a process.',
+    patches: [
+      {
+        file: 'server/api/lifeline.js',
+        find: "context.hangUp === 'connection'",
+        replace: "context.hangUp !== 'stream'",
+      },
+    ],
+    focus: focusOnHangUps(0),
+    seedsMax: 20,
+  },
+  {
+    name: 'one-hang-up-of-two',
+    description: 'A member revokes the leases of a proxied client without asking its partner.',
+    patches: [
+      {
+        file: 'server/member/lifelines.js',
+        find: 'response?.isHungUp === true',
+        replace: 'true',
+      },
+    ],
+    focus: focusOnHangUps(1),
+    seedsMax: 20,
+  },
 ]
+
+function focusOnHangUps(proxiedShare: number): Focus {
+  const hangUps = { holders: 2, proxiedShare, everyMs: 700 }
+  return { members: 3, safetyMs: 20_000, hangUps, weights: { registers: 1 }, faults: {} }
+}

@@ -41,6 +41,7 @@ export const REDUCTIONS: readonly Reduction[] = [
   { name: 'users', smaller: ({ auth, ...plan }) => (auth ? [plan] : []) },
   { name: 'TLS', smaller: ({ peerTls, ...plan }) => (peerTls ? [plan] : []) },
   { name: 'maintenance', smaller: ({ maintenance, ...plan }) => (maintenance ? [plan] : []) },
+  { name: 'hang-ups', smaller: ({ hangUps, ...plan }) => (hangUps ? [plan] : []) },
   { name: 'workloads', smaller: fewerWorkloads },
   { name: 'work', smaller: lessWork },
   { name: 'fault rates', smaller: rarerFaults },

@@ -10,6 +10,7 @@ import { forkRandom } from '../../support/fork-random.js'
 import { SeededRandom } from '../../support/random.js'
 import type { Stutter } from '../../support/simulator/sim-clock.js'
 import type { WorkPlan } from '../../support/workloads/work-plan.js'
+import { drawHangUps, type HangUpPlan } from '../faults/hang-ups.js'
 import { drawMaintenance, type MaintenancePlan } from '../faults/maintenance.js'
 import { drawPeerTls, type PeerTlsPlan } from '../faults/peer-tls.js'
 import type { ResetPlan } from '../runs/reset-run.js'
@@ -85,6 +86,8 @@ export interface Plan {
   readonly peerTls?: PeerTlsPlan
   /** Without it, there are no defragmentations and no corruption checks. */
   readonly maintenance?: MaintenancePlan
+  /** Without it, no session has `releaseOn`. */
+  readonly hangUps?: HangUpPlan
 }
 
 /** Percentages of runs with authentication and with TLS, among those whose store is never lost. */
@@ -92,6 +95,8 @@ const AUTH_PERCENT = 20
 const PEER_TLS_PERCENT = 25
 /** Percentage of the same runs that have maintenance. */
 const MAINTENANCE_PERCENT = 10
+/** Percentage of the same runs that have holders with lifelines. */
+const HANG_UP_PERCENT = 25
 /** Percentage of runs that replace the store. */
 const RESET_PERCENT = 8
 /** Percentage of runs with faults beyond the guarantees. */
@@ -112,8 +117,10 @@ export function drawPlan(seed: number): Plan {
   const auth = forkRandom(seed, 'auth plan')
   const tls = forkRandom(seed, 'peer TLS plan')
   const maintenance = forkRandom(seed, 'maintenance plan')
+  const hangUps = forkRandom(seed, 'hang-up plan')
   return {
     ...plan,
+    ...(hangUps.chance(HANG_UP_PERCENT / 100) && { hangUps: drawHangUps(hangUps) }),
     ...(auth.chance(AUTH_PERCENT / 100) && { auth: drawAuth(auth) }),
     ...(tls.chance(PEER_TLS_PERCENT / 100) && { peerTls: drawPeerTls(tls) }),
     ...(maintenance.chance(MAINTENANCE_PERCENT / 100) && {
@@ -122,7 +129,7 @@ export function drawPlan(seed: number): Plan {
   }
 }
 
-/** Draws the plan for a seed, without authentication, TLS and maintenance. */
+/** Draws the plan for a seed, without authentication, TLS, maintenance and hang-ups. */
 export function drawBasePlan(seed: number): Plan {
   const random = new SeededRandom(seed)
   // Each part has its own random source, so that a new draw in one does not change the others.

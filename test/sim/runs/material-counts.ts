@@ -21,6 +21,7 @@ export const MATERIAL_KINDS = [
   'lease grants',
   'lease keep-alives',
   'lease revocations',
+  'hang-up revocations',
   'mutex grants',
   'fenced writes accepted',
   'read-write lock grants',

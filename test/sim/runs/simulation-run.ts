@@ -10,6 +10,7 @@
 
 import type { ConnectOptions } from '../../../client/index.js'
 import { compareMembers } from '../../support/checkers/agreement.js'
+import { isHangUpRevocation } from '../../support/checkers/check-loss-notifications.js'
 import type { CalmPeriod } from '../../support/checkers/lease-rules.js'
 import { measureOverlap } from '../../support/checkers/lock-rules.js'
 import type { Violation } from '../../support/checkers/operation.js'
@@ -21,6 +22,7 @@ import { startWorkloads, type Workloads } from '../../support/workloads/workload
 import { ClockSetup } from '../faults/clocks.js'
 import { startFaults } from '../faults/driver.js'
 import type { Episodes } from '../faults/episodes.js'
+import { runHangUps } from '../faults/hang-ups.js'
 import { Defragmenter, toCheckOptions } from '../faults/maintenance.js'
 import { countNetworkFaults } from '../faults/network-faults.js'
 import { setLatencies } from '../faults/set-latencies.js'
@@ -56,6 +58,7 @@ export class SimulationRun {
   readonly #fleet: Fleet
   readonly #defragmenter: Defragmenter
   readonly #clocks: ClockSetup
+  /** Also stops the holders with lifelines. */
   readonly #stoppingUsers = new AbortController()
   /** Resolves once the users have stopped; undefined without authentication. */
   #users: Promise<void> | undefined
@@ -172,13 +175,17 @@ export class SimulationRun {
     const endpoints = Array.from({ length: known }, (_, i) => `http://127.0.0.1:${1001 + i}`)
     const hasJoiners = this.#plan.faults.addVoter !== null || this.#plan.faults.addLearner !== null
     const reach = hasJoiners ? endpoints : endpoints.slice(0, this.#plan.members)
+    const createProcess = (name: string) => {
+      const process = simulation.process(name)
+      this.#configureNewNodes()
+      return process
+    }
     const workloadEnvironment = {
       clock: simulation.clock,
       log: simulation.log,
       fork: (name: string) => simulation.fork(name),
       process: (name: string) => {
-        const process = simulation.process(name)
-        this.#configureNewNodes()
+        const process = createProcess(name)
         return {
           connect: (options: Partial<ConnectOptions>) => process.connect(reach, options),
           kill: () => process.kill(),
@@ -186,7 +193,16 @@ export class SimulationRun {
       },
     }
     this.#workloads = startWorkloads(workloadEnvironment, this.#plan.work)
-    const { auth } = this.#plan
+    const { auth, hangUps, work } = this.#plan
+    if (hangUps)
+      runHangUps(hangUps, {
+        simulation,
+        workloads: this.#workloads,
+        ttlSeconds: work.leaseTtlSecondsMax,
+        endpoints: reach,
+        createProcess,
+        signal: this.#stoppingUsers.signal,
+      }).catch((error: unknown) => this.#firstViolation.reportCrash(error))
     if (auth)
       this.#users = runUsers(
         auth,
@@ -283,6 +299,7 @@ export class SimulationRun {
       material: {
         ...(work && countMaterial(work.operations, work.material)),
         'TLS handshakes': this.#simulation.network.counts.get('handshakes'),
+        'hang-up revocations': committed.filter(isHangUpRevocation).length,
         defragmentations: this.#defragmenter.completed,
         ...countSessionMaterial(this.#checkers, this.#pipeline),
       },

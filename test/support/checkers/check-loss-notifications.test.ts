@@ -39,6 +39,7 @@ function checked(
   {
     leaderTerm = 5,
     lease = 7n,
+    appliedIndex = 0,
     ...more
   }: Partial<LossNotificationMaterial> & Record<string, unknown> = {},
 ): string[] {
@@ -51,7 +52,7 @@ function checked(
     events: [event(2, EventType.PUT), event(3, EventType.DELETE)],
     log: [
       entry(200, 2, { put: {} }),
-      entry(1_000, 3, { leaseRevoke: { ID: lease, leaderTerm } }),
+      entry(1_000, 3, { leaseRevoke: { ID: lease, leaderTerm }, appliedIndex }),
       entry(1_500, 3, { leaseRevoke: { ID: 9n, leaderTerm: 5 } }),
     ],
     clocks: exact,
@@ -95,4 +96,10 @@ describe('a holder whose lease expired', () => {
     expect(canNotifyInTime({ ...exact, holderAheadMsMax: 120 })).toBe(false)
     expect(checked(lost(1_300), { clocks: { ...exact, serverRateMax: 1.2 } })).toEqual([])
   })
+})
+
+test('a revocation after a hang-up violates M5 while the holder runs, even if it is paused', () => {
+  const hangUp = { leaderTerm: 0, appliedIndex: 4, pauses: () => true }
+  expect(checked(lost(1_001), hangUp)).toEqual(['lock M5'])
+  expect(checked(lost(999), hangUp)).toEqual([])
 })

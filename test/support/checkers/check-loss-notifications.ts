@@ -2,9 +2,11 @@
  * Checks that lock holders are notified of a loss in time:
  *
  * - *M4*: by the time the server revokes an expired lease, after which another contender can get
- *   the lock, the holder's signal has been aborted or the holder has released the lock.
+ *   the lock, the holder's signal has been aborted or the holder has released the lock;
+ * - *M5*: the same when a member revokes a lease after a hang-up, unless the holder has been killed.
+ *   Neither clocks nor pauses excuse two holders here.
  *
- * This is guaranteed only if clock rates are similar: a session ends a tenth of its TTL before the
+ * M4 is guaranteed only if clock rates are similar: a session ends a tenth of its TTL before the
  * lease may expire, so the server's clock may be faster by up to that margin. A paused process is
  * notified when it resumes. Keys that a client deletes and leases that a client revokes are
  * excluded, because the holder cannot predict either.
@@ -53,10 +55,10 @@ export function canNotifyInTime({ serverRateMax, holderRateMin, holderAheadMsMax
   return holderMsMax < TTL_MS_MIN / serverRateMax
 }
 
-/** Checks M4. @returns the violations. */
+/** Checks M4 and M5. @returns the violations. */
 export function checkLossNotifications(evidence: LossNotificationMaterial): Violation[] {
   const { grants, events, log, clocks, pauses } = evidence
-  if (log === undefined || !canNotifyInTime(clocks)) return []
+  if (log === undefined) return []
   const expired = findExpiries(log)
   const deletions = collectDeletions(events)
   const violations: Violation[] = []
@@ -65,11 +67,12 @@ export function checkLossNotifications(evidence: LossNotificationMaterial): Viol
     const gone = deletions.get(key)?.find((revision) => revision > fencingToken)
     const expiry = gone === undefined ? undefined : expired.get(gone)
     if (expiry === undefined || expiry.lease !== leaseId) continue
-    const { atMs } = expiry
-    if (getNotifiedMs(end) <= atMs || pauses(process, atMs)) continue
+    const { atMs, isHangUp } = expiry
+    if (getNotifiedMs(end) <= atMs) continue
+    if (!isHangUp && (!canNotifyInTime(clocks) || pauses(process, atMs))) continue
     const notified = end === undefined ? 'never notified' : `notified at ${getNotifiedMs(end)} ms`
     violations.push({
-      rule: 'lock M4',
+      rule: isHangUp ? 'lock M5' : 'lock M4',
       message: `${process} held ${recipe} ${name}, token ${fencingToken}; its lease was revoked at ${atMs} ms, and it was ${notified}`,
     })
   }
@@ -86,10 +89,16 @@ function getNotifiedMs(end: LockRecord['end']): number {
   return end.kind === 'released' ? end.began.ms : end.moment.ms
 }
 
-/** The revocation of an expired lease by the leader. */
+/** Whether a member has proposed a revocation because its client hung up. */
+export function isHangUpRevocation({ command }: CommittedEntry): boolean {
+  return command?.leaseRevoke?.leaderTerm === 0 && command.appliedIndex > 0
+}
+
+/** A revocation that no client has requested. */
 interface Expiry {
   readonly lease: bigint
   readonly atMs: number
+  readonly isHangUp: boolean
 }
 
 /**
@@ -99,11 +108,14 @@ interface Expiry {
 function findExpiries(log: readonly CommittedEntry[]): Map<number, Expiry> {
   const expired = new Map<number, Expiry>()
   let last = 0
-  for (const { command, result, atMs } of log) {
+  for (const entry of log) {
+    const { command, result, atMs } = entry
     if (!result?.ok) continue
     const revision = (result.response as { header?: { revision?: number } }).header?.revision ?? 0
     const { ID = 0n, leaderTerm = 0 } = command?.leaseRevoke ?? {}
-    if (revision > last && leaderTerm !== 0) expired.set(revision, { lease: ID, atMs })
+    const isHangUp = isHangUpRevocation(entry)
+    if (revision > last && (leaderTerm !== 0 || isHangUp))
+      expired.set(revision, { lease: ID, atMs, isHangUp })
     last = Math.max(last, revision)
   }
   return expired

@@ -17,7 +17,7 @@ export type HoldEnd =
   | { readonly kind: 'released'; readonly began: Moment; readonly moment: Moment }
   /**
    * The signal was aborted, or the release reported the loss. `reason` is a `LossReason` from the
-   * recipes.
+   * recipes, or `killed`.
    */
   | { readonly kind: 'lost'; readonly reason: string; readonly moment: Moment }
   /** The release failed: the lock may still be held. */

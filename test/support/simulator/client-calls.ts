@@ -143,7 +143,7 @@ export class SimClientStream<Request, Response> extends SimClientCallBase {
   }
 
   protected override revoke(): void {
-    this.#serverCall.onCallerLost()
+    this.#serverCall.onCallerLost('stream')
   }
 }
 

@@ -11,6 +11,7 @@
  */
 
 import type { Timer } from '../../../client/host/clock.js'
+import type { CallContext } from '../../../client/host/service.js'
 import type { ChannelOptions } from '../../../client/host/transport.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { exponentialMs } from '../fork-random.js'
@@ -33,8 +34,8 @@ export interface ClientSideCall {
 
 /** The server side of a call or stream. */
 export interface ServerSideCall {
-  /** Called when the caller has disconnected. */
-  onCallerLost(): void
+  /** Called when the caller has disconnected, with a hang-up unless the connection was reset. */
+  onCallerLost(hangUp?: CallContext['hangUp']): void
 }
 
 /** The process that opens a connection. */
@@ -91,6 +92,17 @@ export class SimConnection {
     return this.#isOpen
   }
 
+  /** Whether the connection is open, and was opened for a lifeline. */
+  get isLifeline(): boolean {
+    return this.isOpen && this.#options.onConnected !== undefined
+  }
+
+  /** Returns both ends of the connection, as one side sees them. */
+  describeEnds(side: 'client' | 'server'): string {
+    const isProxied = side === 'server' && this.network.proxied.has(this.client.name)
+    return `${isProxied ? 'proxy' : this.client.name}>${this.address}`
+  }
+
   get isOver(): boolean {
     return this.#isOver
   }
@@ -123,11 +135,26 @@ export class SimConnection {
     clock.after(exponentialMs(random, this.up.link.latencyMsMean), () => this.#endServerCalls())
   }
 
+  /**
+   * Closes the connection as a proxy does: the server gets a FIN although the caller runs.
+   *
+   * @param isNoticed whether the caller gets one too. If not, its messages are lost.
+   */
+  forgeFin(isNoticed: boolean): void {
+    if (this.#isOver) return
+    this.#recordBreak(`a proxy closes the connection${isNoticed ? '' : ' to the server'}`)
+    this.#markClosed()
+    this.up.close()
+    this.down.close()
+    this.#endServerCalls('connection')
+    if (isNoticed) this.client.clock.run(() => this.#failCalls(this.#createBrokenError()))
+  }
+
   /** Closes the connection from the caller's side after a ping timeout. */
   giveUp(): void {
     if (this.#isOver) return
     this.#recordBreak('the connection is given up')
-    this.close(this.#createBrokenError())
+    this.close(this.#createBrokenError(), 'connection')
   }
 
   /** Called when the caller's process has ended. */
@@ -135,7 +162,7 @@ export class SimConnection {
     if (this.#isOver) return
     this.#markClosed()
     this.down.close()
-    this.up.close(() => this.#endServerCalls())
+    this.up.close(() => this.#endServerCalls('connection'))
   }
 
   /** Called when the server's process has ended or closes the connection. */
@@ -148,12 +175,12 @@ export class SimConnection {
     this.down.close(() => this.client.clock.run(() => this.#failCalls(error)))
   }
 
-  /** Closes the connection from the caller's side. */
-  close(error: RpcError): void {
+  /** Closes the connection from the caller's side, by default after it has reset its streams. */
+  close(error: RpcError, hangUp: CallContext['hangUp'] = 'stream'): void {
     if (!this.#isOver) {
       this.#markClosed()
       this.down.close()
-      this.up.close(() => this.#endServerCalls())
+      this.up.close(() => this.#endServerCalls(hangUp))
     }
     this.#failCalls(error)
   }
@@ -198,6 +225,7 @@ export class SimConnection {
     this.#connecting?.cancel()
     if (this.#isOver) return
     this.#isOpen = true
+    this.#options.onConnected?.(this.describeEnds('client'))
     const waiting = this.#waiting
     this.#waiting = []
     for (const arrive of waiting) this.up.send(arrive)
@@ -243,11 +271,11 @@ export class SimConnection {
     for (const call of calls) call.onConnectionLost(error)
   }
 
-  #endServerCalls(): void {
+  #endServerCalls(hangUp?: CallContext['hangUp']): void {
     this.#server?.connections.delete(this)
     const served = [...this.serverCalls]
     this.serverCalls.clear()
-    for (const call of served) call.onCallerLost()
+    for (const call of served) call.onCallerLost(hangUp)
   }
 
   #onBlocked(): void {

@@ -56,6 +56,8 @@ export class SimNetwork {
   breakMsMean = 8_000
   readonly tls = new SimTls()
   readonly connections = new Set<SimConnection>()
+  /** Client processes whose connections pass through a TCP proxy. */
+  readonly proxied = new Set<string>()
   /** The server's end of the newest Raft stream on each link. */
   readonly raftStreams = new Map<Link, StreamEnd<unknown, unknown> | StreamEnd<never, never>>()
   /**

@@ -26,11 +26,14 @@ export interface AnswerListener {
 class SimCallContext implements CallContext {
   readonly metadata: Metadata
   readonly peer: string
+  hangUp: CallContext['hangUp']
+  readonly #connection: SimConnection
   #controller: AbortController | undefined
   #isOver = false
 
-  constructor(peer: string, metadata: Metadata | undefined) {
-    this.peer = peer
+  constructor(connection: SimConnection, metadata: Metadata | undefined) {
+    this.#connection = connection
+    this.peer = connection.client.name
     this.metadata = { ...metadata }
   }
 
@@ -40,6 +43,10 @@ class SimCallContext implements CallContext {
       if (this.#isOver) this.#controller.abort()
     }
     return this.#controller.signal
+  }
+
+  watchHangUp(): string {
+    return this.#connection.describeEnds('server')
   }
 
   end(): void {
@@ -63,7 +70,7 @@ export class SimServerCall implements ServerSideCall {
     to: AnswerListener,
   ) {
     this.#connection = connection
-    this.#context = new SimCallContext(connection.client.name, metadata)
+    this.#context = new SimCallContext(connection, metadata)
     this.#to = to
     connection.serverCalls.add(this)
     connection.server!.clock.run(() => this.#serve(path, request))
@@ -159,7 +166,7 @@ export class SimServerStream<Request, Response> implements ServerSideCall {
   start(): void {
     const connection = this.#connection
     const server = connection.server!
-    this.#context = new SimCallContext(connection.client.name, this.#metadata)
+    this.#context = new SimCallContext(connection, this.#metadata)
     connection.serverCalls.add(this)
     server.clock.run(() => {
       const handler = server.route(this.#method.path)?.streaming
@@ -174,7 +181,9 @@ export class SimServerStream<Request, Response> implements ServerSideCall {
     })
   }
 
-  onCallerLost(): void {
+  onCallerLost(hangUp?: CallContext['hangUp']): void {
+    if (this.#context && !this.end.isOver && !this.end.hasHalfCloseArrived)
+      this.#context.hangUp = hangUp
     this.end.finish(cancelled())
   }
 

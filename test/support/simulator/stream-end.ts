@@ -58,6 +58,8 @@ export class StreamEnd<In, Out> implements MessageStream<In, Init<Out>> {
   #closed = false
   #scheduled = false
   #delivering = false
+  /** Whether the other side's half-close has arrived, even if this process is paused. */
+  hasHalfCloseArrived = false
 
   constructor(options: StreamEndOptions<In, Out>) {
     this.#options = options
@@ -157,6 +159,7 @@ export class StreamEnd<In, Out> implements MessageStream<In, Init<Out>> {
   }
 
   #endOfInput(): void {
+    this.hasHalfCloseArrived = true
     this.#options.process.run(() => {
       this.#hasPeerEnded = true
       this.#schedule()

@@ -18,13 +18,15 @@ export type LockRequest = Pick<LockRecord, 'recipe' | 'name' | 'leaseId' | 'aske
 /** A record that is still being written. */
 type Pending = { -readonly [Field in keyof LockRecord]: LockRecord[Field] }
 
+type Recording = Pick<Worker, 'process' | 'recorder' | 'material' | 'log'>
+
 /** Records one grant. */
 export class HoldRecorder {
-  readonly #worker: Worker
+  readonly #worker: Recording
   readonly #record: Pending
 
   /** Must be called right after the lock has been granted. */
-  constructor(worker: Worker, request: LockRequest, held: HeldLock) {
+  constructor(worker: Recording, request: LockRequest, held: HeldLock) {
     this.#worker = worker
     const { process, recorder, material } = worker
     const { key, fencingToken, signal } = held
@@ -50,11 +52,16 @@ export class HoldRecorder {
     }
   }
 
+  /** Records that the holder's process is being killed. */
+  recordKill(): void {
+    this.#recordLoss({ reason: 'killed' })
+  }
+
   #recordUnknown({ code }: ConclaveError, moment: Moment): void {
     this.#recordEnd({ kind: 'unknown', reason: code, moment })
   }
 
-  #recordLoss({ reason }: LostError): void {
+  #recordLoss({ reason }: { readonly reason: string }): void {
     this.#recordEnd({ kind: 'lost', reason, moment: this.#worker.recorder.nextMoment() })
   }
 
