@@ -107,6 +107,17 @@ describe('through a proxy', () => {
     expect([exists(session), exists(exit), exit.alive]).toEqual([false, true, true])
   })
 
+  test('the search for a direct connection does not hold up a group', async () => {
+    const { client } = await start({ isProxied: true })
+    await simulation.runUntilSettled(client.kv.get('key'))
+    const used = [...simulation.network.connections].find((one) => one.client.name === 'holder')!
+    for (const { name } of simulation.machines)
+      if (name !== used.server!.machine) simulation.network.cutOneWay('holder', name)
+    const group = new GroupMembership(client, 'group', { memberId: 'holder' })
+    await simulation.runUntilSettled(group.join(1, { timeoutMs: 500 }))
+    expect((await simulation.runUntilSettled(client.kv.get('group/holder')))?.text()).toBe('1')
+  })
+
   test('a killed member neither aborts nor releases', async () => {
     const { client } = await start({ isProxied: true })
     const session = await create(client, DISCONNECT)

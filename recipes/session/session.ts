@@ -29,6 +29,8 @@ import { IS_DEFAULT, type ReleaseOn, rejectReleaseOptions } from './release-opti
 
 /** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
 const BIND_TIMEOUT_MS = 1_000
+/** The same if the program has not asked for `releaseOn`, and may have short time limits. */
+const DEFAULT_BIND_TIMEOUT_MS = 250
 
 /** Leases that the live sessions of a client renew. */
 const renewedLeases = shareWithCopies('renewed-leases', new WeakMap<Keyspace, Set<bigint>>())
@@ -106,8 +108,9 @@ export class Session implements AsyncDisposable {
       onRenewed: (sentAtMs, ttlSeconds) => this.#extendLease(sentAtMs, ttlSeconds),
       onLost: (error) => this.lose(toLossReason(error), error),
     })
+    // The client may come from an older copy of the package.
     if (isBound(options))
-      this.#binding = client.lease.bind(this.id, {
+      this.#binding = client.lease.bind?.(this.id, {
         allowsProxies: options.releaseOn === 'disconnect',
         delayMs: options.releaseDelayMs,
         onLost: () => this.lose('disconnected'),
@@ -344,13 +347,15 @@ function isBound({ releaseOn = 'expiry' }: SessionOptions): boolean {
 async function waitForBinding(
   { clock }: Keyspace,
   { attempted }: LeaseBinding,
-  { signal, timeoutMs = BIND_TIMEOUT_MS }: SessionOptions,
+  options: SessionOptions,
 ): Promise<void> {
+  const limitMs = IS_DEFAULT in options ? DEFAULT_BIND_TIMEOUT_MS : BIND_TIMEOUT_MS
+  const { signal, timeoutMs = limitMs } = options
   const done = new AbortController()
   const end = () => done.abort()
   void attempted.then(end)
   signal?.addEventListener('abort', end, { signal: done.signal })
-  if (!signal?.aborted) await sleep(clock, Math.min(timeoutMs, BIND_TIMEOUT_MS), done.signal)
+  if (!signal?.aborted) await sleep(clock, Math.min(timeoutMs, limitMs), done.signal)
   end()
 }
 
