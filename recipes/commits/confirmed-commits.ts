@@ -276,7 +276,7 @@ export async function commitWithoutMarker(
 }
 
 /** Awaits a commit until its wait ends. */
-async function awaitCommit<T>(running: Promise<T>, waiting: WaitContext): Promise<T> {
+export async function awaitCommit<T>(running: Promise<T>, waiting: WaitContext): Promise<T> {
   const settle = trackRequest(waiting.client)
   try {
     return await waiting.race(running, RESOLVE_TIMEOUT_MS)

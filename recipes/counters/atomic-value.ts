@@ -12,11 +12,12 @@ import {
 } from '../../client/index.js'
 import { computeBackoffMs, sleep } from '../../client/internal.js'
 import {
+  awaitCommit,
   type CommitResult,
   ConfirmedCommits,
   commitWithoutMarker,
-  type TransactionSpec,
 } from '../commits/confirmed-commits.js'
+import { MergedWrites } from '../commits/merged-writes.js'
 import { ConflictError } from '../stm/stm.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 
@@ -47,6 +48,8 @@ export type NextValue = string | { readonly text: string; readonly lease: bigint
 
 const ATTEMPTS_MAX = 100
 const BACKOFF = { minMs: 2, maxMs: 200 }
+
+const updates = new MergedWrites()
 
 /**
  * Reads and changes one key.
@@ -139,18 +142,19 @@ export class AtomicValue {
   }
 
   async #commit(before: AtomicValueState, put: Op, waiting: WaitContext): Promise<CommitResult> {
-    const transaction: TransactionSpec = {
-      conditions: [compare(this.key).modRevision('=', before.modRevision)],
-      writes: [put],
-      reads: [op.get(this.key)],
-    }
+    const { client, key } = this
+    const markerPrefix = this.#markerPrefix
+    const condition = compare(key).modRevision('=', before.modRevision)
     try {
-      if (this.#markerPrefix === undefined)
-        return await commitWithoutMarker(this.client, transaction, waiting)
-      return await ConfirmedCommits.forClient(this.client, this.#markerPrefix).commit(
-        transaction,
-        waiting,
-      )
+      if (markerPrefix === undefined) {
+        const merged = updates.tryCommit(client, { prefix: key, condition, write: put })
+        const revision = merged && (await awaitCommit(merged, waiting))
+        if (revision !== undefined) return { succeeded: true, responses: [], revision }
+        waiting.throwIfEnded()
+      }
+      const transaction = { conditions: [condition], writes: [put], reads: [op.get(key)] }
+      if (markerPrefix === undefined) return await commitWithoutMarker(client, transaction, waiting)
+      return await ConfirmedCommits.forClient(client, markerPrefix).commit(transaction, waiting)
     } catch (error) {
       this.#lastState = undefined
       throw error

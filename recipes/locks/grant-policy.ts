@@ -29,6 +29,8 @@ export interface Blockers {
 
 /** Decides whether a key is granted. A policy that keeps state must be created for each attempt. */
 export interface GrantPolicy {
+  /** If set, a new key is granted whenever no key has this prefix. It must include the new key. */
+  readonly queuePrefix?: string
   /** Conditions for creating the key, in addition to the condition that it does not exist yet. */
   joinConditions?(): readonly Compare[]
   /**

@@ -5,11 +5,13 @@ import {
   ConclaveError,
   compare,
   type KeyValue,
+  type Op,
   type OpResult,
   op,
   type TxnResult,
 } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
+import { MergedWrites } from '../commits/merged-writes.js'
 import { isTransient, LostError } from '../errors.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
 import { KeyOwnership } from '../session/key-ownership.js'
@@ -30,6 +32,8 @@ export interface AcquireRequest {
 /** Delay before a failed request is retried, in milliseconds. */
 const RETRY_MS = 100
 
+const acquisitions = new MergedWrites()
+
 interface QueuePosition {
   /** Undefined if the key is granted. */
   readonly blockers: Blockers | undefined
@@ -48,6 +52,9 @@ interface QueuePosition {
  * 4. If the wait fails or is aborted, delete the key.
  *
  * The create revision of the key is the fencing token. It increases with every grant.
+ *
+ * A session with many keys first tries to merge step 1 with that of other attempts, on the
+ * condition that all their queues are empty.
  *
  * If the outcome of step 1 is unknown, the attempt reads the key, and retries the request if the
  * key is missing. If the first request is applied after all, the local lock deletes the key that it
@@ -146,12 +153,20 @@ export class LockAttempt {
   async #join(): Promise<QueuePosition | undefined> {
     const { key, session } = this.#localLock
     const policy = this.#policy
-    for (let mayExist = false; ; ) {
+    for (let mayExist = false, { mayMerge } = this.#localLock; ; ) {
       this.#waiting.throwIfEnded()
       let result: TxnResult
       const { pendingDeletion } = this.#localLock
       const settle = trackRequest(session.client)
       try {
+        const put = op.put(key, this.#request.value, { lease: session.id })
+        const merged = mayMerge ? this.#tryMergedJoin(put) : undefined
+        mayMerge = false
+        if (merged !== undefined) {
+          this.#token = await merged
+          if (this.#token === undefined) continue
+          return { blockers: undefined, revision: this.#token }
+        }
         result = await session.client
           .txn()
           .if(
@@ -159,10 +174,7 @@ export class LockAttempt {
             ...(this.#freeConditions ?? []),
             ...(policy.joinConditions?.() ?? []),
           )
-          .then(
-            op.put(key, this.#request.value, { lease: session.id }),
-            ...policy.createReadOps(undefined),
-          )
+          .then(put, ...policy.createReadOps(undefined))
           .else(op.get(key))
           .commit()
       } catch (error) {
@@ -192,6 +204,14 @@ export class LockAttempt {
       }
       await deleteKey(session, key, kv.createRevision)
     }
+  }
+
+  /** Creates the key if the queue is empty, in one transaction with other attempts. */
+  #tryMergedJoin(write: Op): Promise<number | undefined> | undefined {
+    const prefix = this.#policy.queuePrefix
+    if (prefix === undefined) return undefined
+    const condition = compare({ prefix }).missing()
+    return acquisitions.tryCommit(this.#session.client, { prefix, condition, write })
   }
 
   /** Whether a key that exists after an unknown outcome can only have been created for this attempt. */

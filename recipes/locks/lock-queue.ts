@@ -41,6 +41,10 @@ export class LockQueue implements GrantPolicy {
     this.range = { prefix: `${name}/` }
   }
 
+  get queuePrefix(): string {
+    return this.range.prefix
+  }
+
   /** Reads the granted key. */
   async readFirst(options: RequestOptions & { readonly revision?: number } = {}) {
     checkOptionNames(options, FIRST_NAMES)

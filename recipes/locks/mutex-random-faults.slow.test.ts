@@ -6,6 +6,8 @@
  * - Only the latest holder sees its lock as held.
  * - A resource that is protected by `guard()` never accepts a token lower than the previous one.
  * - Once the faults have stopped, every process gets the lock, and live sessions leave no keys.
+ *
+ * With some seeds, each process takes other locks at the same time, so that its requests are merged.
  */
 
 import { describe, expect, test } from '@jest/globals'
@@ -19,6 +21,7 @@ import {
 import { type Lock, Mutex, Session } from '../index.js'
 
 const SEEDS = 12
+const OTHER_LOCKS = 17
 /** How long faults are injected. */
 const FAULTS_MS = 60_000
 /**
@@ -36,6 +39,7 @@ class RandomFaultTest {
   readonly locks: Lock[] = []
   /** Descriptions of the invariants that were violated. */
   readonly violations: string[] = []
+  readonly #otherLockCount: number
   #injecting = true
   /** Requests whose delivery is delayed, each with the function that delivers it. */
   #delayedRequests: { readonly fault: RequestFault; readonly deliver: () => Promise<void> }[] = []
@@ -43,6 +47,7 @@ class RandomFaultTest {
   constructor(sim: RecipeSimulation, seed: number) {
     this.#sim = sim
     this.#random = new SeededRandom(seed)
+    this.#otherLockCount = seed % 2 === 0 ? OTHER_LOCKS : 0
   }
 
   async run(): Promise<void> {
@@ -75,11 +80,22 @@ class RandomFaultTest {
 
   async #takeTurn(mutex: Mutex, worker: Worker): Promise<void> {
     const timeoutMs = 50 + this.#random.next() * 4_000
+    const others = Array.from({ length: this.#otherLockCount }, (_, i) =>
+      new Mutex(mutex.session, `own/${worker.name}/${i}`)
+        .acquire({ timeoutMs })
+        .catch(() => undefined),
+    )
     const lock =
       this.#random.next() < 0.2
         ? await mutex.tryAcquire({ timeoutMs }).catch(() => undefined)
         : await mutex.acquire({ timeoutMs }).catch(() => undefined)
-    if (lock === undefined) return this.#pause(worker, 100)
+    if (lock === undefined) await this.#pause(worker, 100)
+    else await this.#use(lock, worker)
+    const held = [lock, ...(await Promise.all(others))]
+    await Promise.all(held.map((one) => one?.release().catch(() => {})))
+  }
+
+  async #use(lock: Lock, worker: Worker): Promise<void> {
     this.#recordGrant(lock)
     await this.#pause(worker, this.#random.next() * 1_000)
     await worker.client
@@ -88,7 +104,6 @@ class RandomFaultTest {
       .then(op.put('resource', String(lock.fencingToken)))
       .commit()
       .catch(() => {})
-    await lock.release().catch(() => {})
   }
 
   #recordGrant(lock: Lock): void {
@@ -174,7 +189,7 @@ describe('mutexes with random faults', () => {
       // If hardly any lock was granted, the test would prove nothing.
       expect(faults.locks.length).toBeGreaterThan(10)
       await faults.deliverLate()
-      expect((await sim.keys()).filter((key) => key.startsWith('m/'))).toEqual([])
+      expect((await sim.keys()).filter((key) => key !== 'resource')).toEqual([])
     } finally {
       await sim.stop()
     }

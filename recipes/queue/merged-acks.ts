@@ -7,7 +7,7 @@
 import { compare, op } from '../../client/index.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import type { Session } from '../session/session.js'
-import { CallMerger } from './call-merger.js'
+import { CallMerger } from '../waiting/call-merger.js'
 import { limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
 

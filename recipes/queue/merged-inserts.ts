@@ -10,8 +10,8 @@ import type { Keyspace, Lease } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
 import { waitForAbort } from '../retry/abort.js'
+import { CallMerger } from '../waiting/call-merger.js'
 import type { WaitContext } from '../waiting/wait-context.js'
-import { CallMerger } from './call-merger.js'
 import { createDoubtError } from './guarded.js'
 import {
   countFittingCalls,

@@ -128,7 +128,7 @@ export class KeyOwnership {
   }
 
   async #delete(): Promise<void> {
-    const deletion = deleteKey(this.session, this.key, this.fencingToken)
+    const deletion = deleteKey(this.session, this.key, this.fencingToken, this.#localLock.mayMerge)
     const isPassedOn = this.#localLock.releaseDuring(deletion)
     try {
       const result = await deletion

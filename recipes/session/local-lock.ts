@@ -61,6 +61,15 @@ export class LocalLock {
   }
 
   /**
+   * Whether the key's requests may be merged with those for other keys. Not during a hand-over
+   * between callers, which needs its requests in order.
+   */
+  get mayMerge(): boolean {
+    const isContended = this.#queue.length > 0 || this.#pendingDeletion !== undefined
+    return this.session.shouldMergeWrites && !isContended
+  }
+
+  /**
    * Set while the previous holder is still deleting its key; see {@link releaseDuring}. Never
    * rejects.
    */

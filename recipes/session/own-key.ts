@@ -1,8 +1,11 @@
 /** Idempotent requests on a key that a session owns. */
 
 import { compare, type KeyValue, op } from '../../client/index.js'
+import { MergedWrites } from '../commits/merged-writes.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import type { Session } from './session.js'
+
+const deletions = new MergedWrites()
 
 /** Reads a key. Returns undefined if the session is lost before a member responds. */
 export function readKey(
@@ -19,6 +22,7 @@ export function readKey(
 /**
  * Deletes a key if it still has the given create revision.
  *
+ * @param mayMerge whether the request may wait for others in this turn of the event loop.
  * @returns undefined if the session is lost before a member responds. `sure` is false after a
  *   retry, since an earlier request may have deleted the key.
  */
@@ -26,18 +30,21 @@ export function deleteKey(
   session: Session,
   key: string,
   createRevision: number,
+  mayMerge = false,
 ): Promise<{ readonly deleted: boolean; readonly sure: boolean } | undefined> {
+  const { client } = session
   let tries = 0
   const remove = async () => {
     tries++
-    const { succeeded } = await session.client
-      .txn()
-      .if(compare(key).createRevision('=', createRevision))
-      .then(op.delete(key))
-      .commit()
-    return { deleted: succeeded, sure: tries === 1 }
+    const condition = compare(key).createRevision('=', createRevision)
+    const write = op.delete(key)
+    const isMerged = mayMerge && tries === 1
+    const deleted =
+      (isMerged && !!(await deletions.tryCommit(client, { prefix: key, condition, write }))) ||
+      (await client.txn().if(condition).then(write).commit()).succeeded
+    return { deleted, sure: tries === 1 }
   }
-  return retryUntilSettled(session.client, () => !session.alive, remove, session.signal)
+  return retryUntilSettled(client, () => !session.alive, remove, session.signal)
 }
 
 /** Deletes a key of this session that no object in this process holds. */

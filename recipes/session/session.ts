@@ -32,6 +32,9 @@ const BIND_TIMEOUT_MS = 1_000
 /** The same if the program has not asked for `releaseOn`, and may have short time limits. */
 const DEFAULT_BIND_TIMEOUT_MS = 250
 
+/** Number of keys that a session must hold or wait for before it merges their requests. */
+const MERGED_KEYS_MIN = 16
+
 /** Leases that the live sessions of a client renew. */
 const renewedLeases = shareWithCopies('renewed-leases', new WeakMap<Keyspace, Set<bigint>>())
 
@@ -267,6 +270,11 @@ export class Session implements AsyncDisposable {
   /** @internal Whether no object holds or waits for a key of the session. */
   get isIdle(): boolean {
     return this.#localLocks.size === 0
+  }
+
+  /** @internal Whether so many keys are in use that merging their requests is worthwhile. */
+  get shouldMergeWrites(): boolean {
+    return this.#localLocks.size >= MERGED_KEYS_MIN
   }
 
   /**

@@ -229,7 +229,7 @@ test(
     }
     await Promise.all(Array.from({ length: 256 }, takeLocks)).finally(() => client.close())
     const metrics = await scrape(member.endpoint)
-    expect(metrics['etcd_debugging_mvcc_current_revision']).toBeGreaterThan(2 * LOCKS)
+    expect(metrics['etcd_mvcc_put_total']).toBeGreaterThanOrEqual(LOCKS)
     if (IS_FULL_SCALE) expect(refusals).toBe(0)
   },
   TIMEOUT_MS,

@@ -100,6 +100,23 @@ onServers((server) => {
     await close(all)
   })
 
+  test('many concurrent acquisitions get the free locks and no others', async () => {
+    const all = await sessions(2)
+    const names = Array.from({ length: 120 }, (_, i) => `merged/${i}`)
+    const busy = await new Mutex(all[0]!, names[77]!).acquire()
+    const locks = await Promise.all(names.map((name) => new Mutex(all[1]!, name).tryAcquire()))
+    expect(names.filter((_, i) => locks[i] === undefined)).toEqual([names[77]])
+    const readTokens = async () => {
+      const { kvs } = await all[0]!.client.kv.getAll({ prefix: 'merged/' })
+      return new Map(kvs.map((kv) => [kv.keyString, kv.createRevision]))
+    }
+    const held = locks.map((lock) => lock ?? busy)
+    expect(await readTokens()).toEqual(new Map(held.map((lock) => [lock.key, lock.fencingToken])))
+    await Promise.all(locks.map((lock) => lock?.release()))
+    expect([...(await readTokens()).keys()]).toEqual([busy.key])
+    await close(all)
+  })
+
   test('a multi-lock takes all locks or none, and shares their queues with mutexes', async () => {
     const all = await sessions(3)
     const [x, y, z] = all

@@ -6,6 +6,8 @@ import type { Clock } from '../../client/index.js'
 export interface CallMergerOptions<Call> {
   /** Returns how many calls, from this index on, fit into one transaction. At least 1. */
   readonly countFitting: (calls: readonly Call[], from: number) => number
+  /** As soon as this many calls wait, they are sent. Default: no limit. */
+  readonly waitingMax?: number
   /** Serves the calls of one transaction. Must not reject. */
   readonly send: (calls: Call[]) => Promise<void>
   /** Called when all calls have been served. */
@@ -28,7 +30,9 @@ export class CallMerger<Call> {
   }
 
   add(call: Call): void {
-    if (this.#waiting.push(call) > 1) return
+    const count = this.#waiting.push(call)
+    if (count === this.#options.waitingMax) this.#flush()
+    if (count > 1) return
     if (this.#inFlightCount > 0) this.#clock.soon(this.#flush)
     else void Promise.resolve().then(this.#flush)
   }
