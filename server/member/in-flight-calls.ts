@@ -11,6 +11,7 @@ const QUIET_MS = 10
 /** The calls in progress: each unary call, and each pipeline with unanswered calls. */
 export class InFlightCalls {
   #count = 0
+  #hasBegun = false
 
   /** Runs a call and counts it. */
   async run<T>(call: () => T | Promise<T>): Promise<T> {
@@ -25,11 +26,19 @@ export class InFlightCalls {
   /** Counts a call as in progress until {@link end}. */
   begin(): void {
     this.#count++
+    this.#hasBegun = true
   }
 
   /** Stops counting a call. */
   end(): void {
     this.#count--
+  }
+
+  /** Returns whether a call has been in progress since the last time that this was asked. */
+  takeActivity(): boolean {
+    const wasActive = this.#hasBegun
+    this.#hasBegun = this.#count > 0
+    return wasActive
   }
 
   /** Resolves when there are no calls in progress, or after `graceMs` milliseconds. */

@@ -26,12 +26,15 @@ import type { Steps } from '../mvcc/steps.js'
 import { Raft, type RaftStatus, type Ready } from '../raft/raft.js'
 import { ApplyQueue } from './apply-queue.js'
 import type { BootResult } from './boot.js'
+import { CommitNotices } from './commit-notices.js'
 import type { MemberObserver } from './observer.js'
 
 /** Handlers for Raft's output. */
 export interface RaftEvents {
   /** Sends messages to peers. */
   send(messages: readonly Message[]): void
+  /** Whether clients would notice if this member learned of a commit late. */
+  hasClients(): boolean
   /** Applies a committed entry. Other work may run between two steps. */
   apply(entry: Entry): Steps<void>
   /** A slice of entries or a snapshot has been applied. */
@@ -65,6 +68,7 @@ export class RaftDriver {
   readonly #options: RaftDriverOptions
   readonly #raft: Raft
   readonly #queue: ApplyQueue
+  readonly #notices: CommitNotices
   #isPassScheduled = false
   #isApplyScheduled = false
   #isInstalling = false
@@ -74,6 +78,11 @@ export class RaftDriver {
     this.#options = options
     this.#raft = createRaft(options)
     this.#queue = new ApplyQueue(options.clock, (entry) => options.events.apply(entry))
+    this.#notices = new CommitNotices({
+      clock: options.clock,
+      send: (messages) => options.events.send(messages),
+      hasClients: () => options.events.hasClients(),
+    })
   }
 
   /** Role, term, leader and log positions. */
@@ -96,7 +105,10 @@ export class RaftDriver {
   /** Processes messages from a peer. */
   step(messages: Iterable<Message>): void {
     this.#input(() => {
-      for (const message of messages) this.#raft.step(message)
+      for (const message of messages) {
+        this.#notices.onReceived(message)
+        this.#raft.step(message)
+      }
     })
   }
 
@@ -132,6 +144,9 @@ export class RaftDriver {
 
   /** Applies a committed membership change to Raft's configuration. */
   applyConfigChange(change: ConfigChange): ConfState {
+    // The change may close the link to a member that waits for its notice.
+    this.#notices.flush()
+    this.#options.booted.wal.mayBlock = false
     return this.#raft.applyConfigChange(change)
   }
 
@@ -185,6 +200,7 @@ export class RaftDriver {
   stop(keepsState: boolean): void {
     if (!this.#isStopped && keepsState) this.#queue.finishPartialEntry()
     this.#isStopped = true
+    this.#notices.flush()
   }
 
   /**
@@ -211,20 +227,25 @@ export class RaftDriver {
     })
   }
 
-  #pass(): void {
+  /** @param mayPostpone whether applying may wait for the next turn. */
+  #pass(mayPostpone = true): void {
     if (this.#isStopped) return
     const raft = this.#raft
     const { events, observer } = this.#options
+    let isWriting = false
     try {
       for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) {
         observer?.ready?.(ready, raft.state)
         if (ready.leadership !== undefined) events.onLeadershipChanged()
-        if (ready.messages.length > 0) events.send(ready.messages)
+        if (ready.messages.length > 0) this.#notices.send(ready.messages)
         if (ready.persist !== undefined) this.#persist(ready.persist)
+        isWriting ||= ready.persist?.mustSync === true
         for (const read of ready.reads) events.onReadConfirmed(read.context, read.index)
         this.#queue.push(ready.committed)
       }
-      this.#applySlice()
+      // The write and the messages start after this call. Applying first would delay them.
+      if (isWriting && mayPostpone && this.#queue.length > 0) this.#continueLater()
+      else this.#applySlice()
     } catch (error) {
       this.#fail(error)
     }
@@ -236,7 +257,11 @@ export class RaftDriver {
       this.#queue.clear()
       this.#isInstalling = true
     }
-    this.#options.booted.wal.append(persist, () => {
+    const { wal } = this.#options.booted
+    // A member that waits for its disk sends no heartbeats.
+    const { voters, learners } = this.#raft.state.confState
+    wal.mayBlock = this.#raft.state.role === 'leader' && voters.length + learners.length === 1
+    wal.append(persist, () => {
       if (this.#isStopped) return
       if (snapshot === undefined) {
         this.#raft.reportPersisted(sequence)
@@ -287,7 +312,7 @@ export class RaftDriver {
     const { clock } = this.#options
     const run = (): void => {
       this.#isApplyScheduled = false
-      this.#pass()
+      this.#pass(false)
     }
     if (delayMs > 0) clock.after(delayMs, run)
     else clock.soon(run)

@@ -11,11 +11,16 @@ import type { Steps } from '../mvcc/steps.js'
 import type { MemberComponents } from './components.js'
 import type { RaftEvents } from './raft-driver.js'
 
+/** A member that has served a call within this many milliseconds probably gets more. */
+const RECENT_CALL_MS = 1_000
+
 const isSnapshot = (message: Message): boolean => message.type === MessageType.SNAPSHOT
 
 /** The {@link RaftEvents} of a running member. */
 export class MemberRaftEvents implements RaftEvents {
   readonly #components: MemberComponents
+  /** When a client call was last noticed, in monotonic milliseconds. */
+  #calledAtMs = Number.NEGATIVE_INFINITY
 
   constructor(components: MemberComponents) {
     this.#components = components
@@ -31,6 +36,15 @@ export class MemberRaftEvents implements RaftEvents {
     for (const message of messages.filter(isSnapshot)) snapshots.send(message)
     const others = messages.filter((message) => !isSnapshot(message))
     if (others.length > 0) peers.send(others)
+  }
+
+  /** An application's state machine counts as a client. */
+  hasClients(): boolean {
+    const { watchHub, machine, calls, deps } = this.#components
+    const nowMs = deps.host.clock.now()
+    if (calls.takeActivity()) this.#calledAtMs = nowMs
+    if (nowMs - this.#calledAtMs < RECENT_CALL_MS) return true
+    return machine.application !== undefined || watchHub.watcherCount > 0
   }
 
   /** Applies a committed entry and settles the request that proposed it. */

@@ -100,6 +100,11 @@ export class ServerWatchHub {
     this.attach(store)
   }
 
+  /** Number of watchers on all streams. */
+  get watcherCount(): number {
+    return this.#watcherCount
+  }
+
   get stats(): WatchStats {
     let queueBytes = 0
     let queueEvents = 0

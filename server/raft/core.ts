@@ -177,6 +177,8 @@ export class Core implements RaftStatus {
       context: 0,
       transfer: false,
       transferee: 0n,
+      isCommitNotice: false,
+      hasNoClients: false,
       ...fields,
     }
   }

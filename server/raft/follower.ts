@@ -59,6 +59,7 @@ export function receiveAppend(core: Core, message: Message): void {
     return
   }
   log.commitTo(Math.min(message.commit, last))
+  if (message.isCommitNotice) return
   core.promise(MessageType.APPEND_RESPONSE, from, { index: last })
 }
 

@@ -55,6 +55,28 @@ describe('limits', () => {
   })
 })
 
+test('a follower does not acknowledge an append that only announces a commit', () => {
+  const raft = leader()
+  raft.propose(new Uint8Array(1))
+  const findAppend = () => sent(drain(raft), MessageType.APPEND).findLast(({ to }) => to === 3n)!
+  expect(findAppend().isCommitNotice).toBe(false)
+  acknowledge(raft, 2n, 3)
+  expect(findAppend()).toMatchObject({ isCommitNotice: true, commit: 3 })
+  // The first acknowledgment may be lost, so the leader asks for another.
+  from(raft, 3n, MessageType.HEARTBEAT_RESPONSE)
+  expect(findAppend()).toMatchObject({ isCommitNotice: false, entries: [] })
+
+  const follower = member()
+  const entries = [{ index: 2, term: 2, type: 0 as const, data: new Uint8Array(0) }]
+  from(follower, 2n, MessageType.APPEND, { term: 2, index: 1, logTerm: 1, entries })
+  expect(sent(drain(follower), MessageType.APPEND_RESPONSE)).toHaveLength(1)
+  const notice = { term: 2, index: 2, logTerm: 2, commit: 2, isCommitNotice: true }
+  from(follower, 2n, MessageType.APPEND, notice)
+  const output = drain(follower)
+  expect(output.flatMap(({ committed }) => committed)).toEqual(entries)
+  expect(sent(output, MessageType.APPEND_RESPONSE)).toEqual([])
+})
+
 describe('snapshot', () => {
   function lagging(): Raft {
     const raft = leader()

@@ -35,7 +35,10 @@ function sendAppend(core: Core, progress: Progress): boolean {
     windowFull || next > log.last ? [] : log.slice(next, log.last, config.appendBytesMax)
   if (entries.length === 0 && !isEmptyAppendDue(core, progress)) return false
   const { commit } = log
-  core.send(MessageType.APPEND, progress.id, { index: next - 1, logTerm, entries, commit })
+  const isCommitNotice =
+    entries.length === 0 && progress.state === 'replicate' && !progress.isAppendDue
+  const fields = { index: next - 1, logTerm, entries, commit, isCommitNotice }
+  core.send(MessageType.APPEND, progress.id, fields)
   progress.sent(entries.length, entriesBytes(entries), commit)
   return entries.length > 0
 }

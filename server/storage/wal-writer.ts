@@ -60,13 +60,19 @@ export class WalWriter {
   /**
    * Writes groups in a single disk write, to a new segment if the last one is full. With `mustSync`,
    * they and all earlier groups are durable when the promise resolves.
+   *
+   * @param mayBlock whether the disk may block the event loop for a small write.
    */
-  async write(groups: readonly RecordGroup[], mustSync: boolean): Promise<void> {
-    if (!groups.every(isEmptyGroup)) await this.#writeRecords(groups, mustSync)
+  async write(groups: readonly RecordGroup[], mustSync: boolean, mayBlock = false): Promise<void> {
+    if (!groups.every(isEmptyGroup)) await this.#writeRecords(groups, mustSync, mayBlock)
     if (mustSync) await this.#sync()
   }
 
-  async #writeRecords(groups: readonly RecordGroup[], mustSync: boolean): Promise<void> {
+  async #writeRecords(
+    groups: readonly RecordGroup[],
+    mustSync: boolean,
+    mayBlock: boolean,
+  ): Promise<void> {
     if (this.#end >= this.#location.segmentBytes) await this.#cut()
     const { segmentCrc, file } = this.#open
     const writer = new RecordWriter(segmentCrc, this.#end, this.#crc, this.#synced, this.#block)
@@ -77,7 +83,7 @@ export class WalWriter {
     const end = writer.offset
     await this.#reserve.waitUntilClear(end)
     if (mustSync && this.#synced === this.#end) {
-      await file.writeDurably(this.#end, writer.finish())
+      await file.writeDurably(this.#end, writer.finish(), mayBlock)
       this.#synced = end
     } else await file.writeAt(this.#end, writer.finish())
     this.#end = end

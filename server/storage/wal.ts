@@ -85,6 +85,8 @@ interface QueuedAppend {
 
 /** An open log. The lock on the data directory ensures that no other process has it open. */
 export class Wal {
+  /** Whether small writes may block the event loop, which saves waking a thread. Default false. */
+  mayBlock = false
   readonly #writer: WalWriter
   readonly #directory: string
   readonly #log: Log
@@ -288,6 +290,7 @@ export class Wal {
         const written = this.#writer.write(
           batch.map((item) => item.group),
           batch.some(needsSync),
+          this.mayBlock,
         )
         this.#meter?.measure(
           written,

@@ -234,6 +234,8 @@ function createMessage(sim: ClusterSimulation, forged: ForgedMessage): Message {
       rejectHint: index,
       context: number(forged.context),
       transfer: false,
+      isCommitNotice: false,
+      hasNoClients: false,
     },
     ...{
       transferee: getMemberId(sim, forged.to),

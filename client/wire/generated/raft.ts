@@ -533,6 +533,10 @@ export interface Message {
   transfer: boolean
   /** TRANSFER_LEADER: the new leader. */
   transferee: bigint
+  /** APPEND: whether it only announces `commit`. The follower then need not acknowledge it. */
+  isCommitNotice: boolean
+  /** APPEND_RESPONSE: whether the leader may delay such notices, because no client waits for them. */
+  hasNoClients: boolean
 }
 /** Codec for `conclavepb.Message`. */
 export const Message: Codec<Message> = {
@@ -553,6 +557,8 @@ export const Message: Codec<Message> = {
       context: init.context ?? 0,
       transfer: init.transfer ?? false,
       transferee: init.transferee ?? 0n,
+      isCommitNotice: init.isCommitNotice ?? false,
+      hasNoClients: init.hasNoClients ?? false,
     }
   },
   encode(message: Init<Message>, w: Writer = Writer.create()): Writer {
@@ -572,6 +578,8 @@ export const Message: Codec<Message> = {
     if (message.context) writeNumber(w.uint32(96), message.context)
     if (message.transfer) w.uint32(104).bool(message.transfer)
     if (message.transferee) writeBigint(w.uint32(112), message.transferee)
+    if (message.isCommitNotice) w.uint32(120).bool(message.isCommitNotice)
+    if (message.hasNoClients) w.uint32(128).bool(message.hasNoClients)
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: Message): Message {
@@ -594,6 +602,8 @@ export const Message: Codec<Message> = {
         context: 0,
         transfer: false,
         transferee: 0n,
+        isCommitNotice: false,
+        hasNoClients: false,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -644,6 +654,12 @@ export const Message: Codec<Message> = {
             break
           case 112:
             message.transferee = readUint64(reader)
+            break
+          case 120:
+            message.isCommitNotice = reader.bool()
+            break
+          case 128:
+            message.hasNoClients = reader.bool()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -3,6 +3,7 @@
 import { sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import type { Log } from '../../../client/host/log.js'
+import { allowBlockingWrites } from '../../host/disk/node.js'
 import { createLog } from '../../host/log/log-pino.js'
 import { notifyReady } from '../../host/process/systemd.js'
 import { MemberRemoved } from '../../member/membership/removals.js'
@@ -53,6 +54,7 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
       log.info('received signal; shutting down', { signal: (shutdown.reason as Error).message }),
     )
     shutdown.addEventListener('abort', exit)
+    allowBlockingWrites()
     const server = await startServer({ ...options, storage, log, lockWaitMs: Infinity })
     shutdown.removeEventListener('abort', exit)
     // As in etcd, a member is ready once its cluster has a leader. `server.failed` reports errors.

@@ -20,8 +20,10 @@ export interface File {
   /**
    * Writes all chunks in sequence and makes them durable, but not earlier writes. Faster than
    * `writeAt` and `sync`.
+   *
+   * @param mayBlock whether a small write may block the event loop. Default false.
    */
-  writeDurably(offset: number, chunks: readonly Uint8Array[]): Promise<void>
+  writeDurably(offset: number, chunks: readonly Uint8Array[], mayBlock?: boolean): Promise<void>
   /** Makes all previous writes durable. */
   sync(): Promise<void>
   truncate(size: number): Promise<void>

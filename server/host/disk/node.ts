@@ -4,6 +4,7 @@ import * as fs from 'node:fs'
 import { mkdir, readdir, stat } from 'node:fs/promises'
 import { removeFile, renameFile, syncDirectory } from '../../../client/host/file-system.js'
 import { type Log, silentLog } from '../../../client/host/log.js'
+import { countBytes } from '../../../client/wire/encoded-message.js'
 import type { Disk, File, OpenMode, Release } from './disk.js'
 import { DiskError } from './disk-error.js'
 import { lockDirectory } from './lock.js'
@@ -13,6 +14,20 @@ const BUFFERS_MAX = 1024
 
 /** Whether a write with O_DSYNC also flushes the drive's cache. Elsewhere, only a sync does. */
 const HAS_DURABLE_WRITES = process.platform === 'linux'
+
+/** A write that blocks the event loop has at most this many bytes. */
+const BLOCKING_BYTES_MAX = 4096
+/** Writes block the event loop only while they take less than this many milliseconds on average. */
+const BLOCKING_MS_MAX = 1.5
+/** Weight of the newest write in that average. */
+const AVERAGE_WEIGHT = 1 / 16
+
+let ownsEventLoop = false
+
+/** Declares that the process only runs a server. Otherwise no write blocks the event loop. */
+export function allowBlockingWrites(): void {
+  ownsEventLoop = true
+}
 
 const FLAGS: Readonly<Record<OpenMode, number>> = {
   read: fs.constants.O_RDONLY,
@@ -27,6 +42,8 @@ class NodeFile implements File {
   #size: number
   /** A second descriptor, whose writes are durable. Undefined if it cannot be opened. */
   #durableFd: Promise<number | undefined> | undefined
+  /** Moving average of the duration of the writes that may block, in milliseconds. */
+  #smallWriteMs = 0
   #isClosed = false
 
   constructor(fd: number, path: string, size: number) {
@@ -61,14 +78,20 @@ class NodeFile implements File {
       at = await this.#writeAll(this.#fd, at, chunks.slice(first, first + BUFFERS_MAX))
   }
 
-  async writeDurably(offset: number, chunks: readonly Uint8Array[]): Promise<void> {
+  async writeDurably(
+    offset: number,
+    chunks: readonly Uint8Array[],
+    mayBlock = false,
+  ): Promise<void> {
     this.#assertOpen()
     // With several system calls, one sync at the end is faster.
     if (HAS_DURABLE_WRITES && chunks.length <= BUFFERS_MAX) {
       this.#durableFd ??= reopenForDurableWrites(this.#fd)
       const fd = await this.#durableFd
       if (fd !== undefined) {
-        await this.#writeAll(fd, offset, chunks)
+        if (mayBlock && ownsEventLoop && countBytes(chunks) <= BLOCKING_BYTES_MAX)
+          await this.#writeSmall(fd, offset, chunks)
+        else await this.#writeAll(fd, offset, chunks)
         return
       }
     }
@@ -94,6 +117,16 @@ class NodeFile implements File {
     const durableFd = await this.#durableFd
     if (durableFd !== undefined) await toPromise<void>((done) => fs.close(durableFd, done))
     await toPromise<void>((done) => fs.close(this.#fd, done))
+  }
+
+  /** Writes on the event loop as long as the disk is fast. */
+  async #writeSmall(fd: number, offset: number, chunks: readonly Uint8Array[]): Promise<void> {
+    const startedAtMs = performance.now()
+    const written = this.#smallWriteMs < BLOCKING_MS_MAX ? fs.writevSync(fd, chunks, offset) : 0
+    if (written < countBytes(chunks))
+      await this.#writeAll(fd, offset + written, dropLeadingBytes(chunks, written))
+    else this.#size = Math.max(this.#size, offset + written)
+    this.#smallWriteMs += AVERAGE_WEIGHT * (performance.now() - startedAtMs - this.#smallWriteMs)
   }
 
   /** Writes at most {@link BUFFERS_MAX} chunks completely. Returns the offset after them. */

@@ -25,8 +25,9 @@ export const STORAGE_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'server/storage/wal-writer.js',
-        find: 'await file.writeDurably(this.#end, writer.finish());',
-        replace: 'await file.writeDurably(this.#end, writer.finish()).catch(() => file.sync());',
+        find: 'await file.writeDurably(this.#end, writer.finish(), mayBlock);',
+        replace:
+          'await file.writeDurably(this.#end, writer.finish(), mayBlock).catch(() => file.sync());',
       },
     ],
     focus: {

@@ -1,16 +1,16 @@
-/** The limit on V8's young generation. Each test runs in a process of its own. */
+/** The tuning of V8. Each test runs in a process of its own. */
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from '@jest/globals'
 
-const MODULE = new URL('../../../dist/server/host/process/young-generation.js', import.meta.url)
+const MODULE = new URL('../../../dist/server/host/process/tune-v8.js', import.meta.url)
 
 /** Runs a script that can call `allocate()` and `sizeMb()`, and returns the number it prints. */
 async function run(script: string): Promise<number> {
   const source = `
     import { getHeapSpaceStatistics } from 'node:v8'
-    import { limitYoungGeneration } from ${JSON.stringify(MODULE.href)}
+    import { tuneV8 } from ${JSON.stringify(MODULE.href)}
     const kept = []
     function allocate() {
       for (let i = 0; i < 2e6; i++) kept[i % 50_000] = { i, list: [i] }
@@ -24,12 +24,12 @@ async function run(script: string): Promise<number> {
 
 test('the young generation stays small while the process is not busy', async () => {
   expect(await run('allocate(); console.log(sizeMb())')).toBeGreaterThan(8)
-  expect(await run('limitYoungGeneration(); allocate(); console.log(sizeMb())')).toBeLessThan(4)
+  expect(await run('tuneV8(); allocate(); console.log(sizeMb())')).toBeLessThan(4)
 })
 
 test('the young generation grows once the process is busy', async () => {
   const script = `
-    limitYoungGeneration()
+    tuneV8()
     while (sizeMb() < 8) {
       allocate()
       await new Promise(setImmediate)

@@ -1,0 +1,56 @@
+/** Adapts V8 to the load of a server: an idle one saves memory, a used one saves CPU time. */
+
+import { type EventLoopUtilization, performance } from 'node:perf_hooks'
+import { setFlagsFromString } from 'node:v8'
+
+const CHECK_INTERVAL_MS = 1_000
+
+/** Shares of the time that the event loop is active, beyond which a server is used or busy. */
+const USED_UTILIZATION = 0.02
+const BUSY_UTILIZATION = 0.6
+
+/** Bytes of bytecode that a function runs between two checks of V8's optimizer. V8 uses 67,584. */
+const INTERRUPT_BUDGET_BYTES = 12_000
+
+/** Changes V8's flags for the whole process. */
+export function tuneV8(): void {
+  limitYoungGeneration()
+  optimizeEarly()
+}
+
+/**
+ * Keeps the memory for new objects at its initial size until the server is busy. V8 soon enlarges it
+ * to 16 or 32 MB, however few requests arrive. That saves a tenth of the CPU time under load.
+ */
+function limitYoungGeneration(): void {
+  setFlagsFromString('--semi-space-growth-factor=1')
+  onceUtilized(BUSY_UTILIZATION, () => setFlagsFromString('--semi-space-growth-factor=2'))
+}
+
+/**
+ * Optimizes the code of a used server after hundreds of requests instead of thousands. Until then, a
+ * request takes more than twice as long. Later versions of Node have a compiler for this stage.
+ */
+function optimizeEarly(): void {
+  if (!process.versions.node.startsWith('20.')) return
+  onceUtilized(USED_UTILIZATION, () =>
+    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`),
+  )
+}
+
+/** Calls `run` after the first interval in which the event loop is active for this share of time. */
+function onceUtilized(share: number, run: () => void): void {
+  let previous: EventLoopUtilization | undefined
+  const timer = setInterval(() => {
+    const current = performance.eventLoopUtilization()
+    // The first interval does not count: starting the server keeps the event loop busy.
+    const isReached =
+      previous !== undefined &&
+      performance.eventLoopUtilization(current, previous).utilization >= share
+    previous = current
+    if (!isReached) return
+    clearInterval(timer)
+    run()
+  }, CHECK_INTERVAL_MS)
+  timer.unref()
+}
