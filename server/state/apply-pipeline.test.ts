@@ -316,4 +316,9 @@ describe('steps', () => {
   test('the first half of a hundred transactions is answered before the rest runs', async () => {
     expect(countTxnsPerStep(await session(), txn([], [op.put('x', '')]), 100)).toBe(50)
   })
+
+  test('a transaction with many operations is answered before the next one runs', async () => {
+    const puts = Array.from({ length: 30 }, (_, i) => op.put(`k${i}`, ''))
+    expect(countTxnsPerStep(await session(), txn([], puts), 3)).toBe(1)
+  })
 })

@@ -49,6 +49,8 @@ const CALL_DEPTH = -1
  * on them while the member applies the rest.
  */
 const STEP_TXNS = 50
+/** A transaction with this many operations stands for many calls, and ends a step by itself. */
+const STEP_TXN_OPS = 30
 
 /** Outcome of a batch. */
 export interface PipelineOutcome {
@@ -118,6 +120,7 @@ class BatchRun implements PipelineOutcome {
     const { store, sessions } = this.#state
     const next = open.session.applied + 1 - first
     let txns = 0
+    let wasLarge = false
     for (let i = next; i >= 0 && i < calls.length; i++) {
       if (open.ended) break
       if (sessions.isStuck(open)) {
@@ -125,7 +128,7 @@ class BatchRun implements PipelineOutcome {
         break
       }
       const callsLeft = calls.length - i
-      if (this.#step.isSpent || (txns >= STEP_TXNS && callsLeft >= STEP_TXNS / 2)) {
+      if (wasLarge || this.#step.isSpent || (txns >= STEP_TXNS && callsLeft >= STEP_TXNS / 2)) {
         yield* this.#step.pause()
         txns = 0
       }
@@ -147,6 +150,7 @@ class BatchRun implements PipelineOutcome {
         if (call !== undefined) this.#report(call, error)
         answer = encodeRefusal(before, error)
       }
+      wasLarge = (call?.txn?.success.length ?? 0) >= STEP_TXN_OPS
       this.answers.push(answer)
       sessions.addAnswer(open, answer)
     }
