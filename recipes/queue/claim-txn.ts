@@ -5,14 +5,15 @@
  * does not affect the others. If the item is unchanged and unclaimed, the nested transaction puts a
  * claim key on the session's lease, counts the attempt and reads the value. After a lost response,
  * the whole transaction is retried: a nonce in the claim keys shows which items the first request
- * claimed.
+ * claimed. Without other consumers, the first request claims all items or none, which is cheaper.
  *
  * A transaction that is sent while another is in flight could overtake it. It therefore requires
- * that the other's first item has changed, and is retried only after the other has ended.
+ * that the other has claimed its first item, and is retried only after the other has ended.
  */
 
 import {
   type Bytes,
+  type Compare,
   ConclaveError,
   compare,
   type KeyValue,
@@ -21,7 +22,7 @@ import {
   op,
 } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
-import { isTransient } from '../errors.js'
+import { hasCode, isTransient } from '../errors.js'
 import type { Session } from '../session/session.js'
 import type { PlannedAttempt } from './attempts.js'
 import { limitToSession } from './guarded.js'
@@ -31,11 +32,8 @@ import { encodeRecord, getFirstKeyValue, parseClaimRecord } from './records.js'
 
 const RETRY_MS = 50
 
-/**
- * Upper bound on the items in one transaction. Each item needs a nested transaction with three
- * operations, and etcd allows 128 operations in total.
- */
-export const CLAIMS_PER_TXN = 31
+/** Upper bound on the items in one transaction. Each needs three operations; etcd allows 128. */
+export const CLAIMS_PER_TXN = 42
 
 /** An item to claim, as this process last saw it. */
 export interface ClaimCandidate {
@@ -54,7 +52,7 @@ export interface ClaimedItem {
 
 /** A claim transaction that is in flight. */
 export interface EarlierClaim {
-  readonly first: ClaimCandidate
+  readonly first: KnownItem
   /** Never rejects. */
   readonly ended: Promise<void>
 }
@@ -67,6 +65,20 @@ export interface ClaimResult {
   readonly revision: number
 }
 
+/** What a {@link ClaimTxn} knows about other transactions. */
+export interface ClaimContext {
+  readonly earlier: EarlierClaim | undefined
+  /** Whether no other consumer is known. */
+  readonly isUncontended: boolean
+}
+
+/** The conditions and operations for one item. */
+interface ClaimParts {
+  readonly compare: readonly Compare[]
+  readonly success: readonly Op[]
+  readonly failure: readonly Op[]
+}
+
 /** Claims several items in one transaction, with retries. */
 export class ClaimTxn {
   /** Whether a request without a response may have claimed items. */
@@ -76,6 +88,7 @@ export class ClaimTxn {
   readonly #candidates: readonly ClaimCandidate[]
   readonly #nonce: string
   #earlier: EarlierClaim | undefined
+  #isUncontended: boolean
 
   /** @param candidates at most {@link CLAIMS_PER_TXN} items. */
   constructor(
@@ -83,8 +96,9 @@ export class ClaimTxn {
     keys: QueueKeys,
     candidates: readonly ClaimCandidate[],
     nonce: string,
-    earlier: EarlierClaim | undefined,
+    { earlier, isUncontended }: ClaimContext,
   ) {
+    this.#isUncontended = isUncontended && candidates.length > 1
     this.#earlier = earlier
     this.#session = session
     this.#keys = keys
@@ -119,39 +133,64 @@ export class ClaimTxn {
 
   async #commit(): Promise<ClaimResult | undefined> {
     const candidates = this.#candidates
-    const doubted = this.isInDoubt ? candidates : []
+    const { client, owner, id: lease } = this.#session
+    const claim = Buffer.from(
+      encodeRecord({ owner, sinceMs: client.clock.wall(), nonce: this.#nonce }),
+    )
+    const parts = candidates.map((candidate) => this.#createParts(candidate, claim))
     const first = this.#earlier?.first
-    const order =
-      first && compare(this.#keys.item(first.entry.id)).modRevision('!=', first.itemRevision)
-    const { client, owner } = this.#session
-    const claim = encodeRecord({ owner, sinceMs: client.clock.wall(), nonce: this.#nonce })
+    const conditions = [compare(this.#keys.paused).missing()]
+    if (first) conditions.push(compare(this.#keys.claim(first.id)).lease('=', lease))
+    if (this.#isUncontended) {
+      this.#isUncontended = false
+      const result = await this.#commitAllOrNone(conditions, parts)
+      if (result !== undefined) return result
+    }
+    const doubted = this.isInDoubt ? candidates : []
     const { succeeded, responses, revision } = await client
       .txn()
-      .if(compare(this.#keys.paused).missing(), ...(order ? [order] : []))
-      .then(...candidates.map((candidate) => this.#createOp(candidate, claim)))
+      .if(...conditions)
+      .then(...parts.map((one) => op.txn(one)))
       .else(...doubted.map(({ entry }) => op.txn({ success: this.#createReads(entry.id) })))
       .commit(limitToSession(this.#session))
     this.isInDoubt = false
-    if (!succeeded && order) return undefined
+    if (!succeeded && first) return undefined
     const items = candidates.map((_, i) => this.#parseResult(responses[i], revision))
     return { items, isPaused: !succeeded, revision }
   }
 
-  #createOp({ entry: { id }, attempt, itemRevision }: ClaimCandidate, claim: Bytes): Op {
-    const lease = this.#session.id
+  /** Claims without nested transactions. Returns undefined if it has claimed nothing. */
+  async #commitAllOrNone(
+    conditions: readonly Compare[],
+    parts: readonly ClaimParts[],
+  ): Promise<ClaimResult | undefined> {
+    const txn = this.#session.client.txn().if(...conditions)
+    for (const one of parts) txn.if(...one.compare).then(...one.success)
+    try {
+      const { succeeded, responses, revision } = await txn.commit(limitToSession(this.#session))
+      if (!succeeded) return undefined
+      const values = responses.filter(({ type }) => type === 'get')
+      const items = values.map((value) => ({ token: revision, kv: getFirstKeyValue(value) }))
+      return { items, isPaused: false, revision }
+    } catch (error) {
+      if (hasCode(error, 'too-many-operations')) return undefined
+      throw error
+    }
+  }
+
+  #createParts({ entry: { id }, attempt, itemRevision }: ClaimCandidate, claim: Bytes): ClaimParts {
     const keys = this.#keys
-    return op.txn({
-      compare: [
-        compare(keys.item(id)).modRevision('=', itemRevision),
-        compare(keys.claim(id)).missing(),
-      ],
+    const itemKey = Buffer.from(keys.item(id))
+    const claimKey = Buffer.from(keys.claim(id))
+    return {
+      compare: [compare(itemKey).modRevision('=', itemRevision), compare(claimKey).missing()],
       success: [
-        op.put(keys.claim(id), claim, { lease }),
-        op.put(keys.item(id), encodeRecord(attempt.record)),
+        op.put(claimKey, claim, { lease: this.#session.id }),
+        op.put(itemKey, encodeRecord(attempt.record)),
         op.get(keys.value(id)),
       ],
       failure: this.isInDoubt ? this.#createReads(id) : [],
-    })
+    }
   }
 
   #createReads(id: string): Op[] {

@@ -16,7 +16,7 @@ import { type LossReason, LostError, NotHeldError } from '../errors.js'
 import type { Failure } from '../failure-record.js'
 import type { Session } from '../session/session.js'
 import { type PlannedAttempt, toUncountedRecord } from './attempts.js'
-import { commitGuarded, limitToSession } from './guarded.js'
+import { commitGuarded, type GuardedOutcome, limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
 import type { MergedAcks } from './merged-acks.js'
 import {
@@ -126,21 +126,14 @@ export class ItemClaim {
     const record = { ...this.record, lastClaim: { ...this.record.lastClaim!, mode } }
     this.#attempt = { record, preparation: 'none' }
     const ops = [op.put(this.#keys.item(this.id), encodeRecord(record))]
-    const outcome = await this.#retry(() => this.#commit(ops))
+    const outcome = await this.#commit(ops)
     if (outcome !== 'done') this.lose(this.session.alive ? 'deleted' : 'expired')
     this.#checkHeld()
   }
 
   /** Removes the item from the queue. */
   ack(also: readonly Op[] = []): Promise<void> {
-    const { id, token } = this
-    const keys = this.#keys
-    // The caller may change its list before a retry.
-    const alsoOps = [...also]
-    const commitAlone = () =>
-      this.#commitSettling([op.delete(keys.item(id)), op.delete(keys.value(id))], alsoOps)
-    if (also.length > 0) return this.#settle(commitAlone)
-    return this.#settle(async () => (await this.#acks.tryAck(id, token)) || commitAlone())
+    return this.#settle(() => (also.length > 0 ? this.#ackAlone(also) : this.#ackWithOthers()))
   }
 
   /** Returns the item to the queue without counting the attempt. */
@@ -178,12 +171,11 @@ export class ItemClaim {
     if (state === 'settled') throw new NotHeldError(this.#description)
   }
 
-  /** @param commit sends one request; returns whether the claim was still there. */
-  #settle(commit: () => Promise<boolean>, hasFailed = false): Promise<void> {
+  #settle(commit: () => Promise<GuardedOutcome>, hasFailed = false): Promise<void> {
     this.#checkHeld()
     this.#state = 'settled'
     const { session } = this
-    this.#settling = this.#retry(commit).then(
+    this.#settling = commit().then(
       (outcome) => {
         const isDone = outcome === 'done' || (outcome === 'perhaps' && session.alive)
         this.#listener.onEnd(!isDone && !hasFailed)
@@ -200,31 +192,44 @@ export class ItemClaim {
     return this.#settling
   }
 
-  #retry(commit: () => Promise<boolean>) {
-    const { session } = this
-    return commitGuarded(session.client, () => !session.alive, commit, session.signal)
+  async #ackWithOthers(): Promise<GuardedOutcome> {
+    const merged = await this.#acks.tryAck(this.id, this.token)
+    if (merged === 'done' || merged === 'given-up') return merged
+    const outcome = await this.#ackAlone([])
+    return outcome === 'rejected' ? merged : outcome
   }
 
-  #commitSettling(itemOps: readonly Op[], also: readonly Op[] = []): Promise<boolean> {
+  #ackAlone(also: readonly Op[]): Promise<GuardedOutcome> {
+    const keys = this.#keys
+    return this.#commitSettling(
+      [op.delete(keys.item(this.id)), op.delete(keys.value(this.id))],
+      also,
+    )
+  }
+
+  #commitSettling(itemOps: readonly Op[], also: readonly Op[] = []): Promise<GuardedOutcome> {
     return this.#commit(itemOps, [op.delete(this.#keys.claim(this.id)), ...also])
   }
 
   /** @param itemOps operations that are omitted if the item has been replaced. */
-  async #commit(itemOps: readonly Op[], otherOps: readonly Op[] = []): Promise<boolean> {
+  #commit(itemOps: readonly Op[], otherOps: readonly Op[] = []): Promise<GuardedOutcome> {
     const { session, token } = this
     const key = this.#keys.claim(this.id)
-    if (!this.#isReplaced) {
-      const { succeeded, responses } = await session.client
-        .txn()
-        .if(compare(key).modRevision('=', token))
-        .then(...otherOps, ...itemOps)
-        .else(op.get(key))
-        .commit(limitToSession(session))
-      if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
-      this.#isReplaced = true
+    const commit = async () => {
+      if (!this.#isReplaced) {
+        const { succeeded, responses } = await session.client
+          .txn()
+          .if(compare(key).modRevision('=', token))
+          .then(...otherOps, ...itemOps)
+          .else(op.get(key))
+          .commit(limitToSession(session))
+        if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
+        this.#isReplaced = true
+      }
+      const txn = session.client.txn().if(...this.guard())
+      return (await txn.then(...otherOps).commit(limitToSession(session))).succeeded
     }
-    const txn = session.client.txn().if(...this.guard())
-    return (await txn.then(...otherOps).commit(limitToSession(session))).succeeded
+    return commitGuarded(session.client, () => !session.alive, commit, session.signal)
   }
 
   get #description(): string {

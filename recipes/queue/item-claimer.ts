@@ -312,7 +312,7 @@ export class ItemClaimer<T> {
     this.#setBeingClaimed(candidates, true)
     const ended = this.#track(this.#claim(session, candidates, nonce, this.#lastClaim))
     // Large values are claimed one transaction at a time.
-    this.#lastClaim = candidates.length < take.length ? undefined : { first: candidates[0]!, ended }
+    this.#lastClaim = candidates.length < take.length ? undefined : { first: take[0]!, ended }
     this.#claimIfNeeded()
   }
 
@@ -343,7 +343,8 @@ export class ItemClaimer<T> {
     nonce: string,
     earlier: EarlierClaim | undefined,
   ): Promise<void> {
-    const txn = new ClaimTxn(session, this.#keys, candidates, nonce, earlier)
+    const isUncontended = !this.#knownItems.hasConsumerBesides([session.id.toString(16)])
+    const txn = new ClaimTxn(session, this.#keys, candidates, nonce, { earlier, isUncontended })
     let result: ClaimResult | undefined
     try {
       result = await txn.run()

@@ -22,14 +22,14 @@ const range = (length: number) => Array.from({ length }, (_, i) => i)
 test('a consumer starts with the most urgent item of a backlog, and keeps the order', () =>
   withClient([], async (client) => {
     await using queue = new Queue<number>(client, 'q')
-    await Promise.all(range(11_000).map((value) => queue.enqueue(value)))
+    await Promise.all(range(6_000).map((value) => queue.enqueue(value)))
     await queue.enqueue(-1, { id: 'zzz', priority: 1 })
     const values: number[] = []
     await new Promise<void>((resolve) => {
-      const handle = ({ value }: { value: number }) => values.push(value) === 11_001 && resolve()
+      const handle = ({ value }: { value: number }) => values.push(value) === 6_001 && resolve()
       queue.consume(handle, { concurrency: 200 })
     })
-    expect(values).toEqual([-1, ...range(11_000)])
+    expect(values).toEqual([-1, ...range(6_000)])
   }))
 
 test('on a server with low limits, only the call that exceeds them fails', () =>

@@ -1,14 +1,14 @@
 /**
  * Acknowledges several items of one session in one transaction, on the condition that all of their
  * claims are unchanged. Otherwise it does nothing, and each item is settled on its own; see
- * item-claim.ts, which also retries after a lost response.
+ * item-claim.ts.
  */
 
 import { compare, op } from '../../client/index.js'
-import { isOutcomeUnknown, isTransient } from '../errors.js'
+import { isOutcomeUnknown } from '../errors.js'
 import type { Session } from '../session/session.js'
 import { CallMerger } from '../waiting/call-merger.js'
-import { limitToSession } from './guarded.js'
+import { commitGuarded, type GuardedOutcome, limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
 
 /** Each item needs three operations, and etcd allows 128. */
@@ -17,7 +17,7 @@ const ACKS_PER_TXN = 42
 interface Ack {
   readonly id: string
   readonly token: number
-  resolve(isDone: boolean): void
+  resolve(outcome: GuardedOutcome): void
   reject(error: unknown): void
 }
 
@@ -37,32 +37,41 @@ export class MergedAcks {
   }
 
   /**
-   * Sends one request to acknowledge an item.
+   * Acknowledges an item, and retries until the cluster responds or the session is lost.
    *
-   * @returns false if the request has changed nothing, which may be due to another item.
-   * @throws {ConclaveError} that is transient, or has `outcomeUnknown`.
+   * @returns `rejected` and `perhaps` may be due to another item.
    */
-  tryAck(id: string, token: number): Promise<boolean> {
+  tryAck(id: string, token: number): Promise<GuardedOutcome> {
     return new Promise((resolve, reject) => this.#merger.add({ id, token, resolve, reject }))
   }
 
   async #send(acks: readonly Ack[]): Promise<void> {
+    const { session } = this
     const keys = this.#keys
-    try {
-      const txn = this.session.client.txn()
+    let requestCount = 0
+    const commit = async () => {
+      requestCount++
+      const txn = session.client.txn()
       for (const { id, token } of acks) {
         const claim = keys.claim(id)
         txn
           .if(compare(claim).modRevision('=', token))
           .then(op.delete(claim), op.delete(keys.item(id)), op.delete(keys.value(id)))
       }
-      const { succeeded } = await txn.commit(limitToSession(this.session))
-      for (const ack of acks) ack.resolve(succeeded)
+      return (await txn.commit(limitToSession(session))).succeeded
+    }
+    try {
+      const outcome = await commitGuarded(
+        session.client,
+        () => !session.alive,
+        commit,
+        session.signal,
+      )
+      for (const ack of acks) ack.resolve(outcome)
     } catch (error) {
-      const isRejected = !isTransient(error) && !isOutcomeUnknown(error)
       for (const ack of acks)
-        if (isRejected) ack.resolve(false)
-        else ack.reject(error)
+        if (acks.length === 1 || isOutcomeUnknown(error)) ack.reject(error)
+        else ack.resolve(requestCount > 1 ? 'perhaps' : 'rejected')
     }
   }
 }

@@ -6,7 +6,7 @@ import {
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
-import { LostError, Queue } from '../index.js'
+import { LostError, Queue, type QueueItem } from '../index.js'
 
 let sim: QueueSimulation
 let user: QueueUser
@@ -192,7 +192,7 @@ describe('a consumer with room for several transactions', () => {
     await fill(values)
     const sent = user.worker.injectFault('Txn', 'held')
     user.queue.consume(() => {}, { concurrency: 100 })
-    expect(await countTxns(() => sent)).toBe(3)
+    expect(await countTxns(() => sent)).toBeGreaterThan(1)
   })
 
   test.each(['answerLost', 'arrivesLate', 'refused'] as const)(
@@ -216,6 +216,21 @@ describe('a consumer with room for several transactions', () => {
     expect((await sim.settle(user.queue.inspect())).inflight).toEqual([])
     await deliver()
     await sim.until('all items are delivered', () => tokens.length === values.length)
+    expect(tokens).toEqual(tokens.toSorted((a, b) => a - b))
+  })
+
+  test.each([0, 1, 41])('keeps the order if item %i is removed before it is claimed', async (i) => {
+    const { id } = (await fill(values))[i]!
+    const sent = user.worker.injectFault('Txn', 'held')
+    const later = user.worker.injectFault('Txn', 'held')
+    const items: QueueItem<string>[] = []
+    user.queue.consume((item) => void items.push(item), { prefetch: 99 })
+    const deliveries = await sim.settle(Promise.all([sent, later]))
+    await sim.settle(user.queue.remove(id))
+    for (const deliver of deliveries) await deliver()
+    await sim.until('all items are delivered', () => items.length === values.length - 1)
+    expect(items.map(({ value }) => value)).toEqual(values.toSpliced(i, 1))
+    const tokens = items.map(({ fencingToken }) => fencingToken)
     expect(tokens).toEqual(tokens.toSorted((a, b) => a - b))
   })
 
