@@ -24,6 +24,11 @@ function clientOf(cluster: TestCluster, options: Partial<ConnectOptions> = {}): 
 const text = async (client: Client, key: string): Promise<string | undefined> =>
   (await client.kv.get(key))?.text()
 
+test('a session with releaseOn reports that its TTL applies', async () => {
+  const client = clientOf(await start({ size: 1 }))
+  expect((await Session.create(client, { releaseOn: 'disconnect' })).releaseOn).toBe('expiry')
+})
+
 describe('a killed member', () => {
   test('is replaced as leader', async () => {
     const cluster = await start()

@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { streaming } from '../../client/host/service.js'
 import { Election, KV, Lease, Lock, Maintenance } from '../../client/wire/methods.js'
+import { Session } from '../../recipes/index.js'
 import { Http2Transport } from '../../server/host/http2/client/transport.js'
 import { Http2Listener } from '../../server/host/http2/server/listener.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
@@ -48,6 +49,12 @@ describe.each(['gateway', 'grpc-proxy'])('%s', (kind) => {
     expect(stderr).toContain('--user has no effect')
     expect(stderr).not.toContain('secret')
     expect(stderr).toMatch(/"time":("[^"]+"),"ts":\1/)
+  })
+
+  test('is never taken for a direct connection by a session with releaseOn', async () => {
+    const { url } = await startProxy(kind, (await startMember()).url)
+    const session = await Session.create(connectTo(url), { releaseOn: 'disconnect' })
+    expect(session.releaseOn).toBe(kind === 'gateway' ? 'disconnect' : 'expiry')
   })
 
   test('uses the next endpoint after a member has stopped', async () => {
