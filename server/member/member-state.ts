@@ -6,13 +6,17 @@ import type { MemberConfig } from '../config/config.js'
 import type { Tuning } from '../config/tuning.js'
 import type { DatabaseSnapshot } from '../host/database/database.js'
 import type { Host } from '../host/host.js'
+import { IndexBuilder } from '../mvcc/index-builder.js'
+import { KV_TABLE } from '../mvcc/kv-record.js'
 import { readMark } from '../mvcc/store-meta.js'
 import { isAppliedIndexRecord, readAppliedPoint } from '../state/applied-state.js'
+import { HeapQuota } from '../state/heap-quota.js'
 import { StateMachine } from '../state/machine.js'
 import { Backend } from '../storage/backend.js'
 import { crc32c } from '../storage/crc32c.js'
 import type { DataDirectory } from '../storage/data-directory.js'
 import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
+import type { SnapshotEntry } from '../storage/snapshot-format.js'
 import { installSnapshot } from '../storage/snapshot-install.js'
 import { backgroundBudget, TableScan } from '../storage/table-scan.js'
 import { TABLES } from '../storage/tables.js'
@@ -150,15 +154,8 @@ export class MemberState {
     await this.#close()
     // The heap has no room for both states.
     this.#machine.release()
-    const { host, directory } = this.#deps
-    await installSnapshot({
-      disk: host.disk,
-      databases: host.databases,
-      path,
-      databasePath: directory.databasePath,
-      tables: TABLES,
-    })
-    const { database, backend, machine } = await openBackendAndMachine(this.#deps)
+    const built = await installAndIndex(this.#deps, path)
+    const { database, backend, machine } = await openBackendAndMachine(this.#deps, built)
     this.#database = database
     this.#backend = backend
     const replaced = this.#machine
@@ -199,12 +196,33 @@ interface OpenedState {
   readonly machine: StateMachine
 }
 
-async function openBackendAndMachine({
-  host,
-  config,
-  directory,
-  tuning,
-}: MemberStateDependencies): Promise<OpenedState> {
+/** Replaces the database with a snapshot. Builds the key index while the disk is writing. */
+async function installAndIndex(
+  { host, directory }: MemberStateDependencies,
+  path: string,
+): Promise<IndexBuilder> {
+  const { disk, databases } = host
+  const builder = new IndexBuilder(databases.recordHeapBytes)
+  const heapQuota = new HeapQuota(host.heap)
+  heapQuota.track(builder.index)
+  const onRecords = (table: string, entries: readonly SnapshotEntry[]) => {
+    if (table !== KV_TABLE) return
+    for (const [key, record] of entries) builder.add(key, record)
+    heapQuota.assertFits()
+  }
+  try {
+    const { databasePath } = directory
+    await installSnapshot({ disk, databases, path, databasePath, tables: TABLES, onRecords })
+  } finally {
+    heapQuota.close()
+  }
+  return builder
+}
+
+async function openBackendAndMachine(
+  { host, config, directory, tuning }: MemberStateDependencies,
+  built?: IndexBuilder,
+): Promise<OpenedState> {
   const { clock, log } = host
   const onFatal = (reason: Error): void => host.exit(reason)
   const database = await DefragmentableDatabase.open({
@@ -224,20 +242,23 @@ async function openBackendAndMachine({
   const quotaBytes = config.quotaBackendBytes
   let machine: StateMachine | undefined
   try {
-    machine = await StateMachine.open({
-      backend,
-      clock,
-      quotaBytes,
-      heap: host.heap,
-      compactionMeter: host.meters?.compaction,
-      recordHeapBytes: host.databases.recordHeapBytes,
-      application: host.application,
-      snapshotCount: config.snapshotCount,
-      leaseCheckpointIntervalMs: tuning.leaseCheckpointIntervalMs,
-      sliceRecords: tuning.sliceRecords,
-      log,
-      onFatal,
-    })
+    machine = await StateMachine.open(
+      {
+        backend,
+        clock,
+        quotaBytes,
+        heap: host.heap,
+        compactionMeter: host.meters?.compaction,
+        recordHeapBytes: host.databases.recordHeapBytes,
+        application: host.application,
+        snapshotCount: config.snapshotCount,
+        leaseCheckpointIntervalMs: tuning.leaseCheckpointIntervalMs,
+        sliceRecords: tuning.sliceRecords,
+        log,
+        onFatal,
+      },
+      built,
+    )
     // The state machine writes initial records to a new database. They must be durable before the
     // first log entry is applied.
     await backend.commit()

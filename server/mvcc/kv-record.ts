@@ -8,7 +8,11 @@
 import { ConclaveError } from '../../client/errors.js'
 import {
   bigVarintSize,
+  InvalidMessage,
   NO_BYTES,
+  Reader,
+  readInt53,
+  readInt64,
   varintSize,
   writeBigVarint,
   writeVarint,
@@ -30,6 +34,9 @@ const TAG_LEASE = 0x30
 
 /** Up to this length, copying a key in a loop is faster than `Buffer.write`. */
 const SHORT_KEY_LENGTH = 48
+
+/** The method behind `toString('latin1')`. It accepts any Uint8Array. */
+const { latin1Slice } = Buffer.prototype as { latin1Slice(start: number, end: number): string }
 
 export function encodeRecord(kv: StoredKv): Uint8Array {
   const { key, value, createRevision, modRevision, version, lease } = kv
@@ -77,6 +84,30 @@ export function encodeTombstone(key: string): Uint8Array {
 export function decodeRecord(bytes: Uint8Array): StoredKv {
   const { key, createRevision, modRevision, version, value, lease } = KeyValue.decode(bytes)
   return { key: decodeKey(key), createRevision, modRevision, version, value, lease }
+}
+
+/** Like {@link decodeRecord} with an empty value, but faster, because it creates no views. */
+export function decodeRecordWithoutValue(bytes: Uint8Array): StoredKv {
+  const kv = { key: '', createRevision: 0, modRevision: 0, version: 0, value: NO_BYTES, lease: 0n }
+  const reader = Reader.create(bytes)
+  try {
+    while (reader.pos < reader.len) {
+      const tag = bytes[reader.pos++]
+      if (tag === TAG_KEY) {
+        const length = reader.uint32()
+        kv.key = latin1Slice.call(bytes, reader.pos, reader.skip(length).pos)
+      } else if (tag === TAG_CREATE_REVISION) kv.createRevision = readInt53(reader)
+      else if (tag === TAG_MOD_REVISION) kv.modRevision = readInt53(reader)
+      else if (tag === TAG_VERSION) kv.version = readInt53(reader)
+      else if (tag === TAG_VALUE) reader.skip(reader.uint32())
+      else if (tag === TAG_LEASE) kv.lease = readInt64(reader)
+      else throw new InvalidMessage('unknown field')
+    }
+    return kv
+  } catch {
+    // The codec skips unknown fields, and reports damage.
+  }
+  return { ...decodeRecord(bytes), value: NO_BYTES }
 }
 
 /** Reads the key of a record, which is its first field. */

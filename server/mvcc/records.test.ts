@@ -4,9 +4,17 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
-import { decodeRecord, encodeRecord, readRecordKey, readRecordValue } from './kv-record.js'
+import {
+  decodeRecord,
+  decodeRecordWithoutValue,
+  encodeRecord,
+  readRecordKey,
+  readRecordValue,
+} from './kv-record.js'
 import { isTombstone, mainOf, revisionKey, subOf, tombstoneKey } from './revision.js'
 import { type StoredKv, toWire } from './stored-kv.js'
+
+const UNKNOWN_FIELD = Buffer.from([0x38, 1])
 
 const hex = (key: string) => Buffer.from(key, 'latin1').toString('hex')
 
@@ -57,6 +65,12 @@ describe('records', () => {
         )
         const decoded = decodeRecord(record)
         expect({ ...decoded, value: [...decoded.value] }).toEqual({ ...kv, value: [...kv.value] })
+        for (const source of [
+          record,
+          new Uint8Array(record),
+          Buffer.concat([record, UNKNOWN_FIELD]),
+        ])
+          expect(decodeRecordWithoutValue(source)).toEqual({ ...kv, value: new Uint8Array(0) })
         expect([...readRecordValue(record)]).toEqual([...kv.value])
         if (kv.key !== '') expect(readRecordKey(record)).toBe(kv.key)
       }),

@@ -14,10 +14,11 @@ import type { HeapData } from '../host/process/heap.js'
 import { Compaction } from './compaction.js'
 import { type HistoryHash, hashVersions } from './hash.js'
 import { readHistory } from './history.js'
+import { IndexBuilder } from './index-builder.js'
 import { type Interval, isPoint } from './interval.js'
-import { type KeyEntry, KeyIndex } from './key-index.js'
-import { decodeRecord, KV_TABLE } from './kv-record.js'
-import { isTombstone, mainOf, revisionKey, subOf } from './revision.js'
+import type { KeyEntry } from './key-index.js'
+import { KV_TABLE } from './kv-record.js'
+import { revisionKey } from './revision.js'
 import { SLICE_BYTES, SliceScheduler, walkInSlices } from './slices.js'
 import type { Steps } from './steps.js'
 import type { Change, StoreBackend } from './store-backend.js'
@@ -85,10 +86,15 @@ export class Store {
   /**
    * Builds the index from the backend and resumes an interrupted compaction.
    *
+   * @param built an index of all versions in the backend, which then need not be read.
    * @throws {Error} if the database is corrupt.
    */
-  static async open(backend: StoreBackend, options: StoreOptions): Promise<Store> {
-    return new Store(options, await load(backend, options))
+  static async open(
+    backend: StoreBackend,
+    options: StoreOptions,
+    built?: IndexBuilder,
+  ): Promise<Store> {
+    return new Store(options, await load(backend, options, built))
   }
 
   /** The newest revision; 1 for an empty store. */
@@ -390,10 +396,12 @@ async function removeUnfinished(
   })
 }
 
-async function load(backend: StoreBackend, options: StoreOptions): Promise<LoadedStore> {
+async function load(
+  backend: StoreBackend,
+  options: StoreOptions,
+  built?: IndexBuilder,
+): Promise<LoadedStore> {
   const scheduler = new SliceScheduler(options.clock, options.sliceRecords)
-  const index = new KeyIndex(options.recordHeapBytes)
-  options.heapQuota?.track(index)
   const revision = readMark(backend, 'mvcc/revision') ?? firstRevision(backend)
   const compactRevision = readMark(backend, 'mvcc/compact/scheduled') ?? -1
   const finished = readMark(backend, 'mvcc/compact/finished') ?? -1
@@ -402,23 +410,26 @@ async function load(backend: StoreBackend, options: StoreOptions): Promise<Loade
       'DATABASE_DAMAGED',
       `Corrupt database: revision ${revision}, compact revision ${compactRevision}, compacted up to ${finished}`,
     )
-  let recordBytesMax = 0
-  await walkInSlices({
-    backend,
-    from: '',
-    to: revisionKey(revision + 1, 0),
-    sliceRecords: scheduler.sliceRecords,
-    visit(key, record) {
-      recordBytesMax = Math.max(recordBytesMax, record.length)
-      index.restore(decodeRecord(record), mainOf(key), subOf(key), isTombstone(key))
-    },
-    onSliceEnd: () => options.heapQuota?.assertFits(),
-    waitForNextSlice: () => scheduler.nextTurn(),
-  })
+  // A snapshot may contain versions of an unfinished entry, which must not be in the index.
+  const isBuilt = built !== undefined && built.revision <= revision
+  if (!isBuilt) built?.index.clear()
+  const builder = isBuilt ? built : new IndexBuilder(options.recordHeapBytes)
+  const { index } = builder
+  options.heapQuota?.track(index)
+  if (!isBuilt)
+    await walkInSlices({
+      backend,
+      from: '',
+      to: revisionKey(revision + 1, 0),
+      sliceRecords: scheduler.sliceRecords,
+      visit: builder.add,
+      onSliceEnd: () => options.heapQuota?.assertFits(),
+      waitForNextSlice: () => scheduler.nextTurn(),
+    })
   await removeUnfinished(backend, revision, scheduler)
   const cache = new ValueCache(options.cacheBytesMax ?? VALUE_CACHE_BYTES_MAX)
   const reader = new VersionReader(index, backend, cache)
-  reader.valueBytesMax = recordBytesMax
+  reader.valueBytesMax = builder.recordBytesMax
   const { onFatal, compactionMeter: meter } = options
   const compaction = new Compaction({ backend, index, scheduler, finished, meter, onFatal })
   if (compactRevision > finished) compaction.schedule(compactRevision)

@@ -31,6 +31,7 @@ import { RpcError } from '../../client/wire/status.js'
 import { QUOTA_BYTES_DEFAULT, VALUE_CACHE_BYTES_MAX } from '../config/limits.js'
 import type { CompactionMeter } from '../host/meters.js'
 import type { Heap } from '../host/process/heap.js'
+import type { IndexBuilder } from '../mvcc/index-builder.js'
 import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { Store } from '../mvcc/store.js'
 import type { Backend } from '../storage/backend.js'
@@ -152,15 +153,16 @@ export class StateMachine {
   /**
    * Loads the state from the backend, on start and after a snapshot has been installed.
    *
+   * @param built the key index, if it has been built from the snapshot.
    * @throws {ConclaveError} `HEAP_TOO_SMALL`
    */
-  static async open(options: StateMachineOptions): Promise<StateMachine> {
+  static async open(options: StateMachineOptions, built?: IndexBuilder): Promise<StateMachine> {
     const application = ApplicationState.open(options)
     const heapQuota = new HeapQuota(options.heap)
     const cacheBytesMax = Math.min(VALUE_CACHE_BYTES_MAX, CACHE_SHARE * heapQuota.bytesMax)
     let store: Store | undefined
     try {
-      store = await Store.open(options.backend, { ...options, cacheBytesMax, heapQuota })
+      store = await Store.open(options.backend, { ...options, cacheBytesMax, heapQuota }, built)
       return new StateMachine(options, store, heapQuota, application)
     } catch (error) {
       store?.close()

@@ -25,10 +25,18 @@ describe('crc32c', () => {
 
   test('equals the bitwise CRC for every length and offset', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 70 }), fc.nat(10), (bytes, from) => {
-        const start = Math.min(from, bytes.length)
-        expect(crc32c(bytes, 0, start)).toBe(bitwiseCrc(bytes.subarray(start)))
-      }),
+      fc.property(
+        fc.oneof(
+          fc.uint8Array({ maxLength: 70 }),
+          fc.uint8Array({ minLength: 1020, maxLength: 1100, size: 'max' }),
+        ),
+        fc.nat(10),
+        (bytes, from) => {
+          const start = Math.min(from, bytes.length)
+          expect(crc32c(bytes, 0, start)).toBe(bitwiseCrc(bytes.subarray(start)))
+          expect(crc32c(bytes.subarray(start))).toBe(bitwiseCrc(bytes.subarray(start)))
+        },
+      ),
     )
   })
 

@@ -10,11 +10,14 @@
 
 const POLYNOMIAL = 0x82f63b78
 
-/** Eight tables of 256 entries, one after another. */
+/** From this many bytes on, it pays to create a view that reads whole words. */
+const LONG_BYTES = 1024
+
+/** Sixteen tables of 256 entries, one after another. */
 const TABLES = makeTables()
 
 function makeTables(): Int32Array {
-  const tables = new Int32Array(8 * 256)
+  const tables = new Int32Array(16 * 256)
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1
@@ -37,6 +40,10 @@ export function crc32c(bytes: Uint8Array, seed = 0, from = 0, to = bytes.length)
   const tables = TABLES
   let crc = ~seed
   let at = from
+  if (to - from >= LONG_BYTES) {
+    at = to - ((to - from) % 16)
+    crc = updateByWords(new DataView(bytes.buffer, bytes.byteOffset + from, at - from), crc)
+  }
   for (const fast = to - 7; at < fast; at += 8) {
     const low =
       crc ^ (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24))
@@ -52,4 +59,26 @@ export function crc32c(bytes: Uint8Array, seed = 0, from = 0, to = bytes.length)
   }
   for (; at < to; at++) crc = (crc >>> 8) ^ tables[(crc ^ bytes[at]!) & 0xff]!
   return ~crc >>> 0
+}
+
+/** Processes sixteen bytes per step. The length of the view must be a multiple of that. */
+function updateByWords(view: DataView, before: number): number {
+  let crc = before
+  for (let at = 0, end = view.byteLength; at < end; at += 16)
+    crc =
+      lookUpWord(crc ^ view.getInt32(at, true), 3072) ^
+      lookUpWord(view.getInt32(at + 4, true), 2048) ^
+      lookUpWord(view.getInt32(at + 8, true), 1024) ^
+      lookUpWord(view.getInt32(at + 12, true), 0)
+  return crc
+}
+
+/** @param table offset of the table for the last of the four bytes. */
+function lookUpWord(word: number, table: number): number {
+  return (
+    TABLES[table + 768 + (word & 0xff)]! ^
+    TABLES[table + 512 + ((word >>> 8) & 0xff)]! ^
+    TABLES[table + 256 + ((word >>> 16) & 0xff)]! ^
+    TABLES[table + (word >>> 24)]!
+  )
 }

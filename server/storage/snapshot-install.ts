@@ -9,7 +9,7 @@
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import type { Database, Databases, DatabaseWrite } from '../host/database/database.js'
 import type { Disk } from '../host/disk/disk.js'
-import { SnapshotDecoder } from './snapshot-decoder.js'
+import { SnapshotDecoder, type SnapshotSink } from './snapshot-decoder.js'
 import { readSnapshotFile } from './snapshot-file.js'
 import { SnapshotDamaged } from './snapshot-format.js'
 
@@ -26,6 +26,8 @@ export interface InstallOptions {
   /** The database to replace. It must be closed. */
   readonly databasePath: string
   readonly tables: readonly string[]
+  /** Receives all records in order. If it throws, the database stays unchanged. */
+  readonly onRecords?: SnapshotSink['onRecords']
 }
 
 /**
@@ -65,6 +67,7 @@ async function fillDatabase(
     onRecords: (table, entries) => {
       if (!options.tables.includes(table))
         throw new SnapshotDamaged(`The snapshot has an unknown table ${table}`)
+      options.onRecords?.(table, entries)
       for (const [key, value] of entries) {
         batch.push({ table, key, value })
         bytes += key.length + value.length

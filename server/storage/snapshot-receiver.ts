@@ -41,6 +41,8 @@ export class SnapshotReceiver {
   #last: Promise<unknown> = Promise.resolve()
   #closed = false
   #syncedBytes = 0
+  /** The last sync before the end of the file. */
+  #syncing: Promise<void> | undefined
 
   constructor(options: SnapshotReceiverOptions) {
     this.#disk = options.disk
@@ -65,7 +67,10 @@ export class SnapshotReceiver {
       await file.writeAt(file.size, [chunk])
       if (file.size - this.#syncedBytes < SYNC_INTERVAL_BYTES) return
       this.#syncedBytes = file.size
-      await file.sync()
+      // The next chunks are received meanwhile. The next `await` throws the error.
+      await this.#syncing
+      this.#syncing = file.sync()
+      this.#syncing.catch(() => {})
     })
   }
 
@@ -75,6 +80,7 @@ export class SnapshotReceiver {
       this.#decoder.end()
       const part = this.#part!
       const path = `${this.#directory}/${snapshotName(this.#metadata)}`
+      await this.#syncing
       await part.file.sync()
       await part.file.close()
       await this.#disk.rename(part.path, path)
@@ -114,6 +120,7 @@ export class SnapshotReceiver {
     const part = this.#part
     this.#part = undefined
     if (!part) return
+    await this.#syncing?.catch(() => {})
     await part.file.close().catch(() => {})
     await this.#disk.remove(part.path).catch(() => {})
   }
