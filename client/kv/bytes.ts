@@ -62,6 +62,7 @@ export function toLeaseId(lease: Lease | bigint): bigint {
 
 /** Decodes a key or value as UTF-8. Invalid bytes become U+FFFD. */
 export function toText(bytes: Uint8Array): string {
+  if (Buffer.isBuffer(bytes)) return bytes.toString()
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')
 }
 
