@@ -9,6 +9,7 @@
  *     <name>/dead/<id>              record of a dead letter
  *     <name>/seen/<id>              marker of a recent enqueue, on a lease that is not renewed
  *     <name>/seen/<id>/<nonce>      receipt: the call with this nonce was applied; on such a lease
+ *     <name>/seen/<id>/batch        receipt for a transaction that starts with this generated id
  *     <name>/tail                   written by each enqueue with `lengthMax`; on such a lease
  *
  * Consumers keep a copy of `live/`, so values are stored elsewhere.
