@@ -46,6 +46,23 @@ onServers((server) => {
     expect(new Set(failed)).toEqual(new Set([7]))
   })
 
+  test('full transactions of enqueues, claims and acknowledgements fit the limits of the server', async () => {
+    await using queue = new Queue<number>(server.client(), 'merged')
+    const values = Array.from({ length: 200 }, (_, value) => value)
+    await Promise.all(
+      values.map((value) => queue.enqueue(value, value < 100 ? {} : { id: `${value}` })),
+    )
+    const done: number[] = []
+    await new Promise<void>((resolve, reject) => {
+      queue
+        .consume(() => {}, { concurrency: 100 })
+        .on('acked', ({ value }) => done.push(value) === values.length && resolve())
+        .on('error', reject)
+    })
+    expect(done.sort((a, b) => a - b)).toEqual(values)
+    expect(await queue.length()).toBe(0)
+  })
+
   test('a queue accepts each id once, rejects items beyond its limit, and stores a result with an acknowledgement', async () => {
     const queue = new Queue<string>(server.client(), 'bounded', { lengthMax: 2, attemptsMax: 1 })
     const once = { value: 'x', id: 'order-7' }
