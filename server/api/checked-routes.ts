@@ -18,6 +18,7 @@ import {
 } from '../../client/host/service.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { Method, MethodKind } from '../../client/wire/method.js'
+import { KV } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { withCloseCallback } from '../host/network/with-close-callback.js'
 import type { Member } from '../member/member.js'
@@ -38,8 +39,9 @@ export function createCheckedUnaryRoute<Request, Response>(
     const effects = typeof access === 'function' ? access(request, member) : access
     return typeof effects === 'object' ? authorizeRead(member, context, effects) : undefined
   }
+  const mayRead = method.path !== KV.put.path
   return unary(method, async (request, context) => {
-    member.calls.begin()
+    member.calls.begin(mayRead)
     try {
       member.assertReadable()
       if (member.isLearner && !onLearner?.(request)) throw etcdErrors.notSupportedForLearner.error()

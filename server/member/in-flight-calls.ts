@@ -11,7 +11,7 @@ const QUIET_MS = 10
 /** The calls in progress: each unary call, and each pipeline with unanswered calls. */
 export class InFlightCalls {
   #count = 0
-  #hasBegun = false
+  #hasRead = false
 
   /** Runs a call and counts it. */
   async run<T>(call: () => T | Promise<T>): Promise<T> {
@@ -23,10 +23,10 @@ export class InFlightCalls {
     }
   }
 
-  /** Counts a call as in progress until {@link end}. */
-  begin(): void {
+  /** Counts a call as in progress until {@link end}. @param mayRead false if it only writes. */
+  begin(mayRead = true): void {
     this.#count++
-    this.#hasBegun = true
+    this.#hasRead ||= mayRead
   }
 
   /** Stops counting a call. */
@@ -34,11 +34,16 @@ export class InFlightCalls {
     this.#count--
   }
 
-  /** Returns whether a call has been in progress since the last time that this was asked. */
-  takeActivity(): boolean {
-    const wasActive = this.#hasBegun
-    this.#hasBegun = this.#count > 0
-    return wasActive
+  /** Whether no call is in progress. */
+  get isIdle(): boolean {
+    return this.#count === 0
+  }
+
+  /** Returns whether a call that may read has begun since the last time that this was asked. */
+  takeHasRead(): boolean {
+    const hasRead = this.#hasRead
+    this.#hasRead = false
+    return hasRead
   }
 
   /** Resolves when there are no calls in progress, or after `graceMs` milliseconds. */

@@ -11,16 +11,16 @@ import type { Steps } from '../mvcc/steps.js'
 import type { MemberComponents } from './components.js'
 import type { RaftEvents } from './raft-driver.js'
 
-/** A member that has served a call within this many milliseconds probably gets more. */
-const RECENT_CALL_MS = 1_000
+/** A member that has served a read within this many milliseconds probably gets more. */
+const RECENT_READ_MS = 1_000
 
 const isSnapshot = (message: Message): boolean => message.type === MessageType.SNAPSHOT
 
 /** The {@link RaftEvents} of a running member. */
 export class MemberRaftEvents implements RaftEvents {
   readonly #components: MemberComponents
-  /** When a client call was last noticed, in monotonic milliseconds. */
-  #calledAtMs = Number.NEGATIVE_INFINITY
+  /** When a client's read was last noticed, in monotonic milliseconds. */
+  #readAtMs = Number.NEGATIVE_INFINITY
 
   constructor(components: MemberComponents) {
     this.#components = components
@@ -42,8 +42,8 @@ export class MemberRaftEvents implements RaftEvents {
   hasClients(): boolean {
     const { watchHub, machine, calls, deps } = this.#components
     const nowMs = deps.host.clock.now()
-    if (calls.takeActivity()) this.#calledAtMs = nowMs
-    if (nowMs - this.#calledAtMs < RECENT_CALL_MS) return true
+    if (calls.takeHasRead()) this.#readAtMs = nowMs
+    if (!calls.isIdle || nowMs - this.#readAtMs < RECENT_READ_MS) return true
     return machine.application !== undefined || watchHub.watcherCount > 0
   }
 

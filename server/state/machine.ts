@@ -253,7 +253,8 @@ export class StateMachine {
     const { proposer, requestId } = command
     const login =
       command.auth?.login && toAppliedLogin(command.auth.login, outcome.result, this.auth)
-    return { index: entry.index, proposer, requestId, ...outcome, login }
+    const { result, raiseNoSpace } = outcome
+    return { index: entry.index, proposer, requestId, result, raiseNoSpace, login }
   }
 
   /**

@@ -54,6 +54,13 @@ test.each<[string, (follower: MemberMachine) => Promise<unknown>]>([
   expect(revisionOf(follower)).toBe(revisionOf(leader))
 })
 
+test('a follower learns at once of the commit of a write that it has forwarded', async () => {
+  const { follower } = await startThree()
+  const startedAtMs = sim.clock.now()
+  await sim.put(follower, 'a', '')
+  expect(sim.clock.now()).toBe(startedAtMs)
+})
+
 test('only a member without peers lets its log block the event loop', async () => {
   sim = await ClusterSimulation.start(1)
   const [member] = sim.machines
