@@ -1,7 +1,7 @@
 /** The process clock: performance.now, Date and Node's timers. */
 
-import { type Link, LinkedList } from '../linked-list.js'
 import type { Clock, Timer } from './clock.js'
+import { type Link, LinkedList } from './linked-list.js'
 
 /** Longest delay that setTimeout supports, in milliseconds. Longer waits use several timers. */
 const TIMEOUT_MS_MAX = 2_147_483_647
