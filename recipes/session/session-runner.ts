@@ -9,7 +9,9 @@ import {
   type WaitOptions,
   withClientTimeout,
 } from '../waiting/wait-context.js'
+import { pickReleaseOptions, type ReleaseOptions, rejectReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
+import { getSharedSource } from './shared-sources.js'
 import { SessionSource } from './source.js'
 
 /**
@@ -22,14 +24,6 @@ import { SessionSource } from './source.js'
  *   without use.
  */
 export type SessionBase = Session | SessionSource | Keyspace
-
-/** Time between checks of whether a shared session is still in use, in milliseconds. */
-const IDLE_CHECK_INTERVAL_MS = 60_000
-
-/** Session sources of clients, created on first use. */
-const sharedSources = new WeakMap<Keyspace, SessionSource>()
-/** Sessions of shared sources, which are closed when no recipe uses them. */
-const autoClosedSessions = new WeakSet<Session>()
 
 /**
  * Runs the calls to a recipe.
@@ -127,7 +121,6 @@ export class SessionRunner {
         session = await source.get({ signal: waiting.signal })
         waiting.setObstacle(undefined)
       }
-      if (source === sharedSources.get(this.client)) closeWhenIdle(session)
       this.#lastSession = session
       return session
     } catch (error) {
@@ -135,22 +128,6 @@ export class SessionRunner {
       throw error
     }
   }
-}
-
-/**
- * Closes a session when no recipe uses it, which is checked once a minute. A call that starts while
- * the session is closing uses the next one.
- */
-function closeWhenIdle(session: Session): void {
-  if (autoClosedSessions.has(session)) return
-  autoClosedSessions.add(session)
-  const { clock } = session.client
-  const check = () => {
-    if (session.isIdle) void session.close().catch(() => {})
-    else timer = clock.after(IDLE_CHECK_INTERVAL_MS, check)
-  }
-  let timer = clock.after(IDLE_CHECK_INTERVAL_MS, check)
-  session.onLost(() => timer.cancel())
 }
 
 function isSession(base: SessionBase): base is Session {
@@ -166,11 +143,24 @@ export function checkSessionBase(base: SessionBase): void {
   )
 }
 
-function getSharedSource(client: Keyspace): SessionSource {
-  let source = sharedSources.get(client)
-  if (source === undefined) {
-    source = new SessionSource(client)
-    sharedSources.set(client, source)
+/**
+ * Applies a recipe's release options to its first argument. Without them, returns that argument.
+ *
+ * @param closesWhenIdle false for a recipe that holds keys without a local lock.
+ * @throws {ConclaveError} `invalid-argument`, also if `base` is a session or a session source.
+ */
+export function withRelease(
+  base: SessionBase,
+  options: ReleaseOptions,
+  closesWhenIdle = true,
+): SessionBase {
+  checkSessionBase(base)
+  // The recipe reports options that are not an object.
+  const release = pickReleaseOptions(options ?? {})
+  if (Object.keys(release).length === 0) return base
+  if (base instanceof SessionSource || isSession(base)) {
+    rejectReleaseOptions(release)
+    return base
   }
-  return source
+  return getSharedSource(base, release, closesWhenIdle)
 }

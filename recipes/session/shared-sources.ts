@@ -1,18 +1,22 @@
-/** The session sources that recipes share if they are created with a client and `releaseOn`. */
+/** The session sources that recipes share if they are created with a client. */
 
 import type { Keyspace } from '../../client/index.js'
-import { pickReleaseOptions, type ReleaseOptions, rejectReleaseOptions } from './release-options.js'
+import type { ReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
-import { checkSessionBase, type SessionBase } from './session-runner.js'
 import { SessionSource } from './source.js'
 
 /** Time between checks of whether a shared session is still in use, in milliseconds. */
 const IDLE_CHECK_INTERVAL_MS = 60_000
 
+const NO_OPTIONS: ReleaseOptions = {}
+
 /** The sources of each client, by their options. */
 const sharedSources = new WeakMap<Keyspace, Map<string, SessionSource>>()
 
-/** A source whose sessions are closed when no recipe uses them. */
+/**
+ * A source whose session is closed when no recipe uses it. A call that starts while the session is
+ * closing uses the next one.
+ */
 class IdleClosingSource extends SessionSource {
   #watched: Session | undefined
 
@@ -36,30 +40,23 @@ class IdleClosingSource extends SessionSource {
   }
 }
 
-/**
- * Applies a recipe's release options to its first argument. Without them, returns that argument.
- *
- * @param closesWhenIdle false for a recipe that holds keys without a local lock.
- * @throws {ConclaveError} `invalid-argument`, also if `base` is a session or a session source.
- */
-export function withRelease(
-  base: SessionBase,
-  options: ReleaseOptions,
+/** Returns the source that all recipes with this client and these options share. */
+export function getSharedSource(
+  client: Keyspace,
+  release = NO_OPTIONS,
   closesWhenIdle = true,
-): SessionBase {
-  checkSessionBase(base)
-  // The recipe reports options that are not an object.
-  const release = pickReleaseOptions(options ?? {})
-  if (Object.keys(release).length === 0) return base
-  if (base instanceof SessionSource || 'keyUnder' in base) {
-    rejectReleaseOptions(release)
-    return base
+): SessionSource {
+  let sources = sharedSources.get(client)
+  if (sources === undefined) {
+    sources = new Map()
+    sharedSources.set(client, sources)
   }
-  const sources = sharedSources.get(base) ?? new Map<string, SessionSource>()
-  sharedSources.set(base, sources)
-  const key = JSON.stringify([release, closesWhenIdle])
-  const source =
-    sources.get(key) ?? new (closesWhenIdle ? IdleClosingSource : SessionSource)(base, release)
-  sources.set(key, source)
+  const isDefault = release === NO_OPTIONS
+  const key = isDefault ? '' : JSON.stringify([release, closesWhenIdle])
+  let source = sources.get(key)
+  if (source === undefined) {
+    source = new (closesWhenIdle ? IdleClosingSource : SessionSource)(client, release)
+    sources.set(key, source)
+  }
   return source
 }
