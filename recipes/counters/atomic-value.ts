@@ -17,8 +17,8 @@ import {
   ConfirmedCommits,
   commitWithoutMarker,
 } from '../commits/confirmed-commits.js'
-import { MergedWrites } from '../commits/merged-writes.js'
 import { ConflictError } from '../stm/stm.js'
+import { MergedWrites } from '../waiting/merged-writes.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 
 /** State of the key at some point in time. */

@@ -1,8 +1,8 @@
 /** Idempotent requests on a key that a session owns. */
 
 import { compare, type KeyValue, op } from '../../client/index.js'
-import { MergedWrites } from '../commits/merged-writes.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { MergedWrites } from '../waiting/merged-writes.js'
 import type { Session } from './session.js'
 
 const deletions = new MergedWrites()

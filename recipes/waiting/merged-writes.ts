@@ -5,7 +5,7 @@
 
 import type { Compare, Keyspace, Op } from '../../client/index.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
-import { CallMerger } from '../waiting/call-merger.js'
+import { CallMerger } from './call-merger.js'
 
 /** A write with its condition. */
 export interface ConditionalWrite {
