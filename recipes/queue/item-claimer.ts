@@ -15,7 +15,7 @@
 import { types } from 'node:util'
 import type { Keyspace, Timer } from '../../client/index.js'
 import { nextTurn, sleep } from '../../client/internal.js'
-import { isTransient } from '../errors.js'
+import { hasCode, isTransient } from '../errors.js'
 import { recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
@@ -113,6 +113,8 @@ export class ItemClaimer<T> {
   #lastClaim: EarlierClaim | undefined
   /** Number of items in these transactions. */
   #claimingCount = 0
+  /** Upper bound on the items in a transaction. Halved if the server allows fewer operations. */
+  #txnItemsMax = CLAIMS_PER_TXN
   #isOpening = false
   #timer: Timer | undefined
 
@@ -226,14 +228,15 @@ export class ItemClaimer<T> {
     if (!known.isSynced || known.isPaused || this.#claims.isRefunding) return
     const nowMs = this.#client.clock.now()
     const wantedCount = this.#claiming
-      ? CLAIMS_PER_TXN
-      : Math.min(this.#requestedCount, CLAIMS_PER_TXN)
+      ? this.#txnItemsMax
+      : Math.min(this.#requestedCount, this.#txnItemsMax)
     const { take, nextCheckMs } = known.promoteDueItems()
       ? chooseShare(known, this.#session.id, wantedCount, nowMs)
       : { take: [], nextCheckMs: nowMs }
     this.#timer?.cancel()
     this.#timer = undefined
-    if (take.length >= (this.#claiming ? CLAIMS_PER_TXN : 1)) this.#startClaim(this.#session, take)
+    if (take.length >= (this.#claiming ? this.#txnItemsMax : 1))
+      this.#startClaim(this.#session, take)
     else if (nextCheckMs !== undefined)
       this.#timer = this.#client.clock.after(Math.max(1, nextCheckMs - nowMs), () =>
         this.#claimIfNeeded(),
@@ -243,7 +246,7 @@ export class ItemClaimer<T> {
   /** Whether the only caller is a consumer with room for the items of one more transaction. */
   get #mayClaimAhead(): boolean {
     const countMax = Math.min(this.#soleCapacity ?? 0, CLAIMING_MAX)
-    return this.#lastClaim !== undefined && this.#claimingCount + CLAIMS_PER_TXN <= countMax
+    return this.#lastClaim !== undefined && this.#claimingCount + this.#txnItemsMax <= countMax
   }
 
   /** If the only caller is a consumer, its capacity, which may have grown since its request. */
@@ -348,6 +351,9 @@ export class ItemClaimer<T> {
     let result: ClaimResult | undefined
     try {
       result = await txn.run()
+    } catch (error) {
+      if (!hasCode(error, 'too-many-operations') || candidates.length === 1) throw error
+      this.#txnItemsMax = Math.min(this.#txnItemsMax, Math.ceil(candidates.length / 2))
     } finally {
       if (txn.isInDoubt)
         for (const { entry, attempt } of candidates)

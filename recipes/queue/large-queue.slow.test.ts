@@ -44,3 +44,16 @@ test('on a server with low limits, only the call that exceeds them fails', () =>
     await Promise.all(items.map((item) => item.ack()))
     expect(await queue.length()).toBe(0)
   }))
+
+test.each([12, 34, 44])('a consumer claims fewer items at once with --max-txn-ops=%i', (opsMax) =>
+  withClient([`--max-txn-ops=${opsMax}`], async (client) => {
+    await using queue = new Queue<number>(client, 'q')
+    for (const value of range(200)) await queue.enqueue(value)
+    const values: number[] = []
+    await new Promise<void>((resolve, reject) => {
+      const handle = ({ value }: { value: number }) => values.push(value) === 200 && resolve()
+      queue.consume(handle, { concurrency: 100 }).on('error', reject)
+    })
+    expect(values).toEqual(range(200))
+  }),
+)
