@@ -63,6 +63,8 @@ export class BoundedProducer {
   /** The calls that fail if the queue is full. */
   readonly #failingCalls = new SortedList(bySequence)
   #lastSequence = 0
+  /** Upper bound on the calls in a transaction. Halved if the server has lower limits than usual. */
+  #callsMax = ITEMS_PER_TXN
   /** The last call that was made before the current count was requested; 0 without a count. */
   #countedSequence = 0
   /** Aborts the watch that waits for room. */
@@ -146,6 +148,12 @@ export class BoundedProducer {
       else await this.#waitForDeletion()
       return true
     } catch (error) {
+      const isTooLarge =
+        hasCode(error, 'too-many-operations') || hasCode(error, 'request-too-large')
+      if (isTooLarge && batch.length > 1 && batch.every(({ state }) => state !== 'sent')) {
+        this.#callsMax = Math.ceil(batch.length / 2)
+        return true
+      }
       const isLeaseGone = hasCode(error, 'lease-not-found')
       if (isLeaseGone) this.#markerLease.reset()
       const isRetryable = (isLeaseGone || isTransient(error)) && !this.#client.closed
@@ -170,7 +178,7 @@ export class BoundedProducer {
         bytes += record.bytes
       }
       if (batch.length > 0 && bytes > MERGED_BYTES_MAX) break
-      batch.push(call)
+      if (batch.push(call) === this.#callsMax) break
     }
     return batch
   }

@@ -57,3 +57,14 @@ test.each([12, 34, 44])('a consumer claims fewer items at once with --max-txn-op
     expect(values).toEqual(range(200))
   }),
 )
+
+test('concurrent enqueues with lengthMax succeed, in order, on a server with low limits', () =>
+  withClient(['--max-txn-ops=16', '--max-request-bytes=50000'], async (client) => {
+    await using queue = new Queue<string>(client, 'q', { lengthMax: 100 })
+    const values = range(40).map((i) => `${i}`.padEnd(i < 30 ? 0 : 20_000))
+    await Promise.all(values.map((value) => queue.enqueue(value)))
+    const claimed: string[] = []
+    while (claimed.length < values.length)
+      for (const { value } of await queue.claim({ max: 31 })) claimed.push(value)
+    expect(claimed).toEqual(values)
+  }))
