@@ -25,7 +25,10 @@ import {
   SESSION_NAMES,
   type SessionOptions,
 } from './options.js'
-import { IS_DEFAULT, type ReleaseOn, rejectReleaseOptions } from './release-options.js'
+import { IS_DEFAULT, pickReleaseOptions, type ReleaseOn } from './release-options.js'
+
+const NOT_BOUND_TEXT =
+  "releaseOn is not in effect yet, so only the TTL frees the session's keys. 'exit' needs a direct connection to a conclave member that offers lifelines; 'disconnect' through a proxy needs two different members."
 
 /** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
 const BIND_TIMEOUT_MS = 1_000
@@ -139,6 +142,8 @@ export class Session implements AsyncDisposable {
     revokeAbandonedLeases(client)
     const session = new Session(client, lease, options)
     if (session.#binding !== undefined) await waitForBinding(client, session.#binding, options)
+    if (!isTransferable && session.releaseOn === 'expiry')
+      client.log?.info(NOT_BOUND_TEXT, { releaseOn: options.releaseOn })
     return session
   }
 
@@ -161,7 +166,10 @@ export class Session implements AsyncDisposable {
       throw invalidArgument(`leaseId must be a bigint, not ${describeValue(leaseId)}.`)
     checkOptionNames(options, SESSION_NAMES)
     checkSessionOptions(options)
-    rejectReleaseOptions(options as SessionOptions)
+    if (Object.keys(pickReleaseOptions(options as SessionOptions)).length > 0)
+      throw invalidArgument(
+        'A resumed session takes neither releaseOn nor releaseDelayMs: only its TTL frees its keys.',
+      )
     assertTransferable(leaseId)
     const assertFree = () => {
       if (!getRenewedLeases(client).has(leaseId)) return
