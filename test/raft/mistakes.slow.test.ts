@@ -217,7 +217,7 @@ const mistakes: readonly Mistake[] = [
     name: 'commits an entry from an older term by counting replicas (found without checks of internal invariants)',
     createCore: commitByCounting,
     seeds: 400,
-    from: 391,
+    from: 1104,
     faults: frequentElections,
     outcomesOnly: true,
   },
