@@ -10,9 +10,6 @@ import { cleanups } from '../../test/support/cleanups.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { type Client, ConclaveError, connect, op, type WatchEvent } from '../index.js'
 
-/** How often caches and watches listed their range again after a compaction, in all tests. */
-const relists = { cache: 0, watch: 0 }
-
 const PREFIX = 'k/'
 const KEYS = 24
 const ROUNDS = 6
@@ -88,7 +85,20 @@ async function injectFault(cluster: TestCluster, random: SeededRandom): Promise<
   else if (fault === 'cutAll') cluster.isolate(watching)
 }
 
+/** Makes the watching client miss changes that every member has compacted. */
+async function compactBehindWatcher(cluster: TestCluster, writer: Client, random: SeededRandom) {
+  cluster.isolate(cluster.process('watching'))
+  await write(writer, random, 5)
+  await writer.kv.compact((await readStore(writer)).revision, { timeoutMs: 20_000 })
+  for (const { endpoint } of cluster.members) {
+    const reader = connect({ endpoints: endpoint, transport: cluster.transport })
+    await readStore(reader).finally(() => reader.close())
+  }
+  cluster.heal()
+}
+
 async function runScenario(seed: number): Promise<void> {
+  const relists = { cache: 0, watch: 0 }
   const random = new SeededRandom(seed)
   const cluster = await startTestCluster({ size: 3 })
   cleanups.push(() => cluster.stop())
@@ -143,6 +153,7 @@ async function runScenario(seed: number): Promise<void> {
       expect(cache.get(`${PREFIX}pair-c`)?.text()).toBe(value)
     }
   }
+  await compactBehindWatcher(cluster, writer, random)
   // The last change that the watch and the cache must report.
   await retry(() => writer.kv.put(`${PREFIX}end`, ''))
   const end = await readStore(writer)
@@ -150,6 +161,7 @@ async function runScenario(seed: number): Promise<void> {
   expect(all.map((kv) => [kv.keyString, kv.modRevision])).toEqual(end.keys)
   expect(mismatches).toEqual([])
   while (watched < end.revision) await new Promise((resolve) => setImmediate(resolve))
+  expect(Math.min(relists.cache, relists.watch)).toBeGreaterThan(0)
   expect(reported.problems).toEqual([])
   expect([...reported.keys].sort(([a], [b]) => (a < b ? -1 : 1))).toEqual(end.keys)
 }
@@ -159,9 +171,4 @@ describe('while members fail and the history is compacted', () => {
     test(`a watch misses no event and a cache equals the store, seed ${seed}`, async () => {
       await runScenario(seed)
     })
-
-  test('compactions forced the caches and watches to list their ranges again', () => {
-    expect(relists.cache).toBeGreaterThan(0)
-    expect(relists.watch).toBeGreaterThan(0)
-  })
 })
