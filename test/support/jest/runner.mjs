@@ -64,7 +64,8 @@ function loadCircusAgain(path) {
 
 async function checkNothingIsLeft(before) {
   for (let waitedMs = 0; ; waitedMs += CLOSE_POLL_MS) {
-    const left = process.getActiveResourcesInfo()
+    // Node opens the worker's own pipes, such as stdin, in whichever file first touches them.
+    const left = process.getActiveResourcesInfo().filter((kind) => kind !== 'PipeWrap')
     for (const kind of before) if (left.includes(kind)) left.splice(left.indexOf(kind), 1)
     if (left.length === 0) return
     if (waitedMs >= CLOSE_MS_MAX)
