@@ -4,7 +4,6 @@ import * as fs from 'node:fs'
 import { mkdir, readdir, stat } from 'node:fs/promises'
 import { removeFile, renameFile, syncDirectory } from '../../../client/host/file-system.js'
 import { type Log, silentLog } from '../../../client/host/log.js'
-import { countBytes } from '../../../client/wire/encoded-message.js'
 import type { Disk, File, OpenMode, Release } from './disk.js'
 import { DiskError } from './disk-error.js'
 import { lockDirectory } from './lock.js'
@@ -221,4 +220,9 @@ function toPromise<T>(start: (done: (error: Error | null, value?: T) => void) =>
   return new Promise((resolve, reject) => {
     start((error, value) => (error ? reject(error) : resolve(value as T)))
   })
+}
+
+/** Not the one in `client/wire`, so that this file loads without any package. */
+function countBytes(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, chunk) => sum + chunk.length, 0)
 }
