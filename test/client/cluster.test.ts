@@ -22,15 +22,19 @@ subject('cluster', (server) => {
     const { cluster: members, maintenance } = server.client
     const [first] = await members.list()
     const url = 'http://127.0.0.1:1'
-    // Send one request at a time, because etcd drops concurrent ones.
+    // etcd drops a change that arrives before its Raft knows that the last one was applied, which
+    // can be after the response. A later write proves that it knows.
+    const finishChange = () => server.client.kv.delete('no such key')
     for (const [code, act] of [
       ['member-not-found', () => members.remove(77n)],
       ['member-not-found', () => members.update(77n, url)],
       ['member-not-found', () => members.promote(77n)],
       ['member-not-ready', () => members.promote(first!.id)],
       ['invalid-argument', () => maintenance.moveLeader(77n)],
-    ] as const)
+    ] as const) {
       expect(await expectFailure(act())).toMatchObject({ code, outcomeUnknown: false })
+      await finishChange()
+    }
     for (const act of [
       () => members.add([]),
       () => members.addLearner(''),
