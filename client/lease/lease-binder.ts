@@ -37,6 +37,8 @@ const PROXIED_DELAY_MS = 50
 const BACKOFF = { minMs: 100, maxMs: 30_000 }
 /** After lifelines that have lasted this many milliseconds, the back-off starts over. */
 const STABLE_MS = 1_000
+/** Limits the back-off after shorter lifelines to 800 ms: the members do offer them. */
+const UNSTABLE_FAILURES_MAX = 3
 /** Additional connections to find a second member behind a load balancer. */
 const EXTRA_TRIES = 3
 
@@ -125,7 +127,7 @@ class LeaseBinder {
       else if (found !== 'failed') {
         const sinceMs = clock.now()
         await this.#hold(found)
-        if (clock.now() - sinceMs > STABLE_MS || !Number.isFinite(failures)) failures = 0
+        failures = clock.now() - sinceMs > STABLE_MS ? 0 : Math.min(failures, UNSTABLE_FAILURES_MAX)
       }
       for (const binding of bindings) binding.endAttempt()
       await sleep(clock, computeBackoffMs(BACKOFF, failures, 'half', random), this.#pause.signal)

@@ -39,6 +39,17 @@ describe('on a direct connection', () => {
     expect(sessions.map(exists)).toEqual([false, false, true])
   })
 
+  test('a lifeline returns within a second, however often it has broken', async () => {
+    const { client } = await start({ members: 1 })
+    const session = await create(client, EXIT)
+    for (let i = 0; i < 10; i++) {
+      getLifelines()[0]!.breakOff()
+      await simulation.run(0)
+      await simulation.until('a new lifeline', () => session.releaseOn === 'exit', 1_000)
+    }
+    expect(exists(session)).toBe(true)
+  })
+
   test('a reset or a long pause releases nothing', async () => {
     const { process, client } = await start({ members: 1 })
     const session = await create(client, EXIT)
