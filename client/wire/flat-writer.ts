@@ -1,6 +1,6 @@
 /**
- * Encodes large messages. The writer of protobufjs keeps several objects on the heap for each field
- * until it is finished; this one writes the same bytes straight into a buffer.
+ * Encodes large messages. Unlike the writer of protobufjs, it does not copy the result when it is
+ * finished.
  */
 
 import { type Codec, type Init, varintSize, Writer, writeVarint } from './codec.js'
