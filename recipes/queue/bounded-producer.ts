@@ -22,6 +22,7 @@ import {
   type Insert,
   ITEMS_PER_TXN,
   isInserted,
+  MERGED_BYTES_MAX,
 } from './insert-op.js'
 import type { QueueKeys } from './keys.js'
 import type { MarkerLease } from './marker-lease.js'
@@ -31,8 +32,6 @@ import { createNonce } from './records.js'
 import { noteResponse } from './run-requests.js'
 
 const RETRY_MS = 50
-/** Upper bound on the values of several calls in one transaction, in bytes. */
-const MERGED_BYTES_MAX = 256 * 1024
 
 /** A call that enqueues all of its items or none. */
 interface Call {

@@ -27,7 +27,7 @@ import { encodeRecord, getFirstKeyValue } from './records.js'
 export const ITEMS_PER_TXN = 31
 
 /** Upper bound on the values of several calls in one transaction, in bytes. */
-const MERGED_BYTES_MAX = 256 * 1024
+export const MERGED_BYTES_MAX = 256 * 1024
 
 /** Start of the message for an enqueue whose outcome is unknown. */
 export const DOUBT_TEXT = 'The items may have been enqueued'
