@@ -15,7 +15,7 @@ import { findTool } from '../../support/tools/find-tool.js'
 const DEBIAN_POSTGRES = '/usr/lib/postgresql'
 
 /** PostgreSQL refuses to run as root. */
-const NOBODY = { uid: 65534, gid: 65534 }
+const UNPRIVILEGED_USER = { uid: 65534, gid: 65534 }
 
 /** A running server. `host` and `port` are the connection options of ioredis and pg. */
 export interface PeerServer {
@@ -50,8 +50,8 @@ export async function startRedis(): Promise<PeerServer> {
 export async function startPostgres(): Promise<PeerServer> {
   const program = findPostgres()
   const directory = createDirectory()
-  const user = process.getuid?.() === 0 ? NOBODY : {}
-  if (user === NOBODY) chmodSync(directory, 0o777)
+  const user = process.getuid?.() === 0 ? UNPRIVILEGED_USER : {}
+  if (user === UNPRIVILEGED_USER) chmodSync(directory, 0o777)
   const initdb = join(dirname(realpathSync(program)), 'initdb')
   execFileSync(initdb, ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-N'], {
     cwd: directory,
