@@ -15,6 +15,7 @@ class Harness {
   readonly contexts: number[] = []
   applied = 5
   leaderless = false
+  onRequest: ((context: number) => void) | undefined
   /** Completed reads in order, with the error if they failed. */
   readonly completed: string[] = []
   readonly reads = new LinearizableReads({
@@ -23,6 +24,7 @@ class Harness {
     timeoutMs: TIMEOUT_MS,
     readIndex: (context) => {
       this.contexts.push(context)
+      this.onRequest?.(context)
       if (this.leaderless) throw new ProposalDropped('noLeader', 'no leader')
     },
     appliedIndex: () => this.applied,
@@ -71,17 +73,33 @@ describe('a round', () => {
     expect(harness.clock.timerCount).toBe(0)
   })
 
-  test('is repeated with a new context, and a response to the old context is ignored', async () => {
+  test('is repeated with a new context; a response to the old one confirms no later read', async () => {
     const harness = new Harness()
     harness.ask('a')
+    await harness.clock.run(0)
+    harness.ask('b')
     await harness.clock.run(READ_RETRY_MS)
     expect(harness.contexts).toEqual([100, 101])
-    harness.reads.onConfirmed(100, 5)
-    await harness.clock.run(0)
-    expect(harness.completed).toEqual([])
-    harness.reads.onConfirmed(101, 5)
+    for (const context of [99, 102, 100, 100]) harness.reads.onConfirmed(context, 5)
     await harness.clock.run(0)
     expect(harness.completed).toEqual(['a'])
+    harness.reads.onConfirmed(101, 5)
+    await harness.clock.run(0)
+    expect(harness.completed).toEqual(['a', 'b'])
+    expect(harness.clock.timerCount).toBe(0)
+  })
+
+  test.each([1.2, 3.5, 8])('is confirmed if every response takes %d retries', async (retries) => {
+    const harness = new Harness()
+    harness.onRequest = (context) =>
+      harness.clock.after(retries * READ_RETRY_MS, () => harness.reads.onConfirmed(context, 5))
+    const names = ['a', 'b', 'c', 'd', 'e', 'f']
+    for (const name of names) {
+      harness.ask(name)
+      await harness.clock.run(0.7 * READ_RETRY_MS)
+    }
+    await harness.clock.run(2 * TIMEOUT_MS)
+    expect(harness.completed).toEqual(names)
   })
 
   test('starts as soon as a leader is known', async () => {

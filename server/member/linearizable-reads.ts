@@ -5,8 +5,9 @@
  *
  * A round is one read-index request to Raft, shared by several reads. Its context is the number
  * that identifies it. One round is in progress at a time; reads that arrive in the meantime share
- * the next one. A round without a response is repeated with a new context. Responses to an older
- * context are ignored, since a deposed leader may have sent them (etcd #20418).
+ * the next one. A round without a response is repeated with a new context. A response to an older
+ * context confirms only the reads that were waiting when it was requested: a deposed leader may
+ * have sent it before the later reads began (etcd #20418).
  */
 
 import type { Clock, Timer } from '../../client/host/clock.js'
@@ -32,6 +33,8 @@ export interface LinearizableReadsOptions {
 
 interface Waiter {
   readonly startedAtMs: number
+  /** Context of the first request after the start of the read. */
+  readonly firstContext: number
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
@@ -50,7 +53,7 @@ export class LinearizableReads {
   readonly #options: LinearizableReadsOptions
   #nextRoundWaiters: Waiter[] = []
   #round: { context: number; waiters: Waiter[] } | undefined
-  /** Rounds with a known index, in ascending order of index. */
+  /** Rounds with a known index, in the order of their responses. */
   #confirmed: ConfirmedRound[] = []
   #waitingCount = 0
   #nextContext: number
@@ -71,7 +74,8 @@ export class LinearizableReads {
       return Promise.reject(etcdErrors.requestTooManyRequests.error())
     this.#waitingCount++
     return new Promise((resolve, reject) => {
-      this.#nextRoundWaiters.push({ startedAtMs: this.#options.clock.now(), resolve, reject })
+      const startedAtMs = this.#options.clock.now()
+      this.#nextRoundWaiters.push({ startedAtMs, firstContext: this.#nextContext, resolve, reject })
       if (this.#round === undefined) this.#scheduleRound()
     })
   }
@@ -79,13 +83,22 @@ export class LinearizableReads {
   /** Handles the read index of a round. */
   onConfirmed(context: number, index: number): void {
     const round = this.#round
-    if (round === undefined || round.context !== context) return
+    if (round === undefined || context > round.context) return
+    const later =
+      context === round.context
+        ? -1
+        : round.waiters.findIndex(({ firstContext }) => firstContext > context)
+    if (later === 0) return
+    this.#confirmed.push({
+      index,
+      waiters: later < 0 ? round.waiters : round.waiters.splice(0, later),
+    })
+    this.onApplied()
+    if (this.#applyTimer === undefined) this.#checkApplyTimeouts()
+    if (later > 0) return
     this.#round = undefined
     this.#retryTimer?.cancel()
     this.#retryTimer = undefined
-    this.#confirmed.push({ index, waiters: round.waiters })
-    this.onApplied()
-    if (this.#applyTimer === undefined) this.#checkApplyTimeouts()
     if (this.#nextRoundWaiters.length > 0) this.#scheduleRound()
   }
 
