@@ -71,8 +71,15 @@ const SMALL_TUNING_RANGES: Readonly<Record<keyof Tuning, readonly [number, numbe
   historyKeptMs: [1_000, 60_000],
 }
 
-/** Minimum flow control window on links with long round trips. Less would make them too slow. */
-const FAR_WINDOW: Partial<Tuning> = { appendBytesMax: 1_000, inflightMessagesMax: 4 }
+/**
+ * Minimum flow control window on links with long round trips. With less, a follower cannot keep up
+ * with the writes. It then gets only snapshots, and never sees the results of its own proposals.
+ */
+const FAR_WINDOW: Partial<Tuning> = {
+  appendBytesMax: 1_000,
+  inflightMessagesMax: 4,
+  inflightBytesMax: 4_000,
+}
 
 /**
  * Draws the limits: the defaults in half of the runs, and very small values for some or all fields

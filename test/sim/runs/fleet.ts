@@ -245,6 +245,9 @@ export class Fleet {
    * the cluster, it gets an empty disk and starts as a new member instead.
    */
   #retire(managed: ManagedMachine): void {
+    // If only members that are down have applied the removal, the list still has the old member.
+    const { members } = this.membership
+    if (members.some(({ ID }) => ID === managed.memberId)) return
     if (!this.hasMemberAt(managed.machine.peerUrl)) {
       managed.isRetired = true
       return
