@@ -236,3 +236,21 @@ test('closing a queue returns its claimed items', async () => {
   expect(item.signal.aborted).toBe(true)
   expect((await sim.receive(b, { timeoutMs: 3_000 })).id).toBe(item.id)
 })
+
+test('the only consumer keeps the order while the key of its lost session still exists', async () => {
+  const [user, producer] = [sim.createUser('a', { ttlSeconds: 5 }), sim.createUser('p')]
+  const waiting = user.queue.claim({ max: 2 })
+  await sim.run(100)
+  const { kv } = producer.worker.client
+  const [key] = (await sim.settle(kv.getAll('q/live/consumer/'))).kvs
+  sim.cut(user.worker)
+  await sim.run(10_000)
+  sim.heal()
+  await sim.run(5_000)
+  // Brings the key back, as a copy that lags behind the store would show it.
+  await sim.settle(producer.worker.client.lease.grant(60, { id: key!.lease }))
+  await sim.settle(kv.put(key!.key, key!.value, { lease: key!.lease }))
+  const values = ['a', 'b', 'c', 'd'].map((value) => ({ value }))
+  await sim.settle(producer.queue.enqueueMany(values))
+  expect((await sim.settle(waiting)).map(({ value }) => value)).toEqual(['a', 'b'])
+})

@@ -261,6 +261,7 @@ export class ItemClaimer<T> {
     try {
       const session = await this.sessions.get({ signal: this.#controller.signal })
       this.#session = session
+      this.#knownItems.lostLeaseId = this.#knownItems.leaseId
       this.#knownItems.leaseId = session.id
       this.#acks = new MergedAcks(session, this.#keys)
       this.#demandPublisher = new DemandPublisher(session, this.#keys)

@@ -61,6 +61,8 @@ export class KnownItems {
   revision = 0
   /** Lease of this consumer. */
   leaseId = 0n
+  /** Lease of its previous session, whose key may still be in this copy. */
+  lostLeaseId = 0n
   #isPaused = false
   /** Revision at which {@link isPaused} was known to be right. */
   #pausedRevision = 0

@@ -72,6 +72,7 @@ export function chooseShare(
 function listFreeConsumers(known: KnownItems): FreeConsumer[] {
   const consumers: (FreeConsumer & { readonly lastRevision: number })[] = []
   for (const { leaseId, slots } of known.consumers) {
+    if (leaseId === known.lostLeaseId) continue
     const { held, lastRevision } = known.getWorkload(leaseId)
     if (slots > held) consumers.push({ leaseId, free: slots - held, lastRevision })
   }

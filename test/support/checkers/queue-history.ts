@@ -94,6 +94,7 @@ class QueueReplayer {
   readonly #consumers = new Set<string>()
   /** Revision since which there has been at most one consumer. */
   #aloneSince = 0
+  #lastConsumer: string | undefined
 
   constructor(attemptsMax: number) {
     this.#attemptsMax = attemptsMax
@@ -102,7 +103,12 @@ class QueueReplayer {
   replayRevision(revision: number, changes: readonly Change[]): void {
     const of = (kind: string, isPut: boolean) =>
       new Map(changes.filter((c) => c.kind === kind && c.isPut === isPut).map((c) => [c.id, c]))
-    for (const id of of('consumer', true).keys()) this.#consumers.add(id)
+    for (const id of of('consumer', true).keys()) {
+      this.#consumers.add(id)
+      // The new consumer's copy of the queue may still have the key of the one before it.
+      if (id !== (this.#lastConsumer ?? id)) this.#aloneSince = revision
+      this.#lastConsumer = id
+    }
     if (this.#consumers.size > 1) this.#aloneSince = revision
     for (const id of of('consumer', false).keys()) this.#consumers.delete(id)
     const parts = {

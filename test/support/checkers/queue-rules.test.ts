@@ -52,6 +52,10 @@ class Log {
     return this.#step({ [`live/consumer/${id}`]: '{}' })
   }
 
+  leave(id: string): this {
+    return this.#step({}, `live/consumer/${id}`)
+  }
+
   #step(puts: Record<string, string>, ...deletes: string[]): this {
     const revision = ++this.#revision
     const event = (type: EventType, key: string, value = '') => {
@@ -166,5 +170,7 @@ describe('the queue checker', () => {
     expect(checked(both, [], [given('a', 4), given('b', 4)])).toEqual([])
     const others = new Log().consumer('1').consumer('2').create('a').create('b').claim(1, 'b')
     expect(checked(others, [], [given('b', 6)])).toEqual([])
+    const successor = new Log().consumer('1').create('a').create('b').leave('1').consumer('2')
+    expect(checked(successor.claim(1, 'b'), [], [given('b', 7)])).toEqual([])
   })
 })
