@@ -17,6 +17,7 @@ export {
 export { recognizeCopies, shareWithCopies } from './copies.js'
 export { describeValue } from './describe-value.js'
 export { asBuiltIn, invalidArgument } from './errors.js'
+export { parseAddress as parseEndpoint } from './host/address-grpc.js'
 export { nextTurn, sleep } from './host/clock.js'
 export { loadHttp } from './host/http-module.js'
 export { LinkedList } from './host/linked-list.js'

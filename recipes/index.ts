@@ -7,6 +7,18 @@ export { type CountDownOptions, Latch, type LatchOptions } from './barriers/latc
 export { Config, type ConfigOptions } from './config/config.js'
 export { ConfigTree, type ConfigTreeOptions } from './config/config-tree.js'
 export type { ConfigEvents } from './config/last-valid-value.js'
+export type { LockOptions } from './coordinator/acquire-lock.js'
+export { Coordinator, type CoordinatorHealth } from './coordinator/coordinator.js'
+export type { FetchOptions } from './coordinator/host/service-fetch.js'
+export type { Name } from './coordinator/keys.js'
+export type {
+  CoordinatorOptions,
+  CoordinatorQueueOptions,
+  JobOptions,
+  LeadOptions,
+  ScopeOptions,
+} from './coordinator/options.js'
+export type { ClosableServer, RegisterOptions } from './coordinator/own-registration.js'
 export { Counter, CounterOverflowError } from './counters/counter.js'
 export { Sequence, type SequenceOptions } from './counters/sequence.js'
 export { type WorkerIdHolder, type WorkerIdOptions, WorkerIds } from './counters/worker-id.js'

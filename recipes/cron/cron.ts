@@ -27,6 +27,7 @@ import { checkClient } from '../checks/values.js'
 import { hasCode } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { onAbort } from '../retry/abort.js'
+import { findLentSessions } from '../session/lent-sessions.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
@@ -41,7 +42,7 @@ import {
 import { runOperation } from '../waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { runInOrder } from './store/call-order.js'
-import { checkJobName, checkTags, toPlainJob } from './store/check-job.js'
+import { checkJobName, checkJobZone, checkTags, toPlainJob } from './store/check-job.js'
 import { readHistory } from './store/history.js'
 import type { CronJob, NodeTags } from './store/job.js'
 import type { JobInfo } from './store/job-info.js'
@@ -51,6 +52,7 @@ import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js
 import { checkNoteIsNotJobName, type PauseOptions, writePause } from './store/pauses.js'
 import type { RunRecord } from './store/records.js'
 import { CronReporter } from './worker/cron-reporter.js'
+import { Declarations } from './worker/declarations.js'
 import type { CronEvents } from './worker/events.js'
 import { OwnJobs } from './worker/own-jobs.js'
 import type { JobHandler } from './worker/run-context.js'
@@ -163,6 +165,7 @@ export class Cron implements AsyncDisposable {
   readonly #events: TypedEvents<CronEvents>
   readonly #reporter: CronReporter
   readonly #ownJobs = new OwnJobs()
+  readonly #declarations = new Declarations(this.#ownJobs)
   #worker: Worker | undefined
   #stopping: Promise<void> | undefined
 
@@ -212,6 +215,20 @@ export class Cron implements AsyncDisposable {
     this.#handlers.set(name, handler)
     this.#worker?.publishRegistration()
     return this
+  }
+
+  /**
+   * @internal Adds a handler, starts the node, and keeps the job stored while the node runs.
+   * Resolves when it is stored. Throws at once if the job is not valid.
+   */
+  declare(given: CronJob, handler: JobHandler): Promise<unknown> {
+    const { job, warnings } = toPlainJob(given)
+    checkJobZone(job)
+    this.handle(job.name, handler)
+    for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
+    const stored = this.#declarations.add(job)
+    this.#worker?.publishRegistration()
+    return Promise.all([this.start(), stored])
   }
 
   /** @internal Removes a handler, so that other nodes run its jobs. */
@@ -388,6 +405,8 @@ export class Cron implements AsyncDisposable {
       this.#worker ??= new Worker(this.client, this.#keys, {
         ...{ node: this.node, tags, ttlSeconds, standInMs, concurrency },
         release: pickReleaseOptions(this.#options),
+        declarations: this.#declarations,
+        lentSessions: findLentSessions(this.#options),
         ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
       })
       const aborted = new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)))

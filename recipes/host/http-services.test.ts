@@ -6,7 +6,7 @@ import {
   type Worker,
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Registry, type Service } from '../index.js'
-import { HttpServices } from './http-services.js'
+import { HttpServices } from '../registry/http-services.js'
 
 let sim: RecipeSimulation
 let gateway: Worker

@@ -11,10 +11,10 @@ import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { ConclaveError } from '../../client/index.js'
 import { readProperty, toError } from '../../client/internal.js'
+import type { HttpServices, RequestedName } from '../registry/http-services.js'
 import type { Instance } from '../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../registry/picked.js'
 import type { Service } from '../registry/service.js'
-import type { HttpServices, RequestedName } from './http-services.js'
 
 type Controller = Dispatcher.DispatchController
 type Handler = Dispatcher.DispatchHandler

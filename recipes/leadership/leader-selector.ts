@@ -25,6 +25,7 @@ import {
   type RecoveryEvents,
 } from '../failure-reporter.js'
 import { onAbort } from '../retry/abort.js'
+import { findLentSessions } from '../session/lent-sessions.js'
 import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
 import { RELEASE_NAMES } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
@@ -116,6 +117,8 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #client: Keyspace
   readonly #observer: ElectionObserver
   readonly #options: LeaderSelectorOptions
+  /** Set if other recipes use the sessions too, so that they must not be closed. */
+  readonly #lentSessions: SessionSource | undefined
   readonly #stopTimeoutMs: number
   readonly #backoff: BackoffBounds
   readonly #events: TypedEvents<LeaderSelectorEvents>
@@ -150,6 +153,7 @@ export class LeaderSelector implements AsyncDisposable {
       createEmittingListener(this.#events),
     )
     this.#options = options
+    this.#lentSessions = findLentSessions(options)
     this.#stopTimeoutMs = checkPositiveMs(options.stopTimeoutMs ?? STOP_TIMEOUT_MS, 'stopTimeoutMs')
     const minMs = checkPositiveMs(options.backoffMinMs ?? BACK_OFF_MS_MIN, 'backoffMinMs')
     const maxMs = options.backoffMaxMs ?? Math.max(BACK_OFF_MS_MAX, minMs)
@@ -179,6 +183,11 @@ export class LeaderSelector implements AsyncDisposable {
   /** Whether this process leads. False as soon as the lease deadline has passed. */
   get leads(): boolean {
     return this.#term?.leads ?? false
+  }
+
+  /** @internal Whether {@link close} has been called. */
+  get isClosed(): boolean {
+    return this.#closeController.signal.aborted
   }
 
   /** Returns the current leader. Null if there is none. */
@@ -275,8 +284,9 @@ export class LeaderSelector implements AsyncDisposable {
   }
 
   async #run(work: LeaderWork, stopping: AbortSignal): Promise<void> {
-    const source = new SessionSource(this.#client, pickSessionOptions(this.#options))
-    source.failureReporter.addListener(createEmittingListener(this.#events))
+    const source =
+      this.#lentSessions ?? new SessionSource(this.#client, pickSessionOptions(this.#options))
+    const removeListener = source.failureReporter.addListener(createEmittingListener(this.#events))
     try {
       await this.#runTerms(source, work, stopping)
     } catch (error) {
@@ -285,7 +295,8 @@ export class LeaderSelector implements AsyncDisposable {
       this.#closeController.abort(error)
       throw error
     } finally {
-      await source.close()
+      removeListener()
+      if (!this.#lentSessions) await source.close()
     }
   }
 
@@ -322,10 +333,12 @@ export class LeaderSelector implements AsyncDisposable {
       const leadership = await new Election(session, this.name).campaign(value, {
         signal: stopping,
       })
-      return leadership.leads && !stopping.aborted ? leadership : undefined
+      if (leadership.leads && !stopping.aborted) return leadership
+      await this.#resign(session, leadership, stopping)
+      return undefined
     } catch (error) {
       if (error instanceof LostError) return undefined
-      await session.close().catch(() => {})
+      if (!this.#lentSessions) await session.close().catch(() => {})
       throw error
     }
   }
@@ -359,12 +372,12 @@ export class LeaderSelector implements AsyncDisposable {
 
   async #resign(session: Session, leadership: Leadership, stopping: AbortSignal): Promise<void> {
     // If the session is lost or about to be closed, the key is deleted with it.
-    if (stopping.aborted || !leadership.leads) return
+    if ((stopping.aborted && !this.#lentSessions) || !leadership.leads) return
     try {
       await leadership.resign().catch(rethrowUnlessLost)
     } catch (error) {
       this.#reportFailure(error)
-      await session.close().catch(() => {})
+      if (!this.#lentSessions) await session.close().catch(() => {})
     }
   }
 

@@ -36,6 +36,15 @@ export class DemandPublisher {
     else if (this.#slots < this.#publishedSlots && this.#timer === undefined) this.#publishLater()
   }
 
+  /** Deletes the key, for a session that stays open. Never rejects. */
+  async withdraw(): Promise<void> {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#slots = 0
+    if (this.#isPublishing) this.#publishLater()
+    else await this.#publish()
+  }
+
   #publishLater(): void {
     this.#timer = this.#session.client.clock.after(SHRINK_AFTER_MS, () => {
       this.#timer = undefined

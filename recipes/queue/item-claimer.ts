@@ -92,6 +92,7 @@ export class ItemClaimer<T> {
   readonly sessions: SessionSource
   /** Consumers add themselves until they have closed. */
   readonly consumers = new Set<ClaimingConsumer<T>>()
+  readonly #ownsSessions: boolean
   readonly #client: Keyspace
   readonly #keys: QueueKeys
   readonly #codec: Decoder<T>
@@ -123,13 +124,15 @@ export class ItemClaimer<T> {
     keys: QueueKeys,
     codec: Decoder<T>,
     retryRule: RetryRule,
-    options: SessionOptions,
+    sessions: SessionOptions | SessionSource,
   ) {
     this.#client = client
     this.#keys = keys
     this.#codec = codec
     this.#rule = retryRule
-    this.sessions = new SessionSource(client, options)
+    this.sessions =
+      sessions instanceof SessionSource ? sessions : new SessionSource(client, sessions)
+    this.#ownsSessions = this.sessions !== sessions
     this.#requests = new RequestQueue(client, `The queue '${keys.name}'`, {
       label: `an item from the queue '${keys.name}'`,
       getObstacle: () => {
@@ -206,7 +209,9 @@ export class ItemClaimer<T> {
     const isReturned = await waitWithCloseTimeout(this.#client, returning)
     await this.#watching
     this.#knownItems.clear()
-    const closing = this.sessions.close()
+    const closing = this.#ownsSessions
+      ? this.sessions.close()
+      : waitWithCloseTimeout(this.#client, Promise.resolve(this.#demandPublisher?.withdraw()))
     // The caller has already waited for a cluster that does not respond.
     if (isReturned) await closing
     else closing.catch(() => {})

@@ -25,6 +25,7 @@ import {
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkClient, checkCodec } from '../checks/values.js'
+import { findLentSessions } from '../session/lent-sessions.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
@@ -454,7 +455,8 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
       ...(owner !== undefined && { owner }),
       ...pickReleaseOptions(this.#options),
     }
-    this.#claimer ??= new ItemClaimer(this.client, this.#keys, this.#codec, this.#rule, session)
+    const sessions = findLentSessions(this.#options) ?? session
+    this.#claimer ??= new ItemClaimer(this.client, this.#keys, this.#codec, this.#rule, sessions)
     return this.#claimer
   }
 }

@@ -300,6 +300,11 @@ function findProblem(result: unknown): string | undefined {
   return `the check returned ${typeof status === 'number' ? `the status ${status}` : 'ok: false'}`
 }
 
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkHealthOptions(options: HealthCheckOptions): void {
+  resolveCheckRules(options)
+}
+
 function resolveCheckRules(options: HealthCheckOptions): CheckRules {
   checkOptionNames(options, OPTION_NAMES)
   const defaults = { everyMs: 5_000, timeoutMs: 1_000, failures: 3, successes: 1, concurrency: 16 }

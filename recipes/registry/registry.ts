@@ -97,15 +97,8 @@ export class Registry implements AsyncDisposable {
   async register(instance: NewInstance, options: WaitOptions = {}): Promise<Registration> {
     checkObject(instance, 'instance', "{ name: 'orders', address: '10.0.0.7', port: 8080 }")
     checkOptionNames(options, WAIT_NAMES)
-    this.#checkOpen()
-    const registration: Registration = new Registration(this.#sessions, this.prefix, instance, () =>
-      this.#forget(registration),
-    )
+    const registration = this.add(instance)
     const { key } = registration
-    if (this.#registrations.has(key))
-      throw new ConclaveError('already-exists', `This registry has already registered '${key}'.`)
-    this.#registrations.set(key, registration)
-    this.#warnIfUnreachable(registration.instance)
     try {
       const info = { label: `the registration of '${key}'` }
       await runOperation(this.client, info, options, ({ signal }) => registration.start({ signal }))
@@ -118,6 +111,20 @@ export class Registry implements AsyncDisposable {
       done.abort()
       throw error
     }
+    return registration
+  }
+
+  /** @internal Creates a registration that has not started. */
+  add(instance: NewInstance): Registration {
+    this.#checkOpen()
+    const registration: Registration = new Registration(this.#sessions, this.prefix, instance, () =>
+      this.#forget(registration),
+    )
+    const { key } = registration
+    if (this.#registrations.has(key))
+      throw new ConclaveError('already-exists', `This registry has already registered '${key}'.`)
+    this.#registrations.set(key, registration)
+    this.#warnIfUnreachable(registration.instance)
     return registration
   }
 

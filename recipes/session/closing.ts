@@ -19,10 +19,20 @@ export function waitWithCloseTimeout(
   cleanup: Promise<unknown>,
   from?: AbortSignal,
 ): Promise<boolean> {
+  return waitAtMost(client, cleanup, CLOSE_TIMEOUT_MS, from)
+}
+
+/** Same as {@link waitWithCloseTimeout}, with a time limit in milliseconds. */
+export function waitAtMost(
+  client: Keyspace,
+  cleanup: Promise<unknown>,
+  timeoutMs: number,
+  from?: AbortSignal,
+): Promise<boolean> {
   return new Promise((resolve, reject) => {
     let timer: Timer | undefined
     const startTimer = () => {
-      timer = client.clock.after(CLOSE_TIMEOUT_MS, () => resolve(false))
+      timer = client.clock.after(timeoutMs, () => resolve(false))
     }
     if (from === undefined) startTimer()
     const removeListener = from && onAbort(from, startTimer)

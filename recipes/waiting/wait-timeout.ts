@@ -60,12 +60,17 @@ export async function confirmBusy(
 }
 
 function createBusyError(wait: TimedOutWait, heldBy?: Holder): ConclaveError {
-  const holder = heldBy?.owner ? ` The holder is ${quote(heldBy.owner)}.` : ''
+  const holder = describeHolder(heldBy)
   return new ConclaveError('deadline-exceeded', `${wait.message}: ${wait.obstacle}.${holder}`, {
     cause: wait.abortReason,
     timeoutReason: 'busy',
     heldBy,
   })
+}
+
+/** Returns a sentence with a space in front; empty if the holder has no name. */
+export function describeHolder(heldBy: Holder | undefined): string {
+  return heldBy?.owner ? ` The holder is ${quote(heldBy.owner)}.` : ''
 }
 
 function createUnavailableError(client: Keyspace, wait: TimedOutWait, outage: unknown) {

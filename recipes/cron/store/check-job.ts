@@ -53,6 +53,7 @@ const JOB_NAMES: Known<keyof (CronJob & JobRecord)> = {
   historyAgeMs: true,
   sinceMs: true,
   times: true,
+  declaration: true,
 }
 
 const RETRY_NAMES: Known<keyof RetryPolicy> = {

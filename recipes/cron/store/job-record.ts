@@ -16,7 +16,8 @@ export interface StoredJob {
  * @param stored the current record. Without it, the times of the job start over.
  */
 export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob): JobRecord {
-  const { runInMs, times: _times, sinceMs: _sinceMs, ...rest } = job as CronJob & Partial<JobRecord>
+  const given = job as CronJob & Partial<JobRecord>
+  const { runInMs, times: _times, sinceMs: _sinceMs, declaration: _declaration, ...rest } = given
   const before = stored?.value
   const runAtMs = computeRunAtMs(job, wallMs, before)
   const record = {

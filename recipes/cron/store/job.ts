@@ -206,6 +206,11 @@ export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
    * wrote.
    */
   readonly times?: ScheduleChange
+  /**
+   * Set if a coordinator declares the job: a digest of its options, and those of the declarations
+   * that it has replaced, newest first.
+   */
+  readonly declaration?: { readonly digest: string; readonly replaced: readonly string[] }
 }
 
 export const jobCodec = json<JobRecord>()

@@ -221,7 +221,7 @@ function deleteRun<T>(runs: ReadonlyMap<string, T>, name: string): ReadonlyMap<s
   return runs.size === 0 ? NO_RUNS : runs
 }
 
-/** Returns a node's tags, handlers and start time as text, for comparison. */
+/** Returns a node's tags, handlers, declarations and start time as text, for comparison. */
 function serializeCapabilities({ value }: StoredRecord<MemberRecord>): string {
-  return JSON.stringify([value.tags, value.handlers, value.sinceMs])
+  return JSON.stringify([value.tags, value.handlers, value.declared, value.sinceMs])
 }

@@ -21,6 +21,8 @@ export interface MemberRecord {
   readonly tags: NodeTags
   /** Names of its handlers, sorted. */
   readonly handlers: readonly string[]
+  /** Digests of the jobs that it declares. Absent if there are none. */
+  readonly declared?: readonly string[] | undefined
   /** When it joined. */
   readonly sinceMs: number
   /** Its wall clock at the time of writing. The first release does not write it. */

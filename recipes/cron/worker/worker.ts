@@ -19,6 +19,7 @@ import { type CronKeys, type KeyParts, parseLaneName, WHOLE_GROUP } from '../sto
 import { Slices } from '../store/slices.js'
 import type { ClaimContext } from './claim-context.js'
 import type { CronReporter } from './cron-reporter.js'
+import type { Declarations } from './declarations.js'
 import { GroupClock, SKEW_MS_MIN } from './group-clock.js'
 import { HistoryPruner } from './history-pruner.js'
 import { JobProcessor, type ProcessorOptions } from './job-processor.js'
@@ -39,6 +40,9 @@ export interface WorkerOptions extends ProcessorOptions {
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   readonly ownJobs: OwnJobs
+  readonly declarations: Declarations
+  /** Sessions to use instead of its own. The worker does not close them. */
+  readonly lentSessions: SessionSource | undefined
 }
 
 /** Longest time between two readings of the clock, in milliseconds. */
@@ -87,6 +91,8 @@ export class Worker {
   #isRestoring = false
   readonly #onReset = ({ current }: StoreReset) => this.#handleStoreReset(current.revision)
 
+  readonly #touchLater = (name: string, ms: number) => this.#touch(name, ms)
+
   /** Starts the worker. */
   constructor(client: Keyspace, keys: CronKeys, options: WorkerOptions) {
     const { node, tags, ttlSeconds, handlers, reports, ownJobs } = options
@@ -127,12 +133,15 @@ export class Worker {
     this.#pruner = new HistoryPruner(this.#context, getWallMs)
     const parts = { runs: this.#runs, pruner: this.#pruner }
     this.#processor = new JobProcessor(this.#context, options, parts, this.#touch.bind(this))
-    this.#sessionSource = new SessionSource(client, { ttlSeconds, owner: node, ...options.release })
+    this.#sessionSource =
+      options.lentSessions ??
+      new SessionSource(client, { ttlSeconds, owner: node, ...options.release })
     this.#sessionSource.failureReporter.addListener(reports.listener)
     client.on?.('store-reset', this.#onReset)
     const record = () => {
       const clock = this.#groupClock.createReading()
-      return { node, tags, handlers: [...handlers.keys()].sort(), sinceMs, clock }
+      const declared = options.declarations.digests
+      return { node, tags, handlers: [...handlers.keys()].sort(), declared, sinceMs, clock }
     }
     this.#registration = new NodeRegistration(this.#sessionSource, keys, record, {
       registered: (session, revision) => this.#handleRegistration(session, revision),
@@ -168,6 +177,7 @@ export class Worker {
     this.#pruner.clear()
     const closed = new ConclaveError('closed', 'The Cron is closed. Create a new one.')
     for (const { reject } of this.#readyWaiters.splice(0)) reject(closed)
+    this.#options.declarations.rejectAll(closed)
     // If this fails, the registration is deleted with the lease.
     const leaving = waitWithCloseTimeout(this.#client, this.#registration.leave()).catch(() => {})
     await this.#waitUntilIdle(drainMs)
@@ -180,7 +190,7 @@ export class Worker {
     this.#timer?.cancel()
     this.#client.off?.('store-reset', this.#onReset)
     this.#view.close()
-    await this.#sessionSource.close()
+    if (this.#options.lentSessions === undefined) await this.#sessionSource.close()
   }
 
   #fail(error: unknown): void {
@@ -257,6 +267,7 @@ export class Worker {
     yield* index.jobs.keys()
     yield* this.#runs.jobNames()
     yield* this.#options.ownJobs.names()
+    yield* this.#options.declarations.names()
   }
 
   /** Has a job examined again, at the latest after `ms`. */
@@ -316,6 +327,8 @@ export class Worker {
       if (job === undefined) return true
       if (!index.jobs.has(job.name)) this.#options.ownJobs.forget(job.name, revision)
       processor.process(job, cycle)
+      if (this.#isClaiming)
+        this.#options.declarations.check(this.#context, job.name, wallMs, this.#touchLater)
     } while (!slices.count())
     return false
   }

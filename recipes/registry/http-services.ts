@@ -9,10 +9,10 @@
 import { domainToUnicode } from 'node:url'
 import { ConclaveError, type Timer } from '../../client/index.js'
 import { hasCode } from '../errors.js'
-import { findSpellings } from '../registry/find-spellings.js'
-import type { Registry } from '../registry/registry.js'
-import type { Service } from '../registry/service.js'
-import type { ServiceOptions } from '../registry/service-options.js'
+import { findSpellings } from './find-spellings.js'
+import type { Registry } from './registry.js'
+import type { Service } from './service.js'
+import type { ServiceOptions } from './service-options.js'
 
 /** How long an unused view stays open if it has no instances, in milliseconds. */
 const EMPTY_IDLE_MS = 5_000

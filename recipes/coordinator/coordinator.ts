@@ -1,0 +1,450 @@
+/** One object for a service: the recipes with one identity, one lease and one `close()`. */
+
+import { types } from 'node:util'
+import { type Client, ConclaveError, connect } from '../../client/index.js'
+import {
+  checkFunction,
+  checkOptionNames,
+  checkPositiveMs,
+  checkString,
+  invalidArgument,
+  messageOf,
+  recognizeCopies,
+} from '../../client/internal.js'
+import { Cron } from '../cron/cron.js'
+import type { CronJob } from '../cron/store/job.js'
+import type { JobHandler } from '../cron/worker/run-context.js'
+import { hasCode } from '../errors.js'
+import { LeaderSelector } from '../leadership/leader-selector.js'
+import type { LeaderWork } from '../leadership/leader-term.js'
+import { useHandle } from '../locks/lock-handle.js'
+import { type Lock, Mutex } from '../locks/mutex.js'
+import type { Queue } from '../queue/queue.js'
+import { checkOwn, type RunningHealthChecks } from '../registry/health.js'
+import type { Registration } from '../registry/registration.js'
+import { Registry } from '../registry/registry.js'
+import { waitForAbort } from '../retry/abort.js'
+import { lendSessions } from '../session/lent-sessions.js'
+import { DEFAULT_TTL_SECONDS } from '../session/options.js'
+import { pickReleaseOptions } from '../session/release-options.js'
+import { SessionSource } from '../session/source.js'
+import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
+import { acquireLock, checkLockOptions, type LockOptions } from './acquire-lock.js'
+import { findLocalAddress } from './host/local-address.js'
+import { closeOnSignals, createInstanceName } from './host/process-node.js'
+import { type FetchOptions, ServiceFetch } from './host/service-fetch.js'
+import { CoordinatorKeys, DEFAULT_PREFIX, encodeName, type Name, SHARED_SCOPE } from './keys.js'
+import {
+  type CoordinatorOptions,
+  type CoordinatorQueueOptions,
+  checkCoordinatorOptions,
+  chooseScope,
+  JOB_NAMES,
+  type JobOptions,
+  LEAD_NAMES,
+  type LeadOptions,
+  QUEUE_NAMES,
+} from './options.js'
+import {
+  checkRegisterOptions,
+  drainServer,
+  type RegisterOptions,
+  readListenAddress,
+} from './own-registration.js'
+import { OwnedQueue } from './owned-queue.js'
+import { RunningHandlers } from './running-handlers.js'
+import { type Drain, shutDown } from './shutdown.js'
+import { Startup } from './startup.js'
+
+/** Result of {@link Coordinator.health}. */
+export interface CoordinatorHealth {
+  /** Whether the status is `up`. */
+  readonly ok: boolean
+  /**
+   * - `up`: the cluster responds, and the registration and all jobs are in effect.
+   * - `starting`: the cluster responds, but some of them are not in effect yet.
+   * - `down`: the cluster does not respond or refuses this user, or the `health` check fails.
+   * - `closing`: `close()` has been called.
+   */
+  readonly status: 'up' | 'starting' | 'down' | 'closing'
+  /** Why the status is not `up`, one sentence each. */
+  readonly problems: readonly string[]
+}
+
+const CLOSE_TIMEOUT_MS = 25_000
+const HEALTH_TIMEOUT_MS = 900
+/** How late a tick may run by default, in milliseconds. */
+const LATE_MS_MAX = 60_000
+
+/**
+ * Registers a service, and gives it locks, leaders, jobs and queues. Create one per process. It
+ * connects on first use.
+ *
+ * @example
+ * const app = new Coordinator({ service: 'orders' })
+ * app.lead('reconciler', ({ fencingToken }) => console.log('leading', fencingToken))
+ * await app.schedule('invoices', '0 6 * * mon-fri', () => console.log('sending invoices'))
+ * await app.lock(['order', 7], () => console.log('charging'))
+ * await app.close()
+ */
+export class Coordinator implements AsyncDisposable {
+  /** For keys, watches and other recipes. */
+  readonly client: Client
+  readonly service: string
+  /** Name of this process in the registry, and as the holder of locks, leaderships and runs. */
+  readonly instance: string
+  /** Empty if it was not given. */
+  readonly version: string
+  readonly prefix: string
+  readonly #keys: CoordinatorKeys
+  readonly #ownsClient: boolean
+  readonly #closeTimeoutMs: number
+  readonly #sessions: SessionSource
+  readonly #registry: Registry
+  readonly #fetch: ServiceFetch
+  readonly #startup: Startup
+  readonly #handlers = new RunningHandlers()
+  readonly #leaders = new Map<string, LeaderSelector>()
+  readonly #crons = new Map<string, Cron>()
+  readonly #queues = new Map<string, OwnedQueue<unknown, never>>()
+  readonly #drains: Drain[] = []
+  #healthChecks: RunningHealthChecks | undefined
+  #stopListening: (() => void) | undefined
+  #closing: Promise<void> | undefined
+  #isClosingOnSignal = false
+  #refusesLocks = false
+  #isClosed = false
+
+  /** @throws {ConclaveError} `invalid-argument`. */
+  constructor(options: CoordinatorOptions) {
+    checkCoordinatorOptions(options)
+    const { service, client, endpoints, ttlSeconds = DEFAULT_TTL_SECONDS } = options
+    this.service = service
+    this.instance = options.instance ?? createInstanceName(service)
+    this.version = options.version ?? ''
+    this.prefix = options.prefix ?? DEFAULT_PREFIX
+    this.client =
+      client ?? connect({ ...options.clientOptions, ...(endpoints !== undefined && { endpoints }) })
+    this.#ownsClient = client === undefined
+    this.#closeTimeoutMs = options.closeTimeoutMs ?? CLOSE_TIMEOUT_MS
+    this.#keys = new CoordinatorKeys(this.prefix)
+    const session = { ttlSeconds, owner: this.instance, ...pickReleaseOptions(options) }
+    this.#sessions = new SessionSource(this.client, session)
+    const release = options.releaseOn === 'disconnect' ? pickReleaseOptions(options) : {}
+    this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
+    this.#fetch = new ServiceFetch(this.#registry)
+    this.#startup = new Startup(this.client)
+  }
+
+  /** Whether {@link close} has been called. */
+  get closed(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /**
+   * Registers this instance, and keeps it registered. Resolves when it is in the registry, or after
+   * 3 s with a warning if the cluster is down; it then goes on trying.
+   *
+   * @throws {ConclaveError} `invalid-argument`; `already-exists`: it is registered already;
+   *   `permission-denied`, `closed`, ….
+   */
+  register(options: RegisterOptions): Promise<Registration> {
+    return this.#start(async () => {
+      checkRegisterOptions(options)
+      const { server, idle, health, healthOptions, protocol = 'http', weight, metadata } = options
+      if (server) this.#drains.push((drainMs) => drainServer(this.client, server, drainMs))
+      if (idle) this.#drains.push(() => idle())
+      const listening = await readListenAddress(this.client, options)
+      const address = listening.address ?? (await findLocalAddress(this.client.endpoints))
+      this.#checkNotClosing()
+      const registration = this.#registry.add({
+        ...{ name: this.service, id: this.instance, version: this.version },
+        ...{ address, port: listening.port, protocol },
+        ...(weight !== undefined && { weight }),
+        ...(metadata !== undefined && { metadata }),
+      })
+      if (health) this.#healthChecks = checkOwn(registration, health, healthOptions)
+      const registered = registration.start({}).catch(async (error) => {
+        if (!this.closed) await registration.close()
+        throw error
+      })
+      await this.#startup.track(`The registration of '${this.service}'`, registered)
+      return registration
+    })
+  }
+
+  /**
+   * Sends a request to an instance of the service that is the URL's host, as in
+   * `http://billing/invoices/7`. If the instance refuses the connection, it tries the others, and
+   * waits for new ones. GET, HEAD and OPTIONS are also repeated if the connection breaks. Other
+   * methods do not follow redirects by default.
+   *
+   * @throws {ConclaveError} `unavailable`: no instance within `waitMs`; `invalid-argument`;
+   *   `closed`. Otherwise the errors of the global `fetch`.
+   */
+  async fetch(url: string | URL, options: FetchOptions = {}): Promise<Response> {
+    if (this.#isClosed) throw this.#createClosedError()
+    return this.#fetch.fetch(url, options)
+  }
+
+  /**
+   * Acquires a lock, calls `work`, and releases the lock. Locks are not reentrant.
+   *
+   * @throws {ConclaveError} `busy`: another caller, named in `heldBy`, holds it after `waitMs`;
+   *   `unavailable`: the cluster did not respond; `cancelled`, `permission-denied`, `closed`, ….
+   * @throws {LostError} if the lock was lost before `work` finished successfully.
+   */
+  lock<T>(name: Name, work: (lock: Lock) => T | Promise<T>, options?: LockOptions): Promise<T>
+  /** Acquires a lock, which the caller must release. `close()` frees it without waiting. */
+  lock(name: Name, options?: LockOptions): Promise<Lock>
+  async lock<T>(
+    name: Name,
+    second?: ((lock: Lock) => T | Promise<T>) | LockOptions,
+    third?: LockOptions,
+  ): Promise<T | Lock> {
+    if (third !== undefined) checkFunction(second, 'work')
+    const work = typeof second === 'function' ? second : undefined
+    const options = (typeof second === 'function' ? third : second) ?? {}
+    checkLockOptions(options)
+    const path = `${this.#keys.locks}/${chooseScope(this.service, options)}/${encodeName(name)}`
+    if (this.#refusesLocks) throw this.#createClosedError()
+    const lock = await acquireLock(new Mutex(this.#sessions, path), options).catch((error) => {
+      throw hasCode(error, 'closed') && this.closed ? this.#createClosedError() : error
+    })
+    // Closing the session releases it.
+    if (this.#refusesLocks) throw this.#createClosedError()
+    if (work === undefined) return lock
+    return this.#handlers.run(`the lock '${path}'`, () => useHandle(lock, work))
+  }
+
+  /**
+   * Calls `work` whenever this instance becomes the leader. The instance leads until `term.signal`
+   * aborts, even if `work` returns earlier. If `work` throws, it resigns and campaigns again.
+   *
+   * @throws {ConclaveError} `invalid-argument`; `already-exists`; `closed`.
+   */
+  lead(name: Name, work: LeaderWork, options: LeadOptions = {}): LeaderSelector {
+    checkFunction(work, 'work')
+    checkOptionNames(options, LEAD_NAMES)
+    const { shared: _, ...rest } = options
+    const path = `${this.#keys.leaders}/${chooseScope(this.service, options)}/${encodeName(name)}`
+    const selector = new LeaderSelector(this.client, path, lendSessions(rest, this.#sessions))
+    if (!this.#mayStart()) return selector
+    if (this.#leaders.get(path)?.isClosed === false)
+      throw new ConclaveError(
+        'already-exists',
+        `This instance already campaigns for '${path}'. Close that selector, or use another name.`,
+      )
+    this.#leaders.set(path, selector)
+    selector.start(async (term) => {
+      await this.#handlers.run(`the leader '${path}'`, () => work(term))
+      await waitForAbort(term.signal)
+    })
+    return selector
+  }
+
+  /**
+   * Declares a job: each of its ticks runs on one of the instances that declare it. Resolves when
+   * the job is stored, or after 3 s with a warning if the cluster is down; it then goes on trying.
+   *
+   * @param when a cron expression, by default in UTC, or the time of a single run.
+   * @returns the `Cron` with all jobs of the service, for `trigger`, `history` and events.
+   * @throws {ConclaveError} `invalid-argument`; `already-exists`; `permission-denied`, `closed`, ….
+   */
+  schedule(
+    name: Name,
+    when: string | Date,
+    handler: JobHandler,
+    options: JobOptions = {},
+  ): Promise<Cron> {
+    return this.#start(async () => {
+      checkFunction(handler, 'handler')
+      checkOptionNames(options, JOB_NAMES)
+      const job = createJob(encodeName(name), when, options)
+      const cron = this.#getCron(chooseScope(this.service, options))
+      if (cron.handles(job.name))
+        throw new ConclaveError(
+          'already-exists',
+          `This instance already schedules a job '${job.name}'. Give each job its own name.`,
+        )
+      const label = `the job '${job.name}'`
+      const stored = cron.declare(job, (run) => this.#handlers.run(label, () => handler(run)))
+      await this.#startup.track(`The job '${job.name}'`, stored)
+      return cron
+    })
+  }
+
+  /**
+   * Returns the queue with this name, which all services share. The first call for a name sets its
+   * options, and later ones return the same object.
+   *
+   * @throws {ConclaveError} `invalid-argument`, also if a later call has other options; `closed`.
+   */
+  queue<Out, In = Out>(name: Name, options: CoordinatorQueueOptions<Out, In> = {}): Queue<Out, In> {
+    checkOptionNames(options, QUEUE_NAMES)
+    const path = `${this.#keys.queues}/${encodeName(name)}`
+    if (this.#isClosed) throw this.#createClosedError()
+    let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
+    if (queue === undefined || queue.isClosed) {
+      const owner = { handlers: this.#handlers, mayStart: () => this.#mayStart() }
+      queue = new OwnedQueue(this.client, path, lendSessions(options, this.#sessions), owner)
+      this.#queues.set(path, queue as OwnedQueue<unknown, never>)
+    } else checkSameOptions(path, queue.options, options)
+    return queue
+  }
+
+  /**
+   * Resolves when the cluster responds, and the registration and the jobs so far are in effect.
+   *
+   * @param options `timeoutMs` defaults to that of the client.
+   * @throws {ConclaveError} `unavailable`, `permission-denied`, `cancelled`, `closed`, ….
+   */
+  async ready(options: WaitOptions = {}): Promise<void> {
+    checkOptionNames(options, WAIT_NAMES)
+    this.#checkNotClosing()
+    await this.#startup.waitUntilReady(options, async (signal) => {
+      await this.#sessions.get({ signal })
+      await this.client.kv.get(`${this.prefix}/`, { signal })
+    })
+  }
+
+  /**
+   * Reports the state within a second, with one read. Never rejects. Use it for a readiness probe
+   * only if the instance is of no use without the cluster.
+   */
+  async health(): Promise<CoordinatorHealth> {
+    if (this.closed) return { ok: false, status: 'closing', problems: ['The instance is closing.'] }
+    const read = this.client.kv.get(`${this.prefix}/`, { timeoutMs: HEALTH_TIMEOUT_MS })
+    const failure = await read.then(
+      () => this.#startup.failure,
+      (error) => error,
+    )
+    const problems = failure === undefined ? [] : [messageOf(failure)]
+    if (this.#registry.registrations.some(({ instance }) => instance.status === 'down'))
+      problems.push('The health check of the instance fails.')
+    if (problems.length > 0) return { ok: false, status: 'down', problems }
+    const { pending } = this.#startup
+    return { ok: pending.length === 0, status: pending[0] ? 'starting' : 'up', problems: pending }
+  }
+
+  /**
+   * Closes the coordinator on SIGTERM and SIGINT. The process then exits, unless the program has
+   * listeners of its own for the signal. A second signal ends it at once. Idempotent.
+   */
+  closeOnSignals(): this {
+    if (this.closed) return this
+    this.#stopListening ??= closeOnSignals(() => {
+      this.#isClosingOnSignal = true
+      return this.close()
+    })
+    return this
+  }
+
+  /**
+   * Leaves the registry, waits for running requests, jobs and items, resigns, and releases all
+   * locks. It logs what does not finish in time, and does not reject for it. Idempotent.
+   *
+   * Called from a callback of this coordinator, it starts to close and resolves at once, since it
+   * has to wait for that callback.
+   *
+   * @param options.timeoutMs in milliseconds. Default: the option `closeTimeoutMs`.
+   * @throws {ConclaveError} `invalid-argument`.
+   */
+  async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
+    checkOptionNames(options, { timeoutMs: true })
+    const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#closeTimeoutMs, 'timeoutMs')
+    this.#closing ??= Promise.resolve().then(() => this.#close(timeoutMs))
+    if (!this.#handlers.includesCaller) await this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(timeoutMs: number): Promise<void> {
+    this.#startup.close()
+    this.#healthChecks?.close()
+    const drainWork: Drain = (drainMs) =>
+      Promise.all([
+        ...[...this.#crons.values()].map((cron) => cron.close({ drainMs })),
+        ...[...this.#queues.values()].map((queue) => queue.drain(drainMs)),
+      ])
+    const parts = {
+      registry: this.#registry,
+      drains: [...this.#drains, drainWork],
+      leaders: [...this.#leaders.values()],
+      refuseLocks: () => {
+        this.#refusesLocks = true
+      },
+      handlers: this.#handlers,
+      closeQueues: () => [...this.#queues.values()].map((queue) => queue.close({ drainMs: 0 })),
+      sessions: this.#sessions,
+    }
+    await shutDown(this.client, parts, timeoutMs)
+    this.#isClosed = true
+    this.#fetch.close()
+    if (this.#ownsClient) this.client.close()
+    this.#stopListening?.()
+  }
+
+  /** If closing interrupts a start, it fails only afterwards, so that no uncaught error ends the closing. */
+  async #start<T>(start: () => Promise<T>): Promise<T> {
+    try {
+      this.#checkNotClosing()
+      return await start()
+    } catch (error) {
+      if (!this.closed) throw error
+      await this.close()
+      throw this.#createClosedError()
+    }
+  }
+
+  /** After a signal, the program may still be starting, and cannot know that it should not. */
+  #mayStart(): boolean {
+    if (this.#isClosingOnSignal) return false
+    this.#checkNotClosing()
+    return true
+  }
+
+  #getCron(scope: string): Cron {
+    let cron = this.#crons.get(scope)
+    if (cron === undefined) {
+      const node = scope === SHARED_SCOPE ? `${this.service}:${this.instance}` : this.instance
+      const options = lendSessions({ node, prefix: this.#keys.cron }, this.#sessions)
+      cron = new Cron(this.client, scope, options)
+      this.#crons.set(scope, cron)
+    }
+    return cron
+  }
+
+  #checkNotClosing(): void {
+    if (this.closed) throw this.#createClosedError()
+  }
+
+  #createClosedError(): ConclaveError {
+    const message = `The coordinator of '${this.service}' is closed. Create a new one.`
+    return new ConclaveError('closed', message)
+  }
+}
+recognizeCopies({ Coordinator })
+
+function createJob(name: string, when: string | Date, options: JobOptions): CronJob {
+  const { shared: _, ...rest } = options
+  if (types.isDate(when)) return { name, runAtMs: when.getTime(), ...rest }
+  checkString(when, 'The schedule')
+  const hasRule = (rest.catchUp ?? rest.graceMs ?? rest.windowMs) !== undefined
+  const lateness = !hasRule && ({ catchUp: 'all', windowMs: LATE_MS_MAX } as const)
+  return { name, schedule: when, ...rest, ...lateness }
+}
+
+/** Codecs and functions cannot be compared, so only their presence counts. */
+function checkSameOptions(path: string, first: object, later: object): void {
+  for (const [name, value] of Object.entries(later)) {
+    const set: unknown = Reflect.get(first, name)
+    if (value === undefined || value === set) continue
+    if (typeof value === typeof set && typeof value !== 'number') continue
+    throw invalidArgument(
+      `The queue '${path}' is already open with another ${name}. Pass its options in the first call.`,
+    )
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * The keys of coordinators.
+ *
+ *     <prefix>/services/<service>/<instance>    registry
+ *     <prefix>/locks/<scope>/<name>/…           mutex
+ *     <prefix>/leaders/<scope>/<name>/…         election
+ *     <prefix>/cron/<scope>/…                   cron group
+ *     <prefix>/queues/<name>/…                  queue
+ *
+ * `<scope>` is a service or `@shared`. `<name>` is one segment, so no name lies under another.
+ */
+
+import { describeValue, invalidArgument } from '../../client/internal.js'
+
+/**
+ * Name of a lock, leader, job or queue. An array is a name in parts: `'a'` is the same as `['a']`,
+ * and `['order', 7]` the same as `['order', '7']`.
+ */
+export type Name = string | readonly (string | number | bigint)[]
+
+export const DEFAULT_PREFIX = 'conclave'
+
+/** Scope of what belongs to no service. No service can have this name. */
+export const SHARED_SCOPE = '@shared'
+
+/** Returns the segment for a name. @throws {ConclaveError} `invalid-argument`. */
+export function encodeName(name: Name): string {
+  const parts: readonly unknown[] = Array.isArray(name) ? name : [name]
+  if (parts.length === 0) throw invalidArgument('A name must have at least one part.')
+  return Array.from(parts, encodePart).join(',')
+}
+
+function encodePart(part: unknown): string {
+  if (typeof part === 'bigint' || Number.isFinite(part)) return String(part)
+  // All lone surrogates would be stored as the same character.
+  if (typeof part === 'string' && part !== '')
+    return part.replace(/[%/,@]|\p{Surrogate}/gu, (one) => {
+      const hex = one.charCodeAt(0).toString(16).toUpperCase()
+      return hex.length > 2 ? `%u${hex}` : `%${hex}`
+    })
+  throw invalidArgument(
+    `A name and each of its parts must be a non-empty string or a finite number, not ${describeValue(part)}.`,
+  )
+}
+
+/** Prefixes of the recipes, without a final slash. */
+export class CoordinatorKeys {
+  readonly services: string
+  readonly locks: string
+  readonly leaders: string
+  readonly cron: string
+  readonly queues: string
+
+  constructor(prefix: string) {
+    this.services = `${prefix}/services`
+    this.locks = `${prefix}/locks`
+    this.leaders = `${prefix}/leaders`
+    this.cron = `${prefix}/cron`
+    this.queues = `${prefix}/queues`
+  }
+}

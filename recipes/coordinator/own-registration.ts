@@ -1,0 +1,106 @@
+/** Describes this process as an instance for the registry, and drains its server. */
+
+import type { Keyspace } from '../../client/index.js'
+import {
+  checkOptionalFunction,
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../client/internal.js'
+import { checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
+import type { Instance, NewInstance } from '../registry/instance.js'
+import { waitAtMost } from '../session/closing.js'
+
+/** The parts of a server from `node:http`, `node:https` or `node:net` that a coordinator uses. */
+export interface ClosableServer {
+  address(): { readonly address: string; readonly port: number } | string | null
+  once(event: 'listening', listener: () => void): unknown
+  close(callback: () => void): unknown
+  closeIdleConnections?(): void
+  closeAllConnections?(): void
+}
+
+/** Options for `Coordinator.register`. Pass `port` or `server`. */
+export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'> {
+  /** Port that clients connect to. Default: that of `server`. */
+  readonly port?: number
+  /** Server that `close()` shuts down once the instance has left the registry. */
+  readonly server?: ClosableServer
+  /**
+   * Host name or IP address that clients connect to. Default: the address to which `server` is
+   * bound, or else the local address from which this process reaches the cluster.
+   */
+  readonly address?: string | undefined
+  /** Default: `http`. */
+  readonly protocol?: string
+  /** Sets the status of the instance to `down` while it throws or returns false; see `checkOwn`. */
+  readonly health?: (instance: Instance, signal: AbortSignal) => unknown
+  /** Interval and limits for `health`. */
+  readonly healthOptions?: HealthCheckOptions
+  /** Waits for pending requests. `close()` calls it once the instance has left the registry. */
+  readonly idle?: () => unknown
+}
+
+const REGISTER_NAMES: Known<keyof RegisterOptions> = {
+  port: true,
+  server: true,
+  address: true,
+  protocol: true,
+  weight: true,
+  metadata: true,
+  health: true,
+  healthOptions: true,
+  idle: true,
+}
+
+const LISTEN_TIMEOUT_MS = 5_000
+/** Interval at which connections that have become idle are closed, in milliseconds. */
+const IDLE_CHECK_MS = 50
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkRegisterOptions(options: RegisterOptions): void {
+  checkOptionNames(options, REGISTER_NAMES)
+  const { port, server, health, healthOptions = {}, idle } = options
+  checkOptionalFunction(health, 'health')
+  checkHealthOptions(healthOptions)
+  checkOptionalFunction(idle, 'idle')
+  if (server === undefined && port === undefined)
+    throw invalidArgument('register() needs the option port or server.')
+  if (server !== undefined && typeof server?.address !== 'function')
+    throw invalidArgument(`server must be what listen() returns, not ${describeValue(server)}.`)
+}
+
+/**
+ * Returns the port, and the address if the options determine it.
+ *
+ * @throws {ConclaveError} `invalid-argument`: the server does not listen on a TCP port.
+ */
+export async function readListenAddress(
+  client: Keyspace,
+  { server, port, address }: RegisterOptions,
+): Promise<{ port: number; address: string | undefined }> {
+  if (server === undefined) return { port: port!, address }
+  if (server.address() === null) {
+    const listening = new Promise<void>((resolve) => server.once('listening', resolve))
+    await waitAtMost(client, listening, LISTEN_TIMEOUT_MS)
+  }
+  const bound = server.address()
+  if (bound === null || typeof bound === 'string')
+    throw invalidArgument('server does not listen on a TCP port. Call listen() before register().')
+  const isWildcard = bound.address === '::' || bound.address === '0.0.0.0'
+  return { port: port ?? bound.port, address: address ?? (isWildcard ? undefined : bound.address) }
+}
+
+/** Closes a server. After `drainMs`, it also closes the connections that are still in use. */
+export async function drainServer(
+  client: Keyspace,
+  server: ClosableServer,
+  drainMs: number,
+): Promise<void> {
+  const endMs = client.clock.now() + drainMs
+  const closed = new Promise<void>((resolve) => server.close(() => resolve()))
+  while (!(await waitAtMost(client, closed, IDLE_CHECK_MS)) && client.clock.now() < endMs)
+    server.closeIdleConnections?.()
+  server.closeAllConnections?.()
+}

@@ -1,0 +1,53 @@
+/** A queue that belongs to a coordinator. */
+
+import type { Keyspace } from '../../client/index.js'
+import { checkFunction } from '../../client/internal.js'
+import type { ConsumeOptions, Consumer } from '../queue/consumer.js'
+import type { ItemHandler } from '../queue/item.js'
+import { Queue, type QueueOptions } from '../queue/queue.js'
+import type { RunningHandlers } from './running-handlers.js'
+
+/** What a queue needs from its coordinator. */
+export interface QueueOwner {
+  readonly handlers: RunningHandlers
+  /** Returns false if a consumer must not start. @throws {ConclaveError} `closed`. */
+  mayStart(): boolean
+}
+
+/** A queue whose consumers a coordinator stops before the queue itself. */
+export class OwnedQueue<Out, In = Out> extends Queue<Out, In> {
+  readonly options: QueueOptions<Out, In>
+  isClosed = false
+  readonly #owner: QueueOwner
+  readonly #consumers = new Set<Consumer<Out>>()
+
+  constructor(client: Keyspace, name: string, options: QueueOptions<Out, In>, owner: QueueOwner) {
+    super(client, name, options)
+    this.options = options
+    this.#owner = owner
+  }
+
+  override consume(handler: ItemHandler<Out>, options: ConsumeOptions = {}): Consumer<Out> {
+    checkFunction(handler, 'handler')
+    const { handlers } = this.#owner
+    const label = `the queue '${this.name}'`
+    const consumer = super.consume(
+      (item, signal) => handlers.run(label, () => handler(item, signal)),
+      this.#owner.mayStart() ? options : { signal: AbortSignal.abort() },
+    )
+    this.#consumers.add(consumer)
+    void consumer.ended.then(() => consumer.close()).then(() => this.#consumers.delete(consumer))
+    return consumer
+  }
+
+  /** Closes the consumers. Other handlers can still enqueue items. */
+  drain(drainMs: number): Promise<unknown> {
+    return Promise.all([...this.#consumers].map((consumer) => consumer.close({ drainMs })))
+  }
+
+  override close(options: { readonly drainMs?: number } = {}): Promise<void> {
+    const closed = super.close(options)
+    this.isClosed = true
+    return closed
+  }
+}

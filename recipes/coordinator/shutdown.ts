@@ -1,0 +1,75 @@
+/**
+ * Closes the parts of a coordinator in order, within one time limit.
+ *
+ * 1. Leave the registry, and give clients time to notice.
+ * 2. Take no more requests, ticks or items, and wait for those that are running.
+ * 3. Abort the leaders' signals, wait for their callbacks, and resign.
+ * 4. Take no more locks, and wait for the callbacks that hold one.
+ * 5. Revoke both leases, which frees whatever is left.
+ */
+
+import type { Keyspace } from '../../client/index.js'
+import { messageOf } from '../../client/internal.js'
+import type { LeaderSelector } from '../leadership/leader-selector.js'
+import type { Registry } from '../registry/registry.js'
+import { waitAtMost } from '../session/closing.js'
+import type { SessionSource } from '../session/source.js'
+import type { RunningHandlers } from './running-handlers.js'
+
+/** Stops taking work, and resolves when the running work has ended or `drainMs` have passed. */
+export type Drain = (drainMs: number) => unknown
+
+/** What a coordinator has opened. */
+export interface OpenParts {
+  readonly registry: Registry
+  readonly drains: readonly Drain[]
+  readonly leaders: readonly LeaderSelector[]
+  readonly refuseLocks: () => void
+  readonly handlers: RunningHandlers
+  /** Returns the items that the program has claimed by itself. */
+  readonly closeQueues: () => Promise<unknown>[]
+  readonly sessions: SessionSource
+}
+
+/** Time that clients have to stop sending requests, in milliseconds. */
+const NOTICE_MS = 500
+/** Upper bound on the time that is kept for the steps 3 and 4, and for step 5, in milliseconds. */
+const RESERVE_MS_MAX = 2_500
+
+/** Closes the parts. Logs failures, and never rejects. */
+export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: number) {
+  const { clock, log } = client
+  const { registry, drains, leaders, handlers, sessions } = parts
+  const endMs = clock.now() + timeoutMs
+  const reserveMs = Math.min(RESERVE_MS_MAX, timeoutMs / 4)
+  const leftMs = (reserves: number) => Math.max(0, endMs - reserves * reserveMs - clock.now())
+  const report = (error: unknown) =>
+    log?.warn(`A step in closing the coordinator failed: ${messageOf(error)}`)
+  const settle = (steps: readonly Promise<unknown>[], ms: number) =>
+    waitAtMost(client, Promise.all(steps.map((step) => step.catch(report))), ms)
+
+  const waitMs = Math.min(NOTICE_MS, reserveMs / 2)
+  const leaving = registry.registrations.map((one) =>
+    one.registered ? one.drain({ waitMs }) : one.close(),
+  )
+  await settle(leaving, reserveMs)
+  const drainMs = leftMs(2)
+  const draining = drains.map(async (drain) => drain(drainMs))
+  await settle(draining, drainMs)
+  const resigning = leaders.map((leader) => leader.close())
+  await settle(resigning, leftMs(1))
+  parts.refuseLocks()
+  await settle([handlers.waitUntilIdle(), ...draining.map(ignoreFailure)], leftMs(1))
+  const stuck = handlers.labels
+  await settle(parts.closeQueues(), leftMs(0.5))
+  await settle([sessions.close(), registry.close()], leftMs(0))
+  if (stuck.length > 0)
+    log?.warn(
+      `The coordinator has closed, but the callback of ${stuck.slice(0, 10).join(', ')} is still running, ` +
+        'and other instances may take over its work. Make it return when its signal aborts, or raise closeTimeoutMs.',
+    )
+}
+
+function ignoreFailure(promise: Promise<unknown>): Promise<unknown> {
+  return promise.catch(() => {})
+}
