@@ -1,7 +1,7 @@
 /** Maintains members: status, alarms, checksums, snapshots, leadership transfers and downgrades. */
 
 import type { Calls } from '../calls/calls.js'
-import { checkFunction, checkString, toCount } from '../checks.js'
+import { checkFunction, checkInteger, checkList, checkString, toCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
@@ -12,9 +12,12 @@ import { type Header, toHeader } from '../kv/requests.js'
 import { SERVICE_NAMES, SNAPSHOT_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { AlarmAction, AlarmType, DowngradeAction } from '../wire/generated/rpc.js'
-import { Maintenance } from '../wire/methods.js'
+import { History, Maintenance } from '../wire/methods.js'
 import { toMemberId } from './cluster.js'
 import { type SnapshotChunk, type SnapshotOptions, takeSnapshot } from './snapshot.js'
+
+/** Members accept this many revisions in one request for their times. */
+const REVISIONS_PER_CALL = 10_000
 
 /** Status of a member. */
 export interface MemberStatus {
@@ -212,6 +215,52 @@ export class MaintenanceClient {
     const response = await this.#calls.call(hashKV, request, 'read', { ...options, endpoint })
     const { hash, hashRevision, compactRevision } = response
     return { hash, hashRevision, compactRevision, header: toHeader(response.header) }
+  }
+
+  /**
+   * Returns when revisions were written, in milliseconds since 1970 on the clock of the member in
+   * use. Recent times are accurate to about a second, old ones to about 1% of their age.
+   *
+   * @example
+   * const [createdAtMs] = await client.maintenance.revisionTimes([entry.createRevision])
+   *
+   * @returns one time for each revision. It is undefined if the member was down or behind when the
+   *   revision was written, and always on etcd and on members that do not record times.
+   */
+  async revisionTimes(
+    revisions: readonly number[],
+    options: RequestOptions = {},
+  ): Promise<(number | undefined)[]> {
+    checkRequestOptions(options, 'maintenance.revisionTimes()')
+    checkList(revisions, 'revisions')
+    for (const revision of revisions) checkInteger(revision, 'revision', 0)
+    const times: (number | undefined)[] = []
+    try {
+      for (let at = 0; at < revisions.length; at += REVISIONS_PER_CALL) {
+        const request = { revisions: revisions.slice(at, at + REVISIONS_PER_CALL) }
+        const { timesMs } = await this.#calls.call(History.revisionTimes, request, 'read', options)
+        for (const timeMs of timesMs) times.push(timeMs === 0 ? undefined : timeMs)
+      }
+    } catch (error) {
+      if (!(error instanceof ConclaveError) || error.code !== 'unimplemented') throw error
+    }
+    return revisions.map((_, position) => times[position])
+  }
+
+  /**
+   * Returns the revision that was current at a time, as accurately as {@link revisionTimes}. The
+   * revision may have been compacted since.
+   *
+   * @param timeMs milliseconds since 1970.
+   * @returns undefined before the member's records begin, and while it was down or behind.
+   * @throws {ConclaveError} `unimplemented` on etcd and on members that do not record times.
+   */
+  async revisionAt(timeMs: number, options: RequestOptions = {}): Promise<number | undefined> {
+    checkRequestOptions(options, 'maintenance.revisionAt()')
+    const request = { timeMs: typeof timeMs === 'number' ? Math.floor(timeMs) : timeMs }
+    checkInteger(request.timeMs, 'timeMs', 0)
+    const { revision } = await this.#calls.call(History.revisionAt, request, 'read', options)
+    return revision === 0 ? undefined : revision
   }
 
   /**

@@ -20,6 +20,12 @@ import {
   HealthListRequest,
   HealthListResponse,
 } from './generated/health.js'
+import {
+  RevisionAtRequest,
+  RevisionAtResponse,
+  RevisionTimesRequest,
+  RevisionTimesResponse,
+} from './generated/history.js'
 import { LifelineRequest, LifelineResponse } from './generated/lifeline.js'
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from './generated/lock.js'
 import {
@@ -176,6 +182,24 @@ export const Health = {
     request: HealthCheckRequest,
     response: HealthCheckResponse,
   } satisfies Method<HealthCheckRequest, HealthCheckResponse, 'serverStream'>,
+} as const
+
+/** Service `conclavepb.History`. */
+export const History = {
+  /** Returns when revisions were written. */
+  revisionTimes: {
+    path: '/conclavepb.History/RevisionTimes',
+    kind: 'unary',
+    request: RevisionTimesRequest,
+    response: RevisionTimesResponse,
+  } satisfies Method<RevisionTimesRequest, RevisionTimesResponse, 'unary'>,
+  /** Returns the revision that was current at a time. */
+  revisionAt: {
+    path: '/conclavepb.History/RevisionAt',
+    kind: 'unary',
+    request: RevisionAtRequest,
+    response: RevisionAtResponse,
+  } satisfies Method<RevisionAtRequest, RevisionAtResponse, 'unary'>,
 } as const
 
 /** Service `conclavepb.Lifeline`. */

@@ -90,6 +90,10 @@ const TABLE: { readonly [Name in keyof Services]: Rows<Services[Name]> } = {
   Lifeline: {
     hold: { access: 'by message', gateway: [] },
   },
+  History: {
+    revisionTimes: { access: USER, gateway: [] },
+    revisionAt: { access: USER, gateway: [] },
+  },
   Lease: {
     leaseGrant: { access: 'on apply', gateway: ['lease/grant'] },
     leaseRevoke: { access: 'on apply', gateway: ['lease/revoke', 'kv/lease/revoke'] },

@@ -7,6 +7,7 @@ import { createAuthService } from './auth.js'
 import { createClusterService } from './cluster.js'
 import { createConcurrencyServices } from './concurrency/routes.js'
 import { createHealthService } from './health.js'
+import { createHistoryService } from './history.js'
 import { createKvService } from './kv.js'
 import { createLeaseService } from './lease.js'
 import { createLifelineService } from './lifeline.js'
@@ -36,6 +37,7 @@ export function createClientServices(
     createSnapshotRoute(member, clock),
     ...createPipelineService(member, clock),
     ...createLifelineService(member, clock),
+    ...createHistoryService(member),
     ...createHealthService(member),
   ]
   return routes.map((route) => measureRoute(member, route))

@@ -47,6 +47,8 @@ import { HistoryUse } from './space/history-use.js'
 import { LogCompactor } from './space/log-compactor.js'
 import { SpaceAlarm } from './space/space-alarm.js'
 import { SpaceManager } from './space/space-manager.js'
+import type { RevisionMapFile } from './times/revision-map-file.js'
+import { RevisionSampler } from './times/revision-sampler.js'
 
 /** The dependencies from which a member's components are created. */
 export interface MemberDependencies {
@@ -56,6 +58,7 @@ export interface MemberDependencies {
   readonly tuning: Tuning
   readonly tokenSettings: TokenSettings
   readonly auditFile: AuditFile | undefined
+  readonly revisionMapFile: RevisionMapFile | undefined
   readonly observer: MemberObserver | undefined
   /** Whether the member is running. Not called before all components exist. */
   readonly isRunning: () => boolean
@@ -104,6 +107,7 @@ export class MemberComponents {
   readonly snapshots: SnapshotTransfers
   readonly logCompactor: LogCompactor
   readonly watchHub: ServerWatchHub
+  readonly revisionSampler: RevisionSampler
 
   constructor(deps: MemberDependencies) {
     const { host, config, booted, tuning } = deps
@@ -336,6 +340,13 @@ export class MemberComponents {
       sliceEventsMax: tuning.watchSliceEvents,
       queueResponsesMax: tuning.watchQueueResponses,
       fragmentBytes: config.maxRequestBytes + limits.REQUEST_OVERHEAD_BYTES,
+    })
+    this.revisionSampler = new RevisionSampler({
+      clock,
+      electionTimeoutMs: config.electionTimeoutMs,
+      file: deps.revisionMapFile,
+      raft: this.raft,
+      revision: () => this.machine.store.revision,
     })
     this.machine.writeObserver = this.monitor
     this.machine.onPermissionsChanged = (wasEnabled) => {

@@ -65,6 +65,7 @@ export class Lifecycle {
       this.#components.monitor.onTick(this.#components.raft.status)
       this.#components.leaderAbsenceWarning.check()
       this.#components.eventLog.onTick()
+      this.#components.revisionSampler.onTick()
     })
   }
 
@@ -104,6 +105,7 @@ export class Lifecycle {
     this.#stopError = error
     this.#tick?.cancel()
     components.raft.stop(!this.#isAbandoned)
+    if (!this.#isAbandoned) components.revisionSampler.stop()
     components.logCompactor.stop()
     components.autoCompaction.stop()
     components.spaceManager.stop()
@@ -125,11 +127,13 @@ export class Lifecycle {
     if (this.#stopError === undefined) this.#halt()
     const { wal, state, directory } = this.#components.deps.booted
     const stopping = this.#components.snapshots.stop()
+    const saved = this.#components.deps.revisionMapFile?.close(!this.#isAbandoned)
     try {
       await Promise.all([stopping, this.#isAbandoned ? state.abandon() : wal.close()])
       await (this.#isAbandoned ? wal.close() : state.close())
     } finally {
       const closed = this.#components.deps.auditFile?.close()
+      if (saved !== undefined) await saved
       await directory.close()
       if (closed !== undefined) await closed
     }

@@ -39,12 +39,16 @@ import type { Pipelines } from './pipeline/pipelines.js'
 import type { ApplyResponse } from './proposals.js'
 import type { HistoryUse } from './space/history-use.js'
 import type { SpaceAlarm } from './space/space-alarm.js'
+import { RevisionMapFile } from './times/revision-map-file.js'
+import type { RevisionSampler } from './times/revision-sampler.js'
 
 /** Hooks for the program that runs the member, and for the simulation. */
 export interface MemberHooks {
   /** Overrides internal limits, so that rare branches run often. */
   readonly tuning?: Partial<Tuning>
   readonly observer?: MemberObserver
+  /** Whether the times of revisions are kept on disk. Default true. */
+  readonly savesRevisionTimes?: boolean
   /** Runs before the member writes data. If it rejects, so does {@link Member.open}. */
   readonly onDirectoryLocked?: () => Promise<void>
 }
@@ -74,6 +78,8 @@ export class Member {
   readonly calls: InFlightCalls
   /** Metrics and warnings about slow work. */
   readonly monitor: Monitor
+  /** Records when revisions were written. */
+  readonly revisionSampler: RevisionSampler
   readonly #components: MemberComponents
   readonly #lifecycle: Lifecycle
 
@@ -95,6 +101,10 @@ export class Member {
       throw error
     }
     if (config.initialCorruptCheck) await runInitialCheck(host, booted)
+    const revisionMapFile =
+      host.isVolatile || hooks.savesRevisionTimes === false
+        ? undefined
+        : await RevisionMapFile.open(host.disk, host.log, booted)
     const member = new Member({
       host,
       config,
@@ -102,6 +112,7 @@ export class Member {
       tuning,
       tokenSettings,
       auditFile,
+      revisionMapFile,
       observer: hooks.observer,
     })
     member.#lifecycle.start()
@@ -125,6 +136,7 @@ export class Member {
     this.authentication = components.authentication
     this.calls = components.calls
     this.monitor = components.monitor
+    this.revisionSampler = components.revisionSampler
   }
 
   /** The replicated state. Do not keep a reference, because a snapshot replaces the object. */

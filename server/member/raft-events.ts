@@ -66,6 +66,7 @@ export class MemberRaftEvents implements RaftEvents {
       reconfiguration.onApplied()
     }
     logCompactor.onApplied(entry.index, entry.data.length)
+    this.#components.revisionSampler.onApplied(entry.index)
     leaderTracker.onApplied(entry.term)
     proposals.onApplied(entry.term)
     if (applied === undefined) return
@@ -110,6 +111,7 @@ export class MemberRaftEvents implements RaftEvents {
     await deps.booted.state.install(snapshots.findReceivedFile(metadata))
     if (!deps.isRunning()) return
     watchHub.attach(this.#components.machine.store)
+    this.#components.revisionSampler.skip()
     deps.observer?.installed?.(metadata.index)
     logCompactor.reset(metadata.index)
     this.#components.eventLog.onMembersChanged()

@@ -4,6 +4,7 @@
  *     <data directory>/member/log         segments of the write-ahead log
  *     <data directory>/member/snapshots   snapshots received from other members
  *     <data directory>/member/db          the backend database
+ *     <data directory>/member/revision-times   when revisions were written; may be deleted
  *     <data directory>/member/RESTORING   exists until the restore of a backup is complete
  *
  * With `--wal-dir`, the segments are in `<wal directory>/log`, which has its own lock.

@@ -5,6 +5,7 @@ import { parseCount } from '../../config/go-values.js'
 import { CLUSTER_VERSION, CONCLAVE_VERSION } from '../../config/version.js'
 import type { Action } from '../cli-context.js'
 import { ExitCode } from '../cli-error.js'
+import { AT_FLAG_HELP } from '../flags/at-flag.js'
 import { createFlagParser, createSwitch } from '../flags/flag-values.js'
 import { createLockTimeout } from '../offline/commands.js'
 import { authDisable, authEnable, authStatus } from './auth.js'
@@ -112,9 +113,9 @@ function loadOnRun<Options>(load: () => Promise<Action<Options>>): Action<Option
 function addKeyCommands(add: AddSubcommand, program: Command, run: Runner): void {
   const putText = 'Write a key; without [value], the value is read from standard input'
   addPutFlags(add(program, 'put', '[options] <key> [value]', putText)).action(run(put))
-  addGetFlags(
-    add(program, 'get', '[options] <key> [range_end]', 'Read a key or a range of keys'),
-  ).action(run(get))
+  addGetFlags(add(program, 'get', '[options] <key> [range_end]', 'Read a key or a range of keys'))
+    .option('--at <time>', AT_FLAG_HELP)
+    .action(run(get))
   addDelFlags(
     add(program, 'del', '[options] <key> [range_end]', 'Delete a key or a range of keys'),
   ).action(run(del))

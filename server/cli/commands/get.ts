@@ -7,6 +7,7 @@ import { KV } from '../../../client/wire/methods.js'
 import { parseCount } from '../../config/go-values.js'
 import type { Action } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { resolveAtFlag } from '../flags/at-flag.js'
 import { createFlagParser } from '../flags/flag-values.js'
 import { restoreArguments } from '../flags/word-bytes.js'
 import { parseKeyRange, type RangeFlags } from './key-range.js'
@@ -18,6 +19,8 @@ export interface GetFlags extends RangeFlags {
   readonly sortBy?: string
   readonly limit?: number
   readonly rev?: number
+  /** Only the command has it, not a request in `txn`. */
+  readonly at?: string
   readonly stream?: boolean
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
@@ -103,9 +106,14 @@ export function createGetRequest(args: readonly string[], flags: GetFlags): Init
 /** Runs `get`. */
 export const get: Action<GetFlags> = async (context, args, flags) => {
   const { printer } = context
-  const request = createGetRequest(restoreArguments(args), flags)
+  let request = createGetRequest(restoreArguments(args), flags)
   if (flags.printValueOnly && context.options.writeOut !== 'simple')
     throw badArguments('print-value-only is only for `--write-out=simple`')
+  if (flags.at !== undefined) {
+    if (flags.rev !== undefined)
+      throw badArguments('`--at` and `--rev` cannot be set at the same time, choose one')
+    request = { ...request, revision: await resolveAtFlag(context.client, flags.at) }
+  }
   const response = flags.stream
     ? await (await import('./get-stream.js')).readRangeStream(context, request)
     : await context.client.rpc(KV.range, request, { intent: 'read' })

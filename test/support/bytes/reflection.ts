@@ -8,6 +8,7 @@ import * as auth from '../../../client/wire/generated/auth.js'
 import * as command from '../../../client/wire/generated/command.js'
 import * as election from '../../../client/wire/generated/election.js'
 import * as health from '../../../client/wire/generated/health.js'
+import * as history from '../../../client/wire/generated/history.js'
 import * as kv from '../../../client/wire/generated/kv.js'
 import * as lifeline from '../../../client/wire/generated/lifeline.js'
 import * as lock from '../../../client/wire/generated/lock.js'
@@ -50,7 +51,7 @@ export function listFields(type: protobuf.Type): protobuf.Field[] {
 
 /** All generated codecs. */
 export const codecs: readonly Codec<Message>[] = [
-  ...[auth, command, election, health, kv, lifeline, lock, peer, pipeline, raft, rpc],
+  ...[auth, command, election, health, history, kv, lifeline, lock, peer, pipeline, raft, rpc],
 ]
   .flatMap((module) => Object.values(module) as unknown[])
   .filter(isCodec)

@@ -217,6 +217,8 @@ export class Machine {
     const installed = callerObserver.installed?.bind(callerObserver)
     return {
       tuning,
+      // Its disk calls would draw random numbers, and so change the runs of the stored plans.
+      savesRevisionTimes: false,
       observer: { ready, ...(applied && { applied }), ...(installed && { installed }) },
     }
   }
