@@ -118,6 +118,11 @@ const WRONG_ARGUMENTS: Readonly<Record<string, readonly Wrong[]>> = {
   'maintenance.defragment': [[/^endpoint /, (x) => maintenance.defragment(x)]],
   'maintenance.hash': [[/^The endpoint/, (x) => maintenance.hash(x)]],
   'maintenance.hashKv': [[/^The revision/, (x) => maintenance.hashKv('a', { revision: x })]],
+  'maintenance.revisionTimes': [
+    [/^revisions /, (x) => maintenance.revisionTimes(x)],
+    [/^revision /, (x) => maintenance.revisionTimes([x])],
+  ],
+  'maintenance.revisionAt': [[/^timeMs /, (x) => maintenance.revisionAt(x)]],
   'maintenance.snapshot': [
     [/^The endpoint/, (x) => maintenance.snapshot({ endpoint: x }).next()],
     [/^silenceMs/, (x) => maintenance.snapshot({ silenceMs: x }).next()],

@@ -1,7 +1,14 @@
 /** Maintains members: status, alarms, checksums, snapshots, leadership transfers and downgrades. */
 
 import type { Calls } from '../calls/calls.js'
-import { checkFunction, checkInteger, checkList, checkString, toCount } from '../checks.js'
+import {
+  checkFunction,
+  checkInteger,
+  checkList,
+  checkNotNegative,
+  checkString,
+  toCount,
+} from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
@@ -257,8 +264,8 @@ export class MaintenanceClient {
    */
   async revisionAt(timeMs: number, options: RequestOptions = {}): Promise<number | undefined> {
     checkRequestOptions(options, 'maintenance.revisionAt()')
-    const request = { timeMs: typeof timeMs === 'number' ? Math.floor(timeMs) : timeMs }
-    checkInteger(request.timeMs, 'timeMs', 0)
+    checkNotNegative(timeMs, 'timeMs')
+    const request = { timeMs: Math.min(Math.floor(timeMs), Number.MAX_SAFE_INTEGER) }
     const { revision } = await this.#calls.call(History.revisionAt, request, 'read', options)
     return revision === 0 ? undefined : revision
   }
