@@ -42,19 +42,23 @@ export function createTerminationSignal(): AbortSignal {
  */
 export function createShutdownSignal(): AbortSignal {
   const controller = new AbortController()
-  const onSignal = (name: NodeJS.Signals): void => {
+  onShutdownSignals((name) => {
     if (controller.signal.aborted) process.exit(1)
     controller.abort(new Error(name))
-  }
-  process.on('SIGTERM', onSignal)
-  process.on('SIGINT', onSignal)
-  process.on('SIGHUP', isHangupIgnored() ? () => {} : onSignal)
-  if (process.platform === 'win32') process.on('SIGBREAK', onSignal)
+  })
   if (process.env[STOP_AT_END_OF_INPUT] === '1') {
     const stop = () => controller.abort(new Error('end of input'))
     process.stdin.on('end', stop).on('error', stop).resume()
   }
   return controller.signal
+}
+
+/** Calls `onSignal` for each SIGTERM, SIGINT, Ctrl-Break and, unless under `nohup`, SIGHUP. */
+export function onShutdownSignals(onSignal: (name: NodeJS.Signals) => void): void {
+  process.on('SIGTERM', onSignal)
+  process.on('SIGINT', onSignal)
+  process.on('SIGHUP', isHangupIgnored() ? () => {} : onSignal)
+  if (process.platform === 'win32') process.on('SIGBREAK', onSignal)
 }
 
 /**

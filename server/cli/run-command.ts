@@ -3,13 +3,14 @@
 import { Command, CommanderError } from 'commander'
 import { CONCLAVE_VERSION } from '../config/version.js'
 import type { Terminal } from './cli-context.js'
-import { CliError, ExitCode, toCliError } from './cli-error.js'
+import { badArguments, CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './commands/client-commands.js'
 import { type CommandLine, readCommandLine } from './flags/command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './flags/global-options.js'
 import { addOfflineCommands } from './offline/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
+import type { UpOptions } from './up/up-command.js'
 import { addV2Commands } from './v2-commands/commands.js'
 
 /** Runs the command in `args`. Returns the exit code. */
@@ -27,8 +28,12 @@ export async function runCommand(args: readonly string[], terminal: Terminal): P
       context.close()
     }
   }
-  const program = createProgram(run, (code) => {
-    exitCode = code
+  const program = createProgram(run, async (words, options) => {
+    const { upCommand } = await import('./up/up-command.js')
+    const argv = line?.afterDashes
+    if (words.length !== (argv?.length ?? 0) || argv?.length === 0)
+      throw badArguments('up takes a program only after --, as in: conclave up -- node service.mjs')
+    exitCode = await upCommand(options, argv)
   })
   addHelpCommands(program, terminal)
   setOutput(program, terminal)
@@ -49,7 +54,10 @@ export async function runCommand(args: readonly string[], terminal: Terminal): P
   }
 }
 
-function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Command {
+function createProgram(
+  run: Runner,
+  up: (words: string[], options: UpOptions) => Promise<void>,
+): Command {
   const program = new Command('conclave')
     .description('Distributed coordination: a server that speaks the etcd v3 API, and its tools')
     .version(CONCLAVE_VERSION, '-V, --version', 'Print the version')
@@ -87,7 +95,9 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
     })
   program
     .command('up')
-    .description('Start a cluster on this machine')
+    .usage('[options] [-- <program> [args...]]')
+    .description('Start a cluster on this machine; with a program, run that and end with it')
+    .argument('[words...]')
     .option('--size <n>', 'Number of members: 1, 3 or 5 (default 3)', parseSize, 3)
     .option('--data-dir <path>', 'Directory for the data (default .conclave)', '.conclave')
     .option(
@@ -95,16 +105,16 @@ function createProgram(run: Runner, onUpEnd: (exitCode: number) => void): Comman
       "First of consecutive ports (default: the ports in etcd's Procfile)",
       parsePort,
     )
-    .option('--log-level <level>', 'debug, info, warn or error (default warn)', 'warn')
+    .option(
+      '--log-level <level>',
+      'debug, info, warn or error (default warn; with a program, error)',
+    )
     .option(
       '--auto-compaction-mode <mode>',
       'Measure the retention in time (periodic) or revisions (revision)',
     )
     .option('--auto-compaction-retention <value>', 'History to keep, such as 5m (default 0: off)')
-    .action(async (options) => {
-      const { upCommand } = await import('./up/up-command.js')
-      onUpEnd(await upCommand(options))
-    })
+    .action(up)
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
   addV2Commands(program, run)

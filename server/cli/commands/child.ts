@@ -37,8 +37,9 @@ export function runChild(
   })
 }
 
-function terminate(child: ChildProcess): void {
-  if (process.platform !== 'win32') return void child.kill('SIGTERM')
+/** Sends a signal to a command. On Windows, kills it and the programs that it has started. */
+export function terminate(child: ChildProcess, signal: NodeJS.Signals = 'SIGTERM'): void {
+  if (process.platform !== 'win32') return void child.kill(signal)
   // Killing only the interpreter of a batch file would leave its programs running.
   const taskkill = join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', 'taskkill.exe')
   execFile(taskkill, ['/pid', String(child.pid), '/t', '/f'], () => child.kill())

@@ -62,11 +62,12 @@ export class ProcessManager {
    * parallel. A second signal kills them and exits with code 1.
    *
    * @param names the processes to start; all if empty.
+   * @param until takes the place of the signals, for a caller that handles them itself.
    * @throws {CliError} if a name is unknown.
    */
-  async run(names: readonly string[] = []): Promise<ManagerResult> {
+  async run(names: readonly string[] = [], until?: AbortSignal): Promise<ManagerResult> {
     const selected = this.#select(names)
-    const shutdown = createShutdownSignal()
+    const shutdown = until ?? createShutdownSignal()
     let received: NodeJS.Signals = 'SIGINT'
     for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
       process.on(name, () => {

@@ -3,7 +3,7 @@
  *
  * The first signal stops all members gracefully, and the second one kills them. Members also stop
  * if this process is killed. If a member exits by itself, the others keep running.
- * `conclave proc run` stops and starts single members.
+ * `conclave proc run` stops and starts single members. With a program, the cluster outlasts it.
  */
 
 import type { Writable } from 'node:stream'
@@ -24,11 +24,13 @@ import {
   type LocalClusterOptions,
   type LocalMember,
 } from './local-cluster.js'
+import { UserProgram } from './user-program.js'
 
 /** Options for {@link upCommand}. */
 export interface UpOptions extends LocalClusterOptions {
   readonly dataDir: string
-  readonly logLevel: string
+  /** Default: `warn`, or `error` with a program. */
+  readonly logLevel?: string
   /** Passed to `conclave server`. */
   readonly autoCompactionMode?: string
   /** Passed to `conclave server`. */
@@ -38,19 +40,26 @@ export interface UpOptions extends LocalClusterOptions {
 const READY_POLL_INTERVAL_MS = 100
 const READY_TIMEOUT_MS = 30_000
 
-/** Runs the cluster until a signal arrives. Resolves with the exit code. */
-export async function upCommand(options: UpOptions): Promise<number> {
+/**
+ * Runs the cluster until a signal arrives, or until the program has ended. Resolves with the exit
+ * code.
+ *
+ * @param argv a program and its arguments.
+ */
+export async function upCommand(options: UpOptions, argv?: readonly string[]): Promise<number> {
   const members = createLocalMembers(options)
   const problem = await findProblem(options.dataDir, members)
   if (problem !== undefined) {
     process.stderr.write(`conclave: ${problem}\n`)
     return 1
   }
-  const manager = createManager(members, options)
+  const manager = createManager(members, { logLevel: argv ? 'error' : 'warn', ...options })
   // A cluster on other ports leaves the default control port to the default cluster.
   const controlPort =
     readControlPort(process.env) ?? (options.port === undefined ? DEFAULT_CONTROL_PORT : 0)
   const control = await listenForControl(manager, controlPort)
+  if (argv !== undefined)
+    return runWithProgram(manager, members, argv, options.dataDir).finally(() => control.close())
   const ready = waitForLeader(members, manager.stopping).then((leader) => {
     if (leader === undefined) return
     printReady(members, leader, options.dataDir)
@@ -63,6 +72,31 @@ export async function upCommand(options: UpOptions): Promise<number> {
   await ready
   if (wasSignalled) process.stdout.write('stopped\n')
   return wasSignalled && exits.every(({ status }) => status === 0) ? 0 : 1
+}
+
+async function runWithProgram(
+  manager: ProcessManager,
+  members: readonly LocalMember[],
+  argv: readonly string[],
+  dataDir: string,
+): Promise<number> {
+  const program = new UserProgram(argv)
+  const ended = new AbortController()
+  const running = manager.run([], ended.signal)
+  try {
+    const leader = await waitForLeader(
+      members,
+      AbortSignal.any([manager.stopping, program.interrupted]),
+    )
+    if (leader === undefined || program.interrupted.aborted) return program.exitCodeWithoutRun
+    const endpoints = formatEndpoints(members)
+    // Standard output belongs to the program.
+    process.stderr.write(`conclave: ready, data in ${dataDir}, CONCLAVE_ENDPOINTS=${endpoints}\n`)
+    return await program.run({ CONCLAVE_ENDPOINTS: endpoints })
+  } finally {
+    ended.abort()
+    await running
+  }
 }
 
 function createManager(members: readonly LocalMember[], options: UpOptions): ProcessManager {
@@ -126,8 +160,12 @@ function createArguments(member: LocalMember, cluster: string, options: UpOption
   ].flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]))
 }
 
+function formatEndpoints(members: readonly LocalMember[]): string {
+  return members.map(({ clientUrl }) => clientUrl.slice('http://'.length)).join(',')
+}
+
 function printReady(members: readonly LocalMember[], leader: string, dataDir: string): void {
-  const endpoints = members.map(({ clientUrl }) => clientUrl.slice('http://'.length)).join(',')
+  const endpoints = formatEndpoints(members)
   const count = `${members.length} member${members.length > 1 ? 's' : ''}`
   process.stdout.write(`ready: ${count}, ${leader} leads, data in ${dataDir}\n`)
   process.stdout.write(`try:   conclave --endpoints=${endpoints} put greeting hello\n`)
