@@ -1,86 +1,102 @@
 /**
- * `npm run demo`: a cluster that survives the loss of its leader.
+ * `npm run demo`: a service that keeps working while processes are killed.
  *
- * Starts three members and two workers as processes. The workers register themselves, share a
- * lock, and elect a leader. During writes, the demo kills the leader of the cluster, then the
- * leading worker. It restarts the killed member and checks that no acknowledged write is lost. This
- * takes less than a minute.
+ * Starts three members and three instances of a service as processes. It kills the instance that
+ * leads and holds a lock, then the leader of the cluster, and shows what moved where and how fast.
+ * This takes less than a minute.
  */
 
-import { connect } from 'conclave'
+import { Coordinator, Registry } from 'conclave/recipes'
 import { waitFor } from '../../test/support/processes/process-cluster.js'
 import { DemoProcesses } from './processes.js'
 import { bold, fault, heading, info, since, success } from './screen.js'
-import { watchServices } from './services.js'
 import { WorkerReports } from './worker-reports.js'
 import { Writes } from './writes.js'
 
-/** TTL of the workers' leases. A killed worker disappears from the service list after this time. */
-const TTL_SECONDS = 3
-
 const processes = await DemoProcesses.start()
 const { cluster } = processes
-const client = connect({ endpoints: cluster.endpoints, timeoutMs: 2000 })
+const app = new Coordinator({ service: 'demo', endpoints: cluster.endpoints })
+const registry = new Registry(app.client, `${app.prefix}/services`)
+const orders = registry.service('orders')
+const reports = new WorkerReports()
 try {
-  await runDemo()
+  await killInstance(await startInstances())
+  await killLeader()
+  printResult()
 } catch (error) {
   fault(error instanceof Error ? error.message : String(error))
   process.exitCode = 1
 } finally {
-  client.close()
+  await registry.close()
+  await app.close()
   await processes.stop()
 }
 
-async function runDemo(): Promise<void> {
+/** Returns the name of the instance that leads and holds the lock. */
+async function startInstances(): Promise<string> {
   heading('A cluster of three members')
-  const first = await cluster.leader()
   for (const { name, endpoint, pid } of cluster.members)
     info(`${bold(name)} serves ${endpoint}, process ${pid}`)
-  success(`${bold(first.name)} is the leader`)
+  success(`${bold((await cluster.leader()).name)} is the leader`)
 
-  heading('Two workers share a lock and elect a leader')
-  const services = await watchServices(client)
-  const workers = new WorkerReports()
-  for (const name of ['red', 'blue'])
-    processes.startWorker(name, TTL_SECONDS, (report) => workers.add(name, report))
-  await waitFor('two registered workers', () => services.up.size === 2)
-  success(`${[...services.up].join(' and ')} are registered with leases of ${TTL_SECONDS} s`)
-  await waitFor('a leading worker', () => workers.leader !== undefined)
-  const firstWorker = workers.leader!
-  success(`${bold(firstWorker)} won the election`)
-  await waitFor('lock holders', () => workers.locks.length >= 6)
-  success(`lock holders with fencing tokens: ${workers.describeLocks()}`)
+  heading('Three instances of the service "orders"')
+  const start = (name: string) => processes.startWorker(name, (one) => reports.add(name, one))
+  start('red')
+  await waitFor('a holder of the lock', () => reports.list('locked').length > 0)
+  await waitFor('a leader', () => reports.list('leading').length > 0)
+  for (const name of ['blue', 'green']) start(name)
+  await waitFor('three instances', () => orders.instances().length === 3)
+  success(`requests to http://orders are answered by ${await callOrders()}`)
+  success(`${bold('red')} leads "reconciler" and holds the lock "ledger"`)
+  await waitForTicks()
+  return 'red'
+}
 
-  heading('The leader is killed')
-  const writes = new Writes(client)
-  await waitFor('writes', () => writes.acknowledged.size >= 50)
-  const writesBefore = writes.acknowledged.size
-  const locksBefore = workers.locks.length
-  await first.end('SIGKILL')
+async function killInstance(name: string): Promise<void> {
+  heading('An instance is killed')
+  let removedAtMs: number | undefined
+  orders.on('down', () => {
+    removedAtMs ??= performance.now()
+  })
   const killedAtMs = performance.now()
+  processes.killWorker(name)
+  fault(`SIGKILL to ${bold(name)}`)
+  for (const [kind, action] of [
+    ['leading', 'leads "reconciler"'],
+    ['locked', 'holds "ledger"'],
+  ] as const) {
+    await waitFor(`an instance that ${action}`, () => reports.list(kind).length > 1)
+    const [before, next] = reports.list(kind)
+    if (next!.value <= before!.value) throw new Error('A fencing token did not increase')
+    const token = `fencing token ${next!.value} after ${before!.value}`
+    success(`${bold(next!.name)} ${action} after ${since(killedAtMs, next!.atMs)}, ${token}`)
+  }
+  await waitFor('the registry', () => removedAtMs !== undefined)
+  success(`${name} has left the registry after ${since(killedAtMs, removedAtMs)}`)
+  success(`requests to http://orders are answered by ${await callOrders()}`)
+  await waitForTicks()
+}
+
+async function killLeader(): Promise<void> {
+  heading('The leader of the cluster is killed')
+  const first = await cluster.leader()
+  const writes = new Writes(app.client)
+  await waitFor('writes', () => writes.acknowledged.size >= 50)
+  const killedAtMs = performance.now()
+  await first.end('SIGKILL')
+  const writesBefore = writes.acknowledged.size
   fault(`SIGKILL to ${bold(first.name)} after ${writesBefore} acknowledged writes`)
-  const second = await cluster.leader()
-  success(`${bold(second.name)} is the leader after ${since(killedAtMs)}`)
-  await waitFor('writes', () => writes.acknowledged.size >= writesBefore + 20)
-  success(`writes continue after ${since(killedAtMs)}`)
-  await waitFor('lock holders', () => workers.locks.length >= locksBefore + 2)
-  if (workers.lost.size > 0) throw new Error(`${[...workers.lost].join(', ')} lost its session`)
-  success(`no worker lost its session, ${bold(firstWorker)} is still the leading worker`)
+  await waitFor('writes', () => writes.acknowledged.size > writesBefore + 1)
+  const gap = since(killedAtMs)
+  success(`${bold((await cluster.leader()).name)} is the leader, writes continue after ${gap}`)
+  await waitForTicks()
+  if (reports.list('lost').length > 0 || reports.list('leading').length > 2)
+    throw new Error('An instance has lost its session')
+  success('the lock and the leadership have not moved')
 
-  heading('The leading worker is killed')
-  processes.killWorker(firstWorker)
-  const workerKilledAtMs = performance.now()
-  fault(`SIGKILL to ${bold(firstWorker)}`)
-  await waitFor('another leading worker', () => workers.leader !== firstWorker)
-  success(`${bold(workers.leader!)} leads after ${since(workerKilledAtMs)}, when the lease expired`)
-  await waitFor('the service to disappear', () => services.up.size === 1)
-  success(`registered workers: ${[...services.up].join(', ')}`)
-
-  heading('The killed member restarts')
   first.start()
   await waitFor('three members', async () => (await first.status()) !== undefined)
-  const leader = await cluster.leader()
-  success(`${bold(first.name)} has its data and follows ${bold(leader.name)}`)
+  success(`${bold(first.name)} has restarted with its data`)
   await writes.stop()
   const { lost, unknown } = await writes.check()
   if (lost.length > 0)
@@ -89,7 +105,24 @@ async function runDemo(): Promise<void> {
     `${bold(writes.acknowledged.size)} acknowledged writes, ${bold(0)} lost` +
       (unknown > 0 ? `; ${unknown} reported as outcome unknown` : ''),
   )
-  if (!workers.areTokensIncreasing()) throw new Error('A fencing token did not increase')
-  success(`${workers.locks.length} lock holders, each with a higher fencing token than the last`)
-  process.stdout.write('\nRun `npx conclave up` to start a cluster for development.\n')
+}
+
+function printResult(): void {
+  const { run, twice, missed } = reports.countTicks()
+  if (twice > 0) throw new Error(`${twice} ticks of the job ran twice`)
+  success(`${bold(run)} ticks of "invoices" ran, ${bold(0)} twice, ${bold(missed)} missed`)
+  process.stdout.write('\nRun your own service with `npx conclave up -- node service.mjs`.\n')
+}
+
+async function waitForTicks(): Promise<void> {
+  const before = reports.list('tick').length
+  await waitFor('ticks of the job', () => reports.list('tick').length >= before + 2)
+  success(`the job "invoices" runs every second on ${bold(reports.list('tick').at(-1)!.name)}`)
+}
+
+/** Sends six requests, and lists the instances that respond. */
+async function callOrders(): Promise<string> {
+  const names = new Set<string>()
+  for (let i = 0; i < 6; i++) names.add(await (await app.fetch('http://orders/')).text())
+  return [...names].sort().join(', ')
 }

@@ -30,8 +30,8 @@ export class DemoProcesses {
     return found
   }
 
-  startWorker(name: string, ttlSeconds: number, onReport: (report: Report) => void): void {
-    const args = [name, this.cluster.endpoints.join(','), String(ttlSeconds)]
+  startWorker(name: string, onReport: (report: Report) => void): void {
+    const args = [name, this.cluster.endpoints.join(',')]
     const worker = startWorker(WORKER, args)
     worker.on('message', (report) => onReport(report as Report))
     this.#workers.set(name, worker)

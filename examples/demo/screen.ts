@@ -31,7 +31,7 @@ export const success = (text: string): void => printLine(green('✓'), text)
 /** Prints a fault or an error. */
 export const fault = (text: string): void => printLine(red('✗'), text)
 
-/** Formats the time since `thenMs`, such as `1.2 s`. */
-export function since(thenMs: number): string {
-  return `${((performance.now() - thenMs) / 1000).toFixed(1)} s`
+/** Formats the time from `thenMs` to `nowMs`, such as `21 ms`. */
+export function since(thenMs: number, nowMs = performance.now()): string {
+  return bold(`${Math.round(nowMs - thenMs)} ms`)
 }

@@ -1,32 +1,31 @@
-/** Collects the reports of the demo's workers. */
+/** Collects the reports of the demo's instances. */
 
 import type { Report } from './worker.js'
 
-/** What the workers have reported so far. */
+/** A report, with its sender and the time at which it arrived. */
+export interface Received extends Report {
+  readonly name: string
+  readonly atMs: number
+}
+
+/** What the instances have reported so far. */
 export class WorkerReports {
-  /** Acquisitions of the lock, in the order in which they were reported. */
-  readonly locks: { readonly name: string; readonly token: number }[] = []
-  /** Workers whose session expired. */
-  readonly lost = new Set<string>()
-  /** Winner of the last election. */
-  leader: string | undefined
+  readonly #all: Received[] = []
 
   add(name: string, report: Report): void {
-    if (report.kind === 'locked') this.locks.push({ name, token: report.token })
-    else if (report.kind === 'leading') this.leader = name
-    else if (report.kind === 'lost') this.lost.add(name)
+    this.#all.push({ ...report, name, atMs: performance.now() })
   }
 
-  /** Lists the last lock holders with their tokens, newest last. */
-  describeLocks(): string {
-    return this.locks
-      .slice(-6)
-      .map(({ name, token }) => `${name} ${token}`)
-      .join(', ')
+  /** Returns the reports of one kind, oldest first. */
+  list(kind: Report['kind']): Received[] {
+    return this.#all.filter((report) => report.kind === kind)
   }
 
-  /** Whether each fencing token is higher than the one before. */
-  areTokensIncreasing(): boolean {
-    return this.locks.every(({ token }, i) => i === 0 || token > this.locks[i - 1]!.token)
+  /** Counts the ticks between the first and the last one that ran twice, or not at all. */
+  countTicks(): { run: number; twice: number; missed: number } {
+    const seconds = this.list('tick').map(({ value }) => value / 1_000)
+    const run = new Set(seconds).size
+    const due = Math.max(...seconds) - Math.min(...seconds) + 1
+    return { run, twice: seconds.length - run, missed: due - run }
   }
 }

@@ -1,59 +1,34 @@
 /**
- * A worker in its own process: registers itself with a lease, acquires and releases a lock in a
- * loop, and takes part in an election. It reports to the demo over IPC.
+ * An instance of the service `orders`. It registers itself, campaigns, waits for a lock, and runs a
+ * job every second. It reports to the demo over IPC.
  */
 
-import { connect } from 'conclave'
-import { Election, LostError, Mutex, Session } from 'conclave/recipes'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { Coordinator } from 'conclave/recipes'
 
-/** What a worker reports. */
-export type Report =
-  | { readonly kind: 'registered' }
-  | { readonly kind: 'locked'; readonly token: number }
-  | { readonly kind: 'leading'; readonly token: number }
-  | { readonly kind: 'lost' }
-
-/** How long the worker holds the lock each time. */
-const HOLD_MS = 150
-
-const [name, endpoints, ttlSeconds] = process.argv.slice(2)
-const report = (message: Report): void => {
-  process.send?.(message)
+/** What an instance reports. `value` is a fencing token, or the time of a tick. */
+export interface Report {
+  readonly kind: 'leading' | 'locked' | 'tick' | 'lost'
+  readonly value: number
 }
+
+const [instance, endpoints] = process.argv.slice(2)
+const report = (kind: Report['kind'], value = 0) => process.send?.({ kind, value })
 process.once('disconnect', () => process.exit())
 
-const client = connect({ endpoints: endpoints!.split(',') })
-const session = await Session.create(client, { ttlSeconds: Number(ttlSeconds) })
-session.signal.addEventListener('abort', () => report({ kind: 'lost' }))
+const app = new Coordinator({
+  service: 'orders',
+  instance,
+  endpoints: endpoints!.split(','),
+  releaseOn: 'exit',
+})
+const server = createServer((_, response) => response.end(instance))
+app.lead('reconciler', ({ fencingToken }) => report('leading', fencingToken))
+await app.schedule('invoices', '* * * * * *', ({ scheduledMs }) => report('tick', scheduledMs))
+await app.register({ server: server.listen(0, '127.0.0.1') })
 
-await client.kv.put(`services/worker/${name}`, `pid ${process.pid}`, { lease: session.id })
-report({ kind: 'registered' })
-
-const election = new Election(session, 'demo/leader')
-election
-  .campaign(name!, { signal: session.signal })
-  .then(({ fencingToken }) => report({ kind: 'leading', token: fencingToken }))
-  .catch(() => {})
-
-const mutex = new Mutex(session, 'demo/printer')
-try {
-  while (!session.signal.aborted)
-    await mutex.using(async ({ fencingToken, signal }) => {
-      report({ kind: 'locked', token: fencingToken })
-      await pause(HOLD_MS, signal)
-    })
-} catch (error) {
-  // A LostError needs no handling here: the loss of the session is reported separately.
-  if (!(error instanceof LostError)) throw error
-}
-
-/** Resolves after `ms`, or when the signal is aborted. */
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms)
-    signal.addEventListener('abort', () => {
-      clearTimeout(timer)
-      resolve()
-    })
-  })
-}
+const lock = await app.lock('ledger', { waitMs: Number.POSITIVE_INFINITY })
+report('locked', lock.fencingToken)
+await once(lock.signal, 'abort')
+report('lost')

@@ -2,6 +2,7 @@
 
 import { expect } from '@jest/globals'
 import {
+  Coordinator,
   Cron,
   GroupMembership,
   Partitioner,
@@ -16,6 +17,17 @@ const INSTANCE = { name: 'service', address: '127.0.0.1', port: 8080 }
 
 /** See {@link Scenarios}. */
 export const SERVICE_SCENARIOS: Scenarios = {
+  async 'coordinator: use every call'({ user, name, fail }) {
+    const app = new Coordinator({ service: 'service', prefix: name, client: user })
+    await app.lock('lock', () => {})
+    await app.register({ address: '127.0.0.1', port: 8080 })
+    await new Promise((resolve) => app.lead('leader', resolve).on('error', fail))
+    await app.schedule('job', '@yearly', () => {})
+    await app.queue('queue').enqueue(1)
+    await (await app.queue('queue').receive()).ack()
+    expect(await app.health()).toMatchObject({ ok: true })
+    await app.close({ timeoutMs: 1_000 })
+  },
   async 'persistent-node: keep a key'({ user, root, name }) {
     for (const mode of ['ephemeral', 'persistent'] as const) {
       const node = new PersistentNode<number>(user, name, 1, { mode })

@@ -1,0 +1,84 @@
+/** Registration of real servers, and requests between coordinators. */
+
+import { createServer, type RequestListener } from 'node:http'
+import { afterEach, expect, test } from '@jest/globals'
+import type { Client } from '../../../client/index.js'
+import { useSingleMember } from '../../../test/support/client/use-single-member.js'
+import { Coordinator } from '../coordinator.js'
+import { findLocalAddress } from './local-address.js'
+
+let client: Client
+const apps: Coordinator[] = []
+afterEach(() => Promise.all(apps.splice(0).map((app) => app.close())))
+useSingleMember((one) => {
+  client = one
+})
+
+function create(service: string): Coordinator {
+  apps.push(new Coordinator({ service, client, closeTimeoutMs: 400 }))
+  return apps.at(-1)!
+}
+
+async function serve(listener: RequestListener) {
+  const [app, server] = [create('billing'), createServer(listener).listen(0, '127.0.0.1')]
+  return { app, server, registration: await app.register({ server }) }
+}
+
+test('waits for an instance, and sends the path, query and body', async () => {
+  const response = create('orders').fetch('http://billing//a?b=1', { method: 'POST', body: 'c' })
+  await serve((request, reply) => reply.write(request.url) && request.pipe(reply))
+  expect(await (await response).text()).toBe('//a?b=1c')
+})
+
+test('a request that is refused goes to another instance', async () => {
+  const { server } = await serve(() => {})
+  await serve((_, reply) => reply.end('live'))
+  await new Promise((resolve) => server.close(resolve))
+  const app = create('orders')
+  for (let i = 0; i < 4; i++)
+    expect(await (await app.fetch('http://billing', { method: 'POST' })).text()).toBe('live')
+})
+
+test('a broken connection repeats a GET, but never a POST', async () => {
+  const methods: unknown[] = []
+  await serve(({ method, socket }) => methods.push(method) && socket.destroy())
+  const app = create('orders')
+  for (const method of ['GET', 'POST'])
+    await expect(app.fetch('http://billing', { method })).rejects.toThrow('fetch failed')
+  expect(methods).toEqual(['GET', 'GET', 'GET', 'POST'])
+})
+
+test('close() lets a running request finish, and then closes the server', async () => {
+  const { app, server, registration } = await serve((_, reply) => {
+    void app.close({ timeoutMs: 4_000 })
+    const { close } = server
+    server.close = (done) => {
+      reply.end(`registered: ${registration.registered}`)
+      return close.call(server, done)
+    }
+  })
+  expect(await (await create('orders').fetch('http://billing')).text()).toBe('registered: false')
+  await app.close()
+  expect(server.listening).toBe(false)
+})
+
+test('says what is wrong with a service, a URL or a server', async () => {
+  const app = create('orders')
+  await expect(app.fetch('http://nobody', { waitMs: 0 })).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining("the service 'nobody'"),
+  })
+  for (const url of ['/path', 'billing', 'ftp://billing', 'http://billing:8080'])
+    await expect(app.fetch(url)).rejects.toThrow(/name of a service/)
+  await expect(app.register({})).rejects.toThrow(/port or server/)
+  await expect(app.register({ server: {} as never })).rejects.toThrow(/what listen\(\) returns/)
+})
+
+test('two coordinators of one process have different names', () => {
+  expect(create('orders').instance).not.toBe(create('orders').instance)
+})
+
+test('the local address is that of the route to the cluster', async () => {
+  for (const endpoint of ['http://127.0.0.1:1', 'localhost', 'unix:///member.sock'])
+    expect(await findLocalAddress([endpoint])).toBe('127.0.0.1')
+})
