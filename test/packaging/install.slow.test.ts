@@ -5,12 +5,16 @@
  * Needs `dist`: run `npm run build` first. Clones have the last commit, not the working files.
  */
 
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
+import { findFreePorts } from '../../server/host/network/free-port.js'
 import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
+import { endWithParent } from '../support/processes/end-with-parent.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
@@ -79,8 +83,21 @@ async function runIn(at: string, manager: Manager, source: string, ...args: stri
 }
 
 async function expectReadmeProgramToWork(at: string): Promise<void> {
-  const [, source] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile('README.md', 'utf8'))!
-  expect(await runIn(at, 'npm', source!)).toMatch(/^(.* holds the lock, fencing token \d+\n){3}$/)
+  const [, source] = /^```js.*\n([\s\S]*?)^```$/m.exec(await readFile('README.md', 'utf8'))!
+  await writeFiles(at, { 'service.mjs': source!.replace('listen(0)', "listen(0, '127.0.0.1')") })
+  const [port] = await findFreePorts(6)
+  const args = ['up', `--port=${port}`, '--', 'node', 'service.mjs']
+  const child = spawn(join(at, 'node_modules/.bin/conclave'), args, { cwd: at, env })
+  endWithParent(child)
+  const closed = once(child, 'close')
+  let output = ''
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (chunk) => {
+      output += chunk
+      if (!child.killed && / leads\n/.test(output) && /token \d+\n/.test(output)) child.kill()
+    })
+  const [code] = await closed
+  expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/order 7 locked/) })
 }
 
 async function measureInstalledBytes(at: string): Promise<number> {
