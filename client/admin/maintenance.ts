@@ -229,7 +229,8 @@ export class MaintenanceClient {
    * use. Recent times are accurate to about a second, old ones to about 1% of their age.
    *
    * @example
-   * const [createdAtMs] = await client.maintenance.revisionTimes([entry.createRevision])
+   * const { revision } = await client.kv.put('color', 'green')
+   * const [writtenAtMs] = await client.maintenance.revisionTimes([revision])
    *
    * @returns one time for each revision. It is undefined if the member was down or behind when the
    *   revision was written, and always on etcd and on members that do not record times.

@@ -11,9 +11,9 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
-import { findFreePorts } from '../../server/host/network/free-port.js'
 import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
+import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
@@ -85,7 +85,7 @@ async function runIn(at: string, manager: Manager, source: string, ...args: stri
 async function expectReadmeProgramToWork(at: string): Promise<void> {
   const [, source] = /^```js.*\n([\s\S]*?)^```$/m.exec(await readFile('README.md', 'utf8'))!
   await writeFiles(at, { 'service.mjs': source!.replace('listen(0)', "listen(0, '127.0.0.1')") })
-  const [port] = await findFreePorts(6)
+  const port = await findConsecutivePorts(6)
   const args = ['up', `--port=${port}`, '--', 'node', 'service.mjs']
   const child = spawn(join(at, 'node_modules/.bin/conclave'), args, { cwd: at, env })
   endWithParent(child)

@@ -7,8 +7,9 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, jest, test } from '@jest/globals'
-import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
+import { isPortFree } from '../../server/host/network/free-port.js'
 import { cleanups } from '../support/cleanups.js'
+import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
 
@@ -17,7 +18,7 @@ jest.setTimeout(60_000)
 async function up(words: readonly string[], givenPort?: number) {
   const directory = await mkdtemp(join(tmpdir(), 'conclave-up-'))
   cleanups.push(() => rm(directory, { recursive: true, force: true }))
-  const port = givenPort ?? (await findFreePorts(2))[0]!
+  const port = givenPort ?? (await findConsecutivePorts(2))
   const flags = ['--size=1', `--port=${port}`, `--data-dir=${directory}`]
   const child = spawn(process.execPath, [COMMAND, 'up', ...flags, ...words])
   endWithParent(child)
