@@ -74,6 +74,23 @@ export {
 } from './errors.js'
 export type { Failure, FailureCause } from './failure-record.js'
 export { type HttpCheckOptions, httpCheck, tcpCheck } from './host/probes.js'
+export {
+  type InspectListOptions,
+  type InspectOptions,
+  Inspector,
+  type InspectorOptions,
+} from './inspect/inspector.js'
+export type {
+  Contender,
+  CronGroupSummary,
+  InspectorPage,
+  InstanceSummary,
+  JobSummary,
+  LockSummary,
+  QueuedItem,
+  QueueSummary,
+  ServiceSummary,
+} from './inspect/summaries.js'
 export { Election, type ElectionValue, Leadership } from './leadership/election.js'
 export {
   LeaderSelector,

@@ -79,8 +79,13 @@ export class RWLockKeys implements GrantPolicy {
   async readAll(
     options: RequestOptions,
   ): Promise<{ kv: KeyValue; kind: RWKind; holds: boolean }[]> {
+    return this.markHolders(await this.queue.readAll(options))
+  }
+
+  /** Determines which of the oldest keys, in order, are granted. */
+  markHolders(kvs: readonly KeyValue[]): { kv: KeyValue; kind: RWKind; holds: boolean }[] {
     let writers = 0
-    return (await this.queue.readAll(options)).map((kv, i) => {
+    return kvs.map((kv, i) => {
       const kind = this.kindOf(kv)
       const holds = kind === 'read' ? writers === 0 : i === 0
       if (kind === 'write') writers++

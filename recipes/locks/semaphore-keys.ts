@@ -8,12 +8,13 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
+import { withToJson } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 import { LimitError } from '../errors.js'
 import { SharedBatches } from '../waiting/shared-batches.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { SemaphoreLimit } from './semaphore-limit.js'
-import { decodeLimit, LIMIT_MAX, sumPermits } from './semaphore-value.js'
+import { decodeClaim, decodeLimit, LIMIT_MAX, sumPermits } from './semaphore-value.js'
 import { retryWhileWaiting } from './wait-for-change.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */
@@ -98,6 +99,23 @@ export class SemaphoreKeys {
     if (limit === undefined || permits > limit) throw new LimitError(this.name, { permits }, limit)
     return admitted.has(caller)
   }
+}
+
+/** Describes the oldest claims, in order, and determines which of them are granted. */
+export function toPermitParticipants(claims: readonly KeyValue[], limit: number) {
+  let sum = 0
+  return claims.map((kv) => {
+    const { owner, permits, granted } = decodeClaim(kv)
+    sum += permits
+    return withToJson({
+      state: sum <= limit || granted ? ('holding' as const) : ('waiting' as const),
+      owner,
+      permits,
+      fencingToken: kv.createRevision,
+      leaseId: kv.lease,
+      key: kv.keyString,
+    })
+  })
 }
 
 const roomReads = new SharedBatches(

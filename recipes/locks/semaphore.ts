@@ -18,7 +18,7 @@ import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
 import type { Participant } from './mutex.js'
 import { notifyNextWaiter, Permit } from './permit.js'
-import { SemaphoreKeys } from './semaphore-keys.js'
+import { SemaphoreKeys, toPermitParticipants } from './semaphore-keys.js'
 import { SemaphorePolicy } from './semaphore-policy.js'
 import {
   checkPermits,
@@ -193,19 +193,7 @@ export class Semaphore {
    */
   async participants(options: RequestOptions = {}): Promise<PermitParticipant[]> {
     const { claims, limit = this.#expected ?? 0 } = await this.#keys.read(options)
-    let sum = 0
-    return claims.map((kv) => {
-      const { owner, permits, granted } = decodeClaim(kv)
-      sum += permits
-      return withToJson({
-        state: sum <= limit || granted ? 'holding' : 'waiting',
-        owner,
-        permits,
-        fencingToken: kv.createRevision,
-        leaseId: kv.lease,
-        key: kv.keyString,
-      })
-    })
+    return toPermitParticipants(claims, limit)
   }
 
   /** Returns the stored limit. Undefined if there is none. */

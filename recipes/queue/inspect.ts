@@ -198,7 +198,8 @@ function isDelayed(client: Keyspace, { dueMs = 0 }: ItemRecord): boolean {
   return dueMs > client.clock.wall()
 }
 
-function toWaitingItem(id: string, record: ItemRecord): WaitingItem {
+/** Describes an item that is not claimed. */
+export function toWaitingItem(id: string, record: ItemRecord): WaitingItem {
   const { priority, bytes, error, dueMs } = record
   return {
     id,

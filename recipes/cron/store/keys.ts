@@ -94,6 +94,11 @@ export class CronKeys {
     return [{ prefix: `${this.#root}open/${job}/` }, { prefix: `${this.#root}open/${job}@` }]
   }
 
+  /** Ranges that contain the markers of all lanes of a job. */
+  markersOf(job: string): Range[] {
+    return [{ prefix: `${this.#root}runs/${job}/` }, { prefix: `${this.#root}runs/${job}@` }]
+  }
+
   /** Key of an active run's marker, which has the lease of the node that executes the run. */
   marker(lane: LaneId, run: string): string {
     return `${this.#root}runs/${laneName(lane)}/${run}`

@@ -1,0 +1,149 @@
+/** Lists the recipes of one kind, a Coordinator's first, and resolves their short names. */
+
+import { ConclaveError } from '../../client/index.js'
+import { invalidArgument } from '../../client/internal.js'
+import type { Reader } from './reader.js'
+import { type Recognize, recognizeChild, searchPaths } from './search.js'
+
+/** Which part of a list to read. */
+export interface Slice {
+  readonly limit: number
+  readonly after: string | undefined
+}
+
+/** A part of a list, and where the next part starts. */
+export interface Listed<T> {
+  readonly items: readonly T[]
+  readonly next: string | undefined
+}
+
+/** How to find the recipes of one kind. */
+export interface CatalogSpec {
+  /** For messages, such as `queue`. */
+  readonly noun: string
+  /** The segment after the Coordinator's prefix. */
+  readonly folder: string
+  /** Set if a Coordinator's paths are `<service>/<name>`. Default: they have one segment. */
+  readonly recognizeScoped?: Recognize
+  /** Yields the paths of those that were made without a Coordinator. */
+  readonly searchOthers: (after: string | undefined) => AsyncIterable<string>
+  readonly exists: (path: string) => Promise<boolean>
+}
+
+/** Upper bound on the paths that are compared with a short name. */
+const CANDIDATES_MAX = 10_000
+
+/** The recipes of one kind. */
+export class Catalog {
+  readonly #reader: Reader
+  readonly #spec: CatalogSpec
+  readonly #root: string
+
+  constructor(reader: Reader, spec: CatalogSpec) {
+    this.#reader = reader
+    this.#spec = spec
+    this.#root = `${reader.prefix}/${spec.folder}/`
+  }
+
+  /** Returns the name under which a path is shown. */
+  toName(path: string): string {
+    return this.isCoordinated(path) ? path.slice(this.#root.length) : path
+  }
+
+  isCoordinated(path: string): boolean {
+    return path.startsWith(this.#root)
+  }
+
+  /** Yields all paths after the given one. */
+  async *paths(after?: string): AsyncGenerator<string> {
+    const root = this.#root
+    const isPast = after !== undefined && !this.isCoordinated(after)
+    const recognize = this.#spec.recognizeScoped ?? recognizeChild(root)
+    if (!isPast) yield* searchPaths(this.#reader, root, recognize, after)
+    yield* this.#spec.searchOthers(isPast ? after : undefined)
+  }
+
+  /** Returns a page of paths. */
+  async list({ limit, after }: Slice): Promise<Listed<string>> {
+    return toListed(await take(this.paths(after), limit + 1), limit, String)
+  }
+
+  /** Returns the paths that a short name is compared with. */
+  listCandidates(): Promise<string[]> {
+    return take(this.paths(), CANDIDATES_MAX)
+  }
+
+  /**
+   * Returns the path for a name as it is shown, a path, `./<path>`, or the last segments of a name.
+   *
+   * @throws {ConclaveError} `not-found`; `invalid-argument`: the name is ambiguous.
+   */
+  async resolve(name: string): Promise<string> {
+    const exact = name.startsWith('./') ? [name.slice(2)] : [this.#root + name, name]
+    let found = await this.#keepExisting(exact)
+    if (found.length === 0 && exact.length > 1) found = await this.#findByEnding(name)
+    const spell = (path: string) =>
+      path === name ? `./${path}` : this.toName(path) === name ? path : this.toName(path)
+    return pickOne(this.#reader, this.#spec.noun, name, found, spell)
+  }
+
+  async #findByEnding(name: string): Promise<string[]> {
+    const root = this.#root
+    const scopes = this.#spec.recognizeScoped
+      ? await take(searchPaths(this.#reader, root, recognizeChild(root)), CANDIDATES_MAX)
+      : []
+    const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
+    return this.#keepExisting([
+      ...scopes.map((scope) => `${scope}/${name}`),
+      ...others.filter((path) => path.endsWith(`/${name}`)),
+    ])
+  }
+
+  async #keepExisting(paths: readonly string[]): Promise<string[]> {
+    const valid = paths.filter((path) => path !== '' && !path.endsWith('/'))
+    const results = await Promise.all(valid.map(this.#spec.exists))
+    return valid.filter((_, i) => results[i])
+  }
+}
+
+/**
+ * Returns the only match for a name.
+ *
+ * @param spell returns a name that means only this match.
+ * @throws {ConclaveError} `not-found`; `invalid-argument`: there are several.
+ */
+export function pickOne<T>(
+  reader: Reader,
+  noun: string,
+  name: string,
+  matches: readonly T[],
+  spell: (match: T) => string,
+): T {
+  if (matches.length === 1) return matches[0]!
+  if (matches.length > 1) {
+    const names = matches.slice(0, 10).map((match) => `'${spell(match)}'`)
+    throw invalidArgument(`The ${noun} '${name}' is ambiguous. Use one of ${names.join(', ')}.`)
+  }
+  const when = reader.pastRevision === undefined ? '' : ` at revision ${reader.pastRevision}`
+  const where = reader.isPartial ? ' among the keys that could be read' : ''
+  throw new ConclaveError(
+    'not-found',
+    `Found no ${noun} '${name}'${when}${where}. Check the name, and the prefix '${reader.prefix}'.`,
+  )
+}
+
+/** Cuts a list that was read with one item more than `limit`. */
+export function toListed<T>(
+  all: readonly T[],
+  limit: number,
+  toCursor: (last: T) => string,
+): Listed<T> {
+  const items = all.slice(0, limit)
+  return { items, next: all.length > limit ? toCursor(items.at(-1)!) : undefined }
+}
+
+async function take<T>(all: AsyncIterable<T>, count: number): Promise<T[]> {
+  const taken: T[] = []
+  for await (const one of all) if (taken.push(one) === count) break
+  return taken
+}

@@ -1,0 +1,260 @@
+/** The read model for programs and the `conclave` command: locks, leaders, services, jobs, queues. */
+
+import type { Keyspace, RequestOptions } from '../../client/index.js'
+import {
+  checkInteger,
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../client/internal.js'
+import { checkName, checkNotEmpty } from '../checks/names.js'
+import { checkClient } from '../checks/values.js'
+import type { Cron } from '../cron/cron.js'
+import type { RunRecord } from '../cron/store/records.js'
+import type { DeadLetter } from '../queue/dead-letters.js'
+import type { Queue } from '../queue/queue.js'
+import { REQUEST_NAMES } from '../session/options.js'
+import type { Listed, Slice } from './catalog.js'
+import { JobReader } from './jobs.js'
+import { LockReader } from './locks.js'
+import { QueueReader } from './queues.js'
+import { Reader } from './reader.js'
+import { ServiceReader } from './services.js'
+import type {
+  Contender,
+  CronGroupSummary,
+  InspectorPage,
+  InstanceSummary,
+  JobSummary,
+  LockSummary,
+  QueuedItem,
+  QueueSummary,
+  ServiceSummary,
+} from './summaries.js'
+
+/** Options for an {@link Inspector}. */
+export interface InspectorOptions {
+  /** The option `prefix` of the Coordinators. Default: `conclave`. */
+  readonly prefix?: string
+}
+
+/** Options for a question to an {@link Inspector}. `timeoutMs` applies to each of its requests. */
+export interface InspectOptions extends RequestOptions {
+  /** Revision whose state to show. Default: the current state. */
+  readonly revision?: number | undefined
+}
+
+/** Options for a list of an {@link Inspector}. */
+export interface InspectListOptions extends InspectOptions {
+  /** Upper bound on the items, from 1 to 1000. Default: 50. */
+  readonly limit?: number | undefined
+  /** `next` of the previous page. */
+  readonly after?: string | undefined
+}
+
+const OPTION_NAMES: Known<keyof InspectorOptions> = { prefix: true }
+const READ_NAMES: Known<keyof InspectOptions> = { ...REQUEST_NAMES, revision: true }
+const LIST_NAMES: Known<keyof InspectListOptions> = { ...READ_NAMES, limit: true, after: true }
+const JOBS_NAMES = { ...LIST_NAMES, group: true } as const
+const RELEASE_NAMES = { ...REQUEST_NAMES, fencingToken: true } as const
+
+const LIMIT = 50
+const LIMIT_MAX = 1_000
+
+/**
+ * Shows who holds, leads and runs what. Lists have the recipes of Coordinators first, then those
+ * made without one, and leave out what the user may not read. It holds nothing, and needs no
+ * `close()`.
+ *
+ * A name is one that a list shows, its last segments if they are unambiguous, a key prefix, or
+ * `./<key prefix>` for nothing but that. Methods fail with `not-found` for an unknown name,
+ * `invalid-argument` for an ambiguous one, and `compacted` for a revision that is no longer kept.
+ *
+ * @example
+ * const inspector = new Inspector(client)
+ * for (const { name, holders, waiting } of (await inspector.locks()).items)
+ *   console.log(name, 'is held by', holders[0]?.owner, 'with', waiting, 'waiting')
+ */
+export class Inspector {
+  readonly client: Keyspace
+  readonly prefix: string
+
+  /** @throws {ConclaveError} `invalid-argument`. */
+  constructor(client: Keyspace, options: InspectorOptions = {}) {
+    checkClient(client)
+    checkOptionNames(options, OPTION_NAMES)
+    const { prefix = 'conclave' } = options
+    checkName(prefix, 'prefix')
+    this.client = client
+    this.prefix = prefix
+  }
+
+  /** Lists the locks that are held, including those of `etcdctl lock` and of Go programs. */
+  locks(options: InspectListOptions = {}): Promise<InspectorPage<LockSummary>> {
+    return this.#list(options, (reader, slice) => new LockReader(reader, 'lock').list(slice))
+  }
+
+  /** Returns the holders and waiters of a lock. A free lock is `not-found`. */
+  async lock(name: string, options: InspectOptions = {}): Promise<LockSummary> {
+    return new LockReader(this.#read(name, options), 'lock').get(name)
+  }
+
+  /**
+   * Takes a lock from its holders by deleting their keys. The next waiter gets it at once, while a
+   * former holder may still be working: only fencing tokens protect a resource from that.
+   *
+   * @param options.fencingToken releases only the holder with this token. Default: all holders.
+   * @returns the holders that lost the lock.
+   * @throws {ConclaveError} `failed-precondition`: the first key was not written by a lock;
+   *   `permission-denied`, ….
+   */
+  async releaseLock(
+    name: string,
+    options: RequestOptions & { readonly fencingToken?: number } = {},
+  ): Promise<Contender[]> {
+    const locks = new LockReader(this.#read(name, options, RELEASE_NAMES), 'lock')
+    const { fencingToken } = options
+    if (fencingToken !== undefined) checkInteger(fencingToken, 'fencingToken', 1)
+    const released: Contender[] = []
+    for (const holder of (await locks.get(name)).holders)
+      if (holder.fencingToken === (fencingToken ?? holder.fencingToken))
+        if (await locks.release(holder)) released.push(holder)
+    return released
+  }
+
+  /** Lists the elections. The holder is the leader, and the waiters are the other candidates. */
+  leaders(options: InspectListOptions = {}): Promise<InspectorPage<LockSummary>> {
+    return this.#list(options, (reader, slice) => new LockReader(reader, 'leader').list(slice))
+  }
+
+  /** Returns the leader and the other candidates of an election. */
+  async leader(name: string, options: InspectOptions = {}): Promise<LockSummary> {
+    return new LockReader(this.#read(name, options), 'leader').get(name)
+  }
+
+  /** Lists the services that have instances. */
+  services(options: InspectListOptions = {}): Promise<InspectorPage<ServiceSummary>> {
+    return this.#list(options, (reader, slice) => new ServiceReader(reader).list(slice))
+  }
+
+  /** Lists the instances of a service, by id. */
+  async instances(
+    service: string,
+    options: InspectListOptions = {},
+  ): Promise<InspectorPage<InstanceSummary>> {
+    checkNotEmpty(service, 'service')
+    return this.#list(options, (reader, slice) =>
+      new ServiceReader(reader).listInstances(service, slice),
+    )
+  }
+
+  /** Lists the cron groups. A Coordinator has one for its service, and one for shared jobs. */
+  cronGroups(options: InspectListOptions = {}): Promise<InspectorPage<CronGroupSummary>> {
+    return this.#list(options, (reader, slice) => new JobReader(reader).listGroups(slice))
+  }
+
+  /** Lists the jobs of all groups, or of `options.group`. */
+  jobs(
+    options: InspectListOptions & { readonly group?: string | undefined } = {},
+  ): Promise<InspectorPage<JobSummary>> {
+    const read = (reader: Reader, slice: Slice) => {
+      if (options.group !== undefined) checkNotEmpty(options.group, 'group')
+      return new JobReader(reader).list(options.group, slice)
+    }
+    return this.#list(options, read, JOBS_NAMES)
+  }
+
+  /** Returns a job with its state and its last run. */
+  async job(name: string, options: InspectOptions = {}): Promise<JobSummary> {
+    return new JobReader(this.#read(name, options)).get(name)
+  }
+
+  /** Lists the finished runs of a job, newest first, with their failures and logs. */
+  async runs(job: string, options: InspectListOptions = {}): Promise<InspectorPage<RunRecord>> {
+    checkNotEmpty(job, 'job')
+    return this.#list(options, (reader, slice) => new JobReader(reader).listRuns(job, slice))
+  }
+
+  /**
+   * Returns what is needed to trigger, pause or remove a job: a `Cron` that is not started, the
+   * job's name in it, and the name that lists show.
+   */
+  async openJob(
+    name: string,
+    options: RequestOptions = {},
+  ): Promise<{ readonly cron: Cron; readonly job: string; readonly name: string }> {
+    return new JobReader(this.#read(name, options, REQUEST_NAMES)).openJob(name)
+  }
+
+  /** Returns a `Cron` for a group. It is not started. */
+  async openCronGroup(name: string, options: RequestOptions = {}): Promise<Cron> {
+    return new JobReader(this.#read(name, options, REQUEST_NAMES)).openGroup(name)
+  }
+
+  /** Lists the queues that have keys. An empty queue without consumers may have none. */
+  queues(options: InspectListOptions = {}): Promise<InspectorPage<QueueSummary>> {
+    return this.#list(options, (reader, slice) => new QueueReader(reader).list(slice))
+  }
+
+  /** Returns the depth, age and state of a queue. */
+  async queue(name: string, options: InspectOptions = {}): Promise<QueueSummary> {
+    return new QueueReader(this.#read(name, options)).get(name)
+  }
+
+  /** Lists the items of a queue, oldest first; by id if there are more than 50,000. */
+  async items(queue: string, options: InspectListOptions = {}): Promise<InspectorPage<QueuedItem>> {
+    checkNotEmpty(queue, 'queue')
+    return this.#list(options, (reader, slice) => new QueueReader(reader).listItems(queue, slice))
+  }
+
+  /** Lists the dead letters of a queue, by id. Values of up to 16 KiB are included as text. */
+  async deadLetters(
+    queue: string,
+    options: InspectListOptions = {},
+  ): Promise<InspectorPage<DeadLetter<string>>> {
+    checkNotEmpty(queue, 'queue')
+    return this.#list(options, (reader, slice) => new QueueReader(reader).listDead(queue, slice))
+  }
+
+  /** Returns a `Queue` with the JSON codec, to pause or purge it, or to requeue its dead letters. */
+  async openQueue(name: string, options: RequestOptions = {}): Promise<Queue<unknown>> {
+    return new QueueReader(this.#read(name, options, REQUEST_NAMES)).open(name)
+  }
+
+  #read(name: string, options: InspectOptions, names: Known<string> = READ_NAMES): Reader {
+    checkNotEmpty(name, 'name')
+    return this.#createReader(options, names)
+  }
+
+  #createReader(options: InspectOptions, names: Known<string>): Reader {
+    checkOptionNames(options, names)
+    if (options.revision !== undefined) checkInteger(options.revision, 'revision', 1)
+    return new Reader(this.client, this.prefix, options)
+  }
+
+  async #list<T>(
+    options: InspectListOptions,
+    read: (reader: Reader, slice: Slice) => Promise<Listed<T>>,
+    names: Known<string> = LIST_NAMES,
+  ): Promise<InspectorPage<T>> {
+    const reader = this.#createReader(options, names)
+    const { limit = LIMIT, after } = options
+    checkInteger(limit, 'limit', 1, LIMIT_MAX)
+    const slice = { limit, after: after === undefined ? undefined : decodeCursor(after) }
+    const { items, next } = await read(reader, slice)
+    const { revision, isPartial } = reader
+    return { items, next: next && encodeCursor(next), revision, isPartial }
+  }
+}
+
+/** A cursor is safe in a URL and on a command line, whatever the names contain. */
+function encodeCursor(position: string): string {
+  return Buffer.from(position).toString('base64url')
+}
+
+function decodeCursor(cursor: unknown): string {
+  const position = typeof cursor === 'string' ? Buffer.from(cursor, 'base64url').toString() : ''
+  if (position !== '' && encodeCursor(position) === cursor) return position
+  throw invalidArgument(`after must be the value next of a page, not ${describeValue(cursor)}.`)
+}

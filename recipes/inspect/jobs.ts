@@ -1,0 +1,213 @@
+/** Reads cron groups, their jobs and the jobs' runs, without loading a whole group. */
+
+import type { KeyValue } from '../../client/index.js'
+import { Cron } from '../cron/cron.js'
+import { createJobInfo, type JobInfo } from '../cron/store/job-info.js'
+import { computeCountedUpToMs } from '../cron/store/job-times.js'
+import { CronKeys, WHOLE_GROUP } from '../cron/store/keys.js'
+import { LiveIndex } from '../cron/store/live-index.js'
+import { type RunRecord, runCodec } from '../cron/store/records.js'
+import { hasCode } from '../errors.js'
+import { Catalog, type Listed, pickOne, type Slice, toListed } from './catalog.js'
+import { toSpan } from './key-spans.js'
+import type { Read, Reader } from './reader.js'
+import { createValueTest, searchPaths } from './search.js'
+import type { CronGroupSummary, JobSummary } from './summaries.js'
+
+/** A job's record, and the path of its group. */
+interface FoundJob {
+  readonly path: string
+  readonly job: string
+  readonly kv: KeyValue
+}
+
+/** How late a tick may be before it counts as overdue. A stand-in takes over after 2 s. */
+const OVERDUE_MS = 5_000
+/** Upper bound on the keys that are read of a group's nodes, or of a job's lanes or runs. */
+const RECORDS = { limit: 10_000 } as const
+const NEWEST = { sort: 'key', order: 'descending' } as const
+
+const JOB_KEY = /^(.*[^/]\/[^/]+)\/jobs\/([^/]+)$/s
+
+/** The cron groups and their jobs. */
+export class JobReader {
+  readonly #reader: Reader
+  readonly #catalog: Catalog
+
+  constructor(reader: Reader) {
+    this.#reader = reader
+    const isGroup = createValueTest(reader, isJobRecord)
+    const recognize = async (kv: KeyValue) => {
+      const path = JOB_KEY.exec(kv.keyString)?.[1]
+      return path !== undefined && (await isGroup(path, kv)) ? path : undefined
+    }
+    this.#catalog = new Catalog(reader, {
+      noun: 'cron group',
+      folder: 'cron',
+      searchOthers: (after) => searchPaths(reader, undefined, recognize, after),
+      exists: async (path) =>
+        (await reader.scan(toSpan(`${path}/jobs/`), 4)).some(isJobRecord) ||
+        (this.#catalog.isCoordinated(path) &&
+          (await reader.scan(toSpan(`${path}/members/`), 1)).length > 0),
+    })
+  }
+
+  async listGroups(slice: Slice): Promise<Listed<CronGroupSummary>> {
+    const { items: paths, next } = await this.#catalog.list(slice)
+    const found = await this.#reader.readEach(paths, (path) => {
+      const keys = toKeys(path)
+      return [[{ prefix: keys.job('') }, { countOnly: true }], ...toGroupReads(keys)]
+    })
+    const items = paths.map((path, i) => {
+      const index = new LiveIndex(toKeys(path))
+      for (const { kvs } of found[i]!) for (const kv of kvs) index.put(kv)
+      const pause = index.pausesFor(WHOLE_GROUP)[0]?.value
+      const paused = pause?.paused
+        ? { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
+        : undefined
+      const [name, jobs] = [this.#catalog.toName(path), found[i]![0]!.count]
+      return { name, path, jobs, nodes: [...index.members.keys()], paused }
+    })
+    return { items, next }
+  }
+
+  async list(group: string | undefined, { limit, after }: Slice): Promise<Listed<JobSummary>> {
+    const [afterPath, afterJob] = after === undefined ? [] : splitLast(after)
+    const found: FoundJob[] = []
+    const add = async (path: string) => {
+      const prefix = `${path}/jobs/`
+      const span = toSpan(prefix, path === afterPath ? afterJob : undefined)
+      for (const kv of await this.#reader.scan(span, limit + 1 - found.length))
+        found.push({ path, job: kv.keyString.slice(prefix.length), kv })
+      return found.length > limit
+    }
+    if (group !== undefined) await add(await this.#catalog.resolve(group))
+    else if (!afterPath || !(await add(afterPath)))
+      for await (const path of this.#catalog.paths(afterPath)) if (await add(path)) break
+    const { items, next } = toListed(found, limit, ({ path, job }) => `${path}/${job}`)
+    return { items: await this.#summarize(items), next }
+  }
+
+  async get(name: string): Promise<JobSummary> {
+    return (await this.#summarize([await this.#resolve(name)]))[0]!
+  }
+
+  async listRuns(name: string, { limit, after }: Slice): Promise<Listed<RunRecord>> {
+    const { path, job } = await this.#resolve(name)
+    const prefix = toKeys(path).historyPrefix(job)
+    const range = after ? { from: prefix, to: prefix + after } : { prefix }
+    const { kvs } = await this.#reader.read(range, { ...NEWEST, limit: limit + 1 })
+    const { items, next } = toListed(kvs, limit, (kv) => kv.keyString.slice(prefix.length))
+    return { items: items.flatMap(parseRun), next }
+  }
+
+  async openGroup(name: string): Promise<Cron> {
+    return this.#open(await this.#catalog.resolve(name))
+  }
+
+  async openJob(name: string) {
+    const found = await this.#resolve(name)
+    return { cron: this.#open(found.path), job: found.job, name: this.#toName(found) }
+  }
+
+  #open(path: string): Cron {
+    const [prefix, group] = splitLast(path)
+    return new Cron(this.#reader.client, group, { prefix })
+  }
+
+  #toName({ path, job }: FoundJob): string {
+    return `${this.#catalog.toName(path)}/${job}`
+  }
+
+  async #resolve(name: string): Promise<FoundJob> {
+    const [group, job] = splitLast(name)
+    const paths = group
+      ? [await this.#catalog.resolve(group)]
+      : await this.#catalog.listCandidates()
+    const found = await this.#reader.readMany(paths.map((path) => [toKeys(path).job(job)]))
+    const matches = found.flatMap(({ kvs }, i) =>
+      kvs.filter(isJobRecord).map((kv) => ({ path: paths[i]!, job, kv })),
+    )
+    return pickOne(this.#reader, 'job', name, matches, (match) => this.#toName(match))
+  }
+
+  async #summarize(jobs: readonly FoundJob[]): Promise<JobSummary[]> {
+    const paths = [...new Set(jobs.map(({ path }) => path))]
+    const [groups, records, nowMs] = await Promise.all([
+      this.#reader.readEach(paths, (path) => toGroupReads(toKeys(path))),
+      this.#reader.readEach(jobs, ({ path, job }) => toJobReads(toKeys(path), job)),
+      this.#reader.readNowMs(),
+    ])
+    const indexes = new Map(paths.map((path) => [path, new LiveIndex(toKeys(path))]))
+    for (const [i, path] of paths.entries())
+      for (const { kvs } of groups[i]!) for (const kv of kvs) indexes.get(path)!.put(kv)
+    return jobs.flatMap((found, i) => {
+      const index = indexes.get(found.path)!
+      const [history, ...live] = records[i]!
+      for (const kv of [found.kv, ...live.flatMap(({ kvs }) => kvs)]) index.put(kv)
+      if (!index.jobs.has(found.job)) return []
+      const info = createJobInfo(index, found.job, nowMs)
+      const [last] = history!.kvs.flatMap(parseRun)
+      const overdueMs = findOverdueTick(index, found.job, info, nowMs)
+      return [{ name: this.#toName(found), ...info, last, overdueMs }]
+    })
+  }
+}
+
+function toGroupReads(keys: CronKeys): Read[] {
+  return [[{ prefix: keys.member('') }, RECORDS], [keys.pause(WHOLE_GROUP)]]
+}
+
+/** The first read is for the last run. */
+function toJobReads(keys: CronKeys, job: string): Read[] {
+  const live = [...keys.statesOf(job), ...keys.openRunsOf(job), ...keys.markersOf(job)]
+  return [
+    [{ prefix: keys.historyPrefix(job) }, { ...NEWEST, limit: 1 }],
+    [keys.pause(job)],
+    ...live.map((range): Read => [range, RECORDS]),
+  ]
+}
+
+function findOverdueTick(index: LiveIndex, name: string, info: JobInfo, nowMs: number) {
+  const job = index.jobs.get(name)!
+  const { sinceMs, jitterMs = 0, runsMax = Number.POSITIVE_INFINITY } = job.value
+  if (info.paused || Object.values(info.counters).some(({ ticks }) => ticks >= runsMax))
+    return undefined
+  // Ticks up to the end of the last pause are not owed.
+  const floorMs = Math.max(sinceMs, ...index.pausesFor(name).map((one) => one?.value.atMs ?? 0))
+  const handled = index
+    .lanesOf(name)
+    .flatMap(({ state }) => (state ? [computeCountedUpToMs({ job, state, floorMs })] : []))
+  const tickMs = job.ticks.next(Math.max(floorMs, ...handled))
+  return tickMs !== undefined && tickMs + jitterMs + OVERDUE_MS < nowMs ? tickMs : undefined
+}
+
+function isJobRecord(kv: KeyValue): boolean {
+  const [, path, job = ''] = JOB_KEY.exec(kv.keyString) ?? []
+  if (path === undefined) return false
+  const index = new LiveIndex(toKeys(path))
+  index.put(kv)
+  const record = index.jobs.get(job)?.value
+  return record?.name === job && Number.isFinite(record.sinceMs)
+}
+
+/** Returns the run in a key, or none if its value has another format. */
+function parseRun(kv: KeyValue): RunRecord[] {
+  try {
+    const run = kv.decode(runCodec)
+    return typeof run?.outcome === 'string' ? [run] : []
+  } catch (error) {
+    if (hasCode(error, 'invalid-value')) return []
+    throw error
+  }
+}
+
+function toKeys(path: string): CronKeys {
+  return new CronKeys(...splitLast(path))
+}
+
+/** Splits at the last `/`. Without one, the first part is empty. */
+function splitLast(path: string): [string, string] {
+  const slash = path.lastIndexOf('/')
+  return [path.slice(0, Math.max(0, slash)), path.slice(slash + 1)]
+}

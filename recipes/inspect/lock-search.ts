@@ -1,0 +1,66 @@
+/** Finds locks and elections. A contender's key ends in its own lease id, so leases lead to them. */
+
+import type { KeyValue } from '../../client/index.js'
+import { hasCode } from '../errors.js'
+import { toPosition } from './key-spans.js'
+import { type Reader, toBatches } from './reader.js'
+import { findCoordinatorRoot, searchPaths } from './search.js'
+
+type LeasedKey = Pick<KeyValue, 'keyString' | 'lease'>
+
+/** With more leases, the keys are searched instead. */
+const LEASES_MAX = 1_000
+const LEASES_AT_ONCE = 64
+
+/** Returns the path in a key `<path>/<its lease id in hex>[-<slot>]`. */
+export function findContenderPath({ keyString, lease }: LeasedKey): string | undefined {
+  if (lease === 0n) return undefined
+  const [, path, id] = /^(.+)\/(-?[\da-f]+)(?:-\d+)?$/s.exec(keyString) ?? []
+  return id === lease.toString(16) ? path : undefined
+}
+
+/** Yields the paths of the locks and elections that were made without a Coordinator. */
+export async function* searchLocks(reader: Reader, after: string | undefined) {
+  const keys = await listLeasedKeys(reader)
+  if (keys === undefined) return yield* searchPaths(reader, undefined, recognizeLock, after)
+  const others = keys.filter(({ keyString }) => !findCoordinatorRoot(reader, keyString))
+  const start = after === undefined ? '' : toPosition(`${after}/`)
+  yield* [...new Set(others.flatMap((key) => recognizeLock(key) ?? []))]
+    .map((path) => ({ path, position: toPosition(`${path}/`) }))
+    .filter(({ position }) => position > start)
+    .sort((a, b) => (a.position < b.position ? -1 : 1))
+    .map(({ path }) => path)
+}
+
+function recognizeLock(key: LeasedKey): string | undefined {
+  const path = findContenderPath(key)
+  // The consumers of a queue and the participants of a double barrier have such keys too.
+  if (path === undefined || /\/(live\/consumer|waiters)$/.test(path)) return undefined
+  return path.replace(/(?<=.)\/(read|write|permits)$/s, '')
+}
+
+/** Returns undefined if the leases cannot tell: they are too many, forbidden, or of another time. */
+async function listLeasedKeys(reader: Reader): Promise<LeasedKey[] | undefined> {
+  const { client, request, pastRevision } = reader
+  if (pastRevision !== undefined) return undefined
+  const readKeys = async (lease: bigint) => {
+    try {
+      const { keys } = await client.lease.timeToLive(lease, { ...request, keys: true })
+      return keys.map((key) => ({ keyString: Buffer.from(key).toString(), lease }))
+    } catch (error) {
+      if (hasCode(error, 'lease-not-found')) return []
+      throw error
+    }
+  }
+  try {
+    const leases = await client.lease.list(request)
+    if (leases.length > LEASES_MAX) return undefined
+    const found: LeasedKey[][] = []
+    for (const batch of toBatches(leases, LEASES_AT_ONCE))
+      found.push(...(await Promise.all(batch.map(readKeys))))
+    return found.flat()
+  } catch (error) {
+    if (hasCode(error, 'permission-denied')) return undefined
+    throw error
+  }
+}

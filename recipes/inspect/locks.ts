@@ -1,0 +1,171 @@
+/** Reads the holders and waiters of locks and elections, and deletes a holder's key. */
+
+import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
+import { withToJson } from '../../client/internal.js'
+import { hasCode } from '../errors.js'
+import { toHolder } from '../locks/lock-queue.js'
+import { RWLockKeys } from '../locks/rwlock-keys.js'
+import { SemaphoreKeys, toPermitParticipants } from '../locks/semaphore-keys.js'
+import { decodeLimit } from '../locks/semaphore-value.js'
+import { Catalog, type Listed, type Slice } from './catalog.js'
+import { findContenderPath, searchLocks } from './lock-search.js'
+import type { Found, Read, Reader } from './reader.js'
+import type { Contender, LockSummary } from './summaries.js'
+
+type Untimed = Omit<Contender, 'requestedMs' | 'sinceMs'>
+
+interface LockState {
+  readonly path: string
+  readonly kind: LockSummary['kind']
+  readonly contenders: readonly Untimed[]
+  /** Number of all contenders. */
+  readonly count: number
+}
+
+const LISTED_CONTENDERS_MAX = 100
+const CONTENDERS_MAX = 1_000
+
+/** The locks, or the elections. */
+export class LockReader {
+  readonly #reader: Reader
+  readonly #kind: 'lock' | 'leader'
+  readonly #catalog: Catalog
+
+  constructor(reader: Reader, kind: 'lock' | 'leader') {
+    this.#reader = reader
+    this.#kind = kind
+    this.#catalog = new Catalog(reader, {
+      noun: kind === 'lock' ? 'held lock' : 'leader',
+      folder: `${kind}s`,
+      recognizeScoped: findContenderPath,
+      searchOthers: (after) => searchLocks(reader, after),
+      exists: async (path) => {
+        const { kvs } = await reader.read({ prefix: `${path}/` }, { limit: 16, keysOnly: true })
+        return kvs.some((kv) => this.#isContender(path, kv))
+      },
+    })
+  }
+
+  async list(slice: Slice): Promise<Listed<LockSummary>> {
+    const { items: paths, next } = await this.#catalog.list(slice)
+    const states = (await this.#readStates(paths, LISTED_CONTENDERS_MAX)).filter(
+      ({ kind, count }) => count > 0 && (this.#kind === 'lock' || kind.endsWith('leader')),
+    )
+    return { items: await this.#summarize(states), next }
+  }
+
+  async get(name: string): Promise<LockSummary> {
+    const states = await this.#readStates([await this.#catalog.resolve(name)], CONTENDERS_MAX)
+    return (await this.#summarize(states))[0]!
+  }
+
+  /** Deletes a holder's key, unless it has been replaced. Returns whether it did. */
+  async release({ key, leaseId, fencingToken }: Contender): Promise<boolean> {
+    if (findContenderPath({ keyString: key, lease: leaseId }) === undefined)
+      throw new ConclaveError(
+        'failed-precondition',
+        `The key '${key}' blocks the lock, but no lock has written it. Check its value, and delete it yourself.`,
+      )
+    const { client, request } = this.#reader
+    const isSame = compare(key).createRevision('=', fencingToken)
+    return (await client.txn().if(isSame).then(op.delete(key)).commit(request)).succeeded
+  }
+
+  /** Whether a key contends for this lock itself, and not for one with a longer name. */
+  #isContender(path: string, kv: KeyValue): boolean {
+    const found = findContenderPath(kv)
+    if (found === path) return true
+    if (found === undefined || this.#catalog.isCoordinated(path)) return false
+    return /^\/(read|write|permits)$/.test(found.slice(path.length))
+  }
+
+  async #readStates(paths: readonly string[], limit: number): Promise<LockState[]> {
+    const oldest = { sort: 'createRevision', order: 'ascending', limit } as const
+    const reads = paths.map((path): Read => [{ prefix: `${path}/` }, oldest])
+    const found = await this.#reader.readMany(reads)
+    return Promise.all(paths.map((path, i) => this.#toState(path, found[i]!)))
+  }
+
+  async #toState(path: string, { kvs, count }: Found): Promise<LockState> {
+    const { client } = this.#reader
+    const paths = new Set(kvs.map(findContenderPath))
+    if (!paths.has(path) && paths.has(`${path}/permits`)) return this.#readSemaphore(path)
+    if (!paths.has(path) && (paths.has(`${path}/read`) || paths.has(`${path}/write`))) {
+      const contenders = new RWLockKeys(client, path)
+        .markHolders(kvs)
+        .map(({ kv, kind, holds }) => ({ ...toContender(kv, holds), access: kind }))
+      return { path, kind: 'rwlock', contenders, count }
+    }
+    const contenders = kvs.map((kv, i) => toContender(kv, i === 0))
+    // etcd's own locks have no value, and its elections have one.
+    const other = contenders[0]?.owner ? 'lock-or-leader' : 'lock'
+    return { path, kind: this.#catalog.isCoordinated(path) ? this.#kind : other, contenders, count }
+  }
+
+  async #readSemaphore(path: string): Promise<LockState> {
+    const keys = new SemaphoreKeys(this.#reader.client, path)
+    const limit = decodeLimit((await this.#reader.read(keys.limit.key)).kvs[0]) ?? 1
+    const { kvs, count } = await this.#reader.read(keys.range, {
+      sort: 'createRevision',
+      order: 'ascending',
+      limit: limit + LISTED_CONTENDERS_MAX,
+    })
+    return { path, kind: 'semaphore', contenders: toPermitParticipants(kvs, limit), count }
+  }
+
+  async #summarize(states: readonly LockState[]): Promise<LockSummary[]> {
+    const tokens = states.flatMap(({ contenders }) => contenders.map((one) => one.fencingToken))
+    const times = await this.#reader.readTimes(tokens)
+    const grants = await Promise.all(
+      states.map(({ path, kind, contenders: [first] }) =>
+        first && times.get(first.fencingToken) && kind !== 'rwlock' && kind !== 'semaphore'
+          ? this.#findGrant(path, first.fencingToken)
+          : undefined,
+      ),
+    )
+    const grantTimes = await this.#reader.readTimes(grants.filter((one) => one !== undefined))
+    return states.map(({ path, kind, contenders, count }, i) => {
+      const timed = contenders.map((one, place): Contender => {
+        const requestedMs = times.get(one.fencingToken)
+        const grantedMs = place === 0 ? grantTimes.get(grants[i] ?? 0) : undefined
+        return withToJson({ ...one, requestedMs, sinceMs: grantedMs ?? requestedMs })
+      })
+      const holders = timed.filter(({ state }) => state === 'holding')
+      const waiters = timed.filter(({ state }) => state === 'waiting')
+      const name = this.#catalog.toName(path)
+      return { name, path, kind, holders, waiters, waiting: count - holders.length }
+    })
+  }
+
+  /**
+   * Bisects the history for the revision that deleted the last key in front of a holder. Returns
+   * undefined if the holder did not wait, or that revision has been compacted.
+   */
+  async #findGrant(path: string, token: number): Promise<number | undefined> {
+    const reader = this.#reader
+    const older = { maxCreateRevision: token - 1, limit: 1, keysOnly: true }
+    const probe = async (revision: number) => {
+      try {
+        const { kvs } = await reader.read({ prefix: `${path}/` }, { ...older, revision })
+        return kvs.length > 0 ? 'waiting' : 'holding'
+      } catch (error) {
+        if (hasCode(error, 'compacted')) return 'compacted'
+        throw error
+      }
+    }
+    let [low, high] = [token, reader.pastRevision ?? reader.latestRevision]
+    let atLow = await probe(low)
+    if (atLow === 'holding') return undefined
+    while (high - low > 1) {
+      const middle = Math.floor((low + high) / 2)
+      const state = await probe(middle)
+      if (state === 'holding') high = middle
+      else [low, atLow] = [middle, state]
+    }
+    return atLow === 'waiting' ? high : undefined
+  }
+}
+
+function toContender(kv: KeyValue, holds: boolean): Untimed {
+  return { state: holds ? 'holding' : 'waiting', ...toHolder(kv) }
+}

@@ -1,0 +1,107 @@
+/**
+ * Finds the paths of recipes, which are the prefixes of their keys, without reading every key.
+ * A search reads a page of keys, then jumps: past the recipe that the page ends in, or, after
+ * pages that show no recipe, past the prefix that those pages share.
+ */
+
+import type { KeyValue } from '../../client/index.js'
+import { ALL_KEYS, skipPrefix, toPosition, toSpan } from './key-spans.js'
+import type { Reader } from './reader.js'
+
+/** Returns the path of the recipe that a key, read without its value, belongs to. */
+export type Recognize = (kv: KeyValue) => string | undefined | Promise<string | undefined>
+
+const PAGE_KEYS = 256
+/** Number of pages in a row without a recipe whose shared prefix is skipped. */
+const SAMPLE_PAGES = 3
+/** Upper bound on the pages without a recipe in one search. */
+const EMPTY_PAGES_MAX = 100
+
+const COORDINATOR_FOLDERS = ['locks', 'leaders', 'services', 'cron', 'queues']
+
+/** Returns the prefix of the Coordinator's keys that a key starts with, if any. */
+export function findCoordinatorRoot({ prefix }: Reader, key: string): string | undefined {
+  if (!key.startsWith(prefix)) return undefined
+  return COORDINATOR_FOLDERS.map((one) => `${prefix}/${one}/`).find((one) => key.startsWith(one))
+}
+
+/**
+ * Yields paths in the order of their keys.
+ *
+ * @param root prefix of the keys to search. Undefined for all keys besides the Coordinator's.
+ * @param after a path that an earlier search has yielded.
+ */
+export async function* searchPaths(
+  reader: Reader,
+  root: string | undefined,
+  recognize: Recognize,
+  after?: string,
+): AsyncGenerator<string> {
+  let [from, to] = root === undefined ? ALL_KEYS : toSpan(root)
+  if (after !== undefined) from = toSpan(`${after}/`)[1]
+  const seen = new Set<string>()
+  let samples: string[] = []
+  for (let emptyPages = 0; emptyPages < EMPTY_PAGES_MAX; ) {
+    const kvs = await reader.scan([from, to], PAGE_KEYS, true)
+    const seenBefore = seen.size
+    /** Prefix of the last key that needs no further search. */
+    let done: string | undefined
+    for (const kv of kvs) {
+      const key = kv.keyString
+      done = root === undefined ? findCoordinatorRoot(reader, key) : undefined
+      const path = done === undefined ? await recognize(kv) : undefined
+      if (path === undefined) continue
+      done = `${path}/`
+      if (seen.has(path)) continue
+      seen.add(path)
+      yield path
+    }
+    if (kvs.length < PAGE_KEYS) return
+    const last = toPosition(kvs.at(-1)!.key)
+    from = `${last}\0`
+    const isEmpty = seen.size === seenBefore
+    if (isEmpty) emptyPages++
+    samples = isEmpty && !done ? [...samples, toPosition(kvs[0]!.key)].slice(-SAMPLE_PAGES) : []
+    const skipped = done === undefined ? findSharedPrefix(samples, last) : toPosition(done)
+    if (skipped !== '' && last.startsWith(skipped)) from = skipPrefix(skipped)
+  }
+  reader.isPartial = true
+}
+
+/** Returns the prefix that the last key shares with the sampled pages, or else with its own page. */
+function findSharedPrefix(samples: readonly string[], last: string): string {
+  const share = (first = '') => {
+    let length = 0
+    while (length < first.length && first[length] === last[length]) length++
+    return last.slice(0, length)
+  }
+  return (samples.length === SAMPLE_PAGES && share(samples[0])) || share(samples.at(-1))
+}
+
+/** Recognizes the first segment after `root` as a path. */
+export function recognizeChild(root: string): Recognize {
+  return ({ keyString }) => {
+    const slash = keyString.indexOf('/', root.length)
+    return slash > root.length ? keyString.slice(0, slash) : undefined
+  }
+}
+
+/** Upper bound on the values that one search reads in vain. */
+const REJECTIONS_MAX = 200
+
+/**
+ * Creates a test that reads a key's value to confirm that a path belongs to a recipe. The first
+ * result for a path is kept.
+ */
+export function createValueTest(reader: Reader, isValid: (kv: KeyValue) => boolean) {
+  const results = new Map<string, boolean>()
+  let rejections = 0
+  return async (path: string, { keyString }: KeyValue): Promise<boolean> => {
+    if (results.has(path) || rejections === REJECTIONS_MAX) return results.get(path) ?? false
+    const [kv] = (await reader.read(keyString)).kvs
+    const result = kv !== undefined && isValid(kv)
+    if (kv !== undefined) results.set(path, result)
+    if (!result && ++rejections === REJECTIONS_MAX) reader.isPartial = true
+    return result
+  }
+}

@@ -1,0 +1,119 @@
+/** What an `Inspector` returns. Times are milliseconds since 1970. */
+
+import type { JobInfo } from '../cron/store/job-info.js'
+import type { PauseRecord, RunRecord } from '../cron/store/records.js'
+import type { Participant } from '../locks/mutex.js'
+import type { WaitingItem } from '../queue/inspect.js'
+import type { Instance } from '../registry/instance.js'
+
+/** One page of a list. */
+export interface InspectorPage<T> {
+  readonly items: readonly T[]
+  /** The option `after` for the next page. Undefined on the last page. */
+  readonly next: string | undefined
+  /** The requested revision, or else that of the first read. 0 if the user may read nothing. */
+  readonly revision: number
+  /** Whether items may be missing: the user may not read some keys, or a search hit its limit. */
+  readonly isPartial: boolean
+}
+
+/** A client that holds a lock or waits for it. `owner` is a Coordinator's instance. */
+export interface Contender extends Participant {
+  /** When it asked for the lock. Undefined if unknown, as on etcd. */
+  readonly requestedMs: number | undefined
+  /**
+   * When a holder got the lock. The same as `requestedMs` for waiters, for read-write locks and
+   * semaphores, and if the hand-over has been compacted.
+   */
+  readonly sinceMs: number | undefined
+  /** Set for a read-write lock. */
+  readonly access?: 'read' | 'write'
+  /** Set for a semaphore. */
+  readonly permits?: number
+}
+
+/** A lock or an election. */
+export interface LockSummary {
+  /** `<service>/<name>` for a Coordinator's; otherwise the same as `path`. */
+  readonly name: string
+  /** Prefix of its keys, without the last `/`. */
+  readonly path: string
+  /** Without a Coordinator, a mutex and an election have the same keys: `lock-or-leader`. */
+  readonly kind: 'lock' | 'leader' | 'lock-or-leader' | 'rwlock' | 'semaphore'
+  readonly holders: readonly Contender[]
+  /** The first waiters, the next one first: about 100 in a list, and 1,000 for a single lock. */
+  readonly waiters: readonly Contender[]
+  /** Number of all waiters. */
+  readonly waiting: number
+}
+
+/** A registered service. */
+export interface ServiceSummary {
+  readonly name: string
+  /** Prefix of its keys, without the last `/`. */
+  readonly path: string
+  readonly instances: number
+  /** Number of instances with the status `up`. */
+  readonly up: number
+  /** Number of instances of each version. An instance without one has an empty version. */
+  readonly versions: readonly { readonly version: string; readonly instances: number }[]
+}
+
+/** A registered instance. */
+export interface InstanceSummary extends Instance {
+  /** When it registered. Undefined if unknown, as on etcd. */
+  readonly sinceMs: number | undefined
+}
+
+/** A group of cron jobs. */
+export interface CronGroupSummary {
+  /** The service or `@shared` for a Coordinator's; otherwise the same as `path`. */
+  readonly name: string
+  /** `<prefix>/<group>`. */
+  readonly path: string
+  readonly jobs: number
+  /** Names of the running nodes. */
+  readonly nodes: readonly string[]
+  readonly paused: PauseRecord | undefined
+}
+
+/** A cron job. If `nodes` is empty, no running instance declares it. */
+export interface JobSummary extends JobInfo {
+  /** `<group>/<job>`. */
+  readonly name: string
+  /** The finished run with the latest scheduled time. */
+  readonly last: RunRecord | undefined
+  /** The oldest tick that is over 5 s late, beyond the job's jitter, and has not been handled. */
+  readonly overdueMs: number | undefined
+}
+
+/** A work queue. */
+export interface QueueSummary {
+  readonly name: string
+  /** Prefix of its keys, without the last `/`. */
+  readonly path: string
+  /** Number of ready, delayed and claimed items. */
+  readonly depth: number
+  /** Number of claimed items. */
+  readonly inflight: number
+  readonly dead: number
+  /** Number of processes that consume it. */
+  readonly consumers: number
+  readonly paused: boolean
+  /**
+   * When the oldest item that is not delayed was enqueued, or became due. Undefined if there is
+   * none, or the time is unknown, as on etcd. A queue with over 50,000 items is sampled.
+   */
+  readonly oldestMs: number | undefined
+}
+
+/** An item in a queue. */
+export interface QueuedItem extends WaitingItem {
+  readonly state: 'ready' | 'delayed' | 'inflight'
+  /** Undefined if unknown, as on etcd. */
+  readonly enqueuedMs: number | undefined
+  /** The consumer that has claimed it. */
+  readonly owner: string | undefined
+  /** The stored value as text. Undefined if it is larger than 16 KiB. */
+  readonly value: string | undefined
+}
