@@ -71,6 +71,8 @@ export class Client implements Keyspace, AsyncDisposable {
   readonly auth: AuthClient
   /** Status, alarms, defragmentation and snapshots. */
   readonly maintenance: MaintenanceClient
+  /** @internal Name of the user that logs in. Undefined with a token or only a certificate. */
+  readonly username: string | undefined
   readonly #connection: Connection
   /** Sends many calls on one stream. Undefined with `pipeline: 'off'`. */
   readonly #pipeline: PipelinedCalls | undefined
@@ -85,6 +87,7 @@ export class Client implements Keyspace, AsyncDisposable {
   /** @internal Use {@link connect}. */
   constructor(options: ConnectOptions) {
     const { syncIntervalMs, pipeline, ...resolved } = resolveOptions(options)
+    this.username = resolved.credentials?.username
     this.#connection = new Connection(resolved)
     this.#pipeline = this.#createPipeline(pipeline)
     this.#calls = new ObservedCalls(

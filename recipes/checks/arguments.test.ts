@@ -151,6 +151,7 @@ const OBJECTS: Readonly<Record<string, () => object | Promise<object>>> = {
   DoubleBarrier: () => new recipes.DoubleBarrier(client, 'double', 2),
   Election: () => new recipes.Election(client, 'election'),
   GroupMembership: () => new recipes.GroupMembership(client, 'group', { memberId: 'a' }),
+  Inspector: () => new recipes.Inspector(client),
   Latch: () => new recipes.Latch(client, 'latch', 2),
   LeaderSelector: () => new recipes.LeaderSelector(client, 'selector'),
   Leadership: () => sim.settle(new recipes.Election(client, `led-${objectCount++}`).campaign('a')),

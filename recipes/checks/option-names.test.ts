@@ -16,6 +16,12 @@ const ENTRY_POINTS = [
 /** Exports of the cron recipe, which has its own tests for option names. */
 const CRON = /^(Cron|RunCoordinator|GoJob|newGoJob|parseSchedule)\b/
 
+/** Methods of `Inspector` that take a name. */
+const INSPECTOR_METHODS = [
+  ...(['lock', 'releaseLock', 'leader', 'instances', 'job', 'runs', 'openJob'] as const),
+  ...(['openCronGroup', 'queue', 'items', 'deadLetters', 'openQueue'] as const),
+]
+
 /** Wrong options, which the types would reject. */
 type Wrong = never
 
@@ -52,6 +58,7 @@ function callsOn(
   const double = new recipes.DoubleBarrier(session, 'double', 2)
   const election = new recipes.Election(session, 'election')
   const group = new recipes.GroupMembership(client, 'group', { memberId: 'a' })
+  const inspector = new recipes.Inspector(client)
   const latch = new recipes.Latch(client, 'latch', 2)
   const selector = new recipes.LeaderSelector(client, 'selector')
   const locks = new recipes.MultiLock(session, ['x', 'y'])
@@ -104,6 +111,17 @@ function callsOn(
     'GroupMembership.ready': (o) => group.ready(o),
     'GroupMembership.members': (o) => group.members(o),
     httpCheck: (o) => recipes.httpCheck(o),
+    Inspector: (o) => new recipes.Inspector(client, o),
+    ...Object.fromEntries([
+      ...(['locks', 'leaders', 'services', 'cronGroups', 'jobs', 'queues'] as const).map((name) => [
+        `Inspector.${name}`,
+        (o: Wrong) => inspector[name](o),
+      ]),
+      ...INSPECTOR_METHODS.map((name) => [
+        `Inspector.${name}`,
+        (o: Wrong) => inspector[name]('a', o),
+      ]),
+    ]),
     Latch: (o) => new recipes.Latch(client, 'l', 1, o),
     'Latch.countDown': (o) => latch.countDown(o),
     'Latch.count': (o) => latch.count(o),

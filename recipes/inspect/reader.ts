@@ -25,8 +25,6 @@ export interface Found {
 
 /** Reads per transaction. etcd allows 128. */
 const READS_MAX = 100
-/** Revisions per request for their times. */
-const TIMES_MAX = 1_000
 
 /** Reads for one call of an `Inspector`. */
 export class Reader {
@@ -95,12 +93,9 @@ export class Reader {
   /** Returns when the revisions were written, as far as the cluster knows it. */
   async readTimes(revisions: readonly number[]): Promise<Map<number, number | undefined>> {
     const { maintenance } = this.client as Partial<Client>
-    const times = new Map<number, number | undefined>()
-    for (const batch of toBatches([...new Set(revisions)], TIMES_MAX)) {
-      const found = await maintenance?.revisionTimes(batch, this.request)
-      for (const [i, revision] of batch.entries()) times.set(revision, found?.[i])
-    }
-    return times
+    const distinct = [...new Set(revisions)]
+    const times = await maintenance?.revisionTimes(distinct, this.request)
+    return new Map(distinct.map((revision, i) => [revision, times?.[i]]))
   }
 
   /** Returns the time of the requested revision if it is known, or else the current time. */

@@ -6,7 +6,6 @@ import {
   checkOptionNames,
   invalidArgument,
   type Known,
-  withToJson,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import type { KeyOwnership } from '../session/key-ownership.js'

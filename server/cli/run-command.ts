@@ -7,6 +7,7 @@ import { badArguments, CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './commands/client-commands.js'
 import { type CommandLine, readCommandLine } from './flags/command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './flags/global-options.js'
+import { addInspectCommands } from './inspect/commands.js'
 import { addOfflineCommands } from './offline/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
@@ -119,6 +120,7 @@ function createProgram(
   addSnapshotCommands(program, run)
   addV2Commands(program, run)
   addOfflineCommands(program, run)
+  addInspectCommands(program, run)
   addToolCommands(program, run)
   return program
 }

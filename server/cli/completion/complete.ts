@@ -6,7 +6,7 @@ import type { Terminal } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
 import { findOption, listOptions } from '../flags/command-line.js'
 import { addGlobalOptions, type GlobalOptions, readVariables } from '../flags/global-options.js'
-import { findPosition } from './position.js'
+import { findPosition, type Position } from './position.js'
 import { splitShellLine, toBashReplies } from './shell-words.js'
 import { findArgumentKind, findFlagKind, type LiveKind, type ValueKind } from './value-kinds.js'
 
@@ -46,11 +46,11 @@ async function listCandidates(
   const position = findPosition(program, words)
   // `proc` works only as the first word.
   if (position === undefined || position.command.name() === 'proc') return []
-  const { command, pending, isAfterDashes, globalFlags } = position
+  const { command, pending, isAfterDashes } = position
   const list = async (kind: ValueKind, prefix: string) =>
     kind === 'files' || typeof kind !== 'string'
       ? kind
-      : queryCluster(kind, prefix, globalFlags, env)
+      : queryCluster(kind, prefix, position, env)
   if (command.name() === 'server') return /^-[^=]*$/.test(current) ? listServerFlags() : 'files'
   if (pending) return list(findFlagKind(pending), current)
   if (current.startsWith('-') && !isAfterDashes) {
@@ -68,6 +68,7 @@ async function listCandidates(
       .map((one) => one.name())
   if (isAfterDashes && command.usage().includes('command...')) return 'files'
   const values = await list(findArgumentKind(command, position.argumentCount), current)
+  if (command.name() === 'locks' && position.argumentCount === 0) return ['release', ...values]
   // Before `--`, the command would read a key such as `--prefix` as a flag.
   return values === 'files' || isAfterDashes ? values : values.filter((one) => !one.startsWith('-'))
 }
@@ -81,19 +82,19 @@ async function listServerFlags(): Promise<string[]> {
 async function queryCluster(
   kind: LiveKind,
   prefix: string,
-  flags: readonly string[],
+  { globalFlags, prefixFlag }: Position,
   env: NodeJS.ProcessEnv,
 ): Promise<string[]> {
   try {
     const parser = new Command()
     addGlobalOptions(parser)
     parser.setOptionValueWithSource('commandTimeout', TIMEOUT_MS, 'default')
-    readVariables(parser.parse(flags, { from: 'user' }), env)
+    readVariables(parser.parse(globalFlags, { from: 'user' }), env)
     const options = parser.opts<GlobalOptions>()
     // The shell has not expanded the line, so these are not host names yet.
     if (/[$`(]/.test(options.discoverySrv || options.endpoints.join())) return []
     const { listLiveValues } = await import('./live-values.js')
-    return await listLiveValues(kind, prefix, options)
+    return await listLiveValues(kind, prefix, options, prefixFlag)
   } catch (error) {
     if (error instanceof CliError || error instanceof ConclaveError) return []
     throw error

@@ -1,4 +1,4 @@
-/** Lists keys, leases, members, users and roles for completion. Only reads, and never prompts. */
+/** Lists keys, leases, members, users, roles and recipes for completion. Never writes or prompts. */
 
 import { isUtf8 } from 'node:buffer'
 import type { Client } from '../../../client/index.js'
@@ -17,12 +17,14 @@ const PAGE_KEYS = 200
 /**
  * Lists values within `options.commandTimeout` in total. Tries each endpoint once.
  *
+ * @param recipePrefix `--prefix` of a command for recipes.
  * @throws {CliError | ConclaveError}
  */
 export async function listLiveValues(
   kind: LiveKind,
   prefix: string,
   options: GlobalOptions,
+  recipePrefix?: string,
 ): Promise<string[]> {
   const signal = AbortSignal.timeout(Math.ceil(options.commandTimeout))
   const endpoints = await findEndpoints(options, signal)
@@ -47,6 +49,10 @@ export async function listLiveValues(
         return (await client.rpc(Auth.userList, {}, read)).users
       case 'role':
         return (await client.rpc(Auth.roleList, {}, read)).roles
+      default: {
+        const { listRecipeNames } = await import('../inspect/live-names.js')
+        return await listRecipeNames(client, kind, { prefix: recipePrefix, typed: prefix, signal })
+      }
     }
   } finally {
     client.close()

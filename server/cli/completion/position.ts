@@ -14,6 +14,8 @@ export interface Position {
   isAfterDashes: boolean
   /** The global flags, as `--name=value`. */
   readonly globalFlags: string[]
+  /** The value of `--prefix`, if the command has such a flag. */
+  prefixFlag?: string | undefined
 }
 
 /** Reads the finished words after the program's name. Returns undefined for an unknown command. */
@@ -27,6 +29,7 @@ export function findPosition(root: Command, words: readonly string[]): Position 
   }
   const setFlag = (option: Option | undefined, value: string | undefined) => {
     position.pending = option?.required && value === undefined ? option : undefined
+    if (option?.long === '--prefix') position.prefixFlag = value
     if (option?.parseArg && !position.pending && root.options.includes(option))
       position.globalFlags.push(`${option.long}=${value ?? true}`)
   }

@@ -2,8 +2,11 @@
 
 import type { Command, Option } from 'commander'
 
+/** Names that an `Inspector` lists. */
+export type RecipeKind = 'lock' | 'leader' | 'service' | 'group' | 'job' | 'queue'
+
 /** Values that the cluster lists. */
-export type LiveKind = 'key' | 'lease' | 'member' | 'user' | 'role'
+export type LiveKind = 'key' | 'lease' | 'member' | 'user' | 'role' | RecipeKind
 
 /** The source of the candidates: the cluster, the shell's file names, or a fixed list. */
 export type ValueKind = LiveKind | 'files' | readonly string[]
@@ -29,6 +32,13 @@ const PLACEHOLDERS = new Map<string, ValueKind>([
   ['move-leader id', 'member'],
   ['user name', 'user'],
   ['role name', 'role'],
+  ['locks release', 'lock'],
+  ['locks lock', 'lock'],
+  ['leaders leader', 'leader'],
+  ['services service', 'service'],
+  ['cron group', 'group'],
+  ['cron job', 'job'],
+  ['queue queue', 'queue'],
   ['role type', ['read', 'write', 'readwrite']],
 ])
 

@@ -11,6 +11,9 @@ const PRECEDENCE = [
   'auth check completion defrag downgrade make-mirror options role snapshot user',
 ].map((names) => names.split(' '))
 
+/** Top-level commands that a prefix means only if it matches no other. */
+const LAST_CHOICES = ['cron', 'leaders', 'locks', 'queue', 'services']
+
 /** Returns the subcommands that a word may mean: exactly one unless it is unknown or ambiguous. */
 export function matchCommands(parent: Command, word: string): Command[] {
   if (word === '') return []
@@ -23,5 +26,6 @@ export function matchCommands(parent: Command, word: string): Command[] {
   const preferred = PRECEDENCE.map((names) =>
     found.filter((one) => names.includes(one.name())),
   ).find((commands) => commands.length > 0)
-  return preferred ?? found
+  const others = found.filter((one) => !LAST_CHOICES.includes(one.name()))
+  return preferred ?? (others.length > 0 ? others : found)
 }

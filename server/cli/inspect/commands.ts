@@ -1,0 +1,96 @@
+/** Names, flags and help texts of the commands that show and manage recipes. */
+
+import type { Command } from 'commander'
+import type { Action } from '../cli-context.js'
+import type { Runner } from '../commands/client-commands.js'
+import { countFlag, valueFlag } from '../flags/flag-builders.js'
+import type { InspectAction, InspectFlags } from './inspection.js'
+
+/** Adds the commands to the program. Their code loads when they run. */
+export function addInspectCommands(program: Command, run: Runner): void {
+  const add = (parent: Command, usage: string, text: string, load: () => Promise<InspectAction>) => {
+    const [name = '', ...words] = usage.split(' ')
+    const action: Action<InspectFlags> = async (...call) =>
+      (await import('./inspection.js')).runInspection(await load(), ...call)
+    return parent
+      .command(name)
+      .usage(['[options]', ...words].join(' '))
+      .description(text)
+      .argument('[words...]')
+      .addOption(valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'))
+      .action(run(action))
+  }
+  const addList: typeof add = (...command) =>
+    add(...command)
+      .option('--at <time>', "Show the state at this time: '10m ago', '03:12' or an ISO date")
+      .addOption(countFlag('rev', 'Show the state at this revision', 0, 0, Number.MAX_SAFE_INTEGER))
+      .option('--watch', 'Print again after each change, until interrupted')
+      .addOption(countFlag('limit', 'Rows on a page', 50, 1, 1_000))
+      .option('--after <cursor>', 'Continue after an earlier page')
+  const addGroup = (name: string, text: string) =>
+    program.command(name).usage('<command>').description(text).helpCommand(false)
+  const YES = ['-y, --yes', 'Do not ask for confirmation'] as const
+
+  program.commandsGroup('Recipes:')
+  const locks = () => import('./locks.js')
+  addList(
+    program,
+    'locks [release] [lock]',
+    'Show who holds locks and who waits; with release, free a lock',
+    async () => (await locks()).locks,
+  )
+    .addOption(
+      countFlag('token', 'Release only the holder with this token', 0, 0, Number.MAX_SAFE_INTEGER),
+    )
+    .option(...YES)
+  addList(program, 'leaders [leader]', 'Show who leads', async () => (await locks()).leaders)
+  addList(
+    program,
+    'services [service]',
+    'Show the services, or the instances of one',
+    async () => (await import('./services.js')).services,
+  )
+
+  const cron = addGroup('cron', 'Show and manage cron jobs')
+  const job = (name: keyof typeof import('./cron.js')) => async () =>
+    (await import('./cron.js'))[name]
+  addList(cron, 'ls [group]', 'List the jobs, those of a group, or one job', job('list')).option(
+    '--groups',
+    'List the groups instead',
+  )
+  addList(cron, 'history <job>', 'List the runs of a job, newest first', job('history')).option(
+    '--logs',
+    'Print the failure and log of every run, not only of the last failed one',
+  )
+  add(cron, 'trigger <job>', 'Run a job now', job('trigger')).option(
+    '--data <json>',
+    "Pass this to the handler instead of the job's data",
+  )
+  add(cron, 'pause <job>', 'Stop the ticks of a job', job('pause'))
+    .option('--group', 'Pause the group with this name')
+    .option('--note <text>', 'Reason, which cron ls shows')
+  add(cron, 'resume <job>', 'End the pause of a job', job('resume')).option(
+    '--group',
+    'Resume the group with this name',
+  )
+  add(cron, 'backfill <job>', 'Run the ticks of a past period', job('backfill'))
+    .option('--from <time>', "Start of the period: '2h ago', '03:12' or an ISO date")
+    .option('--to <time>', 'End of the period (default now)')
+  add(cron, 'rm <job>', 'Delete a job and its history', job('remove')).option(...YES)
+
+  const queue = addGroup('queue', 'Show and manage work queues')
+  const items = (name: keyof typeof import('./queue.js')) => async () =>
+    (await import('./queue.js'))[name]
+  addList(queue, 'ls [queue]', 'List the queues with their depth and age', items('list'))
+  addList(queue, 'peek <queue>', 'List the items of a queue, oldest first', items('peek'))
+  addList(queue, 'dead <queue>', 'List the dead letters of a queue', items('dead'))
+  add(queue, 'requeue <queue> [id...]', 'Put dead letters back', items('requeue')).option(
+    '--all',
+    'Requeue all dead letters',
+  )
+  add(queue, 'pause <queue>', 'Stop all consumers from claiming items', items('pause'))
+  add(queue, 'resume <queue>', 'End the pause of a queue', items('resume'))
+  add(queue, 'purge <queue> [id...]', 'Delete the waiting items, or the given ones', items('purge'))
+    .option('--dead', 'Delete dead letters instead')
+    .option(...YES)
+}
