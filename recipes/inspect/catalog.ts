@@ -2,6 +2,7 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
+import { type CoordinatorKeys, encodeName } from '../coordinator/keys.js'
 import type { Reader } from './reader.js'
 import { type Recognize, recognizeChild, searchPaths } from './search.js'
 
@@ -21,8 +22,7 @@ export interface Listed<T> {
 export interface CatalogSpec {
   /** For messages, such as `queue`. */
   readonly noun: string
-  /** The segment after the Coordinator's prefix. */
-  readonly folder: string
+  readonly folder: keyof CoordinatorKeys
   /** Set if a Coordinator's paths are `<service>/<name>`. Default: they have one segment. */
   readonly recognizeScoped?: Recognize
   /** Yields the paths of those that were made without a Coordinator. */
@@ -42,7 +42,7 @@ export class Catalog {
   constructor(reader: Reader, spec: CatalogSpec) {
     this.#reader = reader
     this.#spec = spec
-    this.#root = `${reader.prefix}/${spec.folder}/`
+    this.#root = `${reader.coordinatorKeys[spec.folder]}/`
   }
 
   /** Returns the name under which a path is shown. */
@@ -95,12 +95,16 @@ export class Catalog {
     const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
     return this.#keepExisting([
       ...scopes.map((scope) => `${scope}/${name}`),
+      // The name as a program has passed it to its Coordinator.
+      ...(this.#spec.recognizeScoped ? scopes : [root.slice(0, -1)]).map(
+        (parent) => `${parent}/${encodeName(name)}`,
+      ),
       ...others.filter((path) => path.endsWith(`/${name}`)),
     ])
   }
 
   async #keepExisting(paths: readonly string[]): Promise<string[]> {
-    const valid = paths.filter((path) => path !== '' && !path.endsWith('/'))
+    const valid = [...new Set(paths)].filter((path) => path !== '' && !path.endsWith('/'))
     const results = await Promise.all(valid.map(this.#spec.exists))
     return valid.filter((_, i) => results[i])
   }

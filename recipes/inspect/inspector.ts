@@ -10,6 +10,7 @@ import {
 } from '../../client/internal.js'
 import { checkName, checkNotEmpty } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
+import { DEFAULT_PREFIX } from '../coordinator/keys.js'
 import type { Cron } from '../cron/cron.js'
 import type { RunRecord } from '../cron/store/records.js'
 import type { DeadLetter } from '../queue/dead-letters.js'
@@ -84,7 +85,7 @@ export class Inspector {
   constructor(client: Keyspace, options: InspectorOptions = {}) {
     checkClient(client)
     checkOptionNames(options, OPTION_NAMES)
-    const { prefix = 'conclave' } = options
+    const { prefix = DEFAULT_PREFIX } = options
     checkName(prefix, 'prefix')
     this.client = client
     this.prefix = prefix

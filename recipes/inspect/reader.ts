@@ -10,6 +10,7 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import { pickRequestOptions } from '../../client/internal.js'
+import { CoordinatorKeys } from '../coordinator/keys.js'
 import { hasCode } from '../errors.js'
 import { listReadableSpans, type Span, toKeyRange } from './key-spans.js'
 
@@ -31,6 +32,7 @@ export class Reader {
   readonly client: Keyspace
   /** Prefix of the Coordinator's keys. */
   readonly prefix: string
+  readonly coordinatorKeys: CoordinatorKeys
   readonly request: RequestOptions
   /** Undefined for the current state. */
   readonly pastRevision: number | undefined
@@ -48,6 +50,7 @@ export class Reader {
   ) {
     this.client = client
     this.prefix = prefix
+    this.coordinatorKeys = new CoordinatorKeys(prefix)
     this.request = pickRequestOptions(options)
     this.pastRevision = options.revision
     this.revision = options.revision ?? 0

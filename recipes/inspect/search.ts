@@ -17,12 +17,15 @@ const SAMPLE_PAGES = 3
 /** Upper bound on the pages without a recipe in one search. */
 const EMPTY_PAGES_MAX = 100
 
-const COORDINATOR_FOLDERS = ['locks', 'leaders', 'services', 'cron', 'queues']
-
 /** Returns the prefix of the Coordinator's keys that a key starts with, if any. */
-export function findCoordinatorRoot({ prefix }: Reader, key: string): string | undefined {
+export function findCoordinatorRoot(
+  { prefix, coordinatorKeys }: Reader,
+  key: string,
+): string | undefined {
   if (!key.startsWith(prefix)) return undefined
-  return COORDINATOR_FOLDERS.map((one) => `${prefix}/${one}/`).find((one) => key.startsWith(one))
+  return Object.values(coordinatorKeys)
+    .map((one) => `${one}/`)
+    .find((one) => key.startsWith(one))
 }
 
 /**

@@ -48,9 +48,7 @@ async function listCandidates(
   if (position === undefined || position.command.name() === 'proc') return []
   const { command, pending, isAfterDashes } = position
   const list = async (kind: ValueKind, prefix: string) =>
-    kind === 'files' || typeof kind !== 'string'
-      ? kind
-      : queryCluster(kind, prefix, position, env)
+    kind === 'files' || typeof kind !== 'string' ? kind : queryCluster(kind, prefix, position, env)
   if (command.name() === 'server') return /^-[^=]*$/.test(current) ? listServerFlags() : 'files'
   if (pending) return list(findFlagKind(pending), current)
   if (current.startsWith('-') && !isAfterDashes) {

@@ -3,12 +3,18 @@
 import type { Command } from 'commander'
 import type { Action } from '../cli-context.js'
 import type { Runner } from '../commands/client-commands.js'
+import { AT_FLAG_HELP } from '../flags/at-flag.js'
 import { countFlag, valueFlag } from '../flags/flag-builders.js'
 import type { InspectAction, InspectFlags } from './inspection.js'
 
 /** Adds the commands to the program. Their code loads when they run. */
 export function addInspectCommands(program: Command, run: Runner): void {
-  const add = (parent: Command, usage: string, text: string, load: () => Promise<InspectAction>) => {
+  const add = (
+    parent: Command,
+    usage: string,
+    text: string,
+    load: () => Promise<InspectAction>,
+  ) => {
     const [name = '', ...words] = usage.split(' ')
     const action: Action<InspectFlags> = async (...call) =>
       (await import('./inspection.js')).runInspection(await load(), ...call)
@@ -22,8 +28,8 @@ export function addInspectCommands(program: Command, run: Runner): void {
   }
   const addList: typeof add = (...command) =>
     add(...command)
-      .option('--at <time>', "Show the state at this time: '10m ago', '03:12' or an ISO date")
-      .addOption(countFlag('rev', 'Show the state at this revision', 0, 0, Number.MAX_SAFE_INTEGER))
+      .option('--at <time>', AT_FLAG_HELP)
+      .addOption(countFlag('rev', 'Read as of this revision', 0, 0, Number.MAX_SAFE_INTEGER))
       .option('--watch', 'Print again after each change, until interrupted')
       .addOption(countFlag('limit', 'Rows on a page', 50, 1, 1_000))
       .option('--after <cursor>', 'Continue after an earlier page')

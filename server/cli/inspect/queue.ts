@@ -74,7 +74,10 @@ export async function requeue(inspection: Inspection): Promise<void> {
   const wait = { timeoutMs: inspection.context.options.commandTimeout }
   const done = await filterIds(ids, (id) => queue.dead.requeue(id, wait))
   const requeued = ids.length > 0 ? done.length : await queue.dead.requeueAll()
-  inspection.report({ name, requeued }, `Requeued ${countOf(requeued, 'dead letter')} in '${name}'.`)
+  inspection.report(
+    { name, requeued },
+    `Requeued ${countOf(requeued, 'dead letter')} in '${name}'.`,
+  )
   checkAllDone(ids, done, 'dead letter')
 }
 

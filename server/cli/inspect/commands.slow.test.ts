@@ -1,0 +1,190 @@
+/** The commands for recipes answer the questions of whoever is on call, and ask before they delete. */
+
+import { PassThrough } from 'node:stream'
+import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
+import { type Client, connect } from '../../../client/index.js'
+import { Coordinator, UnrecoverableError } from '../../../recipes/index.js'
+import { COMMAND, waitFor } from '../../../test/support/processes/process-cluster.js'
+import { testWithTools } from '../../../test/support/skip.js'
+import { RunningCommand } from '../../../test/support/tools/command-run.js'
+import { findTool } from '../../../test/support/tools/find-tool.js'
+import { type Cluster, startCluster } from '../../index.js'
+import { runCommand } from '../run-command.js'
+
+jest.setTimeout(30_000)
+
+const HOSTILE = 'a"b\n\x1b[2J\x9b\u202e'
+const ESCAPED = 'a"b\\n\\u001b[2J\\u009b\\u202e'
+
+let cluster: Cluster
+let client: Client
+let env: Record<string, string>
+const apps: Coordinator[] = []
+
+beforeAll(async () => {
+  cluster = await startCluster({ size: 1, storage: 'memory' })
+  client = connect({ endpoints: cluster.endpoints })
+  env = { CONCLAVE_ENDPOINTS: cluster.endpoints.join() }
+})
+afterEach(async () => {
+  await Promise.all(apps.splice(0).map((app) => app.close()))
+  await client.kv.delete({ all: true })
+})
+afterAll(async () => {
+  client.close()
+  await cluster.stop()
+})
+
+function createApp(instance = 'web-1', prefix = 'conclave'): Coordinator {
+  apps.push(new Coordinator({ service: 'orders', instance, version: '1.4', prefix, client }))
+  return apps.at(-1)!
+}
+
+async function conclave(line: string | string[], input = '') {
+  const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
+  stdin.end(input)
+  const args = typeof line === 'string' ? line.split(' ') : line
+  const code = await runCommand(args, { stdin, stdout, stderr, env })
+  return { code, stdout: String(stdout.read() ?? ''), stderr: String(stderr.read() ?? '') }
+}
+
+async function print(line: string | string[]): Promise<string> {
+  const { code, stdout, stderr } = await conclave(line)
+  expect(code === 0 ? '' : stderr).toBe('')
+  return stdout
+}
+
+const until = (line: string, pattern: RegExp) =>
+  waitFor(line, async () => pattern.test((await conclave(line)).stdout), 20_000)
+
+test('locks shows the holder, asks before a release, and shows the past', async () => {
+  const { fencingToken } = await createApp().lock('nightly')
+  expect(await print('locks')).toMatch(
+    new RegExp(
+      `^NAME +KIND +HOLDER +SINCE +TOKEN +WAITING\norders/nightly +lock +web-1 +(now|\\d+s ago) +${fencingToken} +0\n$`,
+    ),
+  )
+  expect(JSON.parse(await print(['locks', '--at', '0s ago', '-w', 'json'])).items).toBeDefined()
+  for (const input of ['', 'n\n'])
+    expect(await conclave('locks release nightly', input)).toMatchObject({ code: 1, stdout: '' })
+  expect((await conclave('locks release nightly', 'y\n')).stdout).toContain('Released')
+  expect(await print('locks')).toBe('No locks are held.\n')
+  expect(await print(`locks nightly --rev ${fencingToken}`)).toMatch(/holding +web-1/)
+})
+
+const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')
+
+testWithTools({ etcdctl }, 'locks finds a lock of etcdctl', async () => {
+  const args = ['--endpoints', cluster.endpoints.join(), 'lock', 'backup']
+  const holder = new RunningCommand({ program: etcdctl!, first: [] }, args)
+  try {
+    await holder.waitForLines(1)
+    expect(await print('locks')).toMatch(/backup +lock +lease [\da-f]{16}/)
+  } finally {
+    holder.signal('SIGINT')
+    await holder.ended
+  }
+})
+
+test('leaders and services take another prefix, and print JSON', async () => {
+  const app = createApp('web-1', 'shop')
+  await app.register({ address: '127.0.0.1', port: 80 })
+  await new Promise((resolve) => app.lead('sync', resolve as () => void))
+  expect(await print('leaders --prefix shop')).toMatch(/orders\/sync +leader +web-1/)
+  expect(await print('services --prefix shop/')).toMatch(/\norders +1\/1 +1\.4 \(1\)/)
+  expect(await print('services orders --prefix shop')).toMatch(/web-1 +up +1\.4 +http:\/\/127/)
+  expect(JSON.parse(await print('leaders sync --prefix shop -w json'))).toMatchObject({
+    holders: [{ owner: 'web-1', leaseId: expect.any(String) }],
+  })
+})
+
+test('cron triggers a job, tells why it failed, pauses, backfills and removes it', async () => {
+  const app = createApp()
+  await app.schedule('invoices', '0 0 1 1 *', ({ log }) => {
+    log(HOSTILE)
+    throw new Error('no paper', { cause: new Error('tray 2') })
+  })
+  await print('cron trigger invoices')
+  await until('cron ls', /orders\/invoices +0 0 1 1 \*.* in .* failure/)
+  expect(await print('cron history invoices')).toMatch(
+    /failure +trigger.*Error: .*no paper; caused by Error: tray 2.*Log:\n {4}a"b\n {4}\\u001b/s,
+  )
+  await print('cron pause invoices --note migration')
+  expect(await print('cron ls invoices')).toMatch(/paused .*: migration/)
+  await print('cron pause --group orders')
+  expect(await print('cron resume invoices')).toContain('still paused')
+  await print('cron resume --group orders')
+  const period = '--from 2019-12-01 --to 2021-02-01'
+  expect(await print(`cron backfill invoices ${period}`)).toContain('2 runs')
+  await app.close()
+  expect(await print('cron ls')).toContain('declared by no running instance')
+  expect((await conclave('cron rm invoices')).code).toBe(1)
+  await print('cron rm invoices --yes')
+  expect(await print('cron ls')).toBe('No jobs.\n')
+})
+
+test('queue shows, requeues and purges items and dead letters', async () => {
+  const mails = createApp().queue<string>('mails')
+  await mails.enqueueMany(['a', 'b'].map((id) => ({ id, value: id })))
+  const consumer = mails.consume(() => Promise.reject(new UnrecoverableError('bounced')))
+  await until('queue ls', /mails +0 +0 +- +2 /)
+  await consumer.close()
+  const first = await conclave('queue dead mails --limit 1')
+  expect(first.stdout).toMatch(/\na .*bounced.*\n$/)
+  expect(await print(`queue dead mails ${/--after \S+/.exec(first.stderr)}`)).toMatch(/\nb /)
+  expect((await conclave('queue requeue mails')).code).toBe(128)
+  expect((await conclave('queue requeue mails a c')).stderr).toContain("no dead letter 'c'")
+  expect(await print('queue peek mails')).toMatch(/\na +ready/)
+  await print('queue pause mails')
+  expect(await mails.isPaused()).toBe(true)
+  await print('queue resume mails')
+  expect((await conclave('queue purge mails')).stderr).toContain('Delete 1 waiting item')
+  await print('queue purge mails --dead --yes')
+  expect(await print('queue ls mails')).toMatch(/mails +1 +0 +(now|\d+s ago) +0 +\d +active/)
+  await print('queue purge mails -y')
+  expect(await mails.length()).toBe(0)
+})
+
+test('names stay text in tables, JSON, questions and errors', async () => {
+  await createApp(HOSTILE).lock(HOSTILE)
+  const lines = [['locks'], ['locks', HOSTILE, '-w', 'table'], ['locks', '-w', 'json']]
+  for (const line of [...lines, ['locks', 'release', HOSTILE], ['queue', 'peek', HOSTILE]]) {
+    const { stdout, stderr } = await conclave(line)
+    expect((stdout + stderr).replace('\\"', '"')).toContain(ESCAPED)
+    expect((stdout + stderr).replaceAll('\n', '')).not.toMatch(/[\p{Cc}\u202e]/u)
+  }
+  expect(JSON.parse(await print('locks -w json')).items[0].holders[0].owner).toBe(HOSTILE)
+})
+
+test('--watch prints each change until it is interrupted', async () => {
+  const tool = { program: process.execPath, first: [COMMAND] }
+  const watching = new RunningCommand(tool, ['locks', '--watch', '-w', 'json'], env)
+  try {
+    await watching.waitForLines(1)
+    await createApp().lock('nightly')
+    expect(await watching.waitForLines(2)).toContain('orders/nightly')
+  } finally {
+    watching.signal('SIGINT')
+  }
+  expect(await watching.ended).toMatchObject({ code: 0, stderr: '' })
+})
+
+test('completion offers live names', async () => {
+  const app = createApp('web-1', 'shop')
+  await app.lock('nightly')
+  await app.schedule('invoices', '0 0 1 1 *', () => {})
+  const complete = (line: string) =>
+    print(['__complete', 'fish', `conclave --command-timeout 20s ${line}`])
+  expect(await complete('locks --prefix shop ')).toBe('words\nrelease\norders/nightly\n')
+  expect(await complete('cron trigger --prefix=shop inv')).toBe('words\ninvoices\n')
+})
+
+test.each([
+  ['lo', 'lock'],
+  ['lea', 'lease'],
+  ['serv', 'server'],
+  ['lead', 'leaders'],
+  ['q', 'queue'],
+])('the prefix %s means %s', async (prefix, name) => {
+  expect(await print(`${prefix} --help`)).toMatch(new RegExp(`^Usage: conclave ${name} `))
+})
