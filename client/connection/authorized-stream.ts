@@ -1,6 +1,7 @@
 /** A stream that carries the client's auth token. */
 
 import { ConclaveError } from '../errors.js'
+import { queueMicrotask } from '../host/real-timers.js'
 import type { MessageStream, Receiver } from '../host/stream.js'
 import { messageOf } from '../thrown-value.js'
 import type { Init } from '../wire/codec.js'

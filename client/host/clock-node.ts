@@ -2,6 +2,7 @@
 
 import type { Clock, Timer } from './clock.js'
 import { type Link, LinkedList } from './linked-list.js'
+import { clearTimeout, performance, setImmediate, setTimeout } from './real-timers.js'
 
 /** Longest delay that setTimeout supports, in milliseconds. Longer waits use several timers. */
 const TIMEOUT_MS_MAX = 2_147_483_647

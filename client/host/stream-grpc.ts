@@ -3,6 +3,7 @@
 import { ConclaveError } from '../errors.js'
 import type { Codec, Init } from '../wire/codec.js'
 import type { RpcError } from '../wire/status.js'
+import { queueMicrotask } from './real-timers.js'
 import type { MessageStream, Receiver } from './stream.js'
 
 /** Number of unsent bytes at which `send` starts to return false. */

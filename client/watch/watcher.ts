@@ -2,6 +2,7 @@
 
 import { asBuiltIn, ConclaveError, createAbortError, createError } from '../errors.js'
 import type { Clock } from '../host/clock.js'
+import { queueMicrotask } from '../host/real-timers.js'
 import type { Known } from '../options/known-names.js'
 import { checkListener, type Listener, TypedEvents, throwLater } from '../typed-events.js'
 import type { Event } from '../wire/generated/kv.js'

@@ -1,5 +1,6 @@
 /** In-memory databases, used with `storage: 'memory'`, in tests and in the simulation. */
 
+import { queueMicrotask } from '../../../client/host/real-timers.js'
 import type {
   Database,
   DatabaseReader,
