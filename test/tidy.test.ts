@@ -127,6 +127,9 @@ function findImportError(from: string, to: string): string | undefined {
     CLIENT_SIDE.indexOf(there as never),
   ]
   if (['server/cli', 'server/proxy', 'server/index.ts'].includes(here)) return undefined
+  // Coordinators for tests. Programs that only start a server do not load them.
+  if (/^server\/testing\/(job-clock|start-test-coordinator)\.ts$/.test(from) && there === 'recipes')
+    return undefined
   if (here === 'recipes' || here === 'recipes/host') {
     if (['client/index.ts', 'client/internal.ts'].includes(to) || there === 'recipes')
       return undefined
@@ -174,6 +177,7 @@ describe('imports', () => {
   test.each([
     ['server/raft/raft.ts', 'server/storage/wal.ts', /later layer/],
     ['server/raft/raft.ts', 'client/client.ts', /client\/wire/],
+    ['server/testing/test-cluster.ts', 'recipes/index.ts', /client\/wire/],
     ['client/kv/kv.ts', 'server/config/limits.ts', /later layer/],
     ['recipes/locks/mutex.ts', 'client/kv/kv.ts', /index/],
     ['recipes/index.ts', 'recipes/host/grpc-resolver.ts', /index/],

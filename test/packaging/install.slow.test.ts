@@ -43,6 +43,16 @@ const NEST_JEST = {
   testEnvironment: 'node',
 }
 
+/** A test for Vitest, whose fake timers also replace those of `node:timers`. */
+const WITH_FAKE_TIMERS = `import { expect, test, vi } from 'vitest'
+vi.useFakeTimers()
+test('waits for a lock', async () => {
+  const { app, stop } = await (await import('conclave/testing')).startTestCoordinator()
+  await app.lock('a')
+  await expect(app.lock('a', { waitMs: 10 })).rejects.toMatchObject({ code: 'busy' })
+  await stop()
+}, 30_000)`
+
 /** Holds the clone `conclave`, with both package files in it, and the projects. */
 let directory: string
 let env: NodeJS.ProcessEnv
@@ -204,6 +214,7 @@ describeWithTools(REGISTRY, 'installing', () => {
     test('works in Vitest', () =>
       runTests(process.execPath, 'vitest/vitest.mjs run', {
         'package.json': {},
+        'timers.spec.ts': WITH_FAKE_TIMERS,
         'lock.spec.ts': `import { afterAll, expect, test } from 'vitest'\n${spec}`,
       }))
   })

@@ -11,7 +11,7 @@ import { instrument } from 'conclave/opentelemetry'
 import { startReplica } from 'conclave/raft'
 import { Mutex } from 'conclave/recipes'
 import { startCluster } from 'conclave/server'
-import { startTestCluster } from 'conclave/testing'
+import { startTestCluster, startTestCoordinator } from 'conclave/testing'
 import { registryDispatcher } from 'conclave/undici'
 
 const directory = mkdtempSync(join(tmpdir(), 'lock-spec-'))
@@ -28,6 +28,13 @@ async function expectLock(client: Client): Promise<void> {
 test('loads the adapters', () => {
   for (const adapter of [registerConclaveResolver, scheduleOn, instrument, registryDispatcher])
     expect(typeof adapter).toBe('function')
+})
+
+test('runs a nightly job at once', async () => {
+  const { app, clock, stop } = await startTestCoordinator()
+  await app.schedule('report', '0 3 * * *', () => app.lock('report', () => {}))
+  expect((await clock.runNext('report')).outcome).toBe('success')
+  await stop()
 })
 
 test('takes a lock in memory, after the leader was killed', async () => {
