@@ -108,6 +108,8 @@ export class Coordinator implements AsyncDisposable {
   readonly #crons = new Map<string, Cron>()
   readonly #queues = new Map<string, OwnedQueue<unknown, never>>()
   readonly #drains: Drain[] = []
+  readonly #drained = new AbortController()
+  readonly #closeCalled = new AbortController()
   #healthChecks: RunningHealthChecks | undefined
   #stopListening: (() => void) | undefined
   #closing: Promise<void> | undefined
@@ -354,7 +356,17 @@ export class Coordinator implements AsyncDisposable {
     checkOptionNames(options, { timeoutMs: true })
     const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#closeTimeoutMs, 'timeoutMs')
     this.#closing ??= Promise.resolve().then(() => this.#close(timeoutMs))
+    this.#closeCalled.abort()
     if (!this.#handlers.includesCaller) await this.#closing
+  }
+
+  /**
+   * @internal The first half of {@link close}, for a framework that stops its server by itself.
+   * Locks and `fetch` go on working until `close()` is called, within the same time limit.
+   */
+  async drain(): Promise<void> {
+    this.#closing ??= Promise.resolve().then(() => this.#close(this.#closeTimeoutMs))
+    if (!this.#handlers.includesCaller) await waitForAbort(this.#drained.signal)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -373,6 +385,10 @@ export class Coordinator implements AsyncDisposable {
       registry: this.#registry,
       drains: [...this.#drains, drainWork],
       leaders: [...this.#leaders.values()],
+      afterDrain: () => {
+        this.#drained.abort()
+        return waitForAbort(this.#closeCalled.signal)
+      },
       refuseLocks: () => {
         this.#refusesLocks = true
       },

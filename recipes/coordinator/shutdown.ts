@@ -24,6 +24,8 @@ export interface OpenParts {
   readonly registry: Registry
   readonly drains: readonly Drain[]
   readonly leaders: readonly LeaderSelector[]
+  /** Resolves when step 4 may begin. */
+  readonly afterDrain: () => Promise<unknown>
   readonly refuseLocks: () => void
   readonly handlers: RunningHandlers
   /** Returns the items that the program has claimed by itself. */
@@ -58,6 +60,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   await settle(draining, drainMs)
   const resigning = leaders.map((leader) => leader.close())
   await settle(resigning, leftMs(1))
+  await settle([parts.afterDrain()], leftMs(1))
   parts.refuseLocks()
   await settle([handlers.waitUntilIdle(), ...draining.map(ignoreFailure)], leftMs(1))
   const stuck = handlers.labels

@@ -60,6 +60,7 @@ function importsFor(code: string, entryPoints: readonly string[]): string {
 const documents = [
   'README.md',
   'docs/testing-your-code.md',
+  'docs/frameworks.md',
   'docs/members.md',
   'docs/lock-service.md',
   'docs/client.md',

@@ -91,7 +91,8 @@ describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
 
   test('has all entry points, except those of the server in the client', async () => {
     const { exports } = JSON.parse(await read('package.json')) as PackageJson
-    const client = ['.', './recipes', './grpc', './undici', './node-cron', './opentelemetry']
+    const adapters = ['./grpc', './undici', './node-cron', './nestjs', './fastify']
+    const client = ['.', './recipes', './opentelemetry', ...adapters]
     const server = name === 'conclave' ? ['./server', './raft', './testing'] : []
     expect(Object.keys(exports).sort()).toEqual([...client, ...server, './package.json'].sort())
   })
@@ -117,7 +118,12 @@ describe('a program', () => {
   /** A project with all dependencies and peer dependencies. */
   let at: string
   beforeAll(async () => {
-    const installed = [...Object.keys(json.dependencies), 'undici']
+    const installed = [
+      ...Object.keys(json.dependencies),
+      'undici',
+      '@nestjs/common',
+      '@nestjs/core',
+    ]
     at = await packed.program('program', installed, {
       'client.mjs': USES_CLIENT,
       'client.cjs': USES_CLIENT_CJS,

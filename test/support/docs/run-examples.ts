@@ -40,6 +40,8 @@ const STAND_INS: Readonly<Record<string, string>> = {
   'conclave/grpc': 'recipes/host/grpc-resolver.ts',
   'conclave/undici': 'recipes/host/undici-dispatcher.ts',
   'conclave/node-cron': 'recipes/host/node-cron.ts',
+  'conclave/nestjs': 'recipes/host/nestjs/index.ts',
+  'conclave/fastify': 'recipes/host/fastify.ts',
   'conclave/opentelemetry': 'client/opentelemetry.ts',
 }
 
@@ -103,6 +105,7 @@ export function testExamples(examples: readonly Example[]): void {
       rootDir: '/',
       typeRoots: [join(root, 'node_modules/@types')],
       noUnusedLocals: false,
+      experimentalDecorators: true,
       verbatimModuleSyntax: false,
       paths: {
         ...Object.fromEntries(paths),

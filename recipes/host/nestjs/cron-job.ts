@@ -1,0 +1,50 @@
+/** The arguments of `@Cron()`, and the job for which they stand. */
+
+import { describeValue, invalidArgument } from '../../../client/internal.js'
+import type { JobOptions } from '../../coordinator/options.js'
+import { translateNestExpression, translateNestZone } from './cron-dialect.js'
+
+/** A cron expression, or the time of a single run as a `Date` or as a `DateTime` of Luxon. */
+export type CronTime = string | Date | { toJSDate(): Date }
+
+/** Options for `@Cron()`: those of `@nestjs/schedule`, and those of `Coordinator.schedule`. */
+export interface CronOptions extends JobOptions {
+  /** Name of the job. Default: `<class>.<method>`. */
+  readonly name?: string
+  /** IANA time zone of the schedule. Default: the zone of this process. */
+  readonly timeZone?: string
+  /** Offset from UTC in minutes, instead of `timeZone`. */
+  readonly utcOffset?: number
+  /** Whether this instance leaves the job out. Default: false. */
+  readonly disabled?: boolean
+  /** Whether to skip ticks while a run is active on any instance. Default: false. */
+  readonly waitForCompletion?: boolean
+  /** Time from the start until this instance takes part in the job, in milliseconds. Default: 0. */
+  readonly initialDelay?: number
+  /** Has no effect: the connection to the cluster keeps the process alive. */
+  readonly unrefTimeout?: boolean
+  /** Has no effect: a tick may be a minute late. */
+  readonly threshold?: number
+}
+
+/**
+ * Returns the arguments for `Coordinator.schedule`.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function toSchedule(time: CronTime, given: CronOptions): [string, JobOptions] {
+  const { name, disabled, initialDelay, unrefTimeout, threshold, ...others } = given
+  const { timeZone, utcOffset, waitForCompletion, ...job } = others
+  const options: JobOptions = {
+    overlap: waitForCompletion ? 'skip' : 'allow',
+    dialect: 'unix',
+    timeZone: translateNestZone(timeZone, utcOffset),
+    ...job,
+  }
+  if (typeof time === 'string')
+    return [job.dialect === undefined ? translateNestExpression(time) : time, options]
+  const date = (time as { toJSDate?(): Date } | undefined)?.toJSDate?.() ?? (time as Date)
+  // Unlike a job with `runAtMs`, this one does not run if its time has passed at the start.
+  if (Number.isFinite(date?.getTime?.())) return [`@at ${date.toISOString()}`, options]
+  throw invalidArgument(`The time must be a cron expression or a Date, not ${describeValue(time)}.`)
+}

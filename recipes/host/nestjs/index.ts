@@ -1,0 +1,16 @@
+/** Public API of `conclave/nestjs`: a module and decorators for NestJS applications. */
+
+export { Coordinator } from '../../coordinator/coordinator.js'
+export { CronExpression } from './cron-expression.js'
+export type { CronOptions, CronTime } from './cron-job.js'
+export {
+  Cron,
+  currentLock,
+  currentRun,
+  Leader,
+  Lock,
+  type LockMethodOptions,
+} from './decorators.js'
+export { ConclaveHealthIndicator } from './health-indicator.js'
+export { ConclaveModule } from './module.js'
+export type { ConclaveModuleAsyncOptions, ConclaveModuleOptions } from './module-options.js'
