@@ -33,6 +33,12 @@ export type { LeaseBinding } from './lease/lease-binder.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'
 export { Fifo } from './pipeline/fifo.js'
+export {
+  type Activity,
+  type LockKind,
+  type QueueReading,
+  recipeTelemetry,
+} from './telemetry/recipe-observer.js'
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'

@@ -1,7 +1,8 @@
 /**
  * OpenTelemetry spans and metrics for all clients in this process, exported as
  * `conclave/opentelemetry`. Names follow OpenTelemetry's semantic conventions for database clients.
- * Keys and values are never recorded.
+ * Values are never recorded, and keys only as the names of recipes. docs/monitoring.md lists the
+ * spans and metrics of recipes.
  *
  * | metric | unit | meaning |
  * | --- | --- | --- |
@@ -18,7 +19,6 @@ import type {
   MeterProvider,
   Span,
   SpanKind,
-  SpanStatusCode,
   Tracer,
   TracerProvider,
 } from '@opentelemetry/api'
@@ -30,28 +30,26 @@ import { parseAddress } from './host/address-grpc.js'
 import { onCall, onNotice } from './host/channels.js'
 import { nodeClock } from './host/clock-node.js'
 import { checkOptionsObject } from './kv/request-checks.js'
+import { SPAN_STATUS_ERROR } from './telemetry/activity-span.js'
+import { observeRecipes } from './telemetry/observe-recipes.js'
 
 /** Options for {@link instrument}. */
 export interface InstrumentOptions {
-  /** Creates a client span for each call. Default: no spans. */
+  /** Creates spans for calls, locks, terms of leaders, jobs and items of queues. Default: no spans. */
   readonly tracerProvider?: TracerProvider
   /** Records metrics. Default: none. */
   readonly meterProvider?: MeterProvider
 }
 
 const INSTRUMENTATION_NAME = 'conclave'
-/**
- * The values of `SpanKind.CLIENT` and `SpanStatusCode.ERROR`, since only types are imported from
- * OpenTelemetry.
- */
+/** The value of `SpanKind.CLIENT`, since only types are imported from OpenTelemetry. */
 const SPAN_KIND_CLIENT: SpanKind.CLIENT = 2
-const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2
 
 /** Bucket boundaries in seconds, as OpenTelemetry's semantic conventions recommend. */
 const BOUNDARIES_SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10]
 
 /**
- * Starts recording spans and metrics for all clients in this process.
+ * Starts recording spans and metrics for all clients and recipes in this process.
  *
  * @example
  * import { metrics, trace } from '@opentelemetry/api'
@@ -76,7 +74,7 @@ export function instrument(options: InstrumentOptions): () => void {
     checkFunction(meterProvider?.getMeter, 'getMeter of the meterProvider')
   const tracer = tracerProvider?.getTracer(INSTRUMENTATION_NAME)
   const meter = meterProvider?.getMeter(INSTRUMENTATION_NAME)
-  const stops = [observeCalls(tracer, meter)]
+  const stops = [observeCalls(tracer, meter), observeRecipes(tracer, meter)]
   if (meter !== undefined) stops.push(...countNotices(meter))
   return () => {
     for (const stop of stops.splice(0)) stop()

@@ -4,6 +4,8 @@ global:
   evaluation_interval: 15s
 rule_files:
   - alerts.yaml
+  # Needs the metrics of your services, from conclave/opentelemetry.
+  - recipe-alerts.yaml
 scrape_configs:
   - job_name: conclave
     static_configs:

@@ -1,7 +1,7 @@
 /** Leader election with fencing tokens. */
 
 import { type Compare, compare, op } from '../../client/index.js'
-import { checkBytes, checkOptionNames } from '../../client/internal.js'
+import { type Activity, checkBytes, checkOptionNames } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
 import { LockAcquirer } from '../locks/lock-acquirer.js'
@@ -50,7 +50,8 @@ export class Election extends ElectionObserver {
     const sessionRunner = new SessionRunner(withRelease(base, options))
     super(sessionRunner.client, name)
     this.#sessionRunner = sessionRunner
-    this.#acquirer = new LockAcquirer(sessionRunner, `The leadership of '${name}'`, (session) =>
+    const label = `The leadership of '${name}'`
+    this.#acquirer = new LockAcquirer(sessionRunner, label, { kind: 'election', name }, (session) =>
       session.getLocalLock(session.keyUnder(name)),
     )
   }
@@ -112,6 +113,11 @@ export class Leadership implements AsyncDisposable {
     this.fencingToken = held.fencingToken
     this.key = held.key
     this.#modRevision = held.fencingToken
+  }
+
+  /** @internal */
+  get activity(): Activity | undefined {
+    return this.#ownership.activity
   }
 
   /** Aborts with a {@link LostError} when the leadership is lost, but not when it is released. */

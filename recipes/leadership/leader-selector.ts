@@ -354,15 +354,19 @@ export class LeaderSelector implements AsyncDisposable {
     const emitLoss = () => this.#events.emit('lost', leadership.signal.reason)
     leadership.signal.addEventListener('abort', emitLoss, { once: true })
     this.#term = term
+    const { activity } = leadership
     try {
       this.#events.emit('elected', term)
-      await runTerm(term, work, {
+      await runTerm(term, activity ? () => activity.run(() => work(term)) : work, {
         client: this.#client,
         stopTimeoutMs: this.#stopTimeoutMs,
         stopping,
         onStuck: (error) => this.#reportFailure(error),
       })
       return term.lost
+    } catch (error) {
+      if (leadership.leads) activity?.fail(error)
+      throw error
     } finally {
       leadership.signal.removeEventListener('abort', emitLoss)
       term.end()

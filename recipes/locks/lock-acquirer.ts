@@ -1,6 +1,7 @@
 /** Acquires the keys that represent locks, permits and leaderships. */
 
 import type { Compare } from '../../client/index.js'
+import { recipeTelemetry } from '../../client/internal.js'
 import { KeyOwnership } from '../session/key-ownership.js'
 import type { LocalLock } from '../session/local-lock.js'
 import type { Session } from '../session/session.js'
@@ -9,11 +10,13 @@ import { type WaitContext, type WaitOptions, withClientTimeout } from '../waitin
 import type { GrantPolicy } from './grant-policy.js'
 import { type AcquireRequest, LockAttempt } from './lock-attempt.js'
 import type { LockQueue } from './lock-queue.js'
+import { type LockSubject, observeAcquisition, observeHold } from './lock-telemetry.js'
 
 /** Runs the steps of an acquisition: get a session, get the local lock, queue on the server. */
 export class LockAcquirer {
   readonly #sessionRunner: SessionRunner
   readonly #label: string
+  readonly #subject: LockSubject
   readonly #getLocalLock: (session: Session) => LocalLock
 
   /**
@@ -23,10 +26,12 @@ export class LockAcquirer {
   constructor(
     sessionRunner: SessionRunner,
     label: string,
+    subject: LockSubject,
     getLocalLock: (session: Session) => LocalLock,
   ) {
     this.#sessionRunner = sessionRunner
     this.#label = label
+    this.#subject = subject
     this.#getLocalLock = getLocalLock
   }
 
@@ -36,7 +41,7 @@ export class LockAcquirer {
     request: AcquireRequest,
     options: WaitOptions,
   ): Promise<KeyOwnership> {
-    return this.#runWithLocalLock(options, async (localLock, waiting) => {
+    return this.#runObserved(options, async (localLock, waiting) => {
       waiting.setHolderReader((read) => policy.readHolder(read))
       const shared = await localLock.acquire(waiting, request.shareAs, true)
       if (shared !== undefined) return shared
@@ -54,7 +59,7 @@ export class LockAcquirer {
     request: AcquireRequest,
     options: WaitOptions,
   ): Promise<KeyOwnership | undefined> {
-    return this.#runWithLocalLock(this.#withClientTimeout(options), async (localLock, waiting) => {
+    return this.#runObserved(this.#withClientTimeout(options), async (localLock, waiting) => {
       for (; localLock.isLocked; localLock = this.#getLocalLock(localLock.session))
         if (await localLock.isBusy(waiting)) return localLock.acquireShared(request.shareAs)
       await localLock.acquire(waiting)
@@ -75,6 +80,7 @@ export class LockAcquirer {
         waiting.throwIfEnded()
         if (kv?.keyString === localLock.key)
           held = new KeyOwnership(localLock, this.#label, kv.createRevision)
+        observeHold(held, this.#subject)
         return held
       } finally {
         if (held === undefined) localLock.release()
@@ -84,6 +90,15 @@ export class LockAcquirer {
 
   #withClientTimeout(options: WaitOptions): WaitOptions {
     return withClientTimeout(this.#sessionRunner.client, options)
+  }
+
+  #runObserved<Held extends KeyOwnership | undefined>(
+    options: WaitOptions,
+    run: (localLock: LocalLock, waiting: WaitContext) => Promise<Held>,
+  ): Promise<Held> {
+    if (recipeTelemetry.observer === undefined) return this.#runWithLocalLock(options, run)
+    const acquire = () => this.#runWithLocalLock(options, run)
+    return observeAcquisition(this.#sessionRunner.client, this.#subject, acquire)
   }
 
   #runWithLocalLock<T>(

@@ -1,6 +1,7 @@
 /** The handle that callers get when they acquire a lock or permits. */
 
 import type { Compare } from '../../client/index.js'
+import type { Activity } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
 import { KeyOwnership } from '../session/key-ownership.js'
@@ -33,6 +34,11 @@ export class LockHandle implements AsyncDisposable {
   /** Whether the lock is held. False as soon as the lease deadline has passed. */
   get held(): boolean {
     return !this.#isReleased && this.#ownership.state === 'held'
+  }
+
+  /** @internal */
+  get activity(): Activity | undefined {
+    return this.#ownership.activity
   }
 
   /** Whether this handle has been released. */
@@ -76,7 +82,9 @@ export class LockHandle implements AsyncDisposable {
 
 /** The part of a handle that {@link useHandle} needs. */
 interface Releasable {
+  readonly held: boolean
   readonly released: boolean
+  readonly activity?: Activity | undefined
   release(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -91,10 +99,12 @@ export async function useHandle<H extends Releasable, T>(
   handle: H,
   work: (handle: H) => T | Promise<T>,
 ): Promise<T> {
+  const { activity } = handle
   let result: T
   try {
-    result = await work(handle)
+    result = await (activity === undefined ? work(handle) : activity.run(() => work(handle)))
   } catch (error) {
+    if (handle.held) activity?.fail(error)
     // The caller gets the error thrown by `work`.
     await handle[Symbol.asyncDispose]().catch(() => {})
     throw error

@@ -3,6 +3,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Compare, RequestOptions } from '../../client/index.js'
 import {
+  type Activity,
   checkFunction,
   checkOptionNames,
   describeValue,
@@ -20,6 +21,7 @@ import { type SessionBase, SessionRunner, withRelease } from '../session/session
 import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { useHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
+import { observeHold } from './lock-telemetry.js'
 import { MultiLockAttempt } from './multilock-attempt.js'
 import { Lock, Mutex, type Participant } from './mutex.js'
 
@@ -165,6 +167,7 @@ export class MultiLock {
       return (await used.localLock.isBusy(waiting)) ? undefined : this.#tryLockAll(session, waiting)
     }
     const parts = await new MultiLockAttempt(session, mutexes, waiting, this.owner).run()
+    for (const [i, name] of this.names.entries()) observeHold(parts?.[i], { kind: 'mutex', name })
     return parts && new MultiLockHeld(this.names, parts, this.#label)
   }
 }
@@ -202,6 +205,11 @@ export class MultiLockHeld implements AsyncDisposable {
   /** Whether all mutexes are held. False as soon as the lease deadline has passed. */
   get held(): boolean {
     return !this.#isReleased && this.#parts.every(isHeld)
+  }
+
+  /** @internal */
+  get activity(): Activity | undefined {
+    return this.#parts[0]!.activity
   }
 
   /** Whether {@link release} has been called. */

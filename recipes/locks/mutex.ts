@@ -84,8 +84,11 @@ export class Mutex {
     this.#queue = new LockQueue(sessionRunner.client, name)
     this.name = name
     this.owner = owner
-    this.#acquirer = new LockAcquirer(sessionRunner, `The lock '${name}'`, (session) =>
-      session.getLocalLock(session.keyUnder(name)),
+    this.#acquirer = new LockAcquirer(
+      sessionRunner,
+      `The lock '${name}'`,
+      { kind: 'mutex', name },
+      (session) => session.getLocalLock(session.keyUnder(name)),
     )
     this.#shareAs = reentrant ? owner : undefined
   }

@@ -46,7 +46,8 @@ abstract class RWLockSide {
     this.keys = keys
     this.owner = owner
     this.#policy = kind === 'read' ? keys : keys.queue
-    this.#acquirer = new LockAcquirer(sessionRunner, this.label, (session) =>
+    const subject = { kind, name: keys.queue.name }
+    this.#acquirer = new LockAcquirer(sessionRunner, this.label, subject, (session) =>
       this.#slots(session).findFree(),
     )
   }

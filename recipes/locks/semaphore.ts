@@ -95,8 +95,11 @@ export class Semaphore {
     this.#expected = limit
     this.#keys = new SemaphoreKeys(sessionRunner.client, name)
     this.#label = `The semaphore '${name}'`
-    this.#acquirer = new LockAcquirer(sessionRunner, this.#label, (session) =>
-      this.#slots(session).findFree(),
+    this.#acquirer = new LockAcquirer(
+      sessionRunner,
+      this.#label,
+      { kind: 'semaphore', name },
+      (session) => this.#slots(session).findFree(),
     )
   }
 

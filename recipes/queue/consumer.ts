@@ -17,6 +17,7 @@ import {
   checkSignal,
   computeBackoffMs,
   type Known,
+  recipeTelemetry,
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
@@ -36,6 +37,7 @@ import { HandlerGate, ISOLATION_MS } from './handler-gate.js'
 import type { ItemHandler, QueueItem } from './item.js'
 import type { ItemClaim } from './item-claim.js'
 import { type ClaimingConsumer, type Delivery, ItemClaimer } from './item-claimer.js'
+import { measureWaitMs } from './queue-telemetry.js'
 
 /** Options for `Queue.consume`. */
 export interface ConsumeOptions {
@@ -395,8 +397,17 @@ export class Consumer<T> implements AsyncDisposable {
       return this.#claimer.release(claim)
     const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs)
     this.#attempts.add(attempt)
-    void attempt.start(this.#handler)
+    const activity = recipeTelemetry.observer?.start(this.#client.clock, {
+      type: 'queue.handler',
+      name: this.#claimer.name,
+      id: item.id,
+      attempt: item.attempt,
+      waitedMs: measureWaitMs(this.#client, delivery.entry),
+    })
+    void (activity?.run(() => attempt.start(this.#handler)) ?? attempt.start(this.#handler))
     const failure = await attempt.outcome
+    if (failure !== undefined) activity?.fail(failure.error)
+    activity?.end(failure === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')
     this.#attempts.delete(attempt)
     if (attempt.isValueRejected) return this.#claimer.rejectValue(claim, failure?.error)
     // A request of the handler to settle the item may still fail.

@@ -14,7 +14,7 @@
 
 import { types } from 'node:util'
 import type { Keyspace, Timer } from '../../client/index.js'
-import { nextTurn, sleep } from '../../client/internal.js'
+import { nextTurn, recipeTelemetry, sleep } from '../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
 import { recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
@@ -45,6 +45,7 @@ import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import { KnownItems } from './known-items.js'
 import { MergedAcks } from './merged-acks.js'
+import { measureQueue } from './queue-telemetry.js'
 import { type ClaimMode, createNonce } from './records.js'
 import type { RetryRule } from './retry-rule.js'
 import { chooseShare } from './shares.js'
@@ -77,6 +78,7 @@ export interface ClaimingConsumer<T> {
 export interface Delivery<T> {
   readonly item: QueueItem<T>
   readonly claim: ItemClaim
+  readonly entry: KnownItem
   /** The consumer that received the item. Undefined after `claim()`. */
   consumer: ClaimingConsumer<T> | undefined
 }
@@ -146,6 +148,11 @@ export class ItemClaimer<T> {
       onRejected: (error) => this.#requests.rejectAll(error),
     })
     this.#codecReporter = new FailureReporter(client, `The codec of the queue '${keys.name}'`)
+  }
+
+  /** Name of the queue. */
+  get name(): string {
+    return this.#keys.name
   }
 
   /** Whether the queue is paused, as far as this process knows. */
@@ -287,6 +294,12 @@ export class ItemClaimer<T> {
       const claims = entries && [...entries].flatMap(({ id }) => this.#claims.get(id) ?? [])
       for (const claim of claims ?? this.#claims.list())
         if (this.#isClaimDeleted(claim)) claim.lose('deleted')
+      recipeTelemetry.observer?.track({
+        type: 'consumer',
+        name: this.#keys.name,
+        isClosed: () => this.#client.closed || signal.aborted || this.#watching === undefined,
+        read: () => measureQueue(this.#client, this.#knownItems),
+      })
       if (this.isPaused) for (const consumer of this.consumers) consumer.onPaused()
       this.#claimIfNeeded()
     }
@@ -444,7 +457,7 @@ export class ItemClaimer<T> {
     }
     try {
       const item = new QueueItem(claim, kv.decode(this.#codec), this.#rule)
-      delivery = { item, claim, consumer: undefined }
+      delivery = { item, claim, entry, consumer: undefined }
       if (types.isPromise(item.value))
         item.value.catch((error) => this.#codecReporter.reportSingleFailure(error))
     } catch (error) {

@@ -28,7 +28,10 @@ export class KnownItem {
   claimRevision = 0
   /** The list of {@link KnownItems} that contains it. */
   listName: 'ready' | 'waiting' | 'none' = 'none'
-  /** When an item in the list `waiting` may be claimed, on the monotonic clock. */
+  /**
+   * When an item in the list `waiting` may be claimed, on the monotonic clock. With telemetry, also
+   * since when an item in the list `ready` may be.
+   */
   dueAtMs = 0
   /** Which consumer is expected to claim it, and since when, on the monotonic clock. */
   #offer: { readonly leaseId: bigint | undefined; readonly sinceMs: number } | undefined

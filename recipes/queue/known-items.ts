@@ -12,6 +12,7 @@
  */
 
 import type { Clock, KeyValue, WatchEvent } from '../../client/index.js'
+import { recipeTelemetry } from '../../client/internal.js'
 import { SortedList } from '../sorted-list.js'
 import type { LiveKey, QueueKeys } from './keys.js'
 import { compareItems, KnownItem } from './known-item.js'
@@ -77,6 +78,17 @@ export class KnownItems {
   /** Items that may be claimed now, in order. Skip those that are {@link KnownItem.isOutdated}. */
   get ready(): Iterable<KnownItem> {
     return this.#ready
+  }
+
+  /** Counts the items, and returns the first ready one of each priority. */
+  summarize(): { depth: number; ready: number; heads: KnownItem[] } {
+    const heads: KnownItem[] = []
+    for (let head = this.#ready.first; head !== undefined; ) {
+      const { priority } = head
+      heads.push(head)
+      head = this.#ready.find((item) => item.priority < priority)
+    }
+    return { depth: this.#entries.size, ready: this.#ready.size, heads }
   }
 
   get isPaused(): boolean {
@@ -277,6 +289,7 @@ export class KnownItems {
 
   /** Moves an item to the list where it belongs. */
   #updateList(entry: KnownItem, delayMs: number): void {
+    const wasWaiting = entry.listName === 'waiting'
     this.#removeFromList(entry)
     if (entry.claim !== undefined) return
     if (entry.record === undefined) {
@@ -284,7 +297,8 @@ export class KnownItems {
       return
     }
     const waitMs = delayMs > 0 || !this.#isLeftToOthers(entry.record) ? delayMs : RECHECK_MS
-    if (waitMs > 0) entry.dueAtMs = this.#clock.now() + waitMs
+    if (waitMs > 0 || (recipeTelemetry.observer !== undefined && !wasWaiting))
+      entry.dueAtMs = this.#clock.now() + waitMs
     entry.listName = waitMs > 0 ? 'waiting' : 'ready'
     ;(waitMs > 0 ? this.#waiting : this.#ready).add(entry)
   }

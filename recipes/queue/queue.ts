@@ -22,6 +22,7 @@ import {
   invalidArgument,
   type Known,
   nextTurn,
+  recipeTelemetry,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { checkClient, checkCodec } from '../checks/values.js'
@@ -63,6 +64,7 @@ import {
   type NewItem,
 } from './new-item.js'
 import { Producer } from './producer.js'
+import { METRIC_REQUEST } from './queue-telemetry.js'
 import { parseConsumerRecord } from './records.js'
 import { checkDelay, type RetryOptions, RetryRule } from './retry-rule.js'
 
@@ -214,7 +216,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     checkOptionNames(options, ENQUEUE_ITEM_NAMES)
     const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
-    this.#checkOpen()
+    this.#beginUse()
     const item = createNewItem(this.client, this.#codec, value, options)
     await this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
     return item.id
@@ -235,7 +237,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     checkOptionNames(options, ENQUEUE_NAMES)
     const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
-    this.#checkOpen()
+    this.#beginUse()
     const newItems: NewItem[] = []
     let [count, bytes] = [0, 0]
     for (const [i, item] of [...items].entries()) {
@@ -338,7 +340,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   ): Promise<void> {
     checkSegment(id, 'id')
     checkOptionNames(options, REPLACE_NAMES)
-    this.#checkOpen()
+    this.#beginUse()
     const { signal, timeoutMs, ...rest } = options
     const item = createNewItem(this.client, this.#codec, value, { ...rest, id })
     await this.#editor.upsert(item, this.#producer, { signal, timeoutMs })
@@ -442,12 +444,20 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     await this.#claimer?.close()
   }
 
-  #checkOpen(): void {
+  /** @throws {ConclaveError} `closed`. */
+  #beginUse(): void {
     if (this.#isDrained) throw createClosedError(this.name)
+    // Producers report the depth too, because a queue grows most when it has no consumer.
+    recipeTelemetry.observer?.track({
+      type: 'producer',
+      name: this.name,
+      isClosed: () => this.#isDrained || this.client.closed,
+      read: async () => ({ depth: await this.length(METRIC_REQUEST) }),
+    })
   }
 
   get #openClaimer(): ItemClaimer<Out> {
-    this.#checkOpen()
+    this.#beginUse()
     const { ttlSeconds, marginMs, owner } = this.#options
     const session = {
       ...(ttlSeconds !== undefined && { ttlSeconds }),

@@ -8,7 +8,7 @@ import {
   type Timer,
   type Watcher,
 } from '../../client/index.js'
-import { sleep } from '../../client/internal.js'
+import { type Activity, sleep } from '../../client/internal.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
 import { waitWithCloseTimeout } from './closing.js'
 import type { LocalLock } from './local-lock.js'
@@ -33,6 +33,8 @@ export class KeyOwnership {
   readonly key: string
   /** Create revision of the key. */
   readonly fencingToken: number
+  /** Reports the hold to telemetry. It ends with the ownership. */
+  activity: Activity | undefined
   readonly #label: string
   readonly #localLock: LocalLock
   /** Undefined until {@link signal} is read, since an abort signal is expensive. */
@@ -101,6 +103,9 @@ export class KeyOwnership {
     const error = this.#lossError ?? new LostError(this.#label, reason, cause)
     if (this.#state === 'held') {
       this.#end('lost')
+      // Closing a session is a way to release its keys.
+      if (reason !== 'closed') this.activity?.fail(error)
+      this.activity?.end(reason === 'closed' ? 'released' : 'lost')
       this.#abort(error)
       this.#localLock.release()
     }
@@ -122,6 +127,7 @@ export class KeyOwnership {
     this.check()
     if (--this.#handleCount > 0) return
     this.#end('released')
+    this.activity?.end('released')
     this.#localLock.stopSharing()
     this.#localLock.setConfirmed(false)
     await waitWithCloseTimeout(this.session.client, this.#delete())

@@ -8,7 +8,7 @@ import { stringify } from 'yaml'
 import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { findCommand } from '../support/tools/find-tool.js'
-import { RULES, RULES_PATH } from './monitoring-files.js'
+import { RECIPE_RULES, RECIPE_RULES_PATH, RULES, RULES_PATH } from './monitoring-files.js'
 
 const promtool = findCommand('promtool', 'PROMTOOL_BIN')
 
@@ -73,17 +73,25 @@ const INPUTS: Record<string, Input[]> = {
   ],
 }
 
+const RECIPE_INPUTS: Record<string, Input[]> = {
+  ConclaveJobLate: [['conclave_job_overdue_seconds{}', '0x16 60+60x3', '0x10 60+60x9']],
+  // A long queue that shrinks is good.
+  ConclaveQueueGrowing: [['conclave_queue_depth{}', '9000-10x30', '200+10x30']],
+  ConclaveQueueStalled: [['conclave_queue_age_seconds{}', '60x20', '0+60x20']],
+  ConclaveLockHeldTooLong: [['conclave_lock_held_age_seconds{}', '0+60x9 0+60x10', '0+60x20']],
+}
+
 function createRuleTest(alert: string, isBad: boolean) {
   return {
     interval: '1m',
-    input_series: INPUTS[alert]!.map(([series, good, bad]) => ({
+    input_series: (INPUTS[alert] ?? RECIPE_INPUTS[alert]!).map(([series, good, bad]) => ({
       series: series.replace('{', '{job="conclave-staging",'),
       values: isBad ? bad : good,
     })),
     promql_expr_test: [
       {
         expr: `count(ALERTS{alertname="${alert}",alertstate="firing"})`,
-        eval_time: '20m',
+        eval_time: alert === 'ConclaveQueueGrowing' ? '30m' : '20m',
         exp_samples: isBad ? [{ labels: '{}', value: 1 }] : [],
       },
     ],
@@ -108,14 +116,14 @@ describeWithTools({ promtool: promtool.program }, 'promtool', () => {
   })
 
   test('test rules passes', async () => {
-    const tests = RULES.flatMap(({ alert }) => [
+    const tests = [...RULES, ...RECIPE_RULES].flatMap(({ alert }) => [
       createRuleTest(alert, false),
       createRuleTest(alert, true),
     ])
     const directory = mkdtempSync(join(tmpdir(), 'conclave-alerts-'))
     try {
       const path = join(directory, 'tests.yaml')
-      writeFileSync(path, stringify({ rule_files: [RULES_PATH], tests }))
+      writeFileSync(path, stringify({ rule_files: [RULES_PATH, RECIPE_RULES_PATH], tests }))
       const result = await run(promtool, ['test', 'rules', path])
       expect(result).toEqual({ code: 0, stdout: expect.stringContaining('SUCCESS'), stderr: '' })
     } finally {

@@ -20,10 +20,17 @@ interface Dashboard {
 /** Absolute path of the alert rules. */
 export const RULES_PATH = resolve('deploy/prometheus/alerts.yaml')
 
-/** All alert rules. */
-export const RULES: readonly Rule[] = parse(readFileSync(RULES_PATH, 'utf8')).groups.flatMap(
-  (group: { rules: Rule[] }) => group.rules,
-)
+/** Absolute path of the alert rules for recipes. */
+export const RECIPE_RULES_PATH = resolve('deploy/prometheus/recipe-alerts.yaml')
+
+const readRules = (path: string): readonly Rule[] =>
+  parse(readFileSync(path, 'utf8')).groups.flatMap((group: { rules: Rule[] }) => group.rules)
+
+/** The alert rules for members. */
+export const RULES = readRules(RULES_PATH)
+
+/** The alert rules for recipes. */
+export const RECIPE_RULES = readRules(RECIPE_RULES_PATH)
 
 /** The Grafana dashboard. */
 export const DASHBOARD: Dashboard = JSON.parse(

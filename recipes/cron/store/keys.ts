@@ -48,6 +48,7 @@ const TIME_DIGITS = 15
 
 /** Names and parses the keys of one group. */
 export class CronKeys {
+  readonly group: string
   /** All keys except for the history. */
   readonly live: Range
   readonly #root: string
@@ -59,6 +60,7 @@ export class CronKeys {
   constructor(prefix: string, group: string) {
     checkName(prefix, 'prefix')
     checkSegment(group, 'group')
+    this.group = group
     this.#root = `${prefix}/${group}/`
     this.live = { from: `${this.#root}history0`, to: `${prefix}/${group}0` }
   }

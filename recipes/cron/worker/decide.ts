@@ -18,7 +18,7 @@ import { runName } from '../store/keys.js'
 import { listPeriods } from '../store/pause-record.js'
 import type { LaneState, OpenRunRecord } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
-import { excludePeriods } from '../store/ticks.js'
+import { computeStartMs, excludePeriods } from '../store/ticks.js'
 import { checkMissedTicks, type MissedTicks } from './catch-up.js'
 import { chooseActionWhileFull, chooseOverlapAction, getTickOverlap } from './overlap.js'
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
@@ -45,6 +45,26 @@ export function decide(view: LaneView, wallMs: number): Decision {
  */
 export function decideWhileFull(view: LaneView, wallMs: number): Decision {
   return findTickStep(view, wallMs, true)
+}
+
+/** Returns when the earliest run that has not started was or will be due; `Infinity` without one. */
+export function findNextDueMs(view: LaneView): number {
+  const { job, pauses, openRuns } = view
+  const paused = isPaused(view)
+  const waitingMs = openRuns
+    .filter(({ value }) => value.phase === 'waiting' && (!paused || isManual(value)))
+    .reduce((earliest, { value }) => Math.min(earliest, value.dueMs), FOREVER)
+  const counter = createCounter(view)
+  if (paused || counter.ticks >= (job.value.runsMax ?? FOREVER)) return waitingMs
+  const tickMs = excludePeriods(job.ticks, listPausePeriods(pauses)).next(counter.lastMs)
+  return Math.min(
+    waitingMs,
+    tickMs === undefined ? FOREVER : computeStartMs(job.value, job.ticks, tickMs),
+  )
+}
+
+function listPausePeriods(pauses: LaneView['pauses']) {
+  return pauses.flatMap((pause) => (pause === undefined ? [] : listPeriods(pause.value)))
 }
 
 function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
@@ -149,7 +169,7 @@ function findDueTicks(
   fromMs: number,
   wallMs: number,
 ): MissedTicks | number {
-  const periods = pauses.flatMap((pause) => (pause === undefined ? [] : listPeriods(pause.value)))
+  const periods = listPausePeriods(pauses)
   const { runAtMs } = job.value
   if (periods.length === 0) return checkMissedTicks(job, fromMs, wallMs)
   if (runAtMs === undefined)

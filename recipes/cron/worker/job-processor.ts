@@ -20,6 +20,7 @@ import type { ClaimContext } from './claim-context.js'
 import { decide, decideWhileFull } from './decide.js'
 import type { HistoryPruner } from './history-pruner.js'
 import type { JobQueue } from './job-queue.js'
+import { observeStep } from './job-telemetry.js'
 import { createLaneView } from './lane-view.js'
 import type { LocalJob, LocalLane } from './local-job.js'
 import type { RunTracker } from './run-tracker.js'
@@ -218,6 +219,7 @@ export class JobProcessor {
         lane.requiredRevision = result.revision
         if (step.kind === 'start') this.#runs.add(session, step.open!, result.revision)
         this.#context.reports.reportStep(view.id, step)
+        observeStep(this.#context, view.job.value, step)
       }
     } catch (error) {
       retryMs = FAILED_RETRY_MS

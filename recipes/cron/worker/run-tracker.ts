@@ -8,6 +8,7 @@ import type { OpenRunRecord } from '../store/records.js'
 import { getPendingMax } from '../store/requests.js'
 import type { ClaimContext } from './claim-context.js'
 import { endRun, releaseRun } from './end-run.js'
+import { observeRun } from './job-telemetry.js'
 import { Run, type RunDependencies } from './run.js'
 import { TaskQueue } from './task-queue.js'
 
@@ -128,7 +129,7 @@ export class RunTracker {
     const { fencingToken } = run
     const started = { job: name, lane, run: run.open.run, scheduledMs, attempt, fencingToken }
     reports.events.emit('started', started)
-    run.start(job, handler)
+    run.start(job, handler, observeRun(this.#context, run.open))
   }
 
   #end(run: Run): void {

@@ -8,7 +8,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, compare, type Timer } from '../../../client/index.js'
-import { messageOf } from '../../../client/internal.js'
+import { type Activity, messageOf } from '../../../client/internal.js'
 import { type LossReason, LostError } from '../../errors.js'
 import { formatFailure, recordFailure } from '../../failure-record.js'
 import type { Session } from '../../session/session.js'
@@ -53,6 +53,7 @@ export class Run {
   job: JobRecord | undefined
   readonly #deps: RunDependencies
   #controller: AbortController | undefined
+  #activity: Activity | undefined
   #log: RunLog | undefined
   #progress: RunProgress | undefined
   #timer: Timer | undefined
@@ -74,14 +75,17 @@ export class Run {
   }
 
   /** Calls the handler. */
-  start(job: JobRecord, handler: JobHandler): void {
+  start(job: JobRecord, handler: JobHandler, activity?: Activity): void {
+    this.#activity = activity
     this.job = job
     this.phase = 'running'
     this.#startedMs = this.session.client.clock.wall()
     if (job.timeoutMs !== undefined) this.#setTimer(job.timeoutMs, () => this.#handleTimeout())
     const fail = (value: unknown) => this.#finish({ value })
     try {
-      Promise.resolve(handler(this.#createRunContext(job))).then(() => this.#finish(), fail)
+      const context = this.#createRunContext(job)
+      const result = activity ? activity.run(() => handler(context)) : handler(context)
+      Promise.resolve(result).then(() => this.#finish(), fail)
     } catch (error) {
       fail(error)
     }
@@ -139,7 +143,14 @@ export class Run {
     this.#endedMs = this.session.client.clock.wall()
     this.#timer?.cancel()
     this.#progress?.close()
+    if (this.#activity !== undefined) this.#endActivity(this.#activity)
     this.#deps.onReturn(this)
+  }
+
+  #endActivity(activity: Activity): void {
+    const { outcome, error = outcome } = this.createRecord()
+    if (outcome !== 'success') activity.fail(error)
+    activity.end(outcome)
   }
 
   #createRunContext(job: JobRecord): RunContext {

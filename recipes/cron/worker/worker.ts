@@ -10,7 +10,7 @@
  */
 
 import { ConclaveError, type Keyspace, type StoreReset, type Timer } from '../../../client/index.js'
-import { sleep } from '../../../client/internal.js'
+import { recipeTelemetry, sleep } from '../../../client/internal.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../session/closing.js'
 import type { ReleaseOptions } from '../../session/release-options.js'
 import type { Session } from '../../session/session.js'
@@ -24,6 +24,7 @@ import { GroupClock, SKEW_MS_MIN } from './group-clock.js'
 import { HistoryPruner } from './history-pruner.js'
 import { JobProcessor, type ProcessorOptions } from './job-processor.js'
 import { JobQueue } from './job-queue.js'
+import { measureOverdue } from './job-telemetry.js'
 import { LiveView } from './live-view.js'
 import { NodeRegistration } from './node-registration.js'
 import type { OwnJobs } from './own-jobs.js'
@@ -293,6 +294,12 @@ export class Worker {
     this.#onCycle?.()
     if (this.#client.closed || this.#isStopped) return
     const { clock } = this.#client
+    recipeTelemetry.observer?.track({
+      type: 'cron',
+      name: this.#context.keys.group,
+      isClosed: () => this.#client.closed || this.#isStopped,
+      read: () => measureOverdue(this.#context),
+    })
     this.#checkClockStep(clock.wall() - clock.now())
     this.#checkClockSkew()
     const isReady = this.#isReady() && this.#groupClock.isCompared

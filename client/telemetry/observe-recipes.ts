@@ -1,0 +1,90 @@
+/** Turns the reports of recipes into OpenTelemetry spans and metrics. */
+
+import type { Meter, Tracer } from '@opentelemetry/api'
+import type { Clock } from '../host/clock.js'
+import { ActivitySpan } from './activity-span.js'
+import { MetricLabels } from './metric-labels.js'
+import { RecipeGauges } from './recipe-gauges.js'
+import { type ActivitySubject, addRecipeObserver, type DroppedTicks } from './recipe-observer.js'
+
+/** Bucket boundaries in seconds. Locks take milliseconds; jobs and terms take up to days. */
+const BOUNDARIES_SECONDS = [0.001, 0.005, 0.025, 0.1, 0.5, 1, 5, 15, 60, 300, 1800, 7200, 86_400]
+
+/** Starts recording. Returns a function that stops it; spans that have started still end. */
+export function observeRecipes(tracer: Tracer | undefined, meter: Meter | undefined): () => void {
+  const metrics = meter && new RecipeMetrics(meter)
+  const remove = addRecipeObserver({
+    start(clock, subject) {
+      const span = tracer && new ActivitySpan(tracer, subject)
+      const record = metrics?.start(clock, subject)
+      return {
+        run: (work) => (span === undefined ? work() : span.run(work)),
+        fail: (error) => span?.fail(error),
+        end(outcome) {
+          record?.(outcome)
+          span?.end(outcome)
+        },
+      }
+    },
+    track: (source) => metrics?.gauges.track(source),
+    countDropped: (ticks) => metrics?.countDropped(ticks),
+  })
+  return () => {
+    remove()
+    metrics?.gauges.stop()
+  }
+}
+
+class RecipeMetrics {
+  readonly gauges: RecipeGauges
+  readonly #labels = new MetricLabels()
+  readonly #instruments: ReturnType<typeof createInstruments>
+
+  constructor(meter: Meter) {
+    this.gauges = new RecipeGauges(meter, this.#labels)
+    this.#instruments = createInstruments(meter)
+  }
+
+  /** Records the start of an activity. Returns a function that records its end. */
+  start(clock: Clock, subject: ActivitySubject): (outcome: string) => void {
+    const { durations, terms, lateness, queueWait } = this.#instruments
+    const labels = this.#labels.ofActivity(subject)
+    const holding = { isLock: subject.type === 'lock.hold', labels, clock, sinceMs: clock.now() }
+    if (holding.isLock || subject.type === 'leader.term') this.gauges.holdings.add(holding)
+    if (subject.type === 'leader.term') terms.add(1, labels)
+    if (subject.type === 'job.run') lateness.record(subject.lateMs / 1000, labels)
+    if (subject.type === 'queue.handler' && subject.waitedMs !== undefined)
+      queueWait.record(subject.waitedMs / 1000, labels)
+    return (outcome) => {
+      this.gauges.holdings.delete(holding)
+      const seconds = (clock.now() - holding.sinceMs) / 1000
+      durations[subject.type].record(seconds, { ...labels, 'conclave.outcome': outcome })
+    }
+  }
+
+  countDropped({ group, handler, outcome, count }: DroppedTicks): void {
+    const labels = this.#labels.ofJob(group, handler)
+    this.#instruments.dropped.add(count, { ...labels, 'conclave.outcome': outcome })
+  }
+}
+
+function createInstruments(meter: Meter) {
+  const advice = { explicitBucketBoundaries: BOUNDARIES_SECONDS }
+  const histogram = (name: string, description: string) =>
+    meter.createHistogram(`conclave.${name}`, { unit: 's', description, advice })
+  const counter = (name: string, unit: string, description: string) =>
+    meter.createCounter(`conclave.${name}`, { unit, description })
+  return {
+    durations: {
+      'lock.wait': histogram('lock.wait.duration', 'Time to acquire a lock, or to give up.'),
+      'lock.hold': histogram('lock.hold.duration', 'Time for which a lock was held.'),
+      'leader.term': histogram('leader.term.duration', 'Time for which this process led.'),
+      'job.run': histogram('job.run.duration', 'Duration of an attempt of a job.'),
+      'queue.handler': histogram('queue.handler.duration', 'Duration of the handler of an item.'),
+    },
+    terms: counter('leader.terms', '{term}', 'Terms that this process has begun.'),
+    lateness: histogram('job.lateness', 'Time from when a run was due to its start.'),
+    dropped: counter('job.ticks.dropped', '{tick}', 'Ticks that were missed or skipped.'),
+    queueWait: histogram('queue.wait.duration', 'Time from when an item was ready to its handler.'),
+  }
+}

@@ -1,0 +1,123 @@
+/** Observable gauges for what has not ended yet: held locks, leaders, overdue jobs and queues. */
+
+import type { Attributes, BatchObservableResult, Meter, ObservableGauge } from '@opentelemetry/api'
+import type { Clock } from '../host/clock.js'
+import { type MetricLabels, NAMES_MAX } from './metric-labels.js'
+import type { QueueReading, StateSource } from './recipe-observer.js'
+
+/** A lock or a leadership that this process holds. */
+export interface Holding {
+  readonly isLock: boolean
+  readonly labels: Attributes
+  readonly clock: Clock
+  readonly sinceMs: number
+}
+
+/** Upper bound on the sources that are read: cron groups, consumers and producers. */
+const SOURCES_MAX = 3 * NAMES_MAX
+
+/** The values of one collection, by gauge and attributes. */
+class Readings {
+  readonly values = new Map<ObservableGauge, Map<Attributes, number>>()
+
+  add(gauge: ObservableGauge, labels: Attributes, value: number | undefined): void {
+    if (value !== undefined) this.#update(gauge, labels, (before) => before + value)
+  }
+
+  raise(gauge: ObservableGauge, labels: Attributes, value: number): void {
+    this.#update(gauge, labels, (before) => Math.max(before, value))
+  }
+
+  #update(gauge: ObservableGauge, labels: Attributes, change: (before: number) => number): void {
+    const series = this.values.get(gauge) ?? new Map<Attributes, number>()
+    this.values.set(gauge, series.set(labels, change(series.get(labels) ?? 0)))
+  }
+}
+
+/** The gauges of one meter. */
+export class RecipeGauges {
+  readonly holdings = new Set<Holding>()
+  readonly #meter: Meter
+  readonly #labels: MetricLabels
+  readonly #gauges: ReturnType<typeof createGauges>
+  readonly #sources = new Map<string, StateSource>()
+  #last = new Readings()
+
+  constructor(meter: Meter, labels: MetricLabels) {
+    this.#meter = meter
+    this.#labels = labels
+    this.#gauges = createGauges(meter)
+    meter.addBatchObservableCallback(this.#collect, Object.values(this.#gauges))
+  }
+
+  /** See `RecipeObserver.track`. */
+  track(source: StateSource): void {
+    const key = `${source.type} ${source.name}`
+    if (this.#sources.get(key)?.isClosed() === false) return
+    if (this.#sources.size >= SOURCES_MAX) this.#dropClosedSources()
+    if (this.#sources.size < SOURCES_MAX) this.#sources.set(key, source)
+  }
+
+  stop(): void {
+    this.#meter.removeBatchObservableCallback(this.#collect, Object.values(this.#gauges))
+    this.#sources.clear()
+  }
+
+  readonly #collect = async (result: BatchObservableResult): Promise<void> => {
+    const readings = new Readings()
+    this.#readHoldings(readings)
+    this.#dropClosedSources()
+    // A source that cannot be read must not hide the others.
+    await Promise.allSettled([...this.#sources.values()].map((each) => this.#read(each, readings)))
+    // An SDK may repeat the last value of a series that is no longer observed, so alerts would stay.
+    for (const [gauge, series] of this.#last.values)
+      for (const labels of series.keys()) readings.add(gauge, labels, 0)
+    this.#last = readings
+    for (const [gauge, series] of readings.values)
+      for (const [labels, value] of series) result.observe(gauge, value, labels)
+  }
+
+  #readHoldings(readings: Readings): void {
+    const { locksHeld, lockAge, leading } = this.#gauges
+    for (const { isLock, labels, clock, sinceMs } of this.holdings) {
+      readings.add(isLock ? locksHeld : leading, labels, 1)
+      if (isLock) readings.raise(lockAge, labels, (clock.now() - sinceMs) / 1000)
+    }
+  }
+
+  async #read(source: StateSource, readings: Readings): Promise<void> {
+    if (source.type === 'cron') {
+      for (const [handler, ms] of await source.read())
+        readings.raise(this.#gauges.overdue, this.#labels.ofJob(source.name, handler), ms / 1000)
+      return
+    }
+    // A consumer has a copy of the queue; a producer has to ask the cluster.
+    if (source.type === 'producer' && this.#sources.has(`consumer ${source.name}`)) return
+    const reading = await source.read()
+    if (reading !== undefined) this.#addQueue(readings, this.#labels.ofQueue(source.name), reading)
+  }
+
+  #addQueue(readings: Readings, labels: Attributes, { depth, ready, ageMs }: QueueReading): void {
+    readings.add(this.#gauges.queueDepth, labels, depth)
+    readings.add(this.#gauges.queueReady, labels, ready)
+    if (ageMs !== undefined) readings.raise(this.#gauges.queueAge, labels, ageMs / 1000)
+  }
+
+  #dropClosedSources(): void {
+    for (const [key, source] of this.#sources) if (source.isClosed()) this.#sources.delete(key)
+  }
+}
+
+function createGauges(meter: Meter) {
+  const gauge = (name: string, unit: string, description: string) =>
+    meter.createObservableGauge(`conclave.${name}`, { unit, description })
+  return {
+    locksHeld: gauge('lock.held', '{lock}', 'Locks that this process holds.'),
+    lockAge: gauge('lock.held.age', 's', 'Age of the oldest lock that this process holds.'),
+    leading: gauge('leader.active', '{term}', 'Whether this process leads.'),
+    overdue: gauge('job.overdue', 's', 'Time for which a due run has not started.'),
+    queueDepth: gauge('queue.depth', '{item}', 'Ready, delayed and claimed items.'),
+    queueReady: gauge('queue.ready', '{item}', 'Items that wait for a consumer.'),
+    queueAge: gauge('queue.age', 's', 'Time for which the oldest ready item has waited.'),
+  }
+}

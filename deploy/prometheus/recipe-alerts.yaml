@@ -1,0 +1,38 @@
+# Alerts for services that use conclave/opentelemetry; see docs/monitoring.md.
+groups:
+  - name: conclave-recipes
+    rules:
+      - alert: ConclaveJobLate
+        expr: max by (conclave_job_group, conclave_job_handler) (conclave_job_overdue_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The job {{ $labels.conclave_job_handler }} of {{ $labels.conclave_job_group }} is due but has not started"
+          description: Check that a running node has its handler and room for a run, that no earlier run hangs, and that the cluster responds. Remove the job if it is obsolete.
+
+      - alert: ConclaveQueueGrowing
+        expr: >-
+          max by (conclave_queue_name) (conclave_queue_depth) > 100
+          and max by (conclave_queue_name) (conclave_queue_depth)
+          > max by (conclave_queue_name) (conclave_queue_depth offset 10m)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The queue {{ $labels.conclave_queue_name }} keeps growing"
+          description: Check that it has consumers and is not paused. Add consumers, or raise their concurrency.
+
+      - alert: ConclaveQueueStalled
+        expr: max by (conclave_queue_name) (conclave_queue_age_seconds) > 900
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "An item of the queue {{ $labels.conclave_queue_name }} has waited for 15 minutes"
+          description: Check that the queue is not paused, that no handler hangs, and that items of a higher priority leave room for others.
+
+      - alert: ConclaveLockHeldTooLong
+        expr: max by (job, instance, conclave_lock_kind) (conclave_lock_held_age_seconds) > 600
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has held a lock for 10 minutes"
+          description: Find the lock with "conclave locks". Restart the process if it hangs or has forgotten to release the lock.

@@ -1,0 +1,191 @@
+/** Spans and metrics of recipes on a simulated cluster, and the alerts that are based on them. */
+
+import { readFileSync } from 'node:fs'
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { SpanStatusCode } from '@opentelemetry/api'
+import { parse } from 'yaml'
+import { Cron, Election, MultiLock, Mutex, Queue, RWLock, Semaphore } from '../../recipes/index.js'
+import { recordTelemetry } from '../support/client/recorded-telemetry.js'
+import { CoordinatorSimulation } from '../support/simulated-cluster/coordinator-simulation.js'
+
+let sim: CoordinatorSimulation
+let telemetry: ReturnType<typeof recordTelemetry>
+
+beforeEach(async () => {
+  sim = await CoordinatorSimulation.start()
+  telemetry = recordTelemetry()
+})
+afterEach(() => sim.stop())
+
+const never = () => new Promise<never>(() => {})
+
+/** The values of a gauge, rounded. */
+async function gauge(name: string): Promise<number[]> {
+  const all = await sim.settle(telemetry.collect())
+  return all
+    .filter((each) => each.name === `conclave.${name}`)
+    .map(({ value }) => Math.round(value))
+}
+
+/** The rounded values of a histogram or counter, each with its outcome. */
+const recorded = (name: string) =>
+  telemetry
+    .recorded(`conclave.${name}`)
+    .map(({ value, attributes }) =>
+      `${Math.round(value)} ${attributes?.['conclave.outcome'] ?? ''}`.trim(),
+    )
+
+const startChild = () => telemetry.tracer.startSpan('child').end()
+
+function expectParent(child: string, parent: string): void {
+  const parentId = telemetry.spans(child)[0]!.parentSpanContext?.spanId
+  expect(telemetry.spans(parent).map((span) => span.spanContext().spanId)).toContain(parentId)
+}
+
+test('a lock shows its wait and its hold, also while it is held, and is named only on spans', async () => {
+  const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+  const work = () => a.sleep(5_000).then(startChild)
+  const first = telemetry.tracer.startActiveSpan('request', (span) =>
+    a.app.lock(['order', 7], work).finally(() => span.end()),
+  )
+  await sim.run(1_000)
+  await sim.failure(b.app.lock(['order', 7], { waitMs: 2_000 }))
+  expect([await gauge('lock.held'), await gauge('lock.held.age')]).toEqual([[1], [3]])
+  await sim.settle(Promise.all([first, b.app.lock(['order', 7], () => {})]))
+  expect([await gauge('lock.held'), await gauge('lock.held.age')]).toEqual([[0], [0]])
+  expect(recorded('lock.wait.duration')).toEqual(['0 acquired', '2 busy', '2 acquired'])
+  expect(recorded('lock.hold.duration')).toEqual(['5 released', '0 released'])
+  expectParent('child', 'conclave.lock.hold')
+  expectParent('conclave.lock.hold', 'request')
+  expect(telemetry.spans('conclave.lock.hold')[0]!.attributes).toMatchObject({
+    'conclave.lock.name': 'conclave/locks/orders/order,7',
+  })
+  expect(JSON.stringify(telemetry.recorded('conclave.lock.hold.duration'))).not.toContain('order')
+})
+
+test('each kind of lock reports without a coordinator, and a lost lock is an error', async () => {
+  const { client } = sim.createInstance('a').worker
+  const lock = await telemetry.tracer.startActiveSpan('request', (span) =>
+    sim.settle(new Mutex(client, 'm').acquire()).finally(() => span.end()),
+  )
+  await sim.settle(new Semaphore(client, 's', { limit: 2 }).using(() => {}))
+  await sim.settle(new RWLock(client, 'rw').read.using(() => {}))
+  await sim.settle(new MultiLock(client, ['x', 'y']).using(() => {}))
+  await sim.settle(client.kv.delete(lock.key))
+  await sim.run(2_000)
+  const holds = telemetry.spans('conclave.lock.hold')
+  expect(
+    holds.map(({ attributes, status }) => [
+      attributes['conclave.lock.name'],
+      attributes['conclave.lock.kind'],
+      status.code === SpanStatusCode.ERROR,
+    ]),
+  ).toEqual([
+    ['s', 'semaphore', false],
+    ['rw', 'read', false],
+    ['x', 'mutex', false],
+    ['y', 'mutex', false],
+    ['m', 'mutex', true],
+  ])
+  expect(holds[4]!.parentSpanContext?.spanId).toBe(
+    telemetry.spans('request')[0]!.spanContext().spanId,
+  )
+})
+
+test('a leader shows its term, and a close does not count as a loss', async () => {
+  const { app } = sim.createInstance('a')
+  app.lead('reconciler', startChild)
+  await sim.run(4_000)
+  expect([await gauge('leader.active'), recorded('leader.terms')]).toEqual([[1], ['1']])
+  await sim.settle(app.close())
+  expect([await gauge('leader.active'), recorded('leader.term.duration')]).toEqual([
+    [0],
+    ['4 released'],
+  ])
+  expectParent('child', 'conclave.leader.term')
+})
+
+test('the series of a metric are bounded, and nothing is recorded after stop()', async () => {
+  const { client } = sim.createInstance('a').worker
+  await sim.settle(
+    Promise.all(Array.from({ length: 205 }, (_, i) => new Election(client, `e${i}`).campaign('a'))),
+  )
+  expect(await gauge('leader.active')).toEqual([...Array(200).fill(1), 5])
+  telemetry.stop()
+  await sim.settle(new Mutex(client, 'm').using(() => {}))
+  expect([await gauge('leader.active'), recorded('lock.wait.duration')]).toEqual([[], []])
+})
+
+test('a job shows that it is overdue before it starts, and then its lateness and outcome', async () => {
+  const { worker, sleep } = sim.createInstance('a')
+  const cron = new Cron(worker.client, 'billing', { concurrency: 1 })
+  cron.handle('slow', () => sleep(8_000).then(startChild))
+  cron.handle('late', () => Promise.reject(new Error('no database')))
+  await sim.settle(cron.start())
+  await sim.settle(cron.put({ name: 'slow', runInMs: 1_000 }))
+  await sim.settle(cron.put({ name: 'late', runInMs: 2_000 }))
+  await sim.settle(cron.put({ name: 'unserved', runInMs: 3_000 }))
+  await sim.settle(cron.put({ name: 'paused', runInMs: 3_000 }))
+  await sim.settle(cron.pause({ job: 'paused' }))
+  await sim.run(6_000)
+  expect(await gauge('job.overdue')).toEqual([0, 4, 3, 0])
+  await sim.settle(cron.remove('unserved'))
+  await sim.run(4_000)
+  expect(await gauge('job.overdue')).toEqual([0, 0, 0, 0])
+  expect(recorded('job.lateness')).toEqual(['0', '7'])
+  expect(recorded('job.run.duration')).toEqual(['8 success', '0 failure'])
+  expect(telemetry.spans('conclave.job.run')[1]!.status.message).toContain('no database')
+  expectParent('child', 'conclave.job.run')
+})
+
+test('ticks that a long run displaces are counted', async () => {
+  const { app, sleep } = sim.createInstance('a')
+  await sim.settle(app.schedule('slow', '* * * * * *', () => sleep(9_000), { overlap: 'skip' }))
+  await sim.run(4_000)
+  expect(recorded('job.ticks.dropped')).toContain('1 skipped')
+})
+
+test('a queue shows its depth without a consumer, and its age with one', async () => {
+  const { worker, sleep } = sim.createInstance('a')
+  const queue = new Queue<number>(worker.client, 'mails', { attemptsMax: 1 })
+  await sim.settle(queue.enqueueMany([{ value: 1 }, { value: 2 }, { value: 3, delayMs: 99_000 }]))
+  await sim.run(20_000)
+  expect(await gauge('queue.depth')).toEqual([3])
+  queue.consume(async ({ value }) => {
+    await sleep(5_000).then(startChild)
+    if (value === 2) throw new Error('bounced')
+  })
+  await sim.run(2_000)
+  const read = async () =>
+    [await gauge('queue.depth'), await gauge('queue.ready'), await gauge('queue.age')].flat()
+  expect(await read()).toEqual([3, 1, 22])
+  await sim.run(9_000)
+  expect(await read()).toEqual([1, 0, 0])
+  expect(recorded('queue.wait.duration')).toEqual(['0', '5'])
+  expect(recorded('queue.handler.duration')).toEqual(['5 success', '5 failure'])
+  expectParent('child', 'conclave.queue.handler')
+})
+
+test('the alerts use only metrics and labels that are emitted', async () => {
+  const { app } = sim.createInstance('a')
+  await sim.settle(app.lock('x'))
+  await sim.settle(app.schedule('invoices', '@daily', never))
+  app.queue('mails').consume(never)
+  await sim.run(1_500)
+  // How OpenTelemetry's exporters translate names for Prometheus.
+  const translate = (name: string) => name.replaceAll('.', '_')
+  const labelsByMetric = new Map(
+    (await sim.settle(telemetry.collect())).map(({ name, unit, attributes = {} }) => [
+      translate(name) + (unit === 's' ? '_seconds' : ''),
+      Object.keys(attributes).map(translate),
+    ]),
+  )
+  const [{ rules }] = parse(readFileSync('deploy/prometheus/recipe-alerts.yaml', 'utf8')).groups
+  expect(rules.length).toBeGreaterThan(0)
+  for (const rule of rules) {
+    const names = JSON.stringify(rule).match(/conclave_\w+/g)!
+    const metric = names.find((name) => labelsByMetric.has(name))
+    expect([metric, ...(labelsByMetric.get(metric!) ?? [])]).toEqual(expect.arrayContaining(names))
+    expect(readFileSync('docs/monitoring.md', 'utf8')).toContain(`| \`${rule.alert}\` |`)
+  }
+})
