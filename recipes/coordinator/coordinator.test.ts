@@ -221,6 +221,13 @@ describe('close()', () => {
     expect([await heldKeys(), sim.logged]).toEqual([[], []])
   })
 
+  test('from the callback of another coordinator waits as usual', async () => {
+    const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+    void a.app.lock('x', () => a.sleep(2_000))
+    await sim.run(100)
+    expect(await sim.time(b.app.lock('y', () => a.app.close()))).toBeGreaterThan(1_800)
+  })
+
   test.each(KINDS)('names a %s that never returns, and frees its keys in time', async (kind) => {
     const { app } = sim.createInstance('a', { closeTimeoutMs: 4_000 })
     await sim.settle(startHandler(app, kind, never))

@@ -1,23 +1,34 @@
 /** Tracks the callbacks of a coordinator that are running, and whether a call comes from one. */
 
-import { AsyncLocalStorage } from 'node:async_hooks'
+/** Upper bound on the frames between a callback and its call to `close()`. */
+const FRAMES_MAX = 200
 
-interface Run {
-  readonly label: string
-}
-
-/** One for all coordinators, since each storage slows down every promise on Node 22 and earlier. */
-const currentRun = new AsyncLocalStorage<Run>()
+let instanceCount = 0
 
 /** The running callbacks of one coordinator. */
 export class RunningHandlers {
-  readonly #runs = new Set<Run>()
+  readonly #runs = new Set<{ readonly label: string }>()
+  /** Name of the function that awaits the callbacks, different for each coordinator. */
+  readonly #frameName = `coordinator${++instanceCount}Callback`
+  readonly #call = {
+    async [this.#frameName]<T>(callback: () => T | Promise<T>): Promise<T> {
+      return await callback()
+    },
+  }[this.#frameName]!
   #onIdle: (() => void) | undefined
 
-  /** Whether the caller is one of the callbacks, or was started by one that is still running. */
+  /**
+   * Whether one of the callbacks awaits the caller, according to the asynchronous stack trace. An
+   * `AsyncLocalStorage` would slow down every promise of the program: locks by half on Node 20.
+   */
   get includesCaller(): boolean {
-    const run = currentRun.getStore()
-    return run !== undefined && this.#runs.has(run)
+    if (this.#runs.size === 0) return false
+    const { stackTraceLimit } = Error
+    // Fails without an error if the program has frozen the built-in objects.
+    Reflect.set(Error, 'stackTraceLimit', FRAMES_MAX)
+    const { stack } = new Error()
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+    return String(stack).includes(this.#frameName)
   }
 
   /** The distinct labels of the callbacks. */
@@ -30,7 +41,7 @@ export class RunningHandlers {
     const run = { label }
     this.#runs.add(run)
     try {
-      return await currentRun.run(run, callback)
+      return await this.#call(callback)
     } finally {
       this.#runs.delete(run)
       if (this.#runs.size === 0) this.#onIdle?.()
