@@ -4,6 +4,7 @@ import { append } from './append.js'
 import { bursts } from './bursts.js'
 import { clientWatch } from './client-watch.js'
 import { compaction } from './compaction.js'
+import { coordinators } from './coordinators.js'
 import { cron } from './cron.js'
 import { crowds } from './crowds.js'
 import { deploys } from './deploys.js'
@@ -47,6 +48,7 @@ export const WORKLOADS = {
   crowds,
   names,
   deploys,
+  coordinators,
 } satisfies Record<string, WorkloadRow>
 
 /** Name of a workload. */

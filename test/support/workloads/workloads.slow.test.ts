@@ -110,6 +110,14 @@ describe('the workload', () => {
     expect(cronCalls.length).toBeGreaterThan(10)
   })
 
+  test('"coordinators" takes locks, leads and consumes', async () => {
+    const { locks, queues } = (await work(plan(['coordinators']), 30_000)).workloads.material
+    expect(new Set(locks.grants.map(({ recipe }) => recipe))).toEqual(
+      new Set(['mutex', 'election']),
+    )
+    expect(queues.deliveries.length).toBeGreaterThan(10)
+  })
+
   test('"append" grows lists of unique elements', async () => {
     const bed = await work(plan(['append'], { stepsPerSecond: 40 }))
     const lists = liveKvs(bed).map(({ value }) => latin1(value).split(','))
