@@ -186,7 +186,9 @@ export class Coordinator implements AsyncDisposable {
    */
   async fetch(url: string | URL, options: FetchOptions = {}): Promise<Response> {
     if (this.#isClosed) throw this.#createClosedError()
-    return this.#fetch.fetch(url, options)
+    return this.#fetch.fetch(url, options).catch((error) => {
+      throw hasCode(error, 'closed') && this.closed ? this.#createClosedError() : error
+    })
   }
 
   /**

@@ -30,6 +30,13 @@ test('waits for an instance, and sends the path, query and body', async () => {
   expect(await (await response).text()).toBe('//a?b=1c')
 })
 
+test('a request that waits for an instance fails when the coordinator closes', async () => {
+  const app = create('orders')
+  const failure = app.fetch('http://billing').catch((error) => error.message)
+  await app.close()
+  expect(await failure).toBe("The coordinator of 'orders' is closed. Create a new one.")
+})
+
 test('a request that is refused goes to another instance', async () => {
   const { server } = await serve(() => {})
   await serve((_, reply) => reply.end('live'))

@@ -110,7 +110,8 @@ async function send(picked: PickedInstance, url: URL, init: RequestInit): Promis
       ...init,
     })
     const { status } = response
-    picked.done(status >= 502 && status <= 504 ? new Error(`status ${status}`) : undefined)
+    const isDown = status >= 502 && status <= 504
+    picked.done(isDown ? new ConclaveError('unavailable', `status ${status}`) : undefined)
     return response
   } catch (error) {
     // Without a cause, a TypeError means that the arguments were wrong.
