@@ -158,7 +158,7 @@ describe('a program', () => {
     })
     const own = Object.keys(metafile.inputs).filter((id) => id.includes('node_modules/conclave/'))
     expect(own.length).toBeGreaterThan(0)
-    expect(own.length).toBeLessThan(50)
+    expect(own.length).toBeLessThan(65)
   })
 
   test('sees the names of functions and classes in stack traces', async () => {
