@@ -1,5 +1,6 @@
 /** An `Inspector` answers for recipes with and without a Coordinator, on conclave and on etcd. */
 
+import { once } from 'node:events'
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Client, op } from '../../client/index.js'
 import { subject } from '../../test/support/client/subject.js'
@@ -85,6 +86,7 @@ subject('Inspector', (server) => {
     expect(await inspect().releaseLock('order,7', { fencingToken: revision })).toEqual([])
     expect(await inspect().releaseLock('order,7')).toMatchObject([{ owner: 'a' }])
     await second
+    if (!first.signal.aborted) await once(first.signal, 'abort')
     expect((await inspect().lock('order,7')).holders).toMatchObject([{ owner: 'b' }])
     expect((await inspect().lock('order,7', { revision })).holders).toMatchObject([{ owner: 'a' }])
   })
@@ -141,6 +143,10 @@ subject('Inspector', (server) => {
     for (const [id, version] of Object.entries({ a: '1.0', b: '1.1', c: '1.1' }))
       await createApp('orders', id, version).register(place)
     const registry = track(new Registry(server.client, 'services'))
+    const lease = await server.client.lease.grant(60)
+    await Promise.all(
+      Array.from({ length: 210 }, (_, i) => server.client.kv.put(`a/${i}/b`, '', { lease })),
+    )
     await registry.register({ name: 'old', ...place, status: 'draining' })
     expect((await inspect().services()).items).toMatchObject([
       { name: 'orders', up: 3, versions: [{ instances: 1 }, { version: '1.1', instances: 2 }] },
@@ -221,7 +227,7 @@ subject('Inspector', (server) => {
     const txn = jest.spyOn(counted, 'txn')
     const { items, isPartial } = await new Inspector(counted).queues()
     expect([toNames(items), isPartial]).toEqual([['app/mails', 'kitchen', 'z'], false])
-    expect(txn.mock.calls.length).toBeLessThan(20)
+    expect(txn.mock.calls.length).toBeLessThan(40)
   })
 
   test('shows a user with few permissions what that user may read', async () => {

@@ -14,6 +14,8 @@ import type { QueuedItem, QueueSummary } from './summaries.js'
 
 /** A member sorts a range by visiting all its keys, so longer queues are read in key order. */
 const SORTED_ITEMS_MAX = 50_000
+/** The same for all queues on a page. */
+const SORTED_PAGE_ITEMS_MAX = 200_000
 /** Number of the oldest items among which one that is not delayed is sought. */
 const OLDEST_ITEMS = 100
 /** Upper bound on the items that one transaction enqueues, which share a create revision. */
@@ -143,8 +145,11 @@ export class QueueReader {
   }
 
   async #readOldestMs(all: readonly QueueKeys[], counts: readonly Found[][]) {
+    let left = SORTED_PAGE_ITEMS_MAX
     const reads = all.map(({ items }, i): Read => {
-      const order = counts[i]![0]!.count <= SORTED_ITEMS_MAX && OLDEST
+      const { count } = counts[i]![0]!
+      const order = count <= Math.min(left, SORTED_ITEMS_MAX) && OLDEST
+      if (order) left -= count
       return [items, { ...order, limit: OLDEST_ITEMS }]
     })
     const nowMs = await this.#reader.readNowMs()

@@ -1,10 +1,11 @@
 /**
  * Finds the paths of recipes, which are the prefixes of their keys, without reading every key.
- * A search reads a page of keys, then jumps: past the recipe that the page ends in, or, after
- * pages that show no recipe, past the prefix that those pages share.
+ * A search reads a page of keys, then jumps: past the recipe that the page ends in, or past keys
+ * like those of a page without a recipe (key-sampler.ts).
  */
 
 import type { KeyValue } from '../../client/index.js'
+import { KeySampler } from './key-sampler.js'
 import { ALL_KEYS, skipPrefix, toPosition, toSpan } from './key-spans.js'
 import type { Reader } from './reader.js'
 
@@ -12,10 +13,8 @@ import type { Reader } from './reader.js'
 export type Recognize = (kv: KeyValue) => string | undefined | Promise<string | undefined>
 
 const PAGE_KEYS = 256
-/** Number of pages in a row without a recipe whose shared prefix is skipped. */
-const SAMPLE_PAGES = 3
 /** Upper bound on the pages without a recipe in one search. */
-const EMPTY_PAGES_MAX = 100
+const EMPTY_PAGES_MAX = 200
 
 /** Returns the prefix of the Coordinator's keys that a key starts with, if any. */
 export function findCoordinatorRoot(
@@ -43,8 +42,8 @@ export async function* searchPaths(
   let [from, to] = root === undefined ? ALL_KEYS : toSpan(root)
   if (after !== undefined) from = toSpan(`${after}/`)[1]
   const seen = new Set<string>()
-  let samples: string[] = []
-  for (let emptyPages = 0; emptyPages < EMPTY_PAGES_MAX; ) {
+  const sampler = new KeySampler()
+  while (sampler.pages < EMPTY_PAGES_MAX) {
     const kvs = await reader.scan([from, to], PAGE_KEYS, true)
     const seenBefore = seen.size
     /** Prefix of the last key that needs no further search. */
@@ -61,24 +60,12 @@ export async function* searchPaths(
     }
     if (kvs.length < PAGE_KEYS) return
     const last = toPosition(kvs.at(-1)!.key)
-    from = `${last}\0`
-    const isEmpty = seen.size === seenBefore
-    if (isEmpty) emptyPages++
-    samples = isEmpty && !done ? [...samples, toPosition(kvs[0]!.key)].slice(-SAMPLE_PAGES) : []
-    const skipped = done === undefined ? findSharedPrefix(samples, last) : toPosition(done)
-    if (skipped !== '' && last.startsWith(skipped)) from = skipPrefix(skipped)
+    let skipped = done && toPosition(done)
+    if (seen.size > seenBefore || done) sampler.reset()
+    else skipped = sampler.add(kvs.map(({ key }) => toPosition(key)))
+    from = skipped && last.startsWith(skipped) ? skipPrefix(skipped) : `${last}\0`
   }
   reader.isPartial = true
-}
-
-/** Returns the prefix that the last key shares with the sampled pages, or else with its own page. */
-function findSharedPrefix(samples: readonly string[], last: string): string {
-  const share = (first = '') => {
-    let length = 0
-    while (length < first.length && first[length] === last[length]) length++
-    return last.slice(0, length)
-  }
-  return (samples.length === SAMPLE_PAGES && share(samples[0])) || share(samples.at(-1))
 }
 
 /** Recognizes the first segment after `root` as a path. */
@@ -91,6 +78,8 @@ export function recognizeChild(root: string): Recognize {
 
 /** Upper bound on the values that one search reads in vain. */
 const REJECTIONS_MAX = 200
+/** The same for the paths in one folder, such as the receipts of a queue. */
+const FOLDER_REJECTIONS_MAX = 8
 
 /**
  * Creates a test that reads a key's value to confirm that a path belongs to a recipe. The first
@@ -98,12 +87,17 @@ const REJECTIONS_MAX = 200
  */
 export function createValueTest(reader: Reader, isValid: (kv: KeyValue) => boolean) {
   const results = new Map<string, boolean>()
+  const folderRejections = new Map<string, number>()
   let rejections = 0
   return async (path: string, { keyString }: KeyValue): Promise<boolean> => {
     if (results.has(path) || rejections === REJECTIONS_MAX) return results.get(path) ?? false
+    const folder = path.slice(0, path.lastIndexOf('/') + 1)
+    const rejected = folderRejections.get(folder) ?? 0
+    if (folder !== '' && rejected === FOLDER_REJECTIONS_MAX) return false
     const [kv] = (await reader.read(keyString)).kvs
     const result = kv !== undefined && isValid(kv)
     if (kv !== undefined) results.set(path, result)
+    if (!result) folderRejections.set(folder, rejected + 1)
     if (!result && ++rejections === REJECTIONS_MAX) reader.isPartial = true
     return result
   }

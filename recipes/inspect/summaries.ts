@@ -102,7 +102,7 @@ export interface QueueSummary {
   readonly paused: boolean
   /**
    * When the oldest item that is not delayed was enqueued, or became due. Undefined if there is
-   * none, or the time is unknown, as on etcd. A queue with over 50,000 items is sampled.
+   * none, or the time is unknown, as on etcd. Very long queues are sampled.
    */
   readonly oldestMs: number | undefined
 }

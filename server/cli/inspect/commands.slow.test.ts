@@ -107,7 +107,7 @@ test('cron triggers a job, tells why it failed, pauses, backfills and removes it
   await print('cron trigger invoices')
   await until('cron ls', /orders\/invoices +0 0 1 1 \*.* in .* failure/)
   expect(await print('cron history invoices')).toMatch(
-    /failure +trigger.*Error: .*no paper; caused by Error: tray 2.*Log:\n {4}a"b\n {4}\\u001b/s,
+    /failure +trigger.*Error: no paper; caused by Error: tray 2.*Log:\n {4}a"b\n {4}\\u001b/s,
   )
   await print('cron pause invoices --note migration')
   expect(await print('cron ls invoices')).toMatch(/paused .*: migration/)

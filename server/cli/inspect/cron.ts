@@ -161,7 +161,7 @@ function describeRun({ scheduledMs, outcome, node, error, failure, log }: RunRec
   return [
     '',
     `Run of ${formatDate(scheduledMs)} on ${node}: ${outcome}`,
-    ...(error ? [`  Error: ${error}`, ...indent(failure?.stack?.replace(/^ +/gm, ''))] : []),
+    ...(error ? [`  ${error}`, ...indent(failure?.stack?.replace(/^ +/gm, ''))] : []),
     ...(log ? ['  Log:', ...indent(log)] : []),
   ]
 }
