@@ -13,7 +13,7 @@ const hash = (i: number) => createHash('md5').update(String(i)).digest('hex')
 const RECIPES = ['app/cron', 'app/dispatch', 'app/mails', 'zone']
 
 test.each<[string, () => string[]]>([
-  ['numbers', () => times(100_000, (i) => `app/data/${i}`)],
+  ['numbers', () => times(100_000, (i) => `app/data/${2 * i}`)],
   ['a folder for each user', () => times(100_000, (i) => `app/accounts/${i}/name`)],
   ['hashes without a folder', () => times(20_000, hash).filter((key) => key[0] !== 'a')],
   [
@@ -31,10 +31,15 @@ test.each<[string, () => string[]]>([
     const start = keys.findIndex((key) => key >= from)
     return start < 0 ? [] : keys.slice(start, start + limit).map((key) => ({ key, keyString: key }))
   }
-  const reader = { prefix: 'conclave', isPartial: false, scan } as unknown as Reader
+  const reader = {
+    client: { clock: { now: () => 0 } },
+    prefix: 'conclave',
+    isPartial: false,
+    scan,
+  } as unknown as Reader
   const found: string[] = []
   const search = searchPaths(reader, undefined, (kv) => /^(.*)\/recipe$/.exec(kv.keyString)?.[1])
   for await (const path of search) found.push(path)
   expect([found, reader.isPartial]).toEqual([RECIPES, false])
-  expect(pages).toBeLessThan(80)
+  expect(pages).toBeLessThan(60)
 })

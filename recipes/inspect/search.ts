@@ -15,6 +15,8 @@ export type Recognize = (kv: KeyValue) => string | undefined | Promise<string | 
 const PAGE_KEYS = 256
 /** Upper bound on the pages without a recipe in one search. */
 const EMPTY_PAGES_MAX = 200
+/** After this time, a search that skips keys gives up. etcd counts all keys behind each page. */
+const SEARCH_MS_MAX = 5_000
 
 /** Returns the prefix of the Coordinator's keys that a key starts with, if any. */
 export function findCoordinatorRoot(
@@ -43,7 +45,9 @@ export async function* searchPaths(
   if (after !== undefined) from = toSpan(`${after}/`)[1]
   const seen = new Set<string>()
   const sampler = new KeySampler()
-  while (sampler.pages < EMPTY_PAGES_MAX) {
+  const { clock } = reader.client
+  const endMs = clock.now() + SEARCH_MS_MAX
+  while (sampler.pages < EMPTY_PAGES_MAX && !(sampler.isSkipping && clock.now() > endMs)) {
     const kvs = await reader.scan([from, to], PAGE_KEYS, true)
     const seenBefore = seen.size
     /** Prefix of the last key that needs no further search. */
