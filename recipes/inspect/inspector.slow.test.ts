@@ -224,10 +224,10 @@ subject('Inspector', (server) => {
     await putAll(client, [...numbers.map((n) => `app/data/${n}`), ...numbers.map((n) => `k${n}`)])
     for (const name of ['app/mails', 'kitchen', 'z']) await new Queue(client, name).enqueue(1)
     const counted = server.connect()
-    const txn = jest.spyOn(counted, 'txn')
+    const getAll = jest.spyOn(counted.kv, 'getAll')
     const { items, isPartial } = await new Inspector(counted).queues()
     expect([toNames(items), isPartial]).toEqual([['app/mails', 'kitchen', 'z'], false])
-    expect(txn.mock.calls.length).toBeLessThan(40)
+    expect(getAll.mock.calls.length).toBeLessThan(40)
   })
 
   test('shows a user with few permissions what that user may read', async () => {

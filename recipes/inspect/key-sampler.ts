@@ -21,8 +21,12 @@ export class KeySampler {
     return this.pages > FULL_PAGES
   }
 
-  /** Takes a full page without a recipe. Returns the prefix to skip, if any. */
-  add(keys: readonly string[]): string | undefined {
+  /**
+   * Takes a page without a recipe. Returns the prefix to skip, if any.
+   *
+   * @param isLarge whether the page has enough keys to start skipping them.
+   */
+  add(keys: readonly string[], isLarge: boolean): string | undefined {
     const [key, before] = [keys.at(-1)!, this.#last]
     this.#last = undefined
     this.pages++
@@ -32,7 +36,7 @@ export class KeySampler {
       const climbs = before.count >= BRANCHES_MAX && length > 1
       const branch = key.slice(0, climbs ? length - 1 : length)
       this.#last = { key, branch, count: climbs ? 1 : before.count + 1 }
-    } else {
+    } else if (isLarge) {
       const [first, middle] = [keys[0]!, keys[keys.length >> 1]!]
       const shared = countShared(first, key)
       // Otherwise the page crosses from one folder into another, and their parent may have recipes.

@@ -109,20 +109,31 @@ export class Reader {
 
   /** Returns undefined if the user may not make one of the reads. */
   async #commit(reads: readonly Read[]): Promise<Found[] | undefined> {
-    // Without a revision, a member counts a range without visiting its keys.
-    const at = this.pastRevision === undefined ? {} : { revision: this.pastRevision }
-    const gets = reads.map(([keys, options]) => op.get(keys, { ...at, ...options }))
     try {
-      const txn = this.client.txn().then(...gets)
-      const { responses, revision } = await txn.commit(this.request)
+      const { found, revision } = await this.#send(reads)
       this.revision ||= revision
       this.latestRevision = Math.max(this.latestRevision, revision)
-      return responses as readonly Found[] as Found[]
+      return found
     } catch (error) {
       if (!hasCode(error, 'permission-denied')) throw error
       this.isPartial = true
       return undefined
     }
+  }
+
+  /** A member counts the keys of a range fastest without a revision and outside a transaction. */
+  async #send(reads: readonly Read[]): Promise<{ found: Found[]; revision: number }> {
+    const { client, request, pastRevision } = this
+    const at = pastRevision === undefined ? {} : { revision: pastRevision }
+    const [keys, options] = reads[0]!
+    if (reads.length === 1 && typeof keys !== 'string') {
+      const result = await client.kv.getAll(keys, { ...request, ...at, ...options })
+      return { found: [result], revision: result.revision }
+    }
+    const gets = reads.map(([keys, options]) => op.get(keys, { ...at, ...options }))
+    const txn = client.txn().then(...gets)
+    const { responses, revision } = await txn.commit(request)
+    return { found: [...responses], revision }
   }
 }
 

@@ -41,5 +41,5 @@ test.each<[string, () => string[]]>([
   const search = searchPaths(reader, undefined, (kv) => /^(.*)\/recipe$/.exec(kv.keyString)?.[1])
   for await (const path of search) found.push(path)
   expect([found, reader.isPartial]).toEqual([RECIPES, false])
-  expect(pages).toBeLessThan(60)
+  expect(pages).toBeLessThan(70)
 })

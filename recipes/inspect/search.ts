@@ -13,6 +13,8 @@ import type { Reader } from './reader.js'
 export type Recognize = (kv: KeyValue) => string | undefined | Promise<string | undefined>
 
 const PAGE_KEYS = 256
+/** Keys on the page after a jump, which often only leads to the next jump. */
+const PROBE_KEYS = 16
 /** Upper bound on the pages without a recipe in one search. */
 const EMPTY_PAGES_MAX = 200
 /** After this time, a search that skips keys gives up. etcd counts all keys behind each page. */
@@ -45,10 +47,11 @@ export async function* searchPaths(
   if (after !== undefined) from = toSpan(`${after}/`)[1]
   const seen = new Set<string>()
   const sampler = new KeySampler()
+  let limit = PAGE_KEYS
   const { clock } = reader.client
   const endMs = clock.now() + SEARCH_MS_MAX
   while (sampler.pages < EMPTY_PAGES_MAX && !(sampler.isSkipping && clock.now() > endMs)) {
-    const kvs = await reader.scan([from, to], PAGE_KEYS, true)
+    const kvs = await reader.scan([from, to], limit, true)
     const seenBefore = seen.size
     /** Prefix of the last key that needs no further search. */
     let done: string | undefined
@@ -62,12 +65,17 @@ export async function* searchPaths(
       seen.add(path)
       yield path
     }
-    if (kvs.length < PAGE_KEYS) return
+    if (kvs.length < limit) return
     const last = toPosition(kvs.at(-1)!.key)
     let skipped = done && toPosition(done)
     if (seen.size > seenBefore || done) sampler.reset()
-    else skipped = sampler.add(kvs.map(({ key }) => toPosition(key)))
-    from = skipped && last.startsWith(skipped) ? skipPrefix(skipped) : `${last}\0`
+    else
+      skipped = sampler.add(
+        kvs.map(({ key }) => toPosition(key)),
+        limit === PAGE_KEYS,
+      )
+    if (skipped && last.startsWith(skipped)) [from, limit] = [skipPrefix(skipped), PROBE_KEYS]
+    else [from, limit] = [`${last}\0`, PAGE_KEYS]
   }
   reader.isPartial = true
 }
