@@ -32,7 +32,9 @@ test.each(Object.entries(ENTRY_POINTS))('describes each export of %s', (entryPoi
     if (/^\/\*\*\s+(\* )?@internal/.test(comment)) return false
     const words = firstWords(comment.replace('@deprecated', ''))
     // A name that two entry points export has one page.
-    return ![entryPoint, 'conclave'].some((owner) => readPage(owner, name).includes(words))
+    return ![entryPoint, 'conclave', 'conclave/recipes'].some((owner) =>
+      readPage(owner, name).includes(words),
+    )
   })
   expect(missing.map(({ name }) => name)).toEqual([])
 })

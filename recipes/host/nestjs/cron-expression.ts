@@ -15,7 +15,7 @@ function numbered<N extends number, Before extends string, After extends string>
   return Object.fromEntries(entries) as Readonly<Record<`${Before}${N}${After}`, string>>
 }
 
-/** Common schedules for `@Cron()`, such as `CronExpression.EVERY_DAY_AT_3AM`. */
+/** A common schedule for the decorator `Cron`, such as `CronExpression.EVERY_DAY_AT_3AM`. */
 export const CronExpression = Object.freeze({
   EVERY_SECOND: '* * * * * *',
   ...numbered('EVERY_', SHORT_STEPS, '_SECONDS', (step) => `*/${step} * * * * *`),
@@ -48,5 +48,5 @@ export const CronExpression = Object.freeze({
   EVERY_YEAR: '0 0 1 1 *',
 })
 
-/** A value of {@link CronExpression}. */
+/** A common schedule for the decorator `Cron`, as a type. */
 export type CronExpression = string
