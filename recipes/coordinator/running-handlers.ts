@@ -26,9 +26,10 @@ export class RunningHandlers {
     const { stackTraceLimit } = Error
     // Fails without an error if the program has frozen the built-in objects.
     Reflect.set(Error, 'stackTraceLimit', FRAMES_MAX)
-    const { stack } = new Error()
+    const trace: { stack?: string } = {}
+    Error.captureStackTrace(trace)
     Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-    return String(stack).includes(this.#frameName)
+    return String(trace.stack).includes(this.#frameName)
   }
 
   /** The distinct labels of the callbacks. */
