@@ -203,7 +203,7 @@ export class Inspector {
     return new QueueReader(this.#read(name, options)).get(name)
   }
 
-  /** Lists the items of a queue, oldest first; by id if there are more than 50,000. */
+  /** Lists the items of a queue, oldest first; by id if there are more than 10,000. */
   async items(queue: string, options: InspectListOptions = {}): Promise<InspectorPage<QueuedItem>> {
     checkNotEmpty(queue, 'queue')
     return this.#list(options, (reader, slice) => new QueueReader(reader).listItems(queue, slice))

@@ -13,9 +13,9 @@ import { createValueTest, searchPaths } from './search.js'
 import type { QueuedItem, QueueSummary } from './summaries.js'
 
 /** A member sorts a range by visiting all its keys, so longer queues are read in key order. */
-const SORTED_ITEMS_MAX = 50_000
+const SORTED_ITEMS_MAX = 10_000
 /** The same for all queues on a page. */
-const SORTED_PAGE_ITEMS_MAX = 200_000
+const SORTED_PAGE_ITEMS_MAX = 20_000
 /** Number of the oldest items among which one that is not delayed is sought. */
 const OLDEST_ITEMS = 100
 /** Upper bound on the items that one transaction enqueues, which share a create revision. */
