@@ -61,6 +61,7 @@ const documents = [
   'README.md',
   'docs/testing-your-code.md',
   'docs/frameworks.md',
+  'docs/inspecting.md',
   'docs/members.md',
   'docs/lock-service.md',
   'docs/client.md',
