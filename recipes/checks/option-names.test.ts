@@ -1,6 +1,7 @@
 /** Every recipe rejects unknown options, such as `timeout` instead of `timeoutMs`. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import type { Client } from '../../client/index.js'
 import { optionPlaces } from '../../test/support/docs/option-places.js'
 import { SessionSimulation } from '../../test/support/simulated-cluster/session-simulation.js'
 import { grpcCheck } from '../host/grpc-health.js'
@@ -54,6 +55,7 @@ function callsOn(
   const barrier = new recipes.Barrier(client, 'barrier')
   const config = new recipes.Config(client, 'config', { default: 1 })
   const tree = new recipes.ConfigTree(client, 'tree', { default: {} })
+  const app = new recipes.Coordinator({ service: 's', client: client as Client })
   const counter = new recipes.Counter(client, 'counter')
   const double = new recipes.DoubleBarrier(session, 'double', 2)
   const election = new recipes.Election(session, 'election')
@@ -91,6 +93,14 @@ function callsOn(
     'Config.update': (o) => config.update((now) => now, o),
     ConfigTree: (o) => new recipes.ConfigTree(client, 'c', o),
     'ConfigTree.set': (o) => tree.set('a', 1, o),
+    Coordinator: (o) => new recipes.Coordinator(o),
+    'Coordinator.register': (o) => app.register(o),
+    'Coordinator.lock': (o) => app.lock('l', nothing, o),
+    'Coordinator.lead': (o) => app.lead('l', nothing, o),
+    'Coordinator.schedule': (o) => app.schedule('j', '@daily', nothing, o),
+    'Coordinator.queue': (o) => app.queue('q', o),
+    'Coordinator.ready': (o) => app.ready(o),
+    'Coordinator.close': (o) => app.close(o),
     'Counter.add': (o) => counter.add(1, o),
     'Counter.get': (o) => counter.get(o),
     'Counter.set': (o) => counter.set(1, o),
@@ -244,7 +254,8 @@ function callsOn(
 }
 
 const places = ENTRY_POINTS.flatMap((path) => optionPlaces(process.cwd(), path)).filter(
-  (name) => !CRON.test(name),
+  // `fetch` passes its options on to the global function, whose names depend on the runtime.
+  (name) => !CRON.test(name) && name !== 'Coordinator.fetch',
 )
 
 test('the tests below cover every call that takes options', () => {

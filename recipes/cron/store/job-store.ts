@@ -71,9 +71,14 @@ export class JobStore {
     const key = this.#keys.job(job.name)
     let written: string | undefined
     let firstRevision: number | undefined
+    let isCreating = false
+    const { fence } = this.#keys
     return retryUnknownOutcome(client, options, async (request) => {
+      // The earlier request could still arrive after a removal, and create the job again.
+      if (isCreating) await client.kv.put(fence, '', request)
       for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
-        const kv = await client.kv.get(key, request)
+        const read = await client.kv.getAll({ from: key, to: `${key}\0` }, request)
+        const kv = read.kvs[0] ?? null
         const modRevision = kv?.modRevision ?? 0
         // An earlier request with an unknown outcome was applied.
         if (kv !== null && kv.text() === written) return { isWritten: true, revision: modRevision }
@@ -97,9 +102,13 @@ export class JobStore {
         const isDelayIgnored = isDelaySpent === true && (isMoved || !isSame || tick.isRunningHere)
         if (isSame && !isNew) return { isWritten: false, revision: modRevision, isDelayIgnored }
         written = isNew ? JSON.stringify(createJobRecord(job, nowMs)) : text
+        isCreating = kv === null
+        const guards = isCreating
+          ? [compare(fence).modRevision('<', read.revision + 1)]
+          : tick?.guards
         const { succeeded, revision } = await client
           .txn()
-          .if(compare(key).modRevision('=', modRevision), ...(tick?.guards ?? []))
+          .if(compare(key).modRevision('=', modRevision), ...(guards ?? []))
           .then(op.put(key, written))
           .commit(request)
         if (succeeded) return { isWritten: true, revision, isDelayIgnored }

@@ -3,6 +3,7 @@
  *
  * | key | value | deleted |
  * | --- | --- | --- |
+ * | `fence` | empty; written to cancel puts of new jobs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node | with its lease |
@@ -16,7 +17,7 @@
  * lanes. The name of a run is its scheduled time in 15 digits, followed by a suffix if it was not
  * started by the schedule.
  *
- * The history sorts before all other keys, so a single range contains everything that nodes watch.
+ * The fence and the history sort before all other keys, so a single range contains everything that nodes watch.
  */
 
 import type { Range } from '../../../client/index.js'
@@ -51,6 +52,7 @@ export class CronKeys {
   readonly group: string
   /** All keys except for the history. */
   readonly live: Range
+  readonly fence: string
   readonly #root: string
 
   /**
@@ -62,6 +64,7 @@ export class CronKeys {
     checkSegment(group, 'group')
     this.group = group
     this.#root = `${prefix}/${group}/`
+    this.fence = `${this.#root}fence`
     this.live = { from: `${this.#root}history0`, to: `${prefix}/${group}0` }
   }
 

@@ -373,6 +373,15 @@ describe('if the response is lost', () => {
     expect(await sim.put(a, UNSCHEDULED)).toBe(false)
   })
 
+  test('to a put that arrives after the removal of its job, the job stays removed', async () => {
+    const a = sim.createNode('a')
+    const late = a.worker.injectFault('Txn', 'arrivesLate')
+    await sim.put(a, UNSCHEDULED)
+    await sim.settle(a.cron.remove('work'))
+    await sim.settle((await late)())
+    expect(await sim.settle(a.cron.jobs())).toEqual([])
+  })
+
   test('to a trigger, the job runs once', async () => {
     const a = await startNodeWith('a', () => {})
     await sim.put(a, UNSCHEDULED)
