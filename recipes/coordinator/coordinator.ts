@@ -12,7 +12,7 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { Cron } from '../cron/cron.js'
-import type { CronJob } from '../cron/store/job.js'
+import { type CronJob, DEFAULTS } from '../cron/store/job.js'
 import type { JobHandler } from '../cron/worker/run-context.js'
 import { hasCode } from '../errors.js'
 import { LeaderSelector } from '../leadership/leader-selector.js'
@@ -73,8 +73,6 @@ export interface CoordinatorHealth {
 
 const CLOSE_TIMEOUT_MS = 25_000
 const HEALTH_TIMEOUT_MS = 900
-/** How late a tick may run by default, in milliseconds. */
-const LATE_MS_MAX = 60_000
 
 /**
  * Registers a service, and gives it locks, leaders, jobs and queues. Create one per process. It
@@ -186,9 +184,7 @@ export class Coordinator implements AsyncDisposable {
    */
   async fetch(url: string | URL, options: FetchOptions = {}): Promise<Response> {
     if (this.#isClosed) throw this.#createClosedError()
-    return this.#fetch.fetch(url, options).catch((error) => {
-      throw hasCode(error, 'closed') && this.closed ? this.#createClosedError() : error
-    })
+    return this.#fetch.fetch(url, options).catch(this.#rethrow)
   }
 
   /**
@@ -212,9 +208,7 @@ export class Coordinator implements AsyncDisposable {
     checkLockOptions(options)
     const path = `${this.#keys.locks}/${chooseScope(this.service, options)}/${encodeName(name)}`
     if (this.#refusesLocks) throw this.#createClosedError()
-    const lock = await acquireLock(new Mutex(this.#sessions, path), options).catch((error) => {
-      throw hasCode(error, 'closed') && this.closed ? this.#createClosedError() : error
-    })
+    const lock = await acquireLock(new Mutex(this.#sessions, path), options).catch(this.#rethrow)
     // Closing the session releases it.
     if (this.#refusesLocks) throw this.#createClosedError()
     if (work === undefined) return lock
@@ -439,6 +433,11 @@ export class Coordinator implements AsyncDisposable {
     if (this.closed) throw this.#createClosedError()
   }
 
+  /** If closing has ended a call, its error names the coordinator and not one of its parts. */
+  readonly #rethrow = (error: unknown): never => {
+    throw hasCode(error, 'closed') && this.closed ? this.#createClosedError() : error
+  }
+
   #createClosedError(): ConclaveError {
     const message = `The coordinator of '${this.service}' is closed. Create a new one.`
     return new ConclaveError('closed', message)
@@ -451,7 +450,7 @@ function createJob(name: string, when: string | Date, options: JobOptions): Cron
   if (types.isDate(when)) return { name, runAtMs: when.getTime(), ...rest }
   checkString(when, 'The schedule')
   const hasRule = (rest.catchUp ?? rest.graceMs ?? rest.windowMs) !== undefined
-  const lateness = !hasRule && ({ catchUp: 'all', windowMs: LATE_MS_MAX } as const)
+  const lateness = !hasRule && ({ catchUp: 'all', windowMs: DEFAULTS.graceMs } as const)
   return { name, schedule: when, ...rest, ...lateness }
 }
 

@@ -3,7 +3,7 @@
 import { type Client, ConclaveError } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
-import { onAbort } from '../retry/abort.js'
+import { rejectOnAbort } from '../retry/abort.js'
 import { waitAtMost } from '../session/closing.js'
 import { runOperation } from '../waiting/operation.js'
 import { type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
@@ -71,7 +71,7 @@ export class Startup {
     const limited = withClientTimeout(this.#client, options)
     try {
       await runOperation(this.#client, { label: 'the cluster' }, limited, async ({ signal }) => {
-        const aborted = new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)))
+        const aborted = rejectOnAbort(signal)
         await Promise.race([Promise.all([probe(signal), ...this.#pending.keys()]), aborted])
       })
     } catch (cause) {

@@ -26,7 +26,7 @@ import { checkSegment } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
 import { hasCode } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
-import { onAbort } from '../retry/abort.js'
+import { rejectOnAbort } from '../retry/abort.js'
 import { findLentSessions } from '../session/lent-sessions.js'
 import {
   checkSessionOptions,
@@ -409,7 +409,7 @@ export class Cron implements AsyncDisposable {
         lentSessions: findLentSessions(this.#options),
         ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
       })
-      const aborted = new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)))
+      const aborted = rejectOnAbort(signal)
       return Promise.race([this.#worker.ready(), aborted])
     })
   }

@@ -2,7 +2,7 @@
 
 import type { KeyValue } from '../../client/index.js'
 import { Cron } from '../cron/cron.js'
-import { createJobInfo, type JobInfo } from '../cron/store/job-info.js'
+import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
@@ -61,10 +61,7 @@ export class JobReader {
     const items = paths.map((path, i) => {
       const index = new LiveIndex(toKeys(path))
       for (const { kvs } of found[i]!) for (const kv of kvs) index.put(kv)
-      const pause = index.pausesFor(WHOLE_GROUP)[0]?.value
-      const paused = pause?.paused
-        ? { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
-        : undefined
+      const paused = findActivePause(index, WHOLE_GROUP)
       const [name, jobs] = [this.#catalog.toName(path), found[i]![0]!.count]
       return { name, path, jobs, nodes: [...index.members.keys()], paused }
     })

@@ -4,6 +4,7 @@ import { describeValue } from '../../client/describe-value.js'
 import { ConclaveError, invalidArgument } from '../../client/errors.js'
 import type { Clock } from '../../client/host/clock.js'
 import { encodeName } from '../../recipes/coordinator/keys.js'
+import { DEFAULTS } from '../../recipes/cron/store/job.js'
 import { computeStartMs, createTicks } from '../../recipes/cron/store/ticks.js'
 import type { Coordinator, Cron, CronEvents, Name, RunRecord } from '../../recipes/index.js'
 
@@ -40,8 +41,6 @@ interface DeclaredJob {
 
 /** Interval at which a wait checks that a replica still has the job, in milliseconds. */
 const CHECK_MS = 100
-/** How late a tick may run by default, in milliseconds. */
-const LATE_MS_MAX = 60_000
 
 /** Implements {@link TestClock}. */
 export class JobClock implements TestClock {
@@ -124,7 +123,7 @@ export class JobClock implements TestClock {
       })
       listen('missed', ({ job, upToMs }) => {
         const message = `The tick of '${name}' was missed, because another call moved the clock past it. Await each call.`
-        const isPast = job === name && upToMs >= tickMs && this.now() > startMs + LATE_MS_MAX
+        const isPast = job === name && upToMs >= tickMs && this.now() > startMs + DEFAULTS.graceMs
         if (isPast) reject(new ConclaveError('failed-precondition', message))
       })
       const check = () => {

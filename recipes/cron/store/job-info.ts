@@ -35,11 +35,16 @@ export interface JobInfo {
   readonly waiting: number
 }
 
+/** Returns the pause of a job, or else that of its group. Undefined if neither is paused. */
+export function findActivePause(index: LiveIndex, name: string): PauseRecord | undefined {
+  const pause = index.pausesFor(name).find((one) => one?.value.paused)?.value
+  return pause && { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
+}
+
 /** Describes a job that the index contains. */
 export function createJobInfo(index: LiveIndex, name: string, nowMs: number): JobInfo {
   const job = index.jobs.get(name)!
-  const pause = index.pausesFor(name).find((one) => one?.value.paused)?.value
-  const paused = pause && { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
+  const paused = findActivePause(index, name)
   const counters: Record<string, Omit<LaneState, 'by'>> = {}
   const running: RunningRun[] = []
   let lastMs = nowMs

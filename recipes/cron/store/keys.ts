@@ -17,7 +17,8 @@
  * lanes. The name of a run is its scheduled time in 15 digits, followed by a suffix if it was not
  * started by the schedule.
  *
- * The fence and the history sort before all other keys, so a single range contains everything that nodes watch.
+ * The fence and the history sort before all other keys, so a single range contains everything that
+ * nodes watch.
  */
 
 import type { Range } from '../../../client/index.js'

@@ -133,7 +133,7 @@ export class Worker {
     this.#runs = new RunTracker(this.#context)
     this.#pruner = new HistoryPruner(this.#context, getWallMs)
     const parts = { runs: this.#runs, pruner: this.#pruner }
-    this.#processor = new JobProcessor(this.#context, options, parts, this.#touch.bind(this))
+    this.#processor = new JobProcessor(this.#context, options, parts, this.#touchLater)
     this.#sessionSource =
       options.lentSessions ??
       new SessionSource(client, { ttlSeconds, owner: node, ...options.release })

@@ -46,17 +46,20 @@ export async function resolveAtFlag(client: Client, text: string): Promise<numbe
  * Parses `1h30m ago`, `10 minutes ago`, `03:12` (its last occurrence) or an ISO date into
  * milliseconds since 1970. Times without a zone are local.
  *
+ * @param flag its name in messages.
  * @throws {CliError} if the text is none of these, or is in the future.
  */
-export function parseTime(text: string, nowMs: number): number {
+export function parseTime(text: string, nowMs: number, flag = '--at'): number {
   const trimmed = text.trim()
   const timeMs = parseAgo(trimmed, nowMs) ?? parseTimeOfDay(trimmed, nowMs) ?? parseDate(trimmed)
   if (timeMs === undefined || !(timeMs >= 0))
     throw badArguments(
-      `--at must be a time such as '10m ago', '03:12' or '2025-01-31T03:12:00Z', not ${JSON.stringify(text)}`,
+      `${flag} must be a time such as '10m ago', '03:12' or '2025-01-31T03:12:00Z', not ${JSON.stringify(text)}`,
     )
   if (timeMs > nowMs)
-    throw badArguments(`--at ${JSON.stringify(text)} is in the future: it is ${formatTime(nowMs)}`)
+    throw badArguments(
+      `${flag} ${JSON.stringify(text)} is in the future: it is ${formatTime(nowMs)}`,
+    )
   return Math.floor(timeMs)
 }
 

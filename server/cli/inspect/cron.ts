@@ -3,7 +3,7 @@
 import { ConclaveError } from '../../../client/index.js'
 import type { RunRecord } from '../../../recipes/cron/store/records.js'
 import type { CronGroupSummary, JobSummary } from '../../../recipes/inspect/summaries.js'
-import { badArguments, CliError } from '../cli-error.js'
+import { badArguments } from '../cli-error.js'
 import { parseTime } from '../flags/at-flag.js'
 import type { Columns, Inspection } from './inspection.js'
 import { countOf, formatDate, formatSpan, formatWhen, shorten } from './text.js'
@@ -99,8 +99,8 @@ export async function backfill(inspection: Inspection): Promise<void> {
   const { from, to } = inspection.flags
   if (from === undefined) throw badArguments("--from is missing, such as --from '2h ago'")
   const nowMs = Date.now()
-  const fromMs = parseTimeFlag('--from', from, nowMs)
-  const toMs = to === undefined ? nowMs : parseTimeFlag('--to', to, nowMs)
+  const fromMs = parseTime(from, nowMs, '--from')
+  const toMs = to === undefined ? nowMs : parseTime(to, nowMs, '--to')
   if (fromMs >= toMs) throw badArguments('--from must be earlier than --to')
   const { cron, job, name } = await inspection.inspector.openJob(inspection.getName('job'))
   const runs = await cron.backfill(job, fromMs, toMs)
@@ -171,13 +171,5 @@ function parseData(text: string): unknown {
     return JSON.parse(text)
   } catch (error) {
     throw badArguments(`--data must be JSON: ${(error as Error).message}`)
-  }
-}
-
-function parseTimeFlag(flag: string, text: string, nowMs: number): number {
-  try {
-    return parseTime(text, nowMs)
-  } catch (error) {
-    throw error instanceof CliError ? badArguments(error.message.replace('--at', flag)) : error
   }
 }
