@@ -64,9 +64,9 @@ const LIMIT = 50
 const LIMIT_MAX = 1_000
 
 /**
- * Shows who holds, leads and runs what. Lists have the recipes of Coordinators first, then those
- * made without one, and leave out what the user may not read. It holds nothing, and needs no
- * `close()`.
+ * Reads locks, leaders, services, jobs and queues. Lists have the recipes of Coordinators first,
+ * then those made without one, and leave out keys that the user may not read. It holds nothing, and
+ * needs no `close()`.
  *
  * A name is one that a list shows, its last segments if they are unambiguous, a key prefix, or
  * `./<key prefix>` for nothing but that. Methods fail with `not-found` for an unknown name,

@@ -1,4 +1,4 @@
-/** Names this process, and closes coordinators when it is told to end. */
+/** Names this process, and closes coordinators when it receives a signal. */
 
 import { constants, hostname } from 'node:os'
 import { readProperty, shareWithCopies } from '../../../client/internal.js'

@@ -42,14 +42,14 @@ export function addInspectCommands(program: Command, run: Runner): void {
   addList(
     program,
     'locks [release] [lock]',
-    'Show who holds locks and who waits; with release, free a lock',
+    'List locks with their holders and waiters; with release, free a lock',
     async () => (await locks()).locks,
   )
     .addOption(
       countFlag('token', 'Release only the holder with this token', 0, 0, Number.MAX_SAFE_INTEGER),
     )
     .option(...YES)
-  addList(program, 'leaders [leader]', 'Show who leads', async () => (await locks()).leaders)
+  addList(program, 'leaders [leader]', 'List the leaders', async () => (await locks()).leaders)
   addList(
     program,
     'services [service]',
