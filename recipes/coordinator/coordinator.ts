@@ -113,6 +113,7 @@ export class Coordinator implements AsyncDisposable {
   #closing: Promise<void> | undefined
   #isClosingOnSignal = false
   #refusesLocks = false
+  #refusesRequests = false
   #isClosed = false
 
   /** @throws {ConclaveError} `invalid-argument`. */
@@ -177,13 +178,17 @@ export class Coordinator implements AsyncDisposable {
    * Sends a request to an instance of the service that is the URL's host, as in
    * `http://billing/invoices/7`. If the instance refuses the connection, it tries the others, and
    * waits for new ones. GET, HEAD and OPTIONS are also repeated if the connection breaks. Other
-   * methods do not follow redirects by default.
+   * methods do not follow redirects by default. `close()` waits for pending requests.
    *
    * @throws {ConclaveError} `unavailable`: no instance within `waitMs`; `invalid-argument`;
    *   `closed`. Otherwise the errors of the global `fetch`.
    */
   async fetch(url: string | URL, options: FetchOptions = {}): Promise<Response> {
-    if (this.#isClosed) throw this.#createClosedError()
+    if (this.#refusesRequests) {
+      // An uncaught error would end the process before the leases are revoked.
+      await this.#closing
+      throw this.#createClosedError()
+    }
     return this.#fetch.fetch(url, options).catch(this.#rethrow)
   }
 
@@ -339,8 +344,8 @@ export class Coordinator implements AsyncDisposable {
   }
 
   /**
-   * Leaves the registry, waits for running requests, jobs and items, resigns, and releases all
-   * locks. It logs what does not finish in time, and does not reject for it. Idempotent.
+   * Leaves the registry, waits for running requests, jobs, items and calls to `fetch`, resigns, and
+   * releases all locks. It logs what does not finish in time, and does not reject for it. Idempotent.
    *
    * Called from a callback of this coordinator, it starts to close and resolves at once, since it
    * has to wait for that callback.
@@ -389,6 +394,10 @@ export class Coordinator implements AsyncDisposable {
         this.#refusesLocks = true
       },
       handlers: this.#handlers,
+      refuseRequests: () => {
+        this.#refusesRequests = true
+      },
+      requests: this.#fetch.pending,
       closeQueues: () => [...this.#queues.values()].map((queue) => queue.close({ drainMs: 0 })),
       sessions: this.#sessions,
     }

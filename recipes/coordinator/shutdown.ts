@@ -5,7 +5,8 @@
  * 2. Take no more requests, ticks or items, and wait for those that are running.
  * 3. Abort the leaders' signals, wait for their callbacks, and resign.
  * 4. Take no more locks, and wait for the callbacks that hold one.
- * 5. Revoke both leases, which frees whatever is left.
+ * 5. Send no more requests, and wait for those that are pending.
+ * 6. Revoke both leases, which frees whatever is left.
  */
 
 import type { Keyspace } from '../../client/index.js'
@@ -28,6 +29,9 @@ export interface OpenParts {
   readonly afterDrain: () => Promise<unknown>
   readonly refuseLocks: () => void
   readonly handlers: RunningHandlers
+  readonly refuseRequests: () => void
+  /** The pending calls to `fetch`. */
+  readonly requests: RunningHandlers
   /** Returns the items that the program has claimed by itself. */
   readonly closeQueues: () => Promise<unknown>[]
   readonly sessions: SessionSource
@@ -35,13 +39,13 @@ export interface OpenParts {
 
 /** Time that clients have to stop sending requests, in milliseconds. */
 const NOTICE_MS = 500
-/** Upper bound on the time that is kept for the steps 3 and 4, and for step 5, in milliseconds. */
+/** Upper bound on the time that is kept for the steps 3 to 5, and for step 6, in milliseconds. */
 const RESERVE_MS_MAX = 2_500
 
 /** Closes the parts. Logs failures, and never rejects. */
 export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: number) {
   const { clock, log } = client
-  const { registry, drains, leaders, handlers, sessions } = parts
+  const { registry, drains, leaders, handlers, requests, sessions } = parts
   const endMs = clock.now() + timeoutMs
   const reserveMs = Math.min(RESERVE_MS_MAX, timeoutMs / 4)
   const leftMs = (reserves: number) => Math.max(0, endMs - reserves * reserveMs - clock.now())
@@ -63,13 +67,20 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   await settle([parts.afterDrain()], leftMs(1))
   parts.refuseLocks()
   await settle([handlers.waitUntilIdle(), ...draining.map(ignoreFailure)], leftMs(1))
-  const stuck = handlers.labels
+  parts.refuseRequests()
+  await settle([requests.waitUntilIdle()], leftMs(1))
+  const [stuck, unanswered] = [handlers.labels, requests.labels]
   await settle(parts.closeQueues(), leftMs(0.5))
   await settle([sessions.close(), registry.close()], leftMs(0))
   if (stuck.length > 0)
     log?.warn(
       `The coordinator has closed, but the callback of ${stuck.slice(0, 10).join(', ')} is still running, ` +
         'and other instances may take over its work. Make it return when its signal aborts, or raise closeTimeoutMs.',
+    )
+  if (unanswered.length > 0)
+    log?.warn(
+      `The coordinator has closed, but a request to ${unanswered.slice(0, 10).join(', ')} is still pending. ` +
+        'Pass fetch() a signal that ends it, or raise closeTimeoutMs.',
     )
 }
 

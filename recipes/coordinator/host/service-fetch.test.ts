@@ -1,7 +1,8 @@
 /** Registration of real servers, and requests between coordinators. */
 
-import { createServer, type RequestListener } from 'node:http'
-import { afterEach, expect, test } from '@jest/globals'
+import { once } from 'node:events'
+import { createServer, type RequestListener, type ServerResponse } from 'node:http'
+import { afterEach, expect, jest, test } from '@jest/globals'
 import type { Client } from '../../../client/index.js'
 import { useSingleMember } from '../../../test/support/client/use-single-member.js'
 import { Coordinator } from '../coordinator.js'
@@ -35,6 +36,50 @@ test('a request that waits for an instance fails when the coordinator closes', a
   const failure = app.fetch('http://billing').catch((error) => error.message)
   await app.close()
   expect(await failure).toBe("The coordinator of 'orders' is closed. Create a new one.")
+})
+
+/** Starts `close()`, and resolves after more round trips than it needs if nothing is pending. */
+async function startClosing(app: Coordinator, steps: unknown[]) {
+  const closed = app.close({ timeoutMs: 20_000 }).then(() => steps.push('closed'))
+  for (let i = 0; i < 20; i++) await client.kv.put('round trip', '')
+  return { closed }
+}
+
+test.each(['headers', 'body'])('close() waits for the %s of a response', async (part) => {
+  const { server } = await serve((_, reply) => part === 'body' && reply.write('o'))
+  const [app, steps] = [create('orders'), [] as unknown[]]
+  const response = app.fetch('http://billing')
+  void response.then((one) => one.text()).then((text) => steps.push(text))
+  const [, reply] = (await once(server, 'request')) as [unknown, ServerResponse]
+  if (part === 'body') await response
+  const { closed } = await startClosing(app, steps)
+  reply.end(part === 'body' ? 'k' : 'ok')
+  await closed
+  expect(steps).toEqual(['ok', 'closed'])
+})
+
+test('close() lets a request wait for an instance, and refuses later ones at its end', async () => {
+  const [app, steps] = [create('orders'), [] as unknown[]]
+  const loop = async () => {
+    for (;;) steps.push(await (await app.fetch('http://billing')).text())
+  }
+  const failure = loop().catch((error) => error.code)
+  const { closed } = await startClosing(app, steps)
+  await serve((_, reply) => reply.end('ok'))
+  await closed
+  expect([steps, await failure]).toEqual([['ok', 'closed'], 'closed'])
+})
+
+test('close() names a request that outlasts its time limit, but not an unread body', async () => {
+  const warn = jest.spyOn(client.log, 'warn').mockImplementation(() => {})
+  await serve((_, reply) => reply.write('endless'))
+  const app = create('orders')
+  const unread = await app.fetch('http://billing')
+  app.fetch('http://nobody').catch(() => {})
+  await app.close()
+  expect(warn.mock.calls).toEqual([[expect.stringMatching(/request to 'nobody' is still pend/)]])
+  warn.mockRestore()
+  await unread.body!.cancel()
 })
 
 test('a request that is refused goes to another instance', async () => {

@@ -1,11 +1,13 @@
 /** Sends requests with the global `fetch` to the instances of the service that a URL names. */
 
+import { finished } from 'node:stream/promises'
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import {
   checkNotNegative,
   checkObject,
   describeValue,
   invalidArgument,
+  nextTurn,
   readProperty,
   sleep,
 } from '../../../client/internal.js'
@@ -15,6 +17,7 @@ import type { PickedInstance } from '../../registry/picked.js'
 import type { Registry } from '../../registry/registry.js'
 import type { Service } from '../../registry/service.js'
 import { withProtocols } from '../../registry/service-options.js'
+import { RunningHandlers } from '../running-handlers.js'
 
 /** Options for `Coordinator.fetch`: those of the global `fetch`, and one more. */
 export interface FetchOptions extends RequestInit {
@@ -37,6 +40,8 @@ const SAFE_METHOD = /^(GET|HEAD|OPTIONS)$/i
 
 /** The `fetch` of one coordinator. */
 export class ServiceFetch {
+  /** The requests that `close()` waits for, labelled with their services. */
+  readonly pending = new RunningHandlers()
   readonly #client: Keyspace
   readonly #services: HttpServices
 
@@ -48,6 +53,25 @@ export class ServiceFetch {
   /** See `Coordinator.fetch`. */
   async fetch(target: string | URL, options: FetchOptions): Promise<Response> {
     const url = parseUrl(target)
+    const response = this.#request(url, options)
+    // The caller gets the errors, from the response or from its body.
+    this.pending.run(`'${url.hostname}'`, () => this.#waitUntilRead(response)).catch(() => {})
+    return response
+  }
+
+  close(): void {
+    this.#services.close()
+  }
+
+  /** Does not wait for a body that the caller leaves unread, since that may never end. */
+  async #waitUntilRead(response: Promise<Response>): Promise<void> {
+    const { body } = await response
+    await nextTurn(this.#client.clock)
+    // Node accepts web streams here, but its types do not.
+    if (body?.locked) await finished(body as never)
+  }
+
+  async #request(url: URL, options: FetchOptions): Promise<Response> {
     checkObject(options, 'The options of fetch()', "{ method: 'POST' }")
     const { waitMs = WAIT_MS, ...init } = options
     checkNotNegative(waitMs, 'waitMs')
@@ -78,10 +102,6 @@ export class ServiceFetch {
         tried.push(picked.instance.id)
       }
     }
-  }
-
-  close(): void {
-    this.#services.close()
   }
 
   async #pick(name: string, exclude: readonly string[]): Promise<PickedInstance | undefined> {
