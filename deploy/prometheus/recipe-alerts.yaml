@@ -1,9 +1,10 @@
 # Alerts for services that use conclave/opentelemetry; see docs/monitoring.md.
+# Times have two names, because only some exporters add the unit.
 groups:
   - name: conclave-recipes
     rules:
       - alert: ConclaveJobLate
-        expr: max by (conclave_job_group, conclave_job_handler) (conclave_job_overdue_seconds) > 300
+        expr: max by (conclave_job_group, conclave_job_handler) (conclave_job_overdue_seconds or conclave_job_overdue) > 300
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -22,7 +23,7 @@ groups:
           description: Check that it has consumers and is not paused. Add consumers, or raise their concurrency.
 
       - alert: ConclaveQueueStalled
-        expr: max by (conclave_queue_name) (conclave_queue_age_seconds) > 900
+        expr: max by (conclave_queue_name) (conclave_queue_age_seconds or conclave_queue_age) > 900
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -30,7 +31,7 @@ groups:
           description: Check that the queue is not paused, that no handler hangs, and that items of a higher priority leave room for others.
 
       - alert: ConclaveLockHeldTooLong
-        expr: max by (job, instance, conclave_lock_kind) (conclave_lock_held_age_seconds) > 600
+        expr: max by (job, instance, conclave_lock_kind) (conclave_lock_held_age_seconds or conclave_lock_held_age) > 600
         for: 1m
         labels: { severity: warning }
         annotations:

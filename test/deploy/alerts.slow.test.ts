@@ -81,11 +81,12 @@ const RECIPE_INPUTS: Record<string, Input[]> = {
   ConclaveLockHeldTooLong: [['conclave_lock_held_age_seconds{}', '0+60x9 0+60x10', '0+60x20']],
 }
 
-function createRuleTest(alert: string, isBad: boolean) {
+/** @param unit the suffix of times, which the Prometheus exporter for Node does not add. */
+function createRuleTest(alert: string, isBad: boolean, unit = '_seconds') {
   return {
     interval: '1m',
     input_series: (INPUTS[alert] ?? RECIPE_INPUTS[alert]!).map(([series, good, bad]) => ({
-      series: series.replace('{', '{job="conclave-staging",'),
+      series: series.replace('_seconds{', `${unit}{`).replace('{', '{job="conclave-staging",'),
       values: isBad ? bad : good,
     })),
     promql_expr_test: [
@@ -120,6 +121,8 @@ describeWithTools({ promtool: promtool.program }, 'promtool', () => {
       createRuleTest(alert, false),
       createRuleTest(alert, true),
     ])
+    for (const { alert } of RECIPE_RULES)
+      tests.push(createRuleTest(alert, false, ''), createRuleTest(alert, true, ''))
     const directory = mkdtempSync(join(tmpdir(), 'conclave-alerts-'))
     try {
       const path = join(directory, 'tests.yaml')

@@ -172,12 +172,15 @@ test('the alerts use only metrics and labels that are emitted', async () => {
   await sim.settle(app.schedule('invoices', '@daily', never))
   app.queue('mails').consume(never)
   await sim.run(1_500)
-  // How OpenTelemetry's exporters translate names for Prometheus.
+  // How OpenTelemetry's exporters translate names for Prometheus. Some also add the unit.
   const translate = (name: string) => name.replaceAll('.', '_')
   const labelsByMetric = new Map(
     (await sim.settle(telemetry.collect())).map(({ name, unit, attributes = {} }) => [
-      translate(name) + (unit === 's' ? '_seconds' : ''),
-      Object.keys(attributes).map(translate),
+      translate(name),
+      [
+        translate(name) + (unit === 's' ? '_seconds' : ''),
+        ...Object.keys(attributes).map(translate),
+      ],
     ]),
   )
   const [{ rules }] = parse(readFileSync('deploy/prometheus/recipe-alerts.yaml', 'utf8')).groups
