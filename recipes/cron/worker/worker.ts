@@ -178,7 +178,7 @@ export class Worker {
     this.#pruner.clear()
     const closed = new ConclaveError('closed', 'The Cron is closed. Create a new one.')
     for (const { reject } of this.#readyWaiters.splice(0)) reject(closed)
-    this.#options.declarations.rejectAll(closed)
+    this.#options.declarations.rejectAll(this.#failure?.error ?? closed)
     // If this fails, the registration is deleted with the lease.
     const leaving = waitWithCloseTimeout(this.#client, this.#registration.leave()).catch(() => {})
     await this.#waitUntilIdle(drainMs)

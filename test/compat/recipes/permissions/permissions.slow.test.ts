@@ -5,7 +5,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../../../client/index.js'
-import { Barrier, Mutex, stm } from '../../../../recipes/index.js'
+import { Barrier, Coordinator, Mutex, stm } from '../../../../recipes/index.js'
 import { subject } from '../../../support/client/subject.js'
 import { addUser, enableAuth, ROOT, removeAuth } from '../../../support/client/users.js'
 import { expectFailure } from '../../../support/outcome.js'
@@ -113,6 +113,16 @@ subject(
         markPrefix: 'own',
       })
       expect((await expectFailure(writing)).message).toContain('write the key "own/')
+    })
+
+    test('a denied schedule() names the permission, each time', async () => {
+      const { user } = await connectWithPrefixes()
+      await using app = new Coordinator({ service: 'other', client: user })
+      for (const name of ['first', 'second'])
+        expect(await expectFailure(app.schedule(name, '@daily', () => {}))).toMatchObject({
+          code: 'permission-denied',
+          message: expect.stringContaining('conclave/cron/other/'),
+        })
     })
 
     test('a denied lock does not affect the other locks of its session', async () => {
