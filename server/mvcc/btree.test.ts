@@ -7,7 +7,11 @@ import { BTree } from './btree.js'
 interface Item {
   readonly key: string
   weight: number
+  weightAt(): number
 }
+
+/** Past weights are tested in past-count.test.ts. */
+const weightAt = () => 0
 
 class SortedArray {
   items: Item[] = []
@@ -56,13 +60,13 @@ describe('BTree', () => {
             const at = `${key}${(weight === 1 ? i : (i * 7919) % 997).toString(36)}`
             const item = expected.get(at)
             if (kind === 'insert' && !item) {
-              expected.insert({ key: at, weight })
-              tree.insert(expected.get(at)!)
+              expected.insert({ key: at, weight, weightAt })
+              tree.insert(expected.get(at)!, 1)
             } else if (kind === 'remove') {
               expect(tree.remove(at)).toBe(item !== undefined)
               expected.remove(at)
             } else if (kind === 'weigh' && item) {
-              tree.addWeight(at, weight - item.weight)
+              tree.addWeight(at, weight - item.weight, 1)
               item.weight = weight
             }
           }
@@ -82,30 +86,30 @@ describe('BTree', () => {
   test('can be emptied and refilled', () => {
     const tree = new BTree<Item>()
     const keys = Array.from({ length: 20_000 }, (_, i) => String((i * 7919) % 20_000))
-    for (const key of keys) tree.insert({ key, weight: 1 })
+    for (const key of keys) tree.insert({ key, weight: 1, weightAt }, 1)
     expect(tree.weightOf('', undefined)).toBe(20_000)
     for (const key of keys.reverse()) tree.remove(key)
     expect([tree.size, tree.weight, scanned(tree, '', undefined)]).toEqual([0, 0, []])
-    tree.insert({ key: 'a', weight: 1 })
+    tree.insert({ key: 'a', weight: 1, weightAt }, 1)
     expect(scanned(tree, '', undefined)).toEqual(['a'])
   })
 
   test('treats an interval that ends before its start as empty', () => {
     const tree = new BTree<Item>()
-    for (const key of ['a', 'b', 'c']) tree.insert({ key, weight: 1 })
+    for (const key of ['a', 'b', 'c']) tree.insert({ key, weight: 1, weightAt }, 1)
     expect([tree.weightOf('b', 'b'), tree.weightOf('c', 'a')]).toEqual([0, 0])
     expect([...scanned(tree, 'b', 'b'), ...scanned(tree, 'c', 'a')]).toEqual([])
   })
 
   test('stops a scan when `visit` returns false', () => {
     const tree = new BTree<Item>()
-    for (const key of ['a', 'b', 'c', 'd']) tree.insert({ key, weight: 1 })
+    for (const key of ['a', 'b', 'c', 'd']) tree.insert({ key, weight: 1, weightAt }, 1)
     expect(scanned(tree, 'b', undefined, 2)).toEqual(['b', 'c'])
   })
 
   test('rejects duplicate keys', () => {
     const tree = new BTree<Item>()
-    tree.insert({ key: 'a', weight: 1 })
-    expect(() => tree.insert({ key: 'a', weight: 1 })).toThrow('Duplicate key')
+    tree.insert({ key: 'a', weight: 1, weightAt }, 1)
+    expect(() => tree.insert({ key: 'a', weight: 1, weightAt }, 1)).toThrow('Duplicate key')
   })
 })

@@ -5,6 +5,8 @@
  * so the weight of an interval is the difference between two prefix sums. A full node is split in
  * half, except at the right edge of the tree, where it stays almost full, so that keys inserted in
  * order fill the tree densely.
+ *
+ * For the weight at a past revision, only subtrees that have changed since then are visited.
  */
 
 /** An item in a {@link BTree}. */
@@ -16,6 +18,17 @@ export interface Weighed {
    * {@link BTree.recomputeWeights}.
    */
   readonly weight: number
+  /** The weight at a past revision: 0 before the item was inserted, and once it can be removed. */
+  weightAt(revision: number): number
+}
+
+/** The weight of an interval, or of its first part, at a past revision. */
+export interface PastWeight {
+  weight: number
+  /** Number of items that were weighed one by one. */
+  visited: number
+  /** The key at which the rest of the interval starts, if there is a rest. */
+  next: string | undefined
 }
 
 /** Maximum number of items in a leaf, and of children in a branch. */
@@ -27,6 +40,14 @@ const NODE_MIN = 20
 class Node<T extends Weighed> {
   /** Invariant: the total weight of all items in this subtree. */
   weight = 0
+  /** Invariant: no weight in this subtree has changed after this revision. */
+  changedAt = 0
+  /**
+   * The subtree's weight at the past revision that was last asked for, or -1 as that revision. It
+   * stays right until items move between nodes.
+   */
+  pastRevision = -1
+  pastWeight = 0
   /** The next leaf. */
   next: Node<T> | undefined
 
@@ -47,7 +68,7 @@ class Node<T extends Weighed> {
   }
 }
 
-/** A sorted map of weighted items. */
+/** A sorted map of weighted items. The revisions of its changes must not decrease. */
 export class BTree<T extends Weighed> {
   #root = new Node<T>(true, [], [], [])
   #size = 0
@@ -67,15 +88,16 @@ export class BTree<T extends Weighed> {
     return item !== undefined && item.key === key ? item : undefined
   }
 
-  /** Adds an item. @throws {Error} if the key already exists. */
-  insert(item: T): void {
+  /** Adds an item at a revision. @throws {Error} if the key already exists. */
+  insert(item: T, revision: number): void {
     const root = this.#root
-    insertBelow(root, item, true)
+    insertBelow(root, item, revision, true)
     this.#size++
     if (root.count <= NODE_MAX) return
     const right = split(root, true)
     this.#root = new Node<T>(false, [], [root, right.node], ['', right.key])
     this.#root.weight = root.weight + right.node.weight
+    this.#root.changedAt = revision
   }
 
   /** Removes an item. Returns false if the key does not exist. */
@@ -90,20 +112,22 @@ export class BTree<T extends Weighed> {
   }
 
   /** Adds `difference` to the weight of an existing item. */
-  addWeight(key: string, difference: number): void {
+  addWeight(key: string, difference: number, revision: number): void {
     let node = this.#root
     node.weight += difference
+    node.changedAt = revision
     while (!node.isLeaf) {
       node = node.children[childIndex(node.keys, key)]!
       node.weight += difference
+      node.changedAt = revision
     }
   }
 
   /**
    * Recomputes the totals after the weights of items from `from` to `to`, inclusive, have changed.
    */
-  recomputeWeights(from: string, to: string): void {
-    recomputeWeightsBelow(this.#root, from, to)
+  recomputeWeights(from: string, to: string, revision: number): void {
+    recomputeWeightsBelow(this.#root, from, to, revision)
   }
 
   /** Total weight of the items in `[from, to)`. Without `to`, the interval is open-ended. */
@@ -111,6 +135,17 @@ export class BTree<T extends Weighed> {
     if (to !== undefined && to <= from) return 0
     const upTo = to === undefined ? this.#root.weight : this.#weightBefore(to)
     return upTo - this.#weightBefore(from)
+  }
+
+  /**
+   * Like {@link weightOf}, at a revision whose changes are complete.
+   *
+   * @param visitsMax number of visited items, at least 1, after which it stops at the next leaf.
+   */
+  weightAt(from: string, to: string | undefined, revision: number, visitsMax: number): PastWeight {
+    const sum: PastWeight = { weight: 0, visited: 0, next: undefined }
+    if (to === undefined || from < to) addPastWeight(this.#root, from, to, revision, visitsMax, sum)
+    return sum
   }
 
   /**
@@ -181,9 +216,49 @@ function childIndex(keys: readonly string[], key: string): number {
   return low - 1
 }
 
+/** Adds the past weight of a subtree's items in `[from, to)` to `sum`. Both bounds are optional. */
+function addPastWeight<T extends Weighed>(
+  node: Node<T>,
+  from: string | undefined,
+  to: string | undefined,
+  revision: number,
+  visitsMax: number,
+  sum: PastWeight,
+): void {
+  const isWhole = from === undefined && to === undefined
+  if (isWhole && (node.changedAt <= revision || node.pastRevision === revision)) {
+    sum.weight += node.changedAt <= revision ? node.weight : node.pastWeight
+    return
+  }
+  const before = sum.weight
+  const { items, children, keys } = node
+  if (!node.isLeaf) {
+    const first = from === undefined ? 0 : childIndex(keys, from)
+    const last = to === undefined ? children.length - 1 : childIndex(keys, to)
+    for (let i = first; i <= last && sum.next === undefined; i++) {
+      const start = i === first ? from : undefined
+      addPastWeight(children[i]!, start, i === last ? to : undefined, revision, visitsMax, sum)
+    }
+  } else if (sum.visited < visitsMax) {
+    const start = from === undefined ? 0 : lowerBound(items, from)
+    const end = to === undefined ? items.length : lowerBound(items, to)
+    for (let i = start; i < end; i++) sum.weight += items[i]!.weightAt(revision)
+    sum.visited += end - start
+  } else sum.next = items[0]?.key
+  if (!isWhole || sum.next !== undefined) return
+  node.pastRevision = revision
+  node.pastWeight = sum.weight - before
+}
+
 /** @param last Whether the node is the last one on its level. */
-function insertBelow<T extends Weighed>(node: Node<T>, item: T, last: boolean): void {
+function insertBelow<T extends Weighed>(
+  node: Node<T>,
+  item: T,
+  revision: number,
+  last: boolean,
+): void {
   node.weight += item.weight
+  node.changedAt = revision
   if (node.isLeaf) {
     const index = lowerBound(node.items, item.key)
     if (node.items[index]?.key === item.key) throw new Error('Duplicate key in the tree')
@@ -194,7 +269,7 @@ function insertBelow<T extends Weighed>(node: Node<T>, item: T, last: boolean): 
   const index = childIndex(node.keys, item.key)
   const child = node.children[index]!
   const childLast = last && index === node.children.length - 1
-  insertBelow(child, item, childLast)
+  insertBelow(child, item, revision, childLast)
   if (child.count <= NODE_MAX) return
   const right = split(child, childLast)
   node.children.splice(index + 1, 0, right.node)
@@ -202,11 +277,17 @@ function insertBelow<T extends Weighed>(node: Node<T>, item: T, last: boolean): 
 }
 
 /** Recomputes the weights in a subtree after the weights of items in `[from, to]` have changed. */
-function recomputeWeightsBelow<T extends Weighed>(node: Node<T>, from: string, to: string): void {
+function recomputeWeightsBelow<T extends Weighed>(
+  node: Node<T>,
+  from: string,
+  to: string,
+  revision: number,
+): void {
+  node.changedAt = revision
   if (!node.isLeaf) {
     const last = childIndex(node.keys, to)
     for (let i = childIndex(node.keys, from); i <= last; i++)
-      recomputeWeightsBelow(node.children[i]!, from, to)
+      recomputeWeightsBelow(node.children[i]!, from, to, revision)
   }
   let weight = 0
   for (const part of node.isLeaf ? node.items : node.children) weight += part.weight
@@ -235,6 +316,8 @@ function split<T extends Weighed>(node: Node<T>, last: boolean): { node: Node<T>
 function splitWeight<T extends Weighed>(left: Node<T>, right: Node<T>): void {
   for (const part of right.isLeaf ? right.items : right.children) right.weight += part.weight
   left.weight -= right.weight
+  left.pastRevision = -1
+  right.changedAt = left.changedAt
 }
 
 /** Removes an item from the subtree of a node. */
@@ -256,6 +339,8 @@ function rebalance<T extends Weighed>(parent: Node<T>, index: number): void {
   const left = parent.children[index]!
   const right = parent.children[index + 1]!
   left.weight += right.weight
+  left.changedAt = Math.max(left.changedAt, right.changedAt)
+  left.pastRevision = -1
   if (left.isLeaf) {
     left.items.push(...right.items)
     left.next = right.next

@@ -13,7 +13,7 @@
  */
 
 import type { HeapData } from '../host/process/heap.js'
-import { BTree, type Weighed } from './btree.js'
+import { BTree, type PastWeight, type Weighed } from './btree.js'
 import type { Interval } from './interval.js'
 import type { Revision } from './revision.js'
 import type { StoredKv } from './stored-kv.js'
@@ -52,6 +52,10 @@ export class KeyEntry implements Weighed, Revision {
     return this.version > 0 ? 1 : 0
   }
 
+  weightAt(revision: number): number {
+    return this.versionAt(revision) === undefined ? 0 : 1
+  }
+
   /** Moves the newest version to the history, and sets the revision of the next one. */
   supersede(main: number, sub: number): void {
     if (main < this.main || (main === this.main && sub <= this.sub))
@@ -80,7 +84,7 @@ export class KeyEntry implements Weighed, Revision {
 
 /** The entries of all keys, in key order. */
 export class KeyIndex implements HeapData {
-  /** Number of keys that {@link get} and {@link scan} have visited, including deleted ones. */
+  /** Number of keys that lookups, scans and counts have visited, including deleted ones. */
   visitedKeys = 0
   readonly #recordHeapBytes: number
   #tree = new BTree<KeyEntry>()
@@ -122,6 +126,20 @@ export class KeyIndex implements HeapData {
     return this.#tree.weightOf(from, to)
   }
 
+  /**
+   * Counts the keys that were live at a finished revision. Visits only those near keys that have
+   * been created or deleted since, and stops after about `keysMax` of them.
+   */
+  countAt(
+    { from, to }: Interval,
+    revision: number,
+    keysMax = Number.POSITIVE_INFINITY,
+  ): PastWeight {
+    const counted = this.#tree.weightAt(from, to, revision, keysMax)
+    this.visitedKeys += counted.visited
+    return counted
+  }
+
   /** Visits entries in key order, including deleted ones, until `visit` returns false. */
   scan({ from, to }: Interval, visit: (entry: KeyEntry) => boolean): void {
     const visited = this.#tree.scan(from, to, visit)
@@ -157,7 +175,7 @@ export class KeyIndex implements HeapData {
   /** Deletes a live key. */
   delete(entry: KeyEntry, main: number, sub: number): void {
     this.#addTombstone(entry, main, sub)
-    this.#tree.addWeight(entry.key, -1)
+    this.#tree.addWeight(entry.key, -1, main)
   }
 
   /**
@@ -169,7 +187,7 @@ export class KeyIndex implements HeapData {
     if (entries.length === 0) return
     let sub = firstSub
     for (const entry of entries) this.#addTombstone(entry, main, sub++)
-    this.#tree.recomputeWeights(entries[0]!.key, entries.at(-1)!.key)
+    this.#tree.recomputeWeights(entries[0]!.key, entries.at(-1)!.key, main)
   }
 
   /**
@@ -231,8 +249,8 @@ export class KeyIndex implements HeapData {
     entry.version = version
     entry.lease = lease
     this.#count(entry, 1)
-    if (!existing) this.#tree.insert(entry)
-    else if (!wasLive) this.#tree.addWeight(key, 1)
+    if (!existing) this.#tree.insert(entry, main)
+    else if (!wasLive) this.#tree.addWeight(key, 1, main)
     return entry
   }
 

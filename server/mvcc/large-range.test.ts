@@ -163,10 +163,10 @@ test('a compaction waits for reads that need versions it removes, but not for ot
 })
 
 test('a read fails if its caller cancels it or the store is closed', async () => {
-  const sim = await openWithKeys(50, 10)
+  const sim = await openWithKeys(150, 10)
   const controller = new AbortController()
   const { signal } = controller
-  expect(await sim.store.view(0, () => signal).count(between('a'))).toBe(50)
+  expect(await sim.store.view(0, () => signal).count(between('a'))).toBe(150)
   const view = sim.store.view(2, () => signal)
   controller.abort()
   await expect(view.count(between('a'))).rejects.toThrow(/cancel/i)

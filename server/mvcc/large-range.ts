@@ -56,9 +56,10 @@ export async function encodeRange(view: StoreView, request: RangeRequest): Promi
   const counted = view.count(interval)
   if (countOnly) return { pieces: [], more: false, count: await counted }
   const count = await counted
+  if (count === 0) return { pieces: [], more: false, count }
   if (isInKeyOrder(request)) {
     const kvs = new EncodedKvs()
-    const max = limit > 0 ? limit : Number.POSITIVE_INFINITY
+    const max = limit > 0 ? Math.min(limit, count) : count
     await view.scan(interval, (entry, version) => {
       const record = keysOnly
         ? encodeRecord(view.reader.withoutValue(entry, version))

@@ -64,11 +64,13 @@ export class StoreView {
   async count(interval: Interval): Promise<number> {
     if (this.#options.isNewest()) return this.reader.index.countLive(interval)
     let count = 0
-    await this.scan(interval, () => {
-      count++
-      return 0
-    })
-    return count
+    const { sliceRecords } = this.#options.scheduler
+    for (let rest = interval; ; await this.pause()) {
+      const { weight, next } = this.reader.index.countAt(rest, this.revision, sliceRecords)
+      count += weight
+      if (next === undefined) return count
+      rest = { from: next, to: interval.to }
+    }
   }
 
   /**

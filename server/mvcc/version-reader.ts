@@ -150,16 +150,15 @@ export class VersionReader {
 
   #rangeAt(interval: Interval, query: RangeQuery, revision: number): RangeResult {
     const kvs: StoredKv[] = []
-    const max = query.countOnly ? 0 : limitOf(query)
-    let count = 0
+    if (query.countOnly) return { kvs, count: this.index.countAt(interval, revision).weight }
+    const max = limitOf(query)
     this.index.scan(interval, (entry) => {
       const version = entry.versionAt(revision)
-      if (!version) return true
-      count++
-      if (kvs.length < max) kvs.push(this.#version(entry, version, query))
-      return !query.uncounted || kvs.length < max
+      if (version) kvs.push(this.#version(entry, version, query))
+      return kvs.length < max
     })
-    return { kvs, count }
+    const isCounted = query.uncounted || kvs.length < max
+    return { kvs, count: isCounted ? kvs.length : this.index.countAt(interval, revision).weight }
   }
 
   #version(entry: KeyEntry, version: Revision, query: RangeQuery): StoredKv {

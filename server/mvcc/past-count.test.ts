@@ -1,0 +1,102 @@
+/** Tests that counting keys at a past revision is exact, and does not visit every key. */
+
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { RangeRequest } from '../../client/wire/generated/rpc.js'
+import { StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
+import { KeyIndex } from './key-index.js'
+import { encodeRange } from './large-range.js'
+import { executeRange } from './range-query.js'
+
+const toKey = (i: number) => `k${String(i).padStart(5, '0')}`
+const KEYS = 8_000
+
+async function openFilled() {
+  const sim = await StoreSimulation.open(100)
+  const write = sim.store.begin()
+  for (let i = 0; i < KEYS; i++) write.put(toKey(i), text('v'), 0n)
+  const { revision } = write.end()
+  const page = { key: text('k'), rangeEnd: text('l'), limit: 10, revision }
+  return { sim, request: RangeRequest.create(page) }
+}
+
+/** Reads a page at once and in slices. Returns the number of keys that both have visited. */
+async function readPage(sim: StoreSimulation, request: RangeRequest): Promise<number> {
+  const before = sim.store.visitedKeys
+  const view = sim.store.view(request.revision)
+  let isDone = false
+  const sliced = encodeRange(view, request).finally(() => {
+    isDone = true
+    view.close()
+  })
+  while (!isDone) await sim.turn()
+  expect(await sliced).toMatchObject({ count: KEYS, more: true })
+  expect(executeRange(sim.store, request)).toMatchObject({ count: KEYS, more: true })
+  return sim.store.visitedKeys - before
+}
+
+test('a page at a past revision visits only the keys near later changes', async () => {
+  const { sim, request } = await openFilled()
+  sim.put(`${toKey(4_000)}-new`, 'v')
+  expect(await readPage(sim, request)).toBeLessThan(KEYS / 10)
+})
+
+test('if keys have changed everywhere, further pages at that revision do not count them again', async () => {
+  const { sim, request } = await openFilled()
+  const write = sim.store.begin()
+  for (let i = 0; i < KEYS; i += 10) write.deleteKey(toKey(i))
+  write.end()
+  await readPage(sim, request)
+  sim.put(`${toKey(4_000)}-new`, 'v')
+  expect(await readPage(sim, request)).toBeLessThan(KEYS / 10)
+})
+
+test('counts equal those of a scan while the index grows and is compacted', () => {
+  const place = fc.nat(6_000)
+  const step = fc.record({
+    kind: fc.constantFrom('put', 'put', 'delete', 'deleteRun', 'compact'),
+    first: place,
+    length: fc.nat(3_000),
+    stride: fc.constantFrom(1, 1, 7, 500),
+  })
+  const check = fc.property(
+    fc.array(step, { minLength: 8, maxLength: 14 }),
+    fc.tuple(place, fc.option(place), fc.constantFrom(1, 200, Number.POSITIVE_INFINITY)),
+    (steps, [start, end, keysMax]) => {
+      const index = new KeyIndex()
+      const interval = { from: toKey(start >> 2), to: end === null ? undefined : toKey(end) }
+      let oldest = 1
+      for (const [at, { kind, first, length, stride }] of steps.entries()) {
+        const main = at + 1
+        const keys = Array.from({ length: length / stride }, (_, i) => toKey(first + i * stride))
+        const live = keys.flatMap((key) => index.get(key) ?? []).filter(({ isLive }) => isLive)
+        if (kind === 'put') for (const key of keys) index.put(index.get(key), key, main, 0, 0n)
+        else if (kind === 'delete') for (const entry of live) index.delete(entry, main, 0)
+        else if (kind === 'deleteRun') index.deleteRun(live, main, 0)
+        else {
+          oldest = Math.max(oldest, main - 2)
+          for (let i = 0; i < 9_000; i++) {
+            const entry = index.get(toKey(i))
+            if (entry && !entry.isLive && entry.main <= oldest)
+              index.compact(entry.key, entry, true)
+          }
+        }
+        // Most steps ask for the same revision as the step before, whose totals are remembered.
+        const revision = Math.max(oldest, main - (main % 5))
+        let expected = 0
+        index.scan(interval, (entry) => {
+          if (entry.versionAt(revision)) expected++
+          return true
+        })
+        let counted = 0
+        for (let from: string | undefined = interval.from; from !== undefined; ) {
+          const part = index.countAt({ from, to: interval.to }, revision, keysMax)
+          counted += part.weight
+          from = part.next
+        }
+        expect(counted).toBe(expected)
+      }
+    },
+  )
+  fc.assert(check, { numRuns: 20 })
+})
