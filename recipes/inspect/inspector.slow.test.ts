@@ -19,6 +19,7 @@ import {
   Semaphore,
   UnrecoverableError,
 } from '../index.js'
+import { type Found, Reader } from './reader.js'
 
 jest.setTimeout(30_000)
 
@@ -216,6 +217,20 @@ subject('Inspector', (server) => {
       { id: 'x', value: '"bad"', error: expect.stringContaining('bounced') },
     ])
     expect((await inspect().openQueue('q')).name).toBe('plain/q')
+  })
+
+  test('reads few items of each queue on a page', async () => {
+    const delayed = Array.from({ length: 30 }, () => ({ value: 1, delayMs: 3_600_000 }))
+    const ready = Array.from({ length: 100 }, () => ({ value: 1 }))
+    const [late, plain] = ['late', 'plain'].map((name) => new Queue(server.client, name))
+    await late!.enqueueMany(delayed)
+    for (const queue of [late!, plain!]) await queue.enqueueMany(ready)
+    const readMany = jest.spyOn(Reader.prototype, 'readMany')
+    const { items } = await inspect().queues()
+    const found = await Promise.all(readMany.mock.results.map(({ value }) => value as Found[]))
+    readMany.mockRestore()
+    expect(items).toMatchObject([{ oldestMs: anyTime }, { oldestMs: anyTime }])
+    expect(found.flat().flatMap(({ kvs }) => kvs).length).toBeLessThan(150)
   })
 
   test('finds recipes behind many other keys without reading those', async () => {

@@ -18,6 +18,10 @@ const SORTED_ITEMS_MAX = 10_000
 const SORTED_PAGE_ITEMS_MAX = 20_000
 /** Number of the oldest items among which one that is not delayed is sought. */
 const OLDEST_ITEMS = 100
+/** Number of those that are read first. They are enough unless all have a delay. */
+const FIRST_ITEMS = 10
+/** Number of items that are read of all unsorted queues on a page, as far as the two above allow. */
+const SAMPLED_PAGE_ITEMS = 500
 /** Upper bound on the items that one transaction enqueues, which share a create revision. */
 const TIED_ITEMS_MAX = 256
 const VALUE_BYTES_MAX = 16 * 1024
@@ -146,15 +150,33 @@ export class QueueReader {
 
   async #readOldestMs(all: readonly QueueKeys[], counts: readonly Found[][]) {
     let left = SORTED_PAGE_ITEMS_MAX
-    const reads = all.map(({ items }, i): Read => {
+    const queues = all.map((keys, i) => {
       const { count } = counts[i]![0]!
       const order = count <= Math.min(left, SORTED_ITEMS_MAX) && OLDEST
       if (order) left -= count
-      return [items, { ...order, limit: OLDEST_ITEMS }]
+      return { keys, order, count }
     })
+    const share = Math.floor(SAMPLED_PAGE_ITEMS / queues.filter(({ order }) => !order).length)
+    const sampleSize = Math.max(FIRST_ITEMS, Math.min(share, OLDEST_ITEMS))
+    const first = await this.#reader.readMany(
+      queues.map(({ keys, order }) => [
+        keys.items,
+        { ...order, limit: order ? FIRST_ITEMS : sampleSize },
+      ]),
+    )
+    const firstItems = first.map(({ kvs }, i) => parseItems(all[i]!, kvs))
+    const more = await this.#reader.readEach(
+      [...queues.entries()],
+      ([i, { keys, order, count }]) =>
+        count > first[i]!.kvs.length && firstItems[i]!.every(({ record }) => record.dueMs)
+          ? [[keys.items, { ...order, limit: OLDEST_ITEMS }]]
+          : [],
+    )
     const nowMs = await this.#reader.readNowMs()
-    const due = (await this.#reader.readMany(reads)).map(({ kvs }, i) =>
-      parseItems(all[i]!, kvs).filter(({ record }) => (record.dueMs ?? 0) <= nowMs),
+    const due = more.map(([found], i) =>
+      (found ? parseItems(all[i]!, found.kvs) : firstItems[i]!).filter(
+        ({ record }) => (record.dueMs ?? 0) <= nowMs,
+      ),
     )
     const times = await this.#reader.readTimes(due.flat().map(({ revision }) => revision))
     return due.map((items) => {

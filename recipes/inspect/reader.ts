@@ -121,7 +121,7 @@ export class Reader {
     }
   }
 
-  /** A member counts the keys of a range fastest without a revision and outside a transaction. */
+  /** A single range needs no transaction. */
   async #send(reads: readonly Read[]): Promise<{ found: Found[]; revision: number }> {
     const { client, request, pastRevision } = this
     const at = pastRevision === undefined ? {} : { revision: pastRevision }
