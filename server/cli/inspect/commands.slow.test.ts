@@ -72,6 +72,61 @@ test('locks shows the holder, asks before a release, and shows the past', async 
   expect(await print(`locks nightly --rev ${fencingToken}`)).toMatch(/holding +web-1/)
 })
 
+test('--at shows what is gone since, with the ages of that time', async () => {
+  const app = createApp()
+  await app.register({ address: '127.0.0.1', port: 8080 })
+  await new Promise((resolve) => app.lead('reconciler', resolve))
+  await app.schedule('invoices', '0 0 1 1 *', () => Promise.reject(new Error('no database')))
+  await print('cron trigger invoices')
+  await until('cron history invoices', /no database/)
+  const mails = app.queue<string>('mails')
+  await mails.enqueueMany([{ value: 'bounced' }, { value: 'waits' }])
+  await (await mails.receive()).nack({ retry: false })
+  await app.lock('nightly')
+  await until('locks', /([3-9]|\d\d)s ago/)
+  const [{ sinceMs }] = JSON.parse(await print('locks nightly -w json')).holders
+  const at = new Date(sinceMs + 1_500).toISOString()
+  await client.kv.delete({ all: true })
+  for (const [line, expected] of Object.entries({
+    locks: /nightly +lock +web-1 +1s ago/,
+    'locks nightly': /holding +web-1 +1s ago/,
+    leaders: /reconciler +leader +web-1/,
+    services: /orders +1\/1/,
+    'services orders': /web-1 +up/,
+    'cron ls': /invoices .* failure/,
+    'cron history invoices': /no database/,
+    'queue ls': /mails +1 +0 +\d+s ago +1/,
+    'queue peek mails': /"waits"/,
+    'queue dead mails': /"bounced"/,
+  })) {
+    const { stdout, stderr } = await conclave(`${line} --at ${at}`)
+    expect(stdout).toMatch(expected)
+    expect(stderr).toContain(`As of ${at.slice(0, 19)}Z`)
+  }
+})
+
+test('a user with few permissions is not told that there is nothing, and gets a remedy', async () => {
+  await createApp().lock('nightly')
+  await print('user add root:secret')
+  await print('user grant-role root root')
+  await print('user add ann:secret')
+  await print('role add reader')
+  await print('role grant-permission reader read conclave/locks/ --prefix')
+  await print('user grant-role ann reader')
+  await print('auth enable')
+  try {
+    expect((await conclave('locks')).stderr).toMatch(/user name is empty.*--user/)
+    expect(await print('--user ann:secret leaders')).toBe(
+      'No leaders among the keys that could be read.\n',
+    )
+    expect((await conclave('--user ann:secret locks release nightly -y')).stderr).toMatch(
+      /permission denied.*write permission/,
+    )
+  } finally {
+    await print('--user root:secret auth disable')
+  }
+})
+
 const etcdctl = findTool('etcdctl', 'ETCDCTL_BIN')
 
 testWithTools({ etcdctl }, 'locks finds a lock of etcdctl', async () => {

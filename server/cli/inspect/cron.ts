@@ -14,20 +14,20 @@ const GROUPS: Columns<CronGroupSummary> = {
   GROUP: ({ name }) => name,
   JOBS: ({ jobs }) => jobs,
   NODES: ({ nodes }) => shorten(nodes.join(', ')),
-  STATE: ({ paused }) => (paused ? describePause(paused) : 'active'),
+  STATE: ({ paused }, nowMs) => (paused ? describePause(paused, nowMs) : 'active'),
 }
 
 const JOBS: Columns<JobSummary> = {
   JOB: ({ name }) => name,
   SCHEDULE: describeSchedule,
-  NEXT: ({ nextMs }) => (nextMs === undefined ? undefined : formatWhen(nextMs)),
-  LAST: ({ last }) => last && `${last.outcome} ${formatWhen(last.endedMs)}`,
+  NEXT: ({ nextMs }, nowMs) => (nextMs === undefined ? undefined : formatWhen(nextMs, nowMs)),
+  LAST: ({ last }, nowMs) => last && `${last.outcome} ${formatWhen(last.endedMs, nowMs)}`,
   STATE: describeState,
 }
 
 const RUNS: Columns<RunRecord> = {
   SCHEDULED: ({ scheduledMs }) => formatDate(scheduledMs),
-  STARTED: ({ startedMs }) => formatWhen(startedMs),
+  STARTED: ({ startedMs }, nowMs) => formatWhen(startedMs, nowMs),
   TOOK: ({ startedMs, endedMs }) => formatSpan(endedMs - startedMs),
   OUTCOME: ({ outcome }) => outcome,
   CAUSE: ({ cause }) => cause,
@@ -138,21 +138,27 @@ function describeSchedule({ job: { schedule, timeZone, runAtMs, after } }: JobSu
   return after === undefined ? 'manual' : `after ${after.job}`
 }
 
-function describeState({ paused, nodes, running, waiting, overdueMs }: JobSummary): string {
+function describeState(
+  { paused, nodes, running, waiting, overdueMs }: JobSummary,
+  nowMs: number,
+): string {
   const [first] = running
   const states = [
-    paused && describePause(paused),
+    paused && describePause(paused, nowMs),
     nodes.length === 0 && UNDECLARED,
-    overdueMs !== undefined && `late by ${formatSpan(Date.now() - overdueMs)}`,
-    first && `running on ${first.node} since ${formatWhen(first.startedMs)}`,
+    overdueMs !== undefined && `late by ${formatSpan(nowMs - overdueMs)}`,
+    first && `running on ${first.node} since ${formatWhen(first.startedMs, nowMs)}`,
     running.length > 1 && `${running.length - 1} more running`,
     waiting > 0 && `${waiting} waiting`,
   ]
   return states.filter(Boolean).join(', ') || 'idle'
 }
 
-function describePause({ by, note, atMs }: NonNullable<JobSummary['paused']>): string {
-  return `paused ${formatWhen(atMs)}${by ? ` by ${by}` : ''}${note ? `: ${shorten(note)}` : ''}`
+function describePause(
+  { by, note, atMs }: NonNullable<JobSummary['paused']>,
+  nowMs: number,
+): string {
+  return `paused ${formatWhen(atMs, nowMs)}${by ? ` by ${by}` : ''}${note ? `: ${shorten(note)}` : ''}`
 }
 
 function describeRun({ scheduledMs, outcome, node, error, failure, log }: RunRecord): string[] {

@@ -6,11 +6,11 @@ import { type InspectListOptions, Inspector } from '../../../recipes/inspect/ins
 import type { InspectorPage } from '../../../recipes/inspect/summaries.js'
 import type { CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError, unsupportedFormat } from '../cli-error.js'
-import { resolveAtFlag } from '../flags/at-flag.js'
+import { parseTime, resolveAtFlag } from '../flags/at-flag.js'
 import { LineReader } from '../input/line-reader.js'
 import { createInterruptSignal } from '../interruption.js'
 import { formatTable } from '../output/table.js'
-import { escapeText, formatColumns } from './text.js'
+import { escapeText, formatColumns, formatDate } from './text.js'
 
 /** The flags of all these commands. Each command has only some of them. */
 export interface InspectFlags {
@@ -36,8 +36,10 @@ export interface InspectFlags {
 /** Runs one of the commands. */
 export type InspectAction = (inspection: Inspection) => Promise<void>
 
-/** The cells of a table, by heading. An empty cell is shown as `-`. */
-export type Columns<T> = Readonly<Record<string, (item: T) => string | number | undefined>>
+/** The cells of a table, by heading. An empty cell is shown as `-`. Ages count from `nowMs`. */
+export type Columns<T> = Readonly<
+  Record<string, (item: T, nowMs: number) => string | number | undefined>
+>
 
 /** An answer, for scripts and for people. */
 export interface View {
@@ -56,6 +58,13 @@ const PASSING_CODES: readonly string[] = [
   'deadline-exceeded',
   'no-leader',
 ]
+/** What to do about errors whose text is etcd's. */
+const REMEDIES: readonly (readonly [RegExp, string])[] = [
+  [/user name is empty$/, 'The cluster needs a login: pass --user'],
+  [/permission denied$/, "A change needs read and write permission on the recipe's keys"],
+  [/is a future revision$/, "'conclave endpoint status -w json' shows the newest revision"],
+  [/revision has been compacted$/, 'Ask for a later time or revision'],
+]
 
 /** Runs an action. Its errors may quote names from the store, so they are escaped too. */
 export async function runInspection(
@@ -70,13 +79,16 @@ export async function runInspection(
     await action(new Inspection(context, args, flags))
   } catch (error) {
     const { exitCode, message } = toCliError(error)
-    throw new CliError(exitCode, escapeText(message))
+    const remedy = REMEDIES.find(([pattern]) => pattern.test(message))?.[1]
+    throw new CliError(exitCode, escapeText(remedy ? `${message}. ${remedy}` : message))
   }
 }
 
 /** One run of a command. */
 export class Inspection {
   readonly inspector: Inspector
+  /** The time that is shown, if it is a known time in the past. */
+  #pastMs: number | undefined
 
   constructor(
     readonly context: CliContext,
@@ -103,8 +115,9 @@ export class Inspection {
   /** Formats a table. */
   tabulate<T>(items: readonly T[], columns: Columns<T>): string[] {
     const head = Object.keys(columns)
+    const nowMs = this.#pastMs ?? Date.now()
     const rows = items.map((item) =>
-      Object.values(columns).map((cell) => escapeText(String(cell(item) ?? '')) || '-'),
+      Object.values(columns).map((cell) => escapeText(String(cell(item, nowMs) ?? '')) || '-'),
     )
     const { options, style } = this.context
     return options.writeOut === 'table'
@@ -119,7 +132,8 @@ export class Inspection {
       ...(isPartial ? ['Some keys were not read: the user may not, or there are too many.'] : []),
       ...(next === undefined ? [] : [`For the next page, add: --after ${next}`]),
     ]
-    const none = next === undefined ? `No ${nouns}.` : `No ${nouns} on this page.`
+    const where = isPartial ? ' among the keys that could be read' : ''
+    const none = `No ${nouns}${next === undefined ? where : ' on this page'}.`
     return { data: page, lines: items.length > 0 ? this.tabulate(items, columns) : [none], notes }
   }
 
@@ -128,11 +142,18 @@ export class Inspection {
     const { at, rev, watch, limit, after } = this.flags
     if ([at !== undefined, rev, watch].filter(Boolean).length > 1)
       throw badArguments('use only one of --at, --rev and --watch')
-    const revision =
-      at === undefined ? rev || undefined : await resolveAtFlag(this.context.client, at)
+    const { client } = this.context
+    if (at !== undefined) this.#pastMs = parseTime(at, client.clock.wall())
+    else if (rev) [this.#pastMs] = await client.maintenance.revisionTimes([rev])
+    const revision = at === undefined ? rev || undefined : await resolveAtFlag(client, at)
     const page = { revision, limit, after }
-    if (watch) await this.#watch(() => load(page))
-    else this.#print(await load(page))
+    if (watch) return this.#watch(() => load(page))
+    const view = await load(page)
+    const past =
+      this.#pastMs === undefined
+        ? []
+        : [`As of ${formatDate(this.#pastMs)}, revision ${revision}. Ages count from then.`]
+    this.#print({ ...view, notes: [...past, ...(view.notes ?? [])] })
   }
 
   /** Prints the result of a change. */

@@ -58,7 +58,7 @@ function toColumns(title: string): Columns<LockSummary> {
     KIND: ({ kind }) => kind,
     [title]: ({ holders: [first, ...others] }) =>
       first && `${nameOwner(first)}${others.length > 0 ? ` and ${others.length} more` : ''}`,
-    SINCE: ({ holders: [first] }) => first && formatWhen(first.sinceMs),
+    SINCE: ({ holders: [first] }, nowMs) => first && formatWhen(first.sinceMs, nowMs),
     TOKEN: ({ holders: [first] }) => first?.fencingToken,
     WAITING: ({ waiting }) => waiting,
   }
@@ -69,7 +69,7 @@ function describe(inspection: Inspection, lock: LockSummary): View {
   const table = inspection.tabulate([...holders, ...waiters], {
     STATE: ({ state, access, permits }) => [state, access ?? permits].join(' ').trim(),
     OWNER: ({ owner }) => shorten(owner),
-    SINCE: ({ sinceMs }) => formatWhen(sinceMs),
+    SINCE: ({ sinceMs }, nowMs) => formatWhen(sinceMs, nowMs),
     TOKEN: ({ fencingToken }) => fencingToken,
     LEASE: ({ leaseId }) => (leaseId === 0n ? 'none' : formatLeaseId(leaseId)),
   })

@@ -10,7 +10,7 @@ const QUEUES: Columns<QueueSummary> = {
   QUEUE: ({ name }) => name,
   DEPTH: ({ depth }) => depth,
   INFLIGHT: ({ inflight }) => inflight,
-  OLDEST: ({ depth, oldestMs }) => (depth === 0 ? undefined : formatWhen(oldestMs)),
+  OLDEST: ({ depth, oldestMs }, nowMs) => (depth === 0 ? undefined : formatWhen(oldestMs, nowMs)),
   DEAD: ({ dead }) => dead,
   CONSUMERS: ({ consumers }) => consumers,
   STATE: ({ paused }) => (paused ? 'paused' : 'active'),
@@ -18,11 +18,11 @@ const QUEUES: Columns<QueueSummary> = {
 
 const ITEMS: Columns<QueuedItem> = {
   ID: ({ id }) => id,
-  STATE: ({ state, owner, dueMs }) => {
-    if (state === 'delayed') return `delayed, due ${formatWhen(dueMs)}`
+  STATE: ({ state, owner, dueMs }, nowMs) => {
+    if (state === 'delayed') return `delayed, due ${formatWhen(dueMs, nowMs)}`
     return owner ? `${state} on ${owner}` : state
   },
-  ENQUEUED: ({ enqueuedMs }) => formatWhen(enqueuedMs),
+  ENQUEUED: ({ enqueuedMs }, nowMs) => formatWhen(enqueuedMs, nowMs),
   PRIORITY: ({ priority }) => priority,
   ATTEMPTS: ({ attempts }) => attempts,
   VALUE: ({ value, bytes }) => shorten(value ?? `(${bytes} bytes)`),
@@ -31,7 +31,7 @@ const ITEMS: Columns<QueuedItem> = {
 
 const DEAD_LETTERS: Columns<DeadLetter<string>> = {
   ID: ({ id }) => id,
-  DIED: ({ diedMs }) => formatWhen(diedMs || undefined),
+  DIED: ({ diedMs }, nowMs) => formatWhen(diedMs || undefined, nowMs),
   ATTEMPTS: ({ attempts }) => attempts,
   VALUE: ({ value = '' }) => shorten(value),
   ERROR: ({ error }) => error,

@@ -18,7 +18,7 @@ const INSTANCES: Columns<InstanceSummary> = {
   VERSION: ({ version }) => version,
   ADDRESS: (instance) => `${instance.protocol && `${instance.protocol}://`}${hostPort(instance)}`,
   WEIGHT: ({ weight }) => weight,
-  SINCE: ({ sinceMs }) => formatWhen(sinceMs),
+  SINCE: ({ sinceMs }, nowMs) => formatWhen(sinceMs, nowMs),
   METADATA: ({ metadata }) =>
     shorten(
       Object.entries(metadata)

@@ -36,7 +36,7 @@ export function formatSpan(ms: number): string {
 }
 
 /** Formats a time as `3m ago`, `in 2h5m`, `now` or `unknown`. */
-export function formatWhen(timeMs: number | undefined, nowMs = Date.now()): string {
+export function formatWhen(timeMs: number | undefined, nowMs: number): string {
   if (timeMs === undefined || !Number.isFinite(timeMs)) return 'unknown'
   if (Math.abs(timeMs - nowMs) < 1_000) return 'now'
   return timeMs < nowMs ? `${formatSpan(nowMs - timeMs)} ago` : `in ${formatSpan(timeMs - nowMs)}`
