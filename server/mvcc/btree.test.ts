@@ -7,11 +7,12 @@ import { BTree } from './btree.js'
 interface Item {
   readonly key: string
   weight: number
+  readonly createdAt: number
   weightAt(): number
 }
 
 /** Past weights are tested in past-count.test.ts. */
-const weightAt = () => 0
+const NO_PAST = { createdAt: 0, weightAt: () => 0 }
 
 class SortedArray {
   items: Item[] = []
@@ -60,7 +61,7 @@ describe('BTree', () => {
             const at = `${key}${(weight === 1 ? i : (i * 7919) % 997).toString(36)}`
             const item = expected.get(at)
             if (kind === 'insert' && !item) {
-              expected.insert({ key: at, weight, weightAt })
+              expected.insert({ key: at, weight, ...NO_PAST })
               tree.insert(expected.get(at)!, 1)
             } else if (kind === 'remove') {
               expect(tree.remove(at)).toBe(item !== undefined)
@@ -86,30 +87,30 @@ describe('BTree', () => {
   test('can be emptied and refilled', () => {
     const tree = new BTree<Item>()
     const keys = Array.from({ length: 20_000 }, (_, i) => String((i * 7919) % 20_000))
-    for (const key of keys) tree.insert({ key, weight: 1, weightAt }, 1)
+    for (const key of keys) tree.insert({ key, weight: 1, ...NO_PAST }, 1)
     expect(tree.weightOf('', undefined)).toBe(20_000)
     for (const key of keys.reverse()) tree.remove(key)
     expect([tree.size, tree.weight, scanned(tree, '', undefined)]).toEqual([0, 0, []])
-    tree.insert({ key: 'a', weight: 1, weightAt }, 1)
+    tree.insert({ key: 'a', weight: 1, ...NO_PAST }, 1)
     expect(scanned(tree, '', undefined)).toEqual(['a'])
   })
 
   test('treats an interval that ends before its start as empty', () => {
     const tree = new BTree<Item>()
-    for (const key of ['a', 'b', 'c']) tree.insert({ key, weight: 1, weightAt }, 1)
+    for (const key of ['a', 'b', 'c']) tree.insert({ key, weight: 1, ...NO_PAST }, 1)
     expect([tree.weightOf('b', 'b'), tree.weightOf('c', 'a')]).toEqual([0, 0])
     expect([...scanned(tree, 'b', 'b'), ...scanned(tree, 'c', 'a')]).toEqual([])
   })
 
   test('stops a scan when `visit` returns false', () => {
     const tree = new BTree<Item>()
-    for (const key of ['a', 'b', 'c', 'd']) tree.insert({ key, weight: 1, weightAt }, 1)
+    for (const key of ['a', 'b', 'c', 'd']) tree.insert({ key, weight: 1, ...NO_PAST }, 1)
     expect(scanned(tree, 'b', undefined, 2)).toEqual(['b', 'c'])
   })
 
   test('rejects duplicate keys', () => {
     const tree = new BTree<Item>()
-    tree.insert({ key: 'a', weight: 1, weightAt }, 1)
-    expect(() => tree.insert({ key: 'a', weight: 1, weightAt }, 1)).toThrow('Duplicate key')
+    tree.insert({ key: 'a', weight: 1, ...NO_PAST }, 1)
+    expect(() => tree.insert({ key: 'a', weight: 1, ...NO_PAST }, 1)).toThrow('Duplicate key')
   })
 })

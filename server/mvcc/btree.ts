@@ -6,7 +6,7 @@
  * half, except at the right edge of the tree, where it stays almost full, so that keys inserted in
  * order fill the tree densely.
  *
- * For the weight at a past revision, only subtrees that have changed since then are visited.
+ * For the weight at a past revision, only subtrees that existed then and have changed are visited.
  */
 
 /** An item in a {@link BTree}. */
@@ -18,6 +18,8 @@ export interface Weighed {
    * {@link BTree.recomputeWeights}.
    */
   readonly weight: number
+  /** The item has no weight before this revision. */
+  readonly createdAt: number
   /** The weight at a past revision: 0 before the item was inserted, and once it can be removed. */
   weightAt(revision: number): number
 }
@@ -42,6 +44,8 @@ class Node<T extends Weighed> {
   weight = 0
   /** Invariant: no weight in this subtree has changed after this revision. */
   changedAt = 0
+  /** Invariant: no item in this subtree has a weight before this revision. */
+  createdAt = 0
   /**
    * The subtree's weight at the past revision that was last asked for, or -1 as that revision. It
    * stays right until items move between nodes.
@@ -98,6 +102,7 @@ export class BTree<T extends Weighed> {
     this.#root = new Node<T>(false, [], [root, right.node], ['', right.key])
     this.#root.weight = root.weight + right.node.weight
     this.#root.changedAt = revision
+    this.#root.createdAt = Math.min(root.createdAt, right.node.createdAt)
   }
 
   /** Removes an item. Returns false if the key does not exist. */
@@ -152,14 +157,24 @@ export class BTree<T extends Weighed> {
    * Visits the items in `[from, to)` in order until `visit` returns false. The tree must not be
    * changed during the scan.
    *
+   * @param revision if given, items that were created after it may be skipped.
    * @returns the number of visited items.
    */
-  scan(from: string, to: string | undefined, visit: (item: T) => boolean): number {
+  scan(
+    from: string,
+    to: string | undefined,
+    visit: (item: T) => boolean,
+    revision?: number,
+  ): number {
     let visited = 0
     let leaf: Node<T> | undefined = this.#findLeaf(from)
     let index = lowerBound(leaf.items, from)
     while (leaf) {
       const items: readonly T[] = leaf.items
+      if (revision !== undefined && leaf.createdAt > revision) {
+        if (to !== undefined && items.length > 0 && items[0]!.key >= to) return visited
+        index = items.length
+      }
       for (; index < items.length; index++) {
         const item = items[index]!
         if (to !== undefined && item.key >= to) return visited
@@ -225,6 +240,7 @@ function addPastWeight<T extends Weighed>(
   visitsMax: number,
   sum: PastWeight,
 ): void {
+  if (node.createdAt > revision) return
   const isWhole = from === undefined && to === undefined
   if (isWhole && (node.changedAt <= revision || node.pastRevision === revision)) {
     sum.weight += node.changedAt <= revision ? node.weight : node.pastWeight
@@ -318,6 +334,16 @@ function splitWeight<T extends Weighed>(left: Node<T>, right: Node<T>): void {
   left.weight -= right.weight
   left.pastRevision = -1
   right.changedAt = left.changedAt
+  left.createdAt = findCreatedAt(left)
+  right.createdAt = findCreatedAt(right)
+}
+
+/** Returns the first revision at which a part of a node, which must have parts, was created. */
+function findCreatedAt<T extends Weighed>(node: Node<T>): number {
+  const parts = node.isLeaf ? node.items : node.children
+  let first = parts[0]!.createdAt
+  for (const { createdAt } of parts) if (createdAt < first) first = createdAt
+  return first
 }
 
 /** Removes an item from the subtree of a node. */
@@ -340,6 +366,7 @@ function rebalance<T extends Weighed>(parent: Node<T>, index: number): void {
   const right = parent.children[index + 1]!
   left.weight += right.weight
   left.changedAt = Math.max(left.changedAt, right.changedAt)
+  left.createdAt = Math.min(left.createdAt, right.createdAt)
   left.pastRevision = -1
   if (left.isLeaf) {
     left.items.push(...right.items)

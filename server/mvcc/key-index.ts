@@ -52,6 +52,11 @@ export class KeyEntry implements Weighed, Revision {
     return this.version > 0 ? 1 : 0
   }
 
+  /** Revision of the oldest version that is kept. */
+  get createdAt(): number {
+    return this.history?.[0] ?? this.main
+  }
+
   weightAt(revision: number): number {
     return this.versionAt(revision) === undefined ? 0 : 1
   }
@@ -140,9 +145,13 @@ export class KeyIndex implements HeapData {
     return counted
   }
 
-  /** Visits entries in key order, including deleted ones, until `visit` returns false. */
-  scan({ from, to }: Interval, visit: (entry: KeyEntry) => boolean): void {
-    const visited = this.#tree.scan(from, to, visit)
+  /**
+   * Visits entries in key order, including deleted ones, until `visit` returns false.
+   *
+   * @param revision if given, keys that were first written after it may be skipped.
+   */
+  scan({ from, to }: Interval, visit: (entry: KeyEntry) => boolean, revision?: number): void {
+    const visited = this.#tree.scan(from, to, visit, revision)
     this.visitedKeys += visited
   }
 

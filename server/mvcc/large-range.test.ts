@@ -167,9 +167,9 @@ test('a read fails if its caller cancels it or the store is closed', async () =>
   const controller = new AbortController()
   const { signal } = controller
   expect(await sim.store.view(0, () => signal).count(between('a'))).toBe(150)
-  const view = sim.store.view(2, () => signal)
+  const view = sim.store.view(100, () => signal)
   controller.abort()
   await expect(view.count(between('a'))).rejects.toThrow(/cancel/i)
   sim.store.close()
-  await expect(sim.store.view(2).count(between('a'))).rejects.toThrow('timed out')
+  await expect(sim.store.view(100).count(between('a'))).rejects.toThrow('timed out')
 })

@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { RangeRequest } from '../../client/wire/generated/rpc.js'
 import { StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
-import { KeyIndex } from './key-index.js'
+import { type KeyEntry, KeyIndex } from './key-index.js'
 import { encodeRange } from './large-range.js'
 import { executeRange } from './range-query.js'
 
@@ -51,6 +51,14 @@ test('if keys have changed everywhere, further pages at that revision do not cou
   expect(await readPage(sim, request)).toBeLessThan(KEYS / 10)
 })
 
+test('a page at a past revision skips the keys that were created later', async () => {
+  const { sim, request } = await openFilled()
+  const write = sim.store.begin()
+  for (let i = 0; i < KEYS; i++) write.put(`${toKey(5)}/${i}`, text('v'), 0n)
+  write.end()
+  expect(await readPage(sim, request)).toBeLessThan(KEYS / 10)
+})
+
 test('counts equal those of a scan while the index grows and is compacted', () => {
   const place = fc.nat(6_000)
   const step = fc.record({
@@ -83,11 +91,16 @@ test('counts equal those of a scan while the index grows and is compacted', () =
         }
         // Most steps ask for the same revision as the step before, whose totals are remembered.
         const revision = Math.max(oldest, main - (main % 5))
-        let expected = 0
-        index.scan(interval, (entry) => {
-          if (entry.versionAt(revision)) expected++
-          return true
-        })
+        const scan = (skipsAfter?: number) => {
+          let found = 0
+          const visit = (entry: KeyEntry) => {
+            found += entry.weightAt(revision)
+            return true
+          }
+          index.scan(interval, visit, skipsAfter)
+          return found
+        }
+        const expected = scan()
         let counted = 0
         for (let from: string | undefined = interval.from; from !== undefined; ) {
           const part = index.countAt({ from, to: interval.to }, revision, keysMax)
@@ -95,6 +108,7 @@ test('counts equal those of a scan while the index grows and is compacted', () =
           from = part.next
         }
         expect(counted).toBe(expected)
+        expect(scan(revision)).toBe(expected)
       }
     },
   )

@@ -92,7 +92,7 @@ export class StoreView {
       let records = 0
       let bytes = 0
       let next: string | undefined
-      index.scan({ from, to: interval.to }, (entry) => {
+      const visitEntry = (entry: KeyEntry) => {
         if (records >= sliceRecords || bytes >= SLICE_BYTES) {
           next = entry.key
           return false
@@ -103,7 +103,8 @@ export class StoreView {
         const read = visit(entry, version)
         bytes += read
         return read >= 0
-      })
+      }
+      index.scan({ from, to: interval.to }, visitEntry, revision)
       from = next
       if (from !== undefined) await this.pause()
     }

@@ -152,11 +152,12 @@ export class VersionReader {
     const kvs: StoredKv[] = []
     if (query.countOnly) return { kvs, count: this.index.countAt(interval, revision).weight }
     const max = limitOf(query)
-    this.index.scan(interval, (entry) => {
+    const visit = (entry: KeyEntry) => {
       const version = entry.versionAt(revision)
       if (version) kvs.push(this.#version(entry, version, query))
       return kvs.length < max
-    })
+    }
+    this.index.scan(interval, visit, revision)
     const isCounted = query.uncounted || kvs.length < max
     return { kvs, count: isCounted ? kvs.length : this.index.countAt(interval, revision).weight }
   }
