@@ -79,13 +79,23 @@ describe('reads', () => {
     ['a range without values', { ...ALL, keysOnly: true }],
     ['a sorted range', { ...ALL, sortTarget: SortTarget.MOD, sortOrder: SortOrder.DESCEND }],
     ['a filtered range', { ...ALL, minModRevision: 1, limit: 5 }],
-    ['a count at an old revision', { ...ALL, countOnly: true, revision: 7 }],
   ]
   test.each(ranges)('%s: puts are served in the meantime', async (_, request) => {
     const large = sim.client(leader).call(KV.range, request)
     const puts = await sendDuring(large, () =>
       sim.client(leader).call(KV.put, { key: Buffer.from('small') }),
     )
+    expect(puts.length).toBeGreaterThanOrEqual(ANSWERED_MIN)
+    expect((await large).count).toBe(KEYS)
+  })
+
+  test('a count at an old revision of keys that have changed since: puts are served in the meantime', async () => {
+    const client = sim.client(leader)
+    const { header } = await sim.runUntilSettled(client.call(KV.range, { key: LAST }))
+    await sim.runUntilSettled(client.call(KV.deleteRange, ALL))
+    await fill()
+    const large = client.call(KV.range, { ...ALL, countOnly: true, revision: header!.revision })
+    const puts = await sendDuring(large, () => client.call(KV.put, { key: Buffer.from('small') }))
     expect(puts.length).toBeGreaterThanOrEqual(ANSWERED_MIN)
     expect((await large).count).toBe(KEYS)
   })
