@@ -1,5 +1,6 @@
 /** A client's default log, which writes warnings and errors to stderr. */
 
+import { escapeText } from './escape-text.js'
 import type { Log } from './log.js'
 
 /**
@@ -15,5 +16,5 @@ export const warningLog: Log = {
 }
 
 function emitWarning(message: string): void {
-  process.emitWarning(message, 'ConclaveWarning')
+  process.emitWarning(escapeText(message), 'ConclaveWarning')
 }

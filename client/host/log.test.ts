@@ -1,11 +1,12 @@
 /** Tests the supported loggers: pino, the console, and objects that implement `Log`. */
 
 import { Writable } from 'node:stream'
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { pino } from 'pino'
 import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../index.js'
 import { type Log, type LogFields, type Logger, toLog } from './log.js'
+import { warningLog } from './log-node.js'
 
 /** Makes a call to an endpoint that refuses connections. */
 async function causeFailure(log: Logger): Promise<void> {
@@ -72,4 +73,12 @@ test('an object that implements Log is used unchanged', () => {
     child: () => log,
   }
   expect(toLog(log)).toBe(log)
+})
+
+test('the default log prints line breaks and terminal escapes as text', () => {
+  const emit = jest.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  warningLog.warn('The handler threw: \x1b[2Jfirst\nsecond')
+  const [message] = emit.mock.calls[0]!
+  emit.mockRestore()
+  expect(message).toBe('The handler threw: \\u001b[2Jfirst\\nsecond')
 })

@@ -1,6 +1,7 @@
 /** What the commands for recipes share: the inspector, output formats, `--watch` and questions. */
 
 import { setTimeout } from 'node:timers/promises'
+import { escapeText } from '../../../client/host/escape-text.js'
 import { ConclaveError } from '../../../client/index.js'
 import { type InspectListOptions, Inspector } from '../../../recipes/inspect/inspector.js'
 import type { InspectorPage } from '../../../recipes/inspect/summaries.js'
@@ -10,7 +11,7 @@ import { parseTime, resolveAtFlag } from '../flags/at-flag.js'
 import { LineReader } from '../input/line-reader.js'
 import { createInterruptSignal } from '../interruption.js'
 import { formatTable } from '../output/table.js'
-import { escapeText, formatColumns, formatDate } from './text.js'
+import { formatColumns, formatDate } from './text.js'
 
 /** The flags of all these commands. Each command has only some of them. */
 export interface InspectFlags {
