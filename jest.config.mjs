@@ -4,6 +4,7 @@ export default {
   roots: [
     '<rootDir>/client',
     '<rootDir>/recipes',
+    '<rootDir>/dashboard',
     '<rootDir>/server',
     '<rootDir>/examples',
     '<rootDir>/test',

@@ -9,6 +9,7 @@ import { isBuiltin } from 'node:module'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { writeDashboardPage } from './dashboard-page.mjs'
 
 /** Root of the repository. */
 export const ROOT = resolve(fileURLToPath(import.meta.url), '../..')
@@ -35,6 +36,7 @@ const EMPTY = '\0empty'
 export async function writePackageFiles(manifest, directory, isIncluded = () => false) {
   const out = join(directory, 'dist/package')
   await rm(out, { recursive: true, force: true })
+  await writeDashboardPage(ROOT)
   const entries = Object.fromEntries(
     Object.entries(manifest.exports)
       .filter(([, targets]) => typeof targets === 'object')
@@ -71,7 +73,7 @@ async function writeModules(input, dir, format, resolvePackage) {
     resolveId(id, importer) {
       if (basename(id) === PRELUDE)
         return format === 'esm' ? { id: prelude, external: 'absolute' } : EMPTY
-      if (importer === undefined || id.startsWith('.')) return null
+      if (importer === undefined || /^[.#]/.test(id)) return null
       return { id: resolvePackage(id, importer), external: 'absolute' }
     },
     load: (id) => (id === EMPTY ? '' : null),

@@ -14,7 +14,14 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
  * Layers of the client side and, in the next list, of the server side. Each layer may import from
  * itself and from earlier layers in its list.
  */
-const CLIENT_SIDE = ['client/wire', 'client/host', 'client', 'recipes', 'recipes/host'] as const
+const CLIENT_SIDE = [
+  'client/wire',
+  'client/host',
+  'client',
+  'recipes',
+  'recipes/host',
+  'dashboard',
+] as const
 const SERVER_SIDE = [
   'server/config',
   'server/metrics',
@@ -80,7 +87,7 @@ interface Source {
 
 function sources(directory: string): Source[] {
   return readdirSync(join(root, directory), { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile() && /\.(ts|mjs)$/.test(entry.name))
+    .filter((entry) => entry.isFile() && /\.(tsx?|mjs)$/.test(entry.name))
     .map((entry) => {
       const absolute = join(entry.parentPath, entry.name)
       const path = relative(root, absolute).split(sep).join('/')
@@ -92,7 +99,7 @@ function sources(directory: string): Source[] {
     })
 }
 
-const all = ['client', 'recipes', 'server', 'examples', 'test'].flatMap(sources)
+const all = ['client', 'recipes', 'dashboard', 'server', 'examples', 'test'].flatMap(sources)
 
 /** Removes comments, because the rules apply to code only. */
 function code(text: string): string {
@@ -152,7 +159,7 @@ describe('imports', () => {
   test('are allowed between their folders', () => {
     const wrong = all
       .filter(
-        ({ path, isTest }) => !isTest && path.endsWith('.ts') && findLayer(path) !== undefined,
+        ({ path, isTest }) => !isTest && /\.tsx?$/.test(path) && findLayer(path) !== undefined,
       )
       .flatMap((source) =>
         imports(source).flatMap((to) => {
@@ -178,6 +185,7 @@ describe('imports', () => {
     ['server/raft/raft.ts', 'server/storage/wal.ts', /later layer/],
     ['server/raft/raft.ts', 'client/client.ts', /client\/wire/],
     ['server/testing/test-cluster.ts', 'recipes/index.ts', /client\/wire/],
+    ['dashboard/api/locks.ts', 'server/config/limits.ts', /later layer/],
     ['client/kv/kv.ts', 'server/config/limits.ts', /later layer/],
     ['recipes/locks/mutex.ts', 'client/kv/kv.ts', /index/],
     ['recipes/index.ts', 'recipes/host/grpc-resolver.ts', /index/],
@@ -246,9 +254,9 @@ describe('folders', () => {
 })
 
 describe('system APIs', () => {
-  /** Whether a file may use them: hosts, the command line, examples, scripts and tests. */
+  /** Whether a file may use them: hosts, the command line, the page, examples, scripts and tests. */
   const mayUseSystemApis = (path: string): boolean =>
-    /(^|\/)host\/|^server\/cli\/|^examples\/|^test\/|generate\.mjs$/.test(path)
+    /(^|\/)host\/|^server\/cli\/|^dashboard\/page\/|^examples\/|^test\/|generate\.mjs$/.test(path)
 
   test('are used only where this is allowed', () => {
     const wrong = all

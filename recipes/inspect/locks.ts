@@ -3,16 +3,12 @@
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
 import { hasCode } from '../errors.js'
-import { toHolder } from '../locks/lock-queue.js'
-import { RWLockKeys } from '../locks/rwlock-keys.js'
-import { SemaphoreKeys, toPermitParticipants } from '../locks/semaphore-keys.js'
-import { decodeLimit } from '../locks/semaphore-value.js'
+import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice } from './catalog.js'
+import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'
 import { findContenderPath, searchLocks } from './lock-search.js'
-import type { Found, Read, Reader } from './reader.js'
+import { type Found, OLDEST, type Read, type Reader } from './reader.js'
 import type { Contender, LockSummary } from './summaries.js'
-
-type Untimed = Omit<Contender, 'requestedMs' | 'sinceMs'>
 
 interface LockState {
   readonly path: string
@@ -80,37 +76,27 @@ export class LockReader {
   }
 
   async #readStates(paths: readonly string[], limit: number): Promise<LockState[]> {
-    const oldest = { sort: 'createRevision', order: 'ascending', limit } as const
-    const reads = paths.map((path): Read => [{ prefix: `${path}/` }, oldest])
+    const reads = paths.map((path): Read => [{ prefix: `${path}/` }, { ...OLDEST, limit }])
     const found = await this.#reader.readMany(reads)
     return Promise.all(paths.map((path, i) => this.#toState(path, found[i]!)))
   }
 
-  async #toState(path: string, { kvs, count }: Found): Promise<LockState> {
-    const { client } = this.#reader
-    const paths = new Set(kvs.map(findContenderPath))
-    if (!paths.has(path) && paths.has(`${path}/permits`)) return this.#readSemaphore(path)
-    if (!paths.has(path) && (paths.has(`${path}/read`) || paths.has(`${path}/write`))) {
-      const contenders = new RWLockKeys(client, path)
-        .markHolders(kvs)
-        .map(({ kv, kind, holds }) => ({ ...toContender(kv, holds), access: kind }))
-      return { path, kind: 'rwlock', contenders, count }
-    }
-    const contenders = kvs.map((kv, i) => toContender(kv, i === 0))
+  async #toState(path: string, found: Found): Promise<LockState> {
+    const reader = this.#reader
+    const shape = findShape(path, found.kvs)
+    const limit = shape === 'semaphore' ? await readLimit(reader, path) : 1
+    const { kvs, count } =
+      shape === 'semaphore'
+        ? await reader.read(new SemaphoreKeys(reader.client, path).range, {
+            ...OLDEST,
+            limit: limit + LISTED_CONTENDERS_MAX,
+          })
+        : found
+    const contenders = markContenders(reader, { path, shape, limit }, kvs)
+    if (shape !== 'exclusive') return { path, kind: shape, contenders, count }
     // etcd's own locks have no value, and its elections have one.
     const other = contenders[0]?.owner ? 'lock-or-leader' : 'lock'
     return { path, kind: this.#catalog.isCoordinated(path) ? this.#kind : other, contenders, count }
-  }
-
-  async #readSemaphore(path: string): Promise<LockState> {
-    const keys = new SemaphoreKeys(this.#reader.client, path)
-    const limit = decodeLimit((await this.#reader.read(keys.limit.key)).kvs[0]) ?? 1
-    const { kvs, count } = await this.#reader.read(keys.range, {
-      sort: 'createRevision',
-      order: 'ascending',
-      limit: limit + LISTED_CONTENDERS_MAX,
-    })
-    return { path, kind: 'semaphore', contenders: toPermitParticipants(kvs, limit), count }
   }
 
   async #summarize(states: readonly LockState[]): Promise<LockSummary[]> {
@@ -164,8 +150,4 @@ export class LockReader {
     }
     return atLow === 'waiting' ? high : undefined
   }
-}
-
-function toContender(kv: KeyValue, holds: boolean): Untimed {
-  return { state: holds ? 'holding' : 'waiting', ...toHolder(kv) }
 }

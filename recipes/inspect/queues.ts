@@ -8,7 +8,7 @@ import { Queue } from '../queue/queue.js'
 import { parseClaimRecord, parseDeadRecord, parseItemRecord } from '../queue/records.js'
 import { Catalog, type Listed, type Slice, toListed } from './catalog.js'
 import { toSpan } from './key-spans.js'
-import type { Found, Read, Reader } from './reader.js'
+import { type Found, OLDEST, type Read, type Reader } from './reader.js'
 import { createValueTest, searchPaths } from './search.js'
 import type { QueuedItem, QueueSummary } from './summaries.js'
 
@@ -26,7 +26,6 @@ const SAMPLED_PAGE_ITEMS = 500
 const TIED_ITEMS_MAX = 256
 const VALUE_BYTES_MAX = 16 * 1024
 
-const OLDEST = { sort: 'createRevision', order: 'ascending' } as const
 const COUNT = { countOnly: true } as const
 
 const QUEUE_KEY = /^(.*[^/])\/(?:live\/(?:paused|(?:item|claim|consumer)\/[^/]+)|(dead)\/[^/]+)$/s

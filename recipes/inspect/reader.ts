@@ -24,6 +24,9 @@ export interface Found {
   readonly count: number
 }
 
+/** Options that read the oldest keys first. */
+export const OLDEST = { sort: 'createRevision', order: 'ascending' } as const
+
 /** Reads per transaction. etcd allows 128. */
 const READS_MAX = 100
 

@@ -91,7 +91,7 @@ test('--at finds the revision of a time, or says where the history ends', async 
   const [first, second] = [await write(machine), await write(machine)]
   const at = (text: string) => ask(machine, (client) => resolveAtFlag(client, text))
   expect([await at('9s ago'), await at('3 seconds ago')]).toEqual([first.revision, second.revision])
-  await expect(at('1h ago')).rejects.toThrow(/does not reach that far; --at can go back to \d/)
+  await expect(at('1h ago')).rejects.toThrow(/does not reach that far; it goes back to \d/)
   await ask(machine, (client) => client.kv.compact(second.revision))
   const message = await at('9s ago').catch(String)
   expect(message).toMatch(`compacted up to revision ${second.revision}`)

@@ -1,10 +1,10 @@
 /** The flag `--at`: turns a time such as `10m ago` into the revision that was current then. */
 
-import { ConclaveError } from '../../../client/errors.js'
+import { formatDate } from '../../../client/host/format-date.js'
 import type { Client } from '../../../client/index.js'
 import { goDurationMs } from '../../../client/options/go-values.js'
-import { History } from '../../../client/wire/methods.js'
-import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { findRevisionAt } from '../../../recipes/inspect/kept-history.js'
+import { badArguments } from '../cli-error.js'
 
 /** Help text of the flag. */
 export const AT_FLAG_HELP = "Read as of this time: '10m ago', '03:12' or an ISO date"
@@ -22,24 +22,11 @@ const ISO_DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[
 /**
  * Returns the revision that was current at the time in `text`; see {@link parseTime}.
  *
- * @throws {CliError} if the text is no time in the past, or the revision is unknown or compacted.
+ * @throws {CliError} if the text is no time in the past.
+ * @throws {ConclaveError} if the revision is unknown or compacted.
  */
 export async function resolveAtFlag(client: Client, text: string): Promise<number> {
-  const timeMs = parseTime(text, client.clock.wall())
-  const fail = (reason: string) =>
-    new CliError(ExitCode.ERROR, `cannot read as of ${formatTime(timeMs)}: ${reason}`)
-  const { revision, compactRevision, earliestMs } = await client
-    .rpc(History.revisionAt, { timeMs }, { intent: 'read' })
-    .catch((error: unknown) => {
-      if (!(error instanceof ConclaveError) || error.code !== 'unimplemented') throw error
-      throw fail('this server does not record the times of revisions. Use a revision, not --at')
-    })
-  if (revision > 0 && revision >= compactRevision) return revision
-  const begins = earliestMs === 0 ? '' : `; --at can go back to ${formatTime(earliestMs + 999)}`
-  if (revision > 0)
-    throw fail(`the history is compacted up to revision ${compactRevision}${begins}`)
-  if (timeMs < earliestMs) throw fail(`the member's history does not reach that far${begins}`)
-  throw fail('the member was down or behind at that time. Try another endpoint, or another time')
+  return findRevisionAt(client, parseTime(text, client.clock.wall()))
 }
 
 /**
@@ -58,7 +45,7 @@ export function parseTime(text: string, nowMs: number, flag = '--at'): number {
     )
   if (timeMs > nowMs)
     throw badArguments(
-      `${flag} ${JSON.stringify(text)} is in the future: it is ${formatTime(nowMs)}`,
+      `${flag} ${JSON.stringify(text)} is in the future: it is ${formatDate(nowMs)}`,
     )
   return Math.floor(timeMs)
 }
@@ -90,9 +77,4 @@ function parseDate(text: string): number | undefined {
   // Date.parse accepts February 30 as a day in March.
   if (day === undefined || !new Date(day).toJSON()?.startsWith(day)) return undefined
   return Date.parse(`${day}T${time}${zone.toUpperCase()}`)
-}
-
-/** Formats whole seconds in UTC, which the flag accepts. */
-function formatTime(timeMs: number): string {
-  return new Date(timeMs).toISOString().replace(/\.\d+Z$/, 'Z')
 }

@@ -1,12 +1,14 @@
 /** The subcommands of `conclave cron`. */
 
+import { formatDate } from '../../../client/host/format-date.js'
 import { ConclaveError } from '../../../client/index.js'
 import type { RunRecord } from '../../../recipes/cron/store/records.js'
 import type { CronGroupSummary, JobSummary } from '../../../recipes/inspect/summaries.js'
+import { countOf, formatSpan, formatWhen } from '../../../recipes/inspect/wording.js'
 import { badArguments } from '../cli-error.js'
 import { parseTime } from '../flags/at-flag.js'
 import type { Columns, Inspection } from './inspection.js'
-import { countOf, formatDate, formatSpan, formatWhen, shorten } from './text.js'
+import { shorten } from './text.js'
 
 const UNDECLARED = 'declared by no running instance'
 

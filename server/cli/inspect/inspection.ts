@@ -2,6 +2,7 @@
 
 import { setTimeout } from 'node:timers/promises'
 import { escapeText } from '../../../client/host/escape-text.js'
+import { formatDate } from '../../../client/host/format-date.js'
 import { ConclaveError } from '../../../client/index.js'
 import { type InspectListOptions, Inspector } from '../../../recipes/inspect/inspector.js'
 import type { InspectorPage } from '../../../recipes/inspect/summaries.js'
@@ -11,7 +12,7 @@ import { parseTime, resolveAtFlag } from '../flags/at-flag.js'
 import { LineReader } from '../input/line-reader.js'
 import { createInterruptSignal } from '../interruption.js'
 import { formatTable } from '../output/table.js'
-import { formatColumns, formatDate } from './text.js'
+import { formatColumns } from './text.js'
 
 /** The flags of all these commands. Each command has only some of them. */
 export interface InspectFlags {

@@ -1,10 +1,11 @@
 /** `conclave locks`, `conclave locks release` and `conclave leaders`. */
 
 import type { Contender, LockSummary } from '../../../recipes/inspect/summaries.js'
+import { formatWhen } from '../../../recipes/inspect/wording.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import { formatLeaseId } from '../output/output.js'
 import type { Columns, Inspection, View } from './inspection.js'
-import { formatWhen, shorten } from './text.js'
+import { shorten } from './text.js'
 
 /** Lists the locks, shows one, or releases one. */
 export async function locks(inspection: Inspection): Promise<void> {

@@ -1,10 +1,11 @@
 /** The subcommands of `conclave queue`. */
 
 import type { QueuedItem, QueueSummary } from '../../../recipes/inspect/summaries.js'
+import { countOf, formatWhen } from '../../../recipes/inspect/wording.js'
 import type { DeadLetter } from '../../../recipes/queue/dead-letters.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import type { Columns, Inspection } from './inspection.js'
-import { countOf, formatWhen, shorten } from './text.js'
+import { shorten } from './text.js'
 
 const QUEUES: Columns<QueueSummary> = {
   QUEUE: ({ name }) => name,

@@ -1,9 +1,10 @@
 /** `conclave services`. */
 
 import type { InstanceSummary, ServiceSummary } from '../../../recipes/inspect/summaries.js'
+import { formatWhen } from '../../../recipes/inspect/wording.js'
 import { hostPort } from '../../../recipes/registry/instance.js'
 import type { Columns, Inspection } from './inspection.js'
-import { formatWhen, shorten } from './text.js'
+import { shorten } from './text.js'
 
 const SERVICES: Columns<ServiceSummary> = {
   SERVICE: ({ name }) => name,

@@ -1,0 +1,63 @@
+/** What a query or action works with: the visitor's client, and the moment that it shows. */
+
+import type { Client, RequestOptions } from '../../client/index.js'
+import { Inspector } from '../../recipes/inspect/inspector.js'
+import { findRevisionAt } from '../../recipes/inspect/kept-history.js'
+import type { Params } from './params.js'
+
+/** Timeout of each request to the cluster. */
+export const REQUEST_TIMEOUT_MS = 5_000
+
+/** The options of the dashboard that calls need. */
+export interface Settings {
+  readonly isReadOnly: boolean
+  readonly prefix: string
+}
+
+/** The sender of a call. */
+export interface Visitor {
+  readonly client: Client
+  readonly isLoggedIn: boolean
+}
+
+/** The context of one call. */
+export interface Context extends Visitor, Settings {
+  readonly inspector: Inspector
+  /** Options for every request to the cluster. */
+  readonly request: RequestOptions
+  /** The same, with the `revision` to show if the visitor looks back. */
+  readonly read: RequestOptions & { readonly revision?: number }
+  /** The time to show, in milliseconds since 1970. The present if a revision's time is unknown. */
+  readonly nowMs: number
+}
+
+/** A query or an action. Its result goes to the page as JSON. */
+export type Call = (context: Context, params: Params) => Promise<unknown>
+
+/** Creates the context for the parameter `rev` (a revision) or `at` (a time), or for the present. */
+export async function createContext(
+  visitor: Visitor,
+  settings: Settings,
+  params: Params,
+  signal: AbortSignal | undefined,
+): Promise<Context> {
+  const { client } = visitor
+  const request = { timeoutMs: REQUEST_TIMEOUT_MS, ...(signal && { signal }) }
+  let revision = params.findInteger('rev')
+  let timeMs = params.findInteger('at')
+  if (revision !== undefined) [timeMs] = await client.maintenance.revisionTimes([revision], request)
+  else if (timeMs !== undefined) revision = await findRevisionAt(client, timeMs, request)
+  return {
+    ...visitor,
+    ...settings,
+    inspector: new Inspector(client, { prefix: settings.prefix }),
+    request,
+    read: { ...request, ...(revision !== undefined && { revision }) },
+    nowMs: timeMs ?? client.clock.wall(),
+  }
+}
+
+/** Returns the options for the page of a list that the parameter `after` names. */
+export function toPage({ read }: Context, params: Params) {
+  return { ...read, after: params.findText('after') }
+}

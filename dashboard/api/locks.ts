@@ -1,0 +1,55 @@
+/** Queries and actions for locks and leaders. */
+
+import { ConclaveError } from '../../client/index.js'
+import { hasCode } from '../../recipes/errors.js'
+import { listReleased, listTerms } from '../../recipes/inspect/lock-history.js'
+import { Reader } from '../../recipes/inspect/reader.js'
+import { type Context, toPage } from './context.js'
+import type { Params } from './params.js'
+
+export const queries = {
+  locks: (context: Context, params: Params) => context.inspector.locks(toPage(context, params)),
+
+  leaders: (context: Context, params: Params) => context.inspector.leaders(toPage(context, params)),
+
+  /** A lock, or with `isLeader` an election. `held` is absent if it is free. */
+  async lock({ inspector, read, prefix }: Context, params: Params) {
+    const [name, kind] = [params.text('name'), params.flag('isLeader') ? 'leader' : 'lock'] as const
+    try {
+      const held = await inspector[kind](name, read)
+      return { path: held.path, held }
+    } catch (error) {
+      if (!hasCode(error, 'not-found')) throw error
+      const path = name.startsWith('./') ? name.slice(2) : `${prefix}/${kind}s/${name}`
+      return { path, held: undefined }
+    }
+  },
+
+  /** The holders of the lock or election at `path`, newest first. */
+  terms({ client, prefix, read }: Context, params: Params) {
+    const revision = params.findInteger('before') ?? read.revision
+    return listTerms(new Reader(client, prefix, { ...read, revision }), params.text('path'))
+  },
+
+  releasedLocks: ({ client, prefix, read }: Context) =>
+    listReleased(new Reader(client, prefix, read)),
+}
+
+export const actions = {
+  /** The token keeps a holder that took over during the question from losing the lock. */
+  async releaseLock({ inspector, request }: Context, params: Params) {
+    const [path, fencingToken] = [params.text('path'), params.integer('fencingToken')]
+    const [holder] = await inspector
+      .releaseLock(`./${path}`, { ...request, fencingToken })
+      .catch((error: unknown) => {
+        if (hasCode(error, 'not-found')) return []
+        throw error
+      })
+    if (holder !== undefined)
+      return `Released '${path}' from the holder with token ${fencingToken}.`
+    throw new ConclaveError(
+      'conflict',
+      `Nothing was released: '${path}' no longer has a holder with token ${fencingToken}.`,
+    )
+  },
+}

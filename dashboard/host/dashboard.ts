@@ -1,0 +1,116 @@
+/** The request handler of the dashboard: its options, and the routes for the page and its API. */
+
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Client, Credentials } from '../../client/index.js'
+import {
+  checkBoolean,
+  checkList,
+  checkOptionalFunction,
+  checkOptionNames,
+  checkString,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../client/internal.js'
+import { checkName } from '../../recipes/checks/names.js'
+import { DEFAULT_PREFIX } from '../../recipes/coordinator/keys.js'
+import { ApiHandler } from './api-handler.js'
+import { checkHost } from './guards.js'
+import { sendPageFile } from './page-files.js'
+import { sendError } from './responses.js'
+import { Visitors } from './visitors.js'
+
+/** Options for {@link createDashboard}. */
+export interface DashboardOptions {
+  /** Reads and acts for visitors who have not logged in. The dashboard does not close it. */
+  readonly client: Client
+  /**
+   * Creates a client for a user of the cluster. If it is set and the cluster has authentication
+   * enabled, visitors must log in, and can do only what their user can. The dashboard closes these
+   * clients. Default: all visitors act as `client`, so put your own login in front.
+   */
+  readonly login?: ((credentials: Credentials) => Client) | undefined
+  /** Refuses all visitors while the cluster has no authentication. Needs `login`. Default: false. */
+  readonly requireLogin?: boolean | undefined
+  /** Refuses all actions, and hides their buttons. Default: false. */
+  readonly readOnly?: boolean | undefined
+  /**
+   * Host names under which browsers reach the dashboard, such as `ops.example.com`. `localhost` and
+   * IP addresses are always allowed. Other names are refused, because any site can point its own
+   * name at this machine.
+   */
+  readonly hosts?: readonly string[] | undefined
+  /** The option `prefix` of the Coordinators. Default: `conclave`. */
+  readonly prefix?: string | undefined
+}
+
+/** A request listener for `node:http`, which is also a middleware for Express and Connect. */
+export interface Dashboard {
+  (request: IncomingMessage, response: ServerResponse): void
+  /** Logs all visitors out, and closes their clients. Later requests get the status 503. */
+  close(): void
+}
+
+const OPTION_NAMES: Known<keyof DashboardOptions> = {
+  client: true,
+  login: true,
+  requireLogin: true,
+  readOnly: true,
+  hosts: true,
+  prefix: true,
+}
+
+/**
+ * Creates the dashboard. It responds to every request that it gets, under any path.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ * @example
+ * const dashboard = createDashboard({ client, readOnly: true })
+ */
+export function createDashboard(options: DashboardOptions): Dashboard {
+  checkOptions(options)
+  const { client, login, requireLogin = false, readOnly = false, prefix = DEFAULT_PREFIX } = options
+  const hosts = (options.hosts ?? []).map((host) => host.toLowerCase())
+  const visitors = new Visitors(client, login, requireLogin)
+  const api = new ApiHandler(visitors, { isReadOnly: readOnly, prefix }, hosts)
+  const route = async (request: IncomingMessage, response: ServerResponse) => {
+    checkHost(request, hosts)
+    // Express removes the path under which it has mounted the handler from `url`.
+    const { originalUrl = request.url ?? '/' } = request as { originalUrl?: string }
+    const [, path = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(originalUrl)!
+    const name = /\/api\/(\w+)$/.exec(path)?.[1]
+    if (name === undefined) sendPageFile(path, request, response)
+    else await api.handle(name, search, request, response)
+  }
+  const listener = (request: IncomingMessage, response: ServerResponse) =>
+    void route(request, response).catch((error: unknown) => sendError(response, error, client.log))
+  return Object.assign(listener, { close: () => visitors.close() })
+}
+
+function checkOptions(options: DashboardOptions): void {
+  checkOptionNames(options, OPTION_NAMES)
+  const {
+    client,
+    login,
+    requireLogin = false,
+    readOnly = false,
+    hosts = [],
+    prefix,
+  } = options ?? {}
+  if (client?.maintenance === undefined)
+    throw invalidArgument(`client must be a client from connect(), not ${describeValue(client)}.`)
+  checkOptionalFunction(login, 'login')
+  checkBoolean(requireLogin, 'requireLogin')
+  checkBoolean(readOnly, 'readOnly')
+  if (requireLogin && login === undefined)
+    throw invalidArgument('requireLogin needs the option login.')
+  if (prefix !== undefined) checkName(prefix, 'prefix')
+  checkList(hosts, 'hosts')
+  for (const host of hosts) {
+    checkString(host, 'each of hosts')
+    if (!/^[\w.-]+$/.test(host))
+      throw invalidArgument(
+        `hosts must have names such as 'ops.example.com', without a scheme or port, not ${describeValue(host)}.`,
+      )
+  }
+}

@@ -1,0 +1,41 @@
+/** Keeps other sites in the visitor's browser from reading or acting. */
+
+import type { IncomingMessage } from 'node:http'
+import { isIP } from 'node:net'
+import { describeValue } from '../../client/internal.js'
+import { SESSION_HEADER } from '../api/protocol.js'
+import { Refusal } from './responses.js'
+
+/** Refuses a host name that another site could have pointed at this machine (DNS rebinding). */
+export function checkHost(request: IncomingMessage, hosts: readonly string[]): void {
+  const host = readHost(request)
+  const name = /^(?:\[(.*)\]|([^:]*))(?::\d*)?$/.exec(host)?.slice(1).join('') ?? ''
+  if (isIP(name) !== 0 || /^([\w-]+\.)*localhost$/.test(name) || hosts.includes(name)) return
+  throw new Refusal(
+    403,
+    `The host ${describeValue(host)} is not allowed. Add its name to the option hosts, or to --allow-host.`,
+  )
+}
+
+/**
+ * Refuses a call of the API that the dashboard's own page has not made. A browser lets no other
+ * origin set our header, because the dashboard never approves a preflight request. The other checks
+ * still hold if an application's middleware approves it.
+ */
+export function checkOrigin(request: IncomingMessage, hosts: readonly string[]): void {
+  const { origin, 'sec-fetch-site': site = 'same-origin' } = request.headers
+  const url = origin !== undefined && URL.canParse(origin) ? new URL(origin) : undefined
+  // A proxy may have replaced the header Host.
+  const isOwn = url?.host === readHost(request) || hosts.includes(url?.host ?? '')
+  if (site !== 'same-origin' || (origin !== undefined && !isOwn))
+    throw new Refusal(
+      403,
+      `Requests from ${describeValue(origin ?? site)} are not allowed. Behind a proxy, add its public name to the option hosts, or to --allow-host.`,
+    )
+  if (request.headers[SESSION_HEADER] === undefined)
+    throw new Refusal(403, `The header ${SESSION_HEADER} is missing. Use the dashboard's page.`)
+}
+
+function readHost({ headers }: IncomingMessage): string {
+  return String(headers[':authority'] ?? headers.host ?? '').toLowerCase()
+}

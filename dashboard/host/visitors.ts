@@ -1,0 +1,107 @@
+/** Decides which client acts for a visitor, and keeps the sessions of those who have logged in. */
+
+import { randomBytes } from 'node:crypto'
+import { type Client, ConclaveError, type Credentials } from '../../client/index.js'
+import { Auth } from '../../client/internal.js'
+import { hasCode } from '../../recipes/errors.js'
+import { REQUEST_TIMEOUT_MS, type Visitor } from '../api/context.js'
+import { Refusal } from './responses.js'
+
+/** With more sessions, the one that has been unused longest ends. */
+const SESSIONS_MAX = 100
+const IDLE_MS_MAX = 8 * 3_600_000
+/** How long the answer to whether authentication is enabled is reused. */
+const AUTH_STATE_MS = 1_000
+
+const REQUEST = { timeoutMs: REQUEST_TIMEOUT_MS }
+
+/** The visitors of one dashboard. */
+export class Visitors {
+  /** By token, least recently used first. */
+  readonly #sessions = new Map<string, { readonly client: Client; readonly usedMs: number }>()
+  #authState: { readonly isEnabled: Promise<boolean>; readonly untilMs: number } | undefined
+  #isClosed = false
+
+  constructor(
+    readonly client: Client,
+    readonly login: ((credentials: Credentials) => Client) | undefined,
+    readonly isLoginRequired: boolean,
+  ) {}
+
+  /** @throws {ConclaveError} `unauthenticated`: the visitor must log in. */
+  async identify(token: string): Promise<Visitor> {
+    if (!(await this.#needsLogin())) return { client: this.client, isLoggedIn: false }
+    const nowMs = this.client.clock.now()
+    for (const [one, { usedMs }] of this.#sessions)
+      if (nowMs - usedMs > IDLE_MS_MAX) this.logOut(one)
+    const { client } = this.#sessions.get(token) ?? {}
+    if (client === undefined)
+      throw new ConclaveError('unauthenticated', 'Log in as a user of the cluster.')
+    this.#sessions.delete(token)
+    this.#sessions.set(token, { client, usedMs: nowMs })
+    return { client, isLoggedIn: true }
+  }
+
+  /** Returns the token of a new session. @throws {ConclaveError} `unauthenticated`. */
+  async logIn(credentials: Credentials): Promise<string> {
+    if (!(await this.#needsLogin())) throw new Refusal(409, 'No login is needed. Reload the page.')
+    const client = this.login!(credentials)
+    try {
+      // The client logs in before its first call.
+      await client.cluster.list(REQUEST)
+      this.#checkOpen()
+    } catch (error) {
+      client.close()
+      if (!hasCode(error, 'unauthenticated')) throw error
+      throw new ConclaveError('unauthenticated', 'The user name or the password is wrong.')
+    }
+    if (this.#sessions.size === SESSIONS_MAX) this.logOut(this.#sessions.keys().next().value!)
+    const token = randomBytes(32).toString('base64url')
+    this.#sessions.set(token, { client, usedMs: this.client.clock.now() })
+    return token
+  }
+
+  logOut(token: string): void {
+    this.#sessions.get(token)?.client.close()
+    this.#sessions.delete(token)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const token of this.#sessions.keys()) this.logOut(token)
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new Refusal(503, 'The dashboard is closed.')
+  }
+
+  async #needsLogin(): Promise<boolean> {
+    this.#checkOpen()
+    if (this.login === undefined) return false
+    const nowMs = this.client.clock.now()
+    if (this.#authState === undefined || this.#authState.untilMs < nowMs)
+      this.#authState = { isEnabled: isAuthEnabled(this.client), untilMs: nowMs + AUTH_STATE_MS }
+    if (await this.#authState.isEnabled) return true
+    if (!this.isLoginRequired) return false
+    throw new Refusal(403, 'The dashboard requires a login. Enable authentication in the cluster.')
+  }
+}
+
+/** Asks the cluster. That a call succeeds proves nothing: a client certificate may name a user. */
+export async function isAuthEnabled(client: Client): Promise<boolean> {
+  try {
+    return await client.auth.status(REQUEST).then(
+      ({ enabled }) => enabled,
+      async (error: unknown) => {
+        if (!hasCode(error, 'unimplemented')) throw error
+        // etcd 3.4 says it only when it rejects a login.
+        await client.rpc(Auth.authenticate, {}, { ...REQUEST, intent: 'read' })
+        return true
+      },
+    )
+  } catch (error) {
+    if (hasCode(error, 'auth-state')) return false
+    if (hasCode(error, 'unauthenticated') || hasCode(error, 'permission-denied')) return true
+    throw error
+  }
+}

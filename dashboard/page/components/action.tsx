@@ -1,0 +1,123 @@
+/** Buttons that change the cluster, and the dialog in which they ask first. */
+
+import { signal, useSignal } from '@preact/signals'
+import type { ComponentChildren } from 'preact'
+import { type ActionName, type ApiError, post } from '../state/api.js'
+import { refresh } from '../state/live-query.js'
+import { notify } from '../state/notices.js'
+import { past, type Values } from '../state/route.js'
+import { useStatus } from '../state/status.js'
+import { escapeText } from '../text/format.js'
+import { Command, type CommandWords } from './code.js'
+import { Dialog } from './dialog.js'
+import { Name } from './inline.js'
+import { Callout } from './layout.js'
+
+/** An action on one object. */
+export interface ActionProps {
+  /** A verb, such as `Release`. */
+  label: string
+  action: ActionName
+  params: Values
+  /** Asks first. It names the object, such as `Release the lock 'a'?`. */
+  question?: string
+  /** Below the question: the consequences, and inputs whose values are added to `params` by name. */
+  children?: ComponentChildren
+  /** Converts the values of the inputs. An error that it throws is shown. */
+  toParams?: (inputs: Readonly<Record<string, string>>) => Values
+  isDestructive?: boolean
+  command?: CommandWords
+  onDone?: () => void
+}
+
+/** The action as it was when its button was pressed. Newer data changes neither text nor target. */
+const asked = signal<ActionProps | undefined>(undefined)
+
+const close = () => {
+  asked.value = undefined
+}
+addEventListener('hashchange', close)
+
+/** A button for an action. It is hidden on a read-only dashboard, and off while looking back. */
+export function Action(props: ActionProps) {
+  const isBusy = useSignal(false)
+  if (useStatus().isReadOnly) return null
+  const press = async () => {
+    if (props.question !== undefined) asked.value = props
+    else if (!isBusy.value) {
+      isBusy.value = true
+      await run(props, {}).catch((error: ApiError) => notify(error.message, true))
+      isBusy.value = false
+    }
+  }
+  const isPast = past.value !== undefined
+  return (
+    <button
+      type="button"
+      class={props.isDestructive ? 'button destructive' : 'button'}
+      disabled={isPast}
+      title={isPast ? 'Actions are off while looking back' : undefined}
+      onClick={press}
+    >
+      {props.label}
+    </button>
+  )
+}
+
+/** The dialog of the action that is being asked about. The frame renders it. */
+export function ActionDialog() {
+  return asked.value ? <Question {...asked.value} /> : null
+}
+
+function Question(props: ActionProps) {
+  const { label, question = '', children, command, isDestructive } = props
+  const state = useSignal<{ isBusy?: true; error?: string }>({})
+  const submit = async (event: SubmitEvent) => {
+    event.preventDefault()
+    if (state.value.isBusy) return
+    const inputs = Object.fromEntries(new FormData(event.target as HTMLFormElement))
+    state.value = { isBusy: true }
+    await run(props, inputs as Record<string, string>).then(close, (error: Error) => {
+      state.value = { error: error.message }
+    })
+  }
+  return (
+    <Dialog label={escapeText(question)} onClose={close}>
+      <form class="stack" onSubmit={submit}>
+        <h2>
+          <Name text={question} />
+        </h2>
+        {children}
+        {state.value.error && (
+          <Callout tone="bad">
+            <Name text={state.value.error} />
+          </Callout>
+        )}
+        <div class="row end">
+          <button type="button" class="button" onClick={close}>
+            Cancel
+          </button>
+          <button
+            type="submit"
+            class={isDestructive ? 'button primary destructive' : 'button primary'}
+          >
+            {state.value.isBusy ? 'Working…' : label}
+          </button>
+        </div>
+        {command && <Command {...command} />}
+      </form>
+    </Dialog>
+  )
+}
+
+async function run(
+  { action, params, toParams, onDone }: ActionProps,
+  inputs: Record<string, string>,
+) {
+  try {
+    notify(await post(action, { ...params, ...(toParams?.(inputs) ?? inputs) }))
+    onDone?.()
+  } finally {
+    refresh()
+  }
+}

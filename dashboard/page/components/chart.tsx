@@ -1,0 +1,108 @@
+/** A line chart over time, drawn by uPlot. */
+
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import UPlot from 'uplot'
+import 'uplot/dist/uPlot.min.css'
+import { theme } from '../state/theme.js'
+import { formatClock, formatNumber } from '../text/format.js'
+
+/** The values of all series at one time. An undefined value leaves a gap. */
+export interface Sample {
+  readonly atMs: number
+  readonly values: readonly (number | undefined)[]
+}
+
+interface ChartProps {
+  /** For screen readers. */
+  label: string
+  series: readonly string[]
+  /** Oldest first. */
+  samples: readonly Sample[]
+  format?: (value: number) => string
+}
+
+const HEIGHT = 170
+
+/** A chart. Its legend shows the values under the pointer, or else the last ones. */
+export function Chart({ label, series, samples, format = formatNumber }: ChartProps) {
+  const element = useRef<HTMLDivElement>(null)
+  const plot = useRef<UPlot | undefined>(undefined)
+  useLayoutEffect(() => {
+    const parent = element.current!
+    const chart = new UPlot(
+      createOptions(parent, series, format),
+      [[], ...series.map(() => [])],
+      parent,
+    )
+    const observer = new ResizeObserver(() =>
+      chart.setSize({ width: parent.clientWidth, height: HEIGHT }),
+    )
+    observer.observe(parent)
+    plot.current = chart
+    return () => {
+      observer.disconnect()
+      chart.destroy()
+    }
+  }, [theme.value, series.join()])
+  useLayoutEffect(() => {
+    const lines = series.map((_, i) => samples.map(({ values }) => values[i] ?? null))
+    plot.current!.setData([samples.map(({ atMs }) => atMs / 1_000), ...lines])
+  })
+  const last = series.map((name, i) => {
+    const value = samples.at(-1)?.values[i]
+    return `${name} ${value === undefined ? 'unknown' : format(value)}`
+  })
+  return <div ref={element} class="chart" role="img" aria-label={`${label}: ${last.join(', ')}`} />
+}
+
+function createOptions(
+  parent: HTMLElement,
+  series: readonly string[],
+  format: (value: number) => string,
+): UPlot.Options {
+  const style = getComputedStyle(parent)
+  const color = (name: string) => style.getPropertyValue(`--${name}`)
+  const axis = { stroke: color('muted'), font: `11px ${style.fontFamily}`, ticks: { show: false } }
+  const toLegend =
+    (toText: (value: number) => string): UPlot.Series.Value =>
+    ({ data }, value, line, index) => {
+      const shown = index === null ? data[line]?.at(-1) : value
+      return shown === null || shown === undefined ? '–' : toText(shown)
+    }
+  return {
+    width: parent.clientWidth,
+    height: HEIGHT,
+    padding: [10, 28, 0, 0],
+    cursor: { y: false, drag: { x: false } },
+    scales: {
+      x: { range: (_, min, max) => [Math.min(min, max - 60), max] },
+      y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },
+    },
+    axes: [
+      {
+        ...axis,
+        size: 28,
+        space: 100,
+        grid: { show: false },
+        values: (_, all) => all.map((one) => formatClock(one * 1_000)),
+      },
+      {
+        ...axis,
+        size: 64,
+        grid: { stroke: color('line'), width: 1 },
+        values: (_, all) => all.map(format),
+      },
+    ],
+    series: [
+      { label: 'Time', value: toLegend((seconds) => formatClock(seconds * 1_000)) },
+      ...series.map((label, i) => ({
+        label,
+        stroke: color(`series-${i % 5}`),
+        fill: `${color(`series-${i % 5}`)}14`,
+        width: 1.5,
+        points: { show: false },
+        value: toLegend(format),
+      })),
+    ],
+  }
+}

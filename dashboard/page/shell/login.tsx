@@ -1,0 +1,51 @@
+/** The form in which a visitor logs in as a user of the cluster. */
+
+import { useSignal } from '@preact/signals'
+import { Callout } from '../components/layout.js'
+import logo from '../logo.svg'
+import { needsLogin, post, session } from '../state/api.js'
+
+/** The form. */
+export function Login() {
+  const problem = useSignal('')
+  const submit = async (event: SubmitEvent) => {
+    event.preventDefault()
+    const inputs = Object.fromEntries(new FormData(event.target as HTMLFormElement))
+    try {
+      session.value = await post('logIn', inputs as Record<string, string>)
+      needsLogin.value = false
+    } catch (error) {
+      problem.value = (error as Error).message
+    }
+  }
+  return (
+    <main class="login">
+      <form class="card padded stack" onSubmit={submit}>
+        <h1 class="brand">
+          <img src={logo} alt="" width="28" height="28" />
+          Log in to conclave
+        </h1>
+        <p class="muted">Use a user of the cluster. You can see and do what that user can.</p>
+        <label>
+          User name
+          <input name="username" autocomplete="username" autocapitalize="off" required />
+        </label>
+        <label>
+          Password
+          <input name="password" type="password" autocomplete="current-password" />
+        </label>
+        {problem.value && <Callout tone="bad">{problem.value}</Callout>}
+        <button type="submit" class="button primary">
+          Log in
+        </button>
+      </form>
+    </main>
+  )
+}
+
+/** Ends the login. The browser forgets its token even if the dashboard does not respond. */
+export async function logOut(): Promise<void> {
+  await post('logOut').catch(() => {})
+  session.value = undefined
+  needsLogin.value = true
+}

@@ -1,0 +1,121 @@
+/** The search for views and names. `/` or Ctrl-K opens it. */
+
+import { useSignal } from '@preact/signals'
+import { useEffect } from 'preact/hooks'
+import { Dialog } from '../components/dialog.js'
+import { Icon } from '../components/icon.js'
+import { Name } from '../components/inline.js'
+import type { Data } from '../state/api.js'
+import { useQuery } from '../state/live-query.js'
+import { go, linkTo } from '../state/route.js'
+import { VIEWS } from '../views/table.js'
+
+const KINDS = {
+  services: { view: 'services', noun: 'service' },
+  locks: { view: 'locks', noun: 'lock' },
+  leaders: { view: 'leaders', noun: 'leader' },
+  jobs: { view: 'cron', noun: 'job' },
+  queues: { view: 'queues', noun: 'queue' },
+}
+const MATCHES_MAX = 12
+
+/** The button and its dialog. */
+export function Search() {
+  const isOpen = useSignal(false)
+  const setOpen = (value: boolean) => () => {
+    isOpen.value = value
+  }
+  useEffect(() => {
+    const listen = (event: KeyboardEvent) => {
+      const isTyping = (event.target as Element).matches('textarea, input:not([type=range])')
+      const isWanted =
+        event.ctrlKey || event.metaKey ? event.key === 'k' : event.key === '/' && !isTyping
+      if (!isWanted) return
+      event.preventDefault()
+      isOpen.value = true
+    }
+    addEventListener('keydown', listen)
+    return () => removeEventListener('keydown', listen)
+  }, [])
+  return (
+    <>
+      <button type="button" class="search" onClick={setOpen(true)}>
+        <Icon name="search" />
+        Search
+        <kbd>/</kbd>
+      </button>
+      {isOpen.value && <SearchDialog onClose={setOpen(false)} />}
+    </>
+  )
+}
+
+function SearchDialog({ onClose }: { onClose: () => void }) {
+  const state = useSignal({ text: '', index: 0 })
+  const { text, index } = state.value
+  const matches = findMatches(text, useQuery('names', {}, { isOnce: true }).data ?? [])
+  const onKeyDown = (event: KeyboardEvent) => {
+    const step = { ArrowDown: 1, ArrowUp: matches.length - 1 }[event.key]
+    if (step !== undefined) state.value = { text, index: (index + step) % matches.length }
+    else if (event.key === 'Enter') {
+      go(matches[index]!.href)
+      onClose()
+    } else return
+    event.preventDefault()
+  }
+  return (
+    <Dialog label="Search" class="palette" onClose={onClose}>
+      <input
+        role="combobox"
+        aria-label="Search"
+        aria-expanded="true"
+        aria-controls="matches"
+        aria-activedescendant={`match-${index}`}
+        placeholder="A service, lock, job, queue or key"
+        autocomplete="off"
+        spellcheck={false}
+        onInput={({ currentTarget }) => {
+          state.value = { text: currentTarget.value, index: 0 }
+        }}
+        onKeyDown={onKeyDown}
+      />
+      <div id="matches" role="listbox" aria-label="Matches">
+        {matches.map(({ href, label, kind }, i) => (
+          <a
+            key={href + kind}
+            id={`match-${i}`}
+            role="option"
+            aria-selected={i === index}
+            href={href}
+            onClick={onClose}
+          >
+            <Name text={label} />
+            <span class="muted">{kind}</span>
+          </a>
+        ))}
+      </div>
+    </Dialog>
+  )
+}
+
+/** Lists the known names that contain the text, then the ways to look the text up as it is. */
+function findMatches(text: string, names: Data<'names'>) {
+  const known = [
+    ...VIEWS.map(({ id, title }) => ({ href: linkTo(id), label: title, kind: 'view' })),
+    ...names.map(({ kind, name }) => ({
+      href: linkTo(KINDS[kind].view, { name }),
+      label: name,
+      kind: KINDS[kind].noun,
+    })),
+  ].filter(({ label }) => label.toLowerCase().includes(text.trim().toLowerCase()))
+  if (text === '') return known.slice(0, MATCHES_MAX)
+  const lookups = Object.values(KINDS).map(({ view, noun }) => ({
+    href: linkTo(view, { name: text.trim() }),
+    label: text,
+    kind: `open as a ${noun}`,
+  }))
+  return [
+    ...known.slice(0, MATCHES_MAX),
+    { href: linkTo('keys', { search: text }), label: text, kind: 'search the keys' },
+    ...(known.length === 0 ? lookups : []),
+  ]
+}

@@ -1,0 +1,45 @@
+/** Formats times, numbers and names. Text from the store goes through {@link escapeText}. */
+
+export { escapeText } from '../../../client/host/escape-text.js'
+export { countOf, formatSpan, formatWhen } from '../../../recipes/inspect/wording.js'
+
+/** Formats a date and time in the visitor's zone, or in `timeZone`. */
+export function formatTime(timeMs: number, timeZone?: string): string {
+  try {
+    const zone = timeZone === undefined ? {} : { timeZone }
+    return new Date(timeMs).toLocaleString(undefined, {
+      dateStyle: 'medium',
+      timeStyle: 'medium',
+      ...zone,
+    })
+  } catch {
+    // The browser does not know the zone.
+    return new Date(timeMs).toUTCString()
+  }
+}
+
+/** Formats a time of day in the visitor's zone. */
+export function formatClock(timeMs: number): string {
+  return new Date(timeMs).toLocaleTimeString()
+}
+
+/** Formats a number with separators. */
+export function formatNumber(value: number): string {
+  return value.toLocaleString('en-US', { maximumFractionDigits: 1 })
+}
+
+/** Formats a size such as `1.5 MiB`. */
+export function formatBytes(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
+  return `${formatNumber(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`
+}
+
+/** Formats the decimal id of a lease or member in hexadecimal, as the commands do. */
+export function formatId(id: string): string {
+  return BigInt.asUintN(64, BigInt(id)).toString(16)
+}
+
+/** Returns the name that means only this recipe to an `Inspector` and to the commands. */
+export function toExactName({ name, path }: { name: string; path: string }): string {
+  return name === path ? `./${path}` : name
+}

@@ -1,0 +1,102 @@
+/** One lock or election: its holders, its waiters in order, and its earlier holders. */
+
+import { Action } from '../../components/action.js'
+import { Badge, NameLink, When } from '../../components/inline.js'
+import { Card, Empty, Loaded, View } from '../../components/layout.js'
+import { Table } from '../../components/table.js'
+import type { Data } from '../../state/api.js'
+import { useQuery } from '../../state/live-query.js'
+import { countOf, formatId } from '../../text/format.js'
+import { nameOwner, Owner } from './owner.js'
+import { Terms } from './terms.js'
+
+type Lock = NonNullable<Data<'lock'>['held']>
+
+/** The view. */
+export function LockView({ name, isLeader }: { name: string; isLeader: boolean }) {
+  const result = useQuery('lock', { name, isLeader })
+  const held = result.data?.held
+  const state = isLeader ? ['no leader', 'has a leader'] : ['free', 'held']
+  return (
+    <View
+      title={held?.name ?? name.replace(/^\.\//, '')}
+      parent={{ view: 'locks', title: 'Locks and leaders' }}
+      badges={result.data && <Badge tone={held ? 'info' : 'plain'}>{state[held ? 1 : 0]}</Badge>}
+      command={{ words: [isLeader ? 'leaders' : 'locks'], names: [name] }}
+    >
+      <Loaded result={result}>
+        {({ path }) => (
+          <>
+            <Card title={isLeader ? 'Leader and candidates' : 'Holder and waiters'}>
+              {held ? (
+                <Contenders lock={held} isLeader={isLeader} />
+              ) : (
+                <Empty
+                  text={isLeader ? 'The election has no candidate.' : 'The lock has no holder.'}
+                />
+              )}
+            </Card>
+            <Terms path={path} title={isLeader ? 'Earlier leaders' : 'Earlier holders'} />
+          </>
+        )}
+      </Loaded>
+    </View>
+  )
+}
+
+function Contenders({ lock, isLeader }: { lock: Lock; isLeader: boolean }) {
+  const { name, path, holders, waiters, waiting } = lock
+  return (
+    <>
+      <Table
+        rows={[...holders, ...waiters]}
+        toKey={({ key }) => key}
+        columns={{
+          Owner: (one) => <Owner {...one} />,
+          State: ({ state, access, permits }, i) => (
+            <>
+              {state === 'holding' ? (
+                <Badge tone="good">{isLeader ? 'leading' : 'holding'}</Badge>
+              ) : (
+                <Badge>waiting, no. {i - holders.length + 1}</Badge>
+              )}{' '}
+              {access ?? (permits && countOf(permits, 'permit'))}
+            </>
+          ),
+          Since: ({ sinceMs }) => <When ms={sinceMs} />,
+          Lease: ({ leaseId }) =>
+            leaseId === '0' ? (
+              'none'
+            ) : (
+              <NameLink
+                text={formatId(leaseId)}
+                view="leases"
+                params={{ name: formatId(leaseId) }}
+              />
+            ),
+          '#Fencing token': ({ fencingToken }) => fencingToken,
+          _Actions: (one) =>
+            one.state === 'holding' && (
+              <Action
+                label="Release"
+                action="releaseLock"
+                params={{ path, fencingToken: one.fencingToken }}
+                question={`Take '${name}' from ${nameOwner(one)}?`}
+                command={{
+                  words: ['locks', 'release', `--token=${one.fencingToken}`],
+                  names: [`./${path}`],
+                }}
+                isDestructive
+              >
+                <p>
+                  The next in line takes over at once, while the holder may still be working. Only
+                  fencing tokens protect a resource from that.
+                </p>
+              </Action>
+            ),
+        }}
+      />
+      {waiting > waiters.length && <p class="pager muted">and {waiting - waiters.length} more</p>}
+    </>
+  )
+}

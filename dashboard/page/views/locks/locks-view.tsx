@@ -1,0 +1,104 @@
+/** The lists of leaders, held locks and released locks. */
+
+import { Badge, Muted, NameLink, When } from '../../components/inline.js'
+import { Card, Empty, Loaded, View } from '../../components/layout.js'
+import { Pager, Table } from '../../components/table.js'
+import { useQuery } from '../../state/live-query.js'
+import { route } from '../../state/route.js'
+import { formatNumber, toExactName } from '../../text/format.js'
+import { LockView } from './lock-view.js'
+import { Owner } from './owner.js'
+
+const LISTS = {
+  leaders: {
+    title: 'Leaders',
+    holder: 'Leader',
+    waiting: '#Candidates',
+    empty: (
+      <Empty
+        text="There are no leaders."
+        code="app.lead('reconciler', ({ signal }) => reconcile(signal))"
+      />
+    ),
+  },
+  locks: {
+    title: 'Held locks',
+    holder: 'Holder',
+    waiting: '#Waiting',
+    empty: <Empty text="No lock is held." code="await app.lock(['order', 7], () => charge(7))" />,
+  },
+}
+
+/** The lists, or the lock or election that the address names. */
+export function LocksView() {
+  const { view, params } = route.value
+  if (params['name']) return <LockView name={params['name']} isLeader={view === 'leaders'} />
+  return (
+    <View title="Locks and leaders" command={{ words: [view] }}>
+      <List kind="leaders" />
+      <List kind="locks" />
+      <Released />
+    </View>
+  )
+}
+
+function List({ kind }: { kind: keyof typeof LISTS }) {
+  const { title, holder, waiting, empty } = LISTS[kind]
+  const result = useQuery(kind, { after: route.value.params[kind] })
+  return (
+    <Card title={title}>
+      <Loaded result={result}>
+        {(page) => (
+          <>
+            <Table
+              rows={page.items}
+              toKey={({ path }) => path}
+              empty={empty}
+              columns={{
+                Name: (lock) => (
+                  <>
+                    <NameLink text={lock.name} view={kind} params={{ name: toExactName(lock) }} />{' '}
+                    {`${lock.kind}s` !== kind && <Badge>{lock.kind}</Badge>}
+                  </>
+                ),
+                [holder]: ({ holders: [first, ...others] }) => (
+                  <>
+                    {first && <Owner {...first} />}
+                    {others.length > 0 && <Muted> and {others.length} more</Muted>}
+                  </>
+                ),
+                Since: ({ holders }) => <When ms={holders[0]?.sinceMs} />,
+                '#Fencing token': ({ holders }) => holders[0]?.fencingToken,
+                [waiting]: (lock) => formatNumber(lock.waiting),
+              }}
+            />
+            <Pager page={page} param={kind} />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+/** Most locks are held too briefly to be seen in the list of held ones. */
+function Released() {
+  const result = useQuery('releasedLocks')
+  if (!result.data?.length) return null
+  return (
+    <Card title="Recently released">
+      <Loaded result={result}>
+        {(locks) => (
+          <Table
+            rows={locks}
+            toKey={({ name }) => name}
+            columns={{
+              Name: ({ name }) => <NameLink text={name} view="locks" params={{ name }} />,
+              Released: ({ atMs }) => <When ms={atMs} />,
+              '#Revision': ({ revision }) => revision,
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}

@@ -1,0 +1,41 @@
+/** All views, in the order of the navigation. */
+
+import type { FunctionComponent } from 'preact'
+import type { IconName } from '../components/icon.js'
+import { LocksView } from './locks/locks-view.js'
+
+interface ViewEntry {
+  readonly id: IconName
+  readonly title: string
+  /** Whether it follows the time slider. */
+  readonly hasPast: boolean
+  /** Components by the name in the address. */
+  readonly routes: Readonly<Record<string, FunctionComponent>>
+}
+
+/** The entries of the navigation. */
+export const VIEWS: readonly ViewEntry[] = [
+  { id: 'overview', title: 'Overview', hasPast: true, routes: {} },
+
+  { id: 'services', title: 'Services', hasPast: true, routes: {} },
+
+  {
+    id: 'locks',
+    title: 'Locks and leaders',
+    hasPast: true,
+    routes: { locks: LocksView, leaders: LocksView },
+  },
+
+  { id: 'cron', title: 'Cron', hasPast: true, routes: {} },
+
+  { id: 'queues', title: 'Queues', hasPast: true, routes: {} },
+
+  { id: 'keys', title: 'Keys', hasPast: true, routes: {} },
+
+  { id: 'cluster', title: 'Cluster', hasPast: false, routes: {} },
+]
+
+/** Returns the entry that a name in the address belongs to. */
+export function findView(name: string): ViewEntry | undefined {
+  return VIEWS.find(({ routes }) => Object.hasOwn(routes, name))
+}

@@ -1,0 +1,52 @@
+/** Decides which keys of a mutex, election, read-write lock or semaphore hold it. */
+
+import type { KeyValue } from '../../client/index.js'
+import { toHolder } from '../locks/lock-queue.js'
+import { RWLockKeys } from '../locks/rwlock-keys.js'
+import { SemaphoreKeys, toPermitParticipants } from '../locks/semaphore-keys.js'
+import { decodeLimit } from '../locks/semaphore-value.js'
+import { findContenderPath } from './lock-search.js'
+import type { Reader } from './reader.js'
+import type { Contender } from './summaries.js'
+
+/** A contender without its times. */
+export type Untimed = Omit<Contender, 'requestedMs' | 'sinceMs'>
+
+/** The rule by which a lock is granted. */
+export interface LockRule {
+  readonly path: string
+  readonly shape: 'exclusive' | 'rwlock' | 'semaphore'
+  /** Permits of a semaphore. */
+  readonly limit: number
+}
+
+/** Recognizes the kind of a lock by the keys under its path. */
+export function findShape(path: string, kvs: readonly KeyValue[]): LockRule['shape'] {
+  const paths = new Set(kvs.map(findContenderPath))
+  if (paths.has(path)) return 'exclusive'
+  if (paths.has(`${path}/permits`)) return 'semaphore'
+  return paths.has(`${path}/read`) || paths.has(`${path}/write`) ? 'rwlock' : 'exclusive'
+}
+
+/** Reads the permits of a semaphore. */
+export async function readLimit(reader: Reader, path: string): Promise<number> {
+  const { key } = new SemaphoreKeys(reader.client, path).limit
+  return decodeLimit((await reader.read(key)).kvs[0]) ?? 1
+}
+
+/** @param kvs the oldest keys, oldest first. */
+export function markContenders(
+  { client }: Reader,
+  { path, shape, limit }: LockRule,
+  kvs: readonly KeyValue[],
+): Untimed[] {
+  if (shape === 'semaphore') return toPermitParticipants(kvs, limit)
+  if (shape === 'exclusive') return kvs.map((kv, i) => toContender(kv, i === 0))
+  return new RWLockKeys(client, path)
+    .markHolders(kvs)
+    .map(({ kv, kind, holds }) => ({ ...toContender(kv, holds), access: kind }))
+}
+
+function toContender(kv: KeyValue, holds: boolean): Untimed {
+  return { state: holds ? 'holding' : 'waiting', ...toHolder(kv) }
+}

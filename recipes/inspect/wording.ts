@@ -1,0 +1,30 @@
+/** Formats durations, times and counts for people. The commands and the dashboard's page share it. */
+
+const UNITS = [
+  ['d', 86_400],
+  ['h', 3_600],
+  ['m', 60],
+] as const
+
+/** Formats a duration such as `250ms`, `42s`, `3m` or `2h5m`. */
+export function formatSpan(ms: number): string {
+  if (ms < 1_000) return `${Math.max(0, Math.round(ms))}ms`
+  const seconds = Math.floor(ms / 1_000)
+  const at = UNITS.findIndex(([, size]) => seconds >= size)
+  if (at < 0) return `${seconds}s`
+  const [[unit, size], smaller] = [UNITS[at]!, UNITS[at + 1]]
+  const rest = smaller && Math.floor((seconds % size) / smaller[1])
+  return `${Math.floor(seconds / size)}${unit}${rest ? `${rest}${smaller[0]}` : ''}`
+}
+
+/** Formats a time as `3m ago`, `in 2h5m`, `now` or `unknown`. */
+export function formatWhen(timeMs: number | undefined, nowMs: number): string {
+  if (timeMs === undefined || !Number.isFinite(timeMs)) return 'unknown'
+  if (Math.abs(timeMs - nowMs) < 1_000) return 'now'
+  return timeMs < nowMs ? `${formatSpan(nowMs - timeMs)} ago` : `in ${formatSpan(timeMs - nowMs)}`
+}
+
+/** Formats a number with its noun, such as `1 item` or `2 items`. */
+export function countOf(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}

@@ -1,0 +1,39 @@
+/**
+ * Builds the dashboard's page with Vite, and writes its compressed files into one module. A program
+ * that mounts the dashboard can then be bundled, and reads no file.
+ */
+
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
+import { build } from 'vite'
+
+/** Writes `dist/dashboard/built-page.js`, which sources import as `#dashboard-page`. */
+export async function writeDashboardPage(root) {
+  const { output } = await build({
+    root: join(root, 'dashboard/page'),
+    base: './',
+    configFile: false,
+    envDir: false,
+    logLevel: 'warn',
+    build: {
+      write: false,
+      // The content security policy allows no `data:` URLs.
+      assetsInlineLimit: 0,
+      modulePreload: false,
+      license: { fileName: 'assets/licenses.txt' },
+    },
+  })
+  const files = output.map(({ fileName, code, source }) => [
+    fileName,
+    gzipSync(code ?? source, { level: 9 }).toString('base64'),
+  ])
+  const directory = join(root, 'dist/dashboard')
+  await mkdir(directory, { recursive: true })
+  const code = `export const PAGE_FILES = new Map(${JSON.stringify(files)})\n`
+  await writeFile(join(directory, 'built-page.js'), code)
+}
+
+// After a change to the page alone, `node scripts/dashboard-page.mjs` is enough for the tests.
+if (process.argv[1] === fileURLToPath(import.meta.url)) await writeDashboardPage(process.cwd())
