@@ -2,96 +2,105 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { invalidArgument } from '../../client/internal.js'
-import { type Call, createContext, type Settings } from '../api/context.js'
+import { hasCode } from '../../recipes/errors.js'
+import { type Call, createContext, type Settings, type Visitor } from '../api/context.js'
 import { Params } from '../api/params.js'
 import { type ApiAnswer, SESSION_HEADER } from '../api/protocol.js'
 import { ACTIONS, QUERIES } from '../api/table.js'
-import { checkOrigin } from './guards.js'
+import type { Admitted } from './admission.js'
 import { Refusal, sendJson } from './responses.js'
 import type { Visitors } from './visitors.js'
 
-/** Upper bound on calls whose response has not been taken. With it, memory is bounded. */
-const CALLS_MAX = 64
 /** Fits the largest value that a member accepts by default, as hexadecimal text. */
-const BODY_BYTES_MAX = 4 * 1024 * 1024
+const ACTION_BYTES_MAX = 4 * 1024 * 1024
+const LOGIN_BYTES_MAX = 16 * 1024
+
+/** A call of the API. */
+export interface ApiRequest extends Admitted {
+  readonly name: string
+  /** The URL's query string. */
+  readonly search: string
+  readonly request: IncomingMessage
+}
+
+/** Whether a name is that of a query. */
+export function isQuery(name: string): boolean {
+  return Object.hasOwn(QUERIES, name)
+}
 
 /** The API. */
 export class ApiHandler {
-  #calls = 0
-
   constructor(
     readonly visitors: Visitors,
     readonly settings: Settings,
-    readonly hosts: readonly string[],
   ) {}
 
-  /** Responds to the call `name`. @param search the URL's query string. */
-  async handle(name: string, search: string, request: IncomingMessage, response: ServerResponse) {
-    checkOrigin(request, this.hosts)
-    const signal = this.#admit(request, response)
-    const token = String(request.headers[SESSION_HEADER])
-    const isPost = request.method === 'POST'
-    const params = new Params(
-      isPost ? await readJson(request) : Object.fromEntries(new URLSearchParams(search)),
-    )
-    if (isPost && name === 'logIn') {
-      const credentials = { username: params.text('username'), password: params.text('password') }
-      return sendJson(response, 200, { data: await this.visitors.logIn(credentials) })
+  /** Responds to a call. */
+  async handle(call: ApiRequest, response: ServerResponse): Promise<void> {
+    const token = String(call.request.headers[SESSION_HEADER])
+    try {
+      sendJson(response, 200, await this.#answer(call, token))
+    } catch (error) {
+      throw hasCode(error, 'unauthenticated') ? this.visitors.reject(token, error) : error
     }
-    if (isPost && name === 'logOut') {
-      this.visitors.logOut(token)
-      return sendJson(response, 200, {})
-    }
-    const table: Readonly<Record<string, Call>> = isPost ? ACTIONS : QUERIES
-    if (!Object.hasOwn(table, name) || !(isPost || request.method === 'GET'))
-      throw new Refusal(404, `There is no call ${request.method} ${name}. Reload the page.`)
-    if (isPost && this.settings.isReadOnly) throw new Refusal(403, 'The dashboard is read-only.')
-    if (isPost && (params.has('at') || params.has('rev')))
-      throw invalidArgument('Actions are off while looking back. Return to the present.')
-    const visitor = await this.visitors.identify(token)
-    const { clock } = visitor.client
-    const startMs = clock.now()
-    // An action goes on if the visitor leaves the page.
-    const context = await createContext(visitor, this.settings, params, isPost ? undefined : signal)
-    const data = await table[name]!(context, params)
-    const answer: ApiAnswer = { data, nowMs: context.nowMs, costMs: clock.now() - startMs }
-    sendJson(response, 200, answer)
   }
 
-  /** Counts a call until its response has been sent, and returns a signal that aborts then. */
-  #admit({ socket }: IncomingMessage, response: ServerResponse): AbortSignal {
-    if (this.#calls === CALLS_MAX)
-      throw new Refusal(503, `The dashboard is busy with ${CALLS_MAX} requests. Try again.`)
-    const ended = new AbortController()
-    if (socket.destroyed) return AbortSignal.abort()
-    this.#calls++
-    const end = () => {
-      socket.off('close', end)
-      response.off('close', end)
-      this.#calls--
-      ended.abort()
+  async #answer(call: ApiRequest, token: string): Promise<Partial<ApiAnswer>> {
+    const { name, request } = call
+    const readParams = async (bytesMax: number) =>
+      new Params(await call.waitForBrowser(readJson(request, bytesMax)))
+    if (request.method === 'GET' && isQuery(name)) {
+      const params = new Params(Object.fromEntries(new URLSearchParams(call.search)))
+      const query = QUERIES[name as keyof typeof QUERIES]
+      return this.#run(query, await this.visitors.identify(token), params, call.signal)
     }
-    // A response that waits behind another one on its connection never emits `close`.
-    socket.on('close', end)
-    response.on('close', end)
-    return ended.signal
+    if (request.method === 'POST' && name === 'logIn') {
+      const params = await readParams(LOGIN_BYTES_MAX)
+      const credentials = { username: params.text('username'), password: params.text('password') }
+      return { data: await this.visitors.logIn(credentials) }
+    }
+    if (request.method === 'POST' && name === 'logOut') {
+      this.visitors.logOut(token)
+      return {}
+    }
+    if (request.method !== 'POST' || !Object.hasOwn(ACTIONS, name))
+      throw new Refusal(404, `There is no call ${request.method} ${name}. Reload the page.`)
+    if (this.settings.isReadOnly) throw new Refusal(403, 'The dashboard is read-only.')
+    // Without a login, a large body is not read.
+    await this.visitors.identify(token)
+    const params = await readParams(ACTION_BYTES_MAX)
+    if (params.has('at') || params.has('rev'))
+      throw invalidArgument('Actions are off while looking back. Return to the present.')
+    const visitor = await this.visitors.identify(token, { isFresh: true })
+    // An action goes on if the visitor leaves the page.
+    return this.#run(ACTIONS[name as keyof typeof ACTIONS], visitor, params, undefined)
+  }
+
+  async #run(call: Call, visitor: Visitor, params: Params, signal: AbortSignal | undefined) {
+    const { clock } = visitor.client
+    const startMs = clock.now()
+    const context = await createContext(visitor, this.settings, params, signal)
+    const data = await call(context, params)
+    return { data, nowMs: context.nowMs, costMs: clock.now() - startMs }
   }
 }
 
-async function readJson(request: IncomingMessage): Promise<unknown> {
+async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
   // A framework's body parser has read it.
   if (request.readableEnded) return (request as { body?: unknown }).body
   const parts: Buffer[] = []
   let bytes = 0
-  for await (const part of request.iterator({ destroyOnReturn: false })) {
-    bytes += part.length
-    if (bytes > BODY_BYTES_MAX)
-      throw new Refusal(413, `The request has more than ${BODY_BYTES_MAX} bytes.`)
-    parts.push(part)
-  }
   try {
-    return JSON.parse(Buffer.concat(parts).toString())
+    for await (const part of request.iterator({ destroyOnReturn: false })) {
+      bytes += part.length
+      if (bytes > bytesMax) break
+      parts.push(part)
+    }
+    if (bytes <= bytesMax) return JSON.parse(Buffer.concat(parts).toString())
   } catch {
     throw invalidArgument('The body of the request must be JSON.')
   }
+  // Discards the rest. A browser reads the response only after it has sent the request.
+  request.resume()
+  throw new Refusal(413, `The request has more than ${bytesMax} bytes.`)
 }

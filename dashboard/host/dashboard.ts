@@ -14,8 +14,10 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../../recipes/checks/names.js'
 import { DEFAULT_PREFIX } from '../../recipes/coordinator/keys.js'
-import { ApiHandler } from './api-handler.js'
-import { checkHost } from './guards.js'
+import { SESSION_HEADER } from '../api/protocol.js'
+import { Admission } from './admission.js'
+import { ApiHandler, isQuery } from './api-handler.js'
+import { checkHost, checkOrigin } from './guards.js'
 import { sendPageFile } from './page-files.js'
 import { sendError } from './responses.js'
 import { Visitors } from './visitors.js'
@@ -72,15 +74,24 @@ export function createDashboard(options: DashboardOptions): Dashboard {
   const { client, login, requireLogin = false, readOnly = false, prefix = DEFAULT_PREFIX } = options
   const hosts = (options.hosts ?? []).map((host) => host.toLowerCase())
   const visitors = new Visitors(client, login, requireLogin)
-  const api = new ApiHandler(visitors, { isReadOnly: readOnly, prefix }, hosts)
+  const api = new ApiHandler(visitors, { isReadOnly: readOnly, prefix })
+  const admission = new Admission(client.clock)
   const route = async (request: IncomingMessage, response: ServerResponse) => {
+    if (!admission.acceptRequest(request, response)) return
     checkHost(request, hosts)
+    visitors.checkOpen()
     // Express removes the path under which it has mounted the handler from `url`.
     const { originalUrl = request.url ?? '/' } = request as { originalUrl?: string }
     const [, path = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(originalUrl)!
     const name = /\/api\/(\w+)$/.exec(path)?.[1]
-    if (name === undefined) sendPageFile(path, request, response)
-    else await api.handle(name, search, request, response)
+    // The dashboard itself may be mounted at a path such as `/api/dashboard`.
+    const isVisit = request.method === 'GET' && request.headers[SESSION_HEADER] === undefined
+    if (name === undefined || (isVisit && !isQuery(name)))
+      return sendPageFile(path, request, response)
+    checkOrigin(request, hosts)
+    await admission.run(request, response, (call) =>
+      api.handle({ ...call, name, search, request }, response),
+    )
   }
   const listener = (request: IncomingMessage, response: ServerResponse) =>
     void route(request, response).catch((error: unknown) => sendError(response, error, client.log))

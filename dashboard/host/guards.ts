@@ -23,11 +23,12 @@ export function checkHost(request: IncomingMessage, hosts: readonly string[]): v
  * still hold if an application's middleware approves it.
  */
 export function checkOrigin(request: IncomingMessage, hosts: readonly string[]): void {
-  const { origin, 'sec-fetch-site': site = 'same-origin' } = request.headers
+  const { origin, 'sec-fetch-site': site } = request.headers
   const url = origin !== undefined && URL.canParse(origin) ? new URL(origin) : undefined
   // A proxy may have replaced the header Host.
   const isOwn = url?.host === readHost(request) || hosts.includes(url?.host ?? '')
-  if (site !== 'same-origin' || (origin !== undefined && !isOwn))
+  // Browsers send Sec-Fetch-Site only over TLS and to loopback.
+  if (site === undefined ? origin !== undefined && !isOwn : site !== 'same-origin')
     throw new Refusal(
       403,
       `Requests from ${describeValue(origin ?? site)} are not allowed. Behind a proxy, add its public name to the option hosts, or to --allow-host.`,

@@ -12,6 +12,15 @@ const TYPES: Readonly<Record<string, string>> = {
   svg: 'image/svg+xml',
 }
 
+/** All responses share these buffers, so one that is not being read holds no copy. */
+const FILES = new Map([...PAGE_FILES].map(([name, text]) => [name, decodeFile(text)]))
+
+function decodeFile(base64: string) {
+  const compressed = Buffer.from(base64, 'base64')
+  let plain: Buffer | undefined
+  return { compressed, getPlain: () => (plain ??= gunzipSync(compressed)) }
+}
+
 /** Sends the page or one of its assets, or else a redirect that adds the last `/`. */
 export function sendPageFile(
   path: string,
@@ -25,9 +34,8 @@ export function sendPageFile(
     send(response, 302, { location: `./${path.split(/[/\\]/).at(-1)}/` })
     return
   }
-  const file = PAGE_FILES.get(name)
+  const file = FILES.get(name)
   if (file === undefined) throw new Refusal(404, 'The file does not exist. Reload the page.')
-  const compressed = Buffer.from(file, 'base64')
   const isAccepted = /\bgzip\b/.test(String(request.headers['accept-encoding']))
   const headers = {
     'content-type': `${TYPES[name.split('.').at(-1)!] ?? 'text/plain'}; charset=utf-8`,
@@ -36,5 +44,5 @@ export function sendPageFile(
     // The name has a hash of the content.
     ...(name.includes('-') && { 'cache-control': 'private, max-age=31536000, immutable' }),
   }
-  send(response, 200, headers, isAccepted ? compressed : gunzipSync(compressed))
+  send(response, 200, headers, isAccepted ? file.compressed : file.getPlain())
 }

@@ -28,9 +28,13 @@ export class Visitors {
     readonly isLoginRequired: boolean,
   ) {}
 
-  /** @throws {ConclaveError} `unauthenticated`: the visitor must log in. */
-  async identify(token: string): Promise<Visitor> {
-    if (!(await this.#needsLogin())) return { client: this.client, isLoggedIn: false }
+  /**
+   * Finds the visitor. With `isFresh`, reuses no answer to whether authentication is enabled.
+   *
+   * @throws {ConclaveError} `unauthenticated`: the visitor must log in.
+   */
+  async identify(token: string, { isFresh = false } = {}): Promise<Visitor> {
+    if (!(await this.#needsLogin(isFresh))) return { client: this.client, isLoggedIn: false }
     const nowMs = this.client.clock.now()
     for (const [one, { usedMs }] of this.#sessions)
       if (nowMs - usedMs > IDLE_MS_MAX) this.logOut(one)
@@ -44,16 +48,22 @@ export class Visitors {
 
   /** Returns the token of a new session. @throws {ConclaveError} `unauthenticated`. */
   async logIn(credentials: Credentials): Promise<string> {
-    if (!(await this.#needsLogin())) throw new Refusal(409, 'No login is needed. Reload the page.')
+    if (!(await this.#needsLogin(true)))
+      throw new Refusal(409, 'No login is needed. Reload the page.')
+    const wrong = new ConclaveError('unauthenticated', 'The user name or the password is wrong.')
+    // Clients may take an empty one for a request not to log in.
+    if (credentials.username === '' || credentials.password === '') throw wrong
     const client = this.login!(credentials)
+    // Such a client would accept every password.
+    if (client.username !== credentials.username)
+      throw new Error('The option login must pass its argument to connect() as the option auth.')
     try {
       // The client logs in before its first call.
       await client.cluster.list(REQUEST)
-      this.#checkOpen()
+      this.checkOpen()
     } catch (error) {
       client.close()
-      if (!hasCode(error, 'unauthenticated')) throw error
-      throw new ConclaveError('unauthenticated', 'The user name or the password is wrong.')
+      throw hasCode(error, 'unauthenticated') ? wrong : error
     }
     if (this.#sessions.size === SESSIONS_MAX) this.logOut(this.#sessions.keys().next().value!)
     const token = randomBytes(32).toString('base64url')
@@ -66,20 +76,30 @@ export class Visitors {
     this.#sessions.delete(token)
   }
 
+  /** Ends a session that the cluster no longer accepts. Returns the error for the visitor. */
+  reject(token: string, error: unknown): unknown {
+    this.logOut(token)
+    if (this.login !== undefined) return error
+    return new Refusal(
+      403,
+      "The cluster does not accept the dashboard's client. Give it a user, or set the option login.",
+    )
+  }
+
   close(): void {
     this.#isClosed = true
     for (const token of this.#sessions.keys()) this.logOut(token)
   }
 
-  #checkOpen(): void {
+  /** @throws {Refusal} after {@link close}. */
+  checkOpen(): void {
     if (this.#isClosed) throw new Refusal(503, 'The dashboard is closed.')
   }
 
-  async #needsLogin(): Promise<boolean> {
-    this.#checkOpen()
+  async #needsLogin(isFresh: boolean): Promise<boolean> {
     if (this.login === undefined) return false
     const nowMs = this.client.clock.now()
-    if (this.#authState === undefined || this.#authState.untilMs < nowMs)
+    if (isFresh || this.#authState === undefined || this.#authState.untilMs < nowMs)
       this.#authState = { isEnabled: isAuthEnabled(this.client), untilMs: nowMs + AUTH_STATE_MS }
     if (await this.#authState.isEnabled) return true
     if (!this.isLoginRequired) return false

@@ -3,11 +3,12 @@
  *
  * Starts three members and three instances of a service as processes. It kills the instance that
  * leads and holds a lock, then the leader of the cluster, and shows what moved where and how fast.
- * This takes less than a minute.
+ * This takes less than a minute. On a terminal, the cluster and its dashboard then wait for Enter.
  */
 
 import { Coordinator, Registry } from 'conclave/recipes'
 import { waitFor } from '../../test/support/processes/process-cluster.js'
+import { serveDashboard, waitForVisitor } from './dashboard.js'
 import { DemoProcesses } from './processes.js'
 import { bold, fault, heading, info, since, success } from './screen.js'
 import { WorkerReports } from './worker-reports.js'
@@ -19,14 +20,17 @@ const app = new Coordinator({ service: 'demo', endpoints: cluster.endpoints })
 const registry = new Registry(app.client, `${app.prefix}/services`)
 const orders = registry.service('orders')
 const reports = new WorkerReports()
+const dashboard = await serveDashboard(app.client)
 try {
   await killInstance(await startInstances())
   await killLeader()
   printResult()
+  await waitForVisitor(dashboard.url)
 } catch (error) {
   fault(error instanceof Error ? error.message : String(error))
   process.exitCode = 1
 } finally {
+  dashboard.stop()
   await registry.close()
   await app.close()
   await processes.stop()
@@ -38,6 +42,7 @@ async function startInstances(): Promise<string> {
   for (const { name, endpoint, pid } of cluster.members)
     info(`${bold(name)} serves ${endpoint}, process ${pid}`)
   success(`${bold((await cluster.leader()).name)} is the leader`)
+  info(`the dashboard is at ${bold(dashboard.url)}`)
 
   heading('Three instances of the service "orders"')
   const start = (name: string) => processes.startWorker(name, (one) => reports.add(name, one))

@@ -11,6 +11,7 @@ import { addInspectCommands } from './inspect/commands.js'
 import { addOfflineCommands } from './offline/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
+import { addUiCommand } from './ui/commands.js'
 import type { UpOptions } from './up/up-command.js'
 import { addV2Commands } from './v2-commands/commands.js'
 
@@ -115,12 +116,14 @@ function createProgram(
       'Measure the retention in time (periodic) or revisions (revision)',
     )
     .option('--auto-compaction-retention <value>', 'History to keep, such as 5m (default 0: off)')
+    .option('--no-ui', 'Do not serve the dashboard')
     .action(up)
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
   addV2Commands(program, run)
   addOfflineCommands(program, run)
   addInspectCommands(program, run)
+  addUiCommand(program, run)
   addToolCommands(program, run)
   return program
 }

@@ -92,7 +92,7 @@ describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
   test('has all entry points, except those of the server in the client', async () => {
     const { exports } = JSON.parse(await read('package.json')) as PackageJson
     const adapters = ['./grpc', './undici', './node-cron', './nestjs', './fastify']
-    const client = ['.', './recipes', './opentelemetry', ...adapters]
+    const client = ['.', './recipes', './dashboard', './opentelemetry', ...adapters]
     const server = name === 'conclave' ? ['./server', './raft', './testing'] : []
     expect(Object.keys(exports).sort()).toEqual([...client, ...server, './package.json'].sort())
   })

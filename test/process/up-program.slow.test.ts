@@ -43,7 +43,7 @@ test('the program gets its arguments, input and output, and decides the exit cod
   expect(await ended).toEqual({
     code: 7,
     stdout: `127.0.0.1:${port} --size=9\ntyped`,
-    stderr: expect.stringMatching(/^conclave: ready.*\n$/),
+    stderr: expect.stringMatching(/^conclave: dashboard at .*\nconclave: ready.*\n$/),
   })
   expect(await isPortFree(port)).toBe(true)
 })

@@ -4,19 +4,24 @@ import { useSignal } from '@preact/signals'
 import { Callout } from '../components/layout.js'
 import logo from '../logo.svg'
 import { needsLogin, post, session } from '../state/api.js'
+import { notice } from '../state/notices.js'
 
 /** The form. */
 export function Login() {
   const problem = useSignal('')
+  const isBusy = useSignal(false)
   const submit = async (event: SubmitEvent) => {
     event.preventDefault()
     const inputs = Object.fromEntries(new FormData(event.target as HTMLFormElement))
+    problem.value = ''
+    isBusy.value = true
     try {
       session.value = await post('logIn', inputs as Record<string, string>)
       needsLogin.value = false
     } catch (error) {
       problem.value = (error as Error).message
     }
+    isBusy.value = false
   }
   return (
     <main class="login">
@@ -32,10 +37,15 @@ export function Login() {
         </label>
         <label>
           Password
-          <input name="password" type="password" autocomplete="current-password" />
+          <input name="password" type="password" autocomplete="current-password" required />
         </label>
+        {!isSecureContext && (
+          <Callout tone="warn">
+            This page has no TLS, so the password is sent as plain text.
+          </Callout>
+        )}
         {problem.value && <Callout tone="bad">{problem.value}</Callout>}
-        <button type="submit" class="button primary">
+        <button type="submit" class="button primary" disabled={isBusy.value}>
           Log in
         </button>
       </form>
@@ -47,5 +57,6 @@ export function Login() {
 export async function logOut(): Promise<void> {
   await post('logOut').catch(() => {})
   session.value = undefined
+  notice.value = undefined
   needsLogin.value = true
 }

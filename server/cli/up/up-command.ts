@@ -17,6 +17,8 @@ import { readControlPort } from '../proc/proc-options.js'
 import { describeExit } from '../proc/process-group.js'
 import { ProcessManager, STOP_TIMEOUT_MS } from '../proc/process-manager.js'
 import { CONCLAVE_ARGV } from '../proc/resolve-command.js'
+import { DEFAULT_UI_PORT } from '../ui/commands.js'
+import type { ListeningDashboard } from '../ui/listen-dashboard.js'
 import {
   createLocalMembers,
   findDataConflict,
@@ -29,6 +31,8 @@ import { UserProgram } from './user-program.js'
 /** Options for {@link upCommand}. */
 export interface UpOptions extends LocalClusterOptions {
   readonly dataDir: string
+  /** Whether to serve the dashboard. */
+  readonly ui: boolean
   /** Default: `warn`, or `error` with a program. */
   readonly logLevel?: string
   /** Passed to `conclave server`. */
@@ -59,17 +63,18 @@ export async function upCommand(options: UpOptions, argv?: readonly string[]): P
     readControlPort(process.env) ?? (options.port === undefined ? DEFAULT_CONTROL_PORT : 0)
   const control = await listenForControl(manager, controlPort)
   if (argv !== undefined)
-    return runWithProgram(manager, members, argv, options.dataDir).finally(() => control.close())
-  const ready = waitForLeader(members, manager.stopping).then((leader) => {
-    if (leader === undefined) return
+    return runWithProgram(manager, members, argv, options).finally(() => control.close())
+  const ready = waitForLeader(members, manager.stopping).then(async (leader) => {
+    if (leader === undefined) return undefined
     printReady(members, leader, options.dataDir)
     const flag = control.port === DEFAULT_CONTROL_PORT ? '' : ` -p ${control.port}`
     // Scripts read the lines on stdout.
     process.stderr.write(`       conclave proc${flag} run stop ${leader}\n`)
+    return startDashboard(members, options, 'open:  ')
   })
   const { wasSignalled, exits } = await manager.run()
   control.close()
-  await ready
+  await (await ready)?.stop()
   if (wasSignalled) process.stdout.write('stopped\n')
   return wasSignalled && exits.every(({ status }) => status === 0) ? 0 : 1
 }
@@ -78,25 +83,45 @@ async function runWithProgram(
   manager: ProcessManager,
   members: readonly LocalMember[],
   argv: readonly string[],
-  dataDir: string,
+  options: UpOptions,
 ): Promise<number> {
   const program = new UserProgram(argv)
   const ended = new AbortController()
   const running = manager.run([], ended.signal)
+  let dashboard: ListeningDashboard | undefined
   try {
     const leader = await waitForLeader(
       members,
       AbortSignal.any([manager.stopping, program.interrupted]),
     )
-    if (leader === undefined || program.interrupted.aborted) return program.exitCodeWithoutRun
+    if (leader === undefined) return program.exitCodeWithoutRun
+    dashboard = await startDashboard(members, options, 'conclave: dashboard at ')
+    if (program.interrupted.aborted) return program.exitCodeWithoutRun
+    const { dataDir } = options
     const endpoints = formatEndpoints(members)
     // Standard output belongs to the program.
     process.stderr.write(`conclave: ready, data in ${dataDir}, CONCLAVE_ENDPOINTS=${endpoints}\n`)
     return await program.run({ CONCLAVE_ENDPOINTS: endpoints })
   } finally {
+    await dashboard?.stop()
     ended.abort()
     await running
   }
+}
+
+/** Starts the dashboard unless it is turned off, and prints its address after `label`. */
+async function startDashboard(
+  members: readonly LocalMember[],
+  { ui, port }: UpOptions,
+  label: string,
+): Promise<ListeningDashboard | undefined> {
+  if (!ui) return undefined
+  const { startLocalDashboard } = await import('./local-dashboard.js')
+  const endpoints = members.map(({ clientUrl }) => clientUrl)
+  // A cluster on other ports leaves the default port to the default cluster.
+  const dashboard = await startLocalDashboard(endpoints, port === undefined ? DEFAULT_UI_PORT : 0)
+  process.stderr.write(`${label}${dashboard.url}\n`)
+  return dashboard
 }
 
 function createManager(members: readonly LocalMember[], options: UpOptions): ProcessManager {

@@ -34,6 +34,7 @@ declare function stopEverything(reason: unknown): void`
 const STAND_INS: Readonly<Record<string, string>> = {
   conclave: 'test/support/docs/conclave.ts',
   'conclave/recipes': 'recipes/index.ts',
+  'conclave/dashboard': 'dashboard/index.ts',
   'conclave/server': 'test/support/docs/server.ts',
   'conclave/raft': 'server/replica/index.ts',
   'conclave/testing': 'server/testing/index.ts',
