@@ -1,16 +1,22 @@
 /** All calls of the page. Their types reach the page through this table. */
 
 import type { Call } from './context.js'
+import * as cron from './cron.js'
 import * as locks from './locks.js'
+import * as queues from './queues.js'
 import * as shell from './shell.js'
 
 /** Calls that only read. */
 export const QUERIES = {
   ...shell.queries,
   ...locks.queries,
+  ...cron.queries,
+  ...queues.queries,
 } satisfies Record<string, Call>
 
 /** Calls that change the cluster. Each returns a sentence that says what it did. */
 export const ACTIONS = {
   ...locks.actions,
+  ...cron.actions,
+  ...queues.actions,
 } satisfies Record<string, (...call: Parameters<Call>) => Promise<string>>

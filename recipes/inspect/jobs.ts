@@ -98,6 +98,25 @@ export class JobReader {
     return { items: items.flatMap(parseRun), next }
   }
 
+  /** Returns a finished run, or undefined if the history does not have it. */
+  async findRun(name: string, lane: string, run: string): Promise<RunRecord | undefined> {
+    const { path, job } = await this.#resolve(name)
+    const { kvs } = await this.#reader.read(toKeys(path).history({ job, lane }, run))
+    return kvs.flatMap(parseRun)[0]
+  }
+
+  /** Returns the name of a job's group, and which of the two is paused. */
+  async readPauses(name: string) {
+    const { path, job } = await this.#resolve(name)
+    const keys = toKeys(path)
+    const index = new LiveIndex(keys)
+    const found = await this.#reader.readMany([[keys.pause(job)], [keys.pause(WHOLE_GROUP)]])
+    for (const kv of found.flatMap(({ kvs }) => kvs)) index.put(kv)
+    const isJobPaused = index.pausesFor(job)[0]?.value.paused === true
+    const groupPause = findActivePause(index, WHOLE_GROUP)
+    return { group: this.#catalog.toName(path), isJobPaused, groupPause }
+  }
+
   async openGroup(name: string): Promise<Cron> {
     return this.#open(await this.#catalog.resolve(name))
   }

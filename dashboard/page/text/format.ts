@@ -43,3 +43,8 @@ export function formatId(id: string): string {
 export function toExactName({ name, path }: { name: string; path: string }): string {
   return name === path ? `./${path}` : name
 }
+
+/** Cuts a text for a table cell. */
+export function abbreviate(text: string, charsMax = 120): string {
+  return text.length > charsMax ? `${text.slice(0, charsMax)}…` : text
+}

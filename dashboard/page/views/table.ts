@@ -2,7 +2,9 @@
 
 import type { FunctionComponent } from 'preact'
 import type { IconName } from '../components/icon.js'
+import { CronView } from './cron/cron-view.js'
 import { LocksView } from './locks/locks-view.js'
+import { QueuesView } from './queues/queues-view.js'
 
 interface ViewEntry {
   readonly id: IconName
@@ -26,9 +28,9 @@ export const VIEWS: readonly ViewEntry[] = [
     routes: { locks: LocksView, leaders: LocksView },
   },
 
-  { id: 'cron', title: 'Cron', hasPast: true, routes: {} },
+  { id: 'cron', title: 'Cron', hasPast: true, routes: { cron: CronView } },
 
-  { id: 'queues', title: 'Queues', hasPast: true, routes: {} },
+  { id: 'queues', title: 'Queues', hasPast: true, routes: { queues: QueuesView } },
 
   { id: 'keys', title: 'Keys', hasPast: true, routes: {} },
 

@@ -105,7 +105,8 @@ const TEXT_LENGTH_MAX = 1_000
 const COUNT_MAX = 10_000
 const TIME_MS_MAX = daysFromCivil(YEAR_MAX + 1, 1, 1) * DAY_SECONDS * 1_000 - 1
 
-const NICKNAMES: Readonly<Record<string, string>> = {
+/** The nicknames that stand for an expression. */
+export const NICKNAMES: Readonly<Record<string, string>> = {
   '@yearly': '0 0 1 1 *',
   '@annually': '0 0 1 1 *',
   '@monthly': '0 0 1 * *',

@@ -1,0 +1,139 @@
+/** One job: its schedule, its next runs, its last failure, and its history. */
+
+import { Muted, Name, NameLink, NowContext, When } from '../../components/inline.js'
+import { Callout, Card, Empty, Facts, Loaded, View } from '../../components/layout.js'
+import type { Data } from '../../state/api.js'
+import { useQuery } from '../../state/live-query.js'
+import { formatNumber, formatTime } from '../../text/format.js'
+import { JobActions } from './job-actions.js'
+import { JobState, Outcome } from './job-state.js'
+import { PauseAction, PauseNotice } from './pauses.js'
+import { linkToRun, RunDetails } from './run-details.js'
+import { Runs } from './runs.js'
+import { Schedule } from './schedule.js'
+import './cron.css'
+
+type Job = Data<'job'>
+
+/** The view. */
+export function JobView({ name }: { name: string }) {
+  const result = useQuery('job', { name })
+  const { data, nowMs } = result
+  return (
+    <NowContext.Provider value={nowMs}>
+      <View
+        title={data?.name ?? name}
+        parent={{ view: 'cron', title: 'Cron' }}
+        badges={data && <JobState job={data} />}
+        actions={data && <JobActions job={data} nowMs={nowMs} />}
+        command={{ words: ['cron', 'history'], names: [name] }}
+      >
+        <Loaded result={result}>
+          {(job) => (
+            <>
+              <Notices job={job} />
+              <JobFacts job={job} />
+              <div class="columns">
+                <ScheduleCard job={job} />
+                <NextRuns job={job} />
+              </div>
+              <Runs name={name} running={job.running} />
+              <RunDetails name={name} timeZone={job.timeZone} />
+            </>
+          )}
+        </Loaded>
+      </View>
+    </NowContext.Provider>
+  )
+}
+
+function Notices({ job: { paused, isJobPaused, group, groupPause, last } }: { job: Job }) {
+  return (
+    <>
+      {isJobPaused && paused && <PauseNotice subject="The job" pause={paused} />}
+      {groupPause && (
+        <PauseNotice subject={`The group '${group}'`} pause={groupPause}>
+          <PauseAction name={group} isPaused isGroup />
+        </PauseNotice>
+      )}
+      {last?.error && (
+        <Callout tone="bad">
+          <p>
+            The last run failed: <Name text={last.error} />{' '}
+            <a href={linkToRun(last)}>Stack and log</a>
+          </p>
+        </Callout>
+      )}
+    </>
+  )
+}
+
+function JobFacts({ job: { nextMs, last, skipped, missed } }: { job: Job }) {
+  return (
+    <Facts
+      facts={{
+        'Next run': nextMs ? <When ms={nextMs} /> : 'none',
+        'Last run': last ? (
+          <span class="row">
+            <When ms={last.endedMs} /> <Outcome {...last} />
+          </span>
+        ) : (
+          'none'
+        ),
+        'Skipped for overlap': formatNumber(skipped),
+        Missed: formatNumber(missed),
+      }}
+    />
+  )
+}
+
+function ScheduleCard({ job }: { job: Job }) {
+  const { group, nodes, nodeCount } = job
+  return (
+    <Card title="Schedule">
+      <dl class="padded job-settings">
+        <dt>Runs</dt>
+        <dd>
+          <Schedule job={job} />
+        </dd>
+        <dt>Group</dt>
+        <dd>
+          <NameLink text={group} view="cron" params={{ group }} />
+        </dd>
+        <dt>Instances</dt>
+        <dd>
+          <Name text={nodes.join(', ') || 'none'} />
+          {nodeCount > nodes.length && <Muted> and {nodeCount - nodes.length} more</Muted>}
+        </dd>
+      </dl>
+    </Card>
+  )
+}
+
+function NextRuns({ job: { upcomingMs, timeZone, paused } }: { job: Job }) {
+  return (
+    <Card
+      title="Next runs"
+      aside={
+        <Muted>
+          <Name text={timeZone} />
+        </Muted>
+      }
+    >
+      {upcomingMs.length === 0 ? (
+        <Empty text={paused ? 'No run is scheduled during the pause.' : 'No run is scheduled.'} />
+      ) : (
+        <ol class="padded next-runs">
+          {upcomingMs.map((ms) => (
+            <li key={ms}>
+              {formatTime(ms, timeZone)}
+              <Muted>
+                <When ms={ms} />
+              </Muted>
+            </li>
+          ))}
+        </ol>
+      )}
+    </Card>
+  )
+}

@@ -1,0 +1,89 @@
+/** The runs of a job, as a timeline by instance and as a table. */
+
+import { Badge, Name, When } from '../../components/inline.js'
+import { Card, Empty, Loaded } from '../../components/layout.js'
+import { Pager, Table } from '../../components/table.js'
+import { type Bar, Timeline } from '../../components/timeline.js'
+import type { Data } from '../../state/api.js'
+import { useQuery } from '../../state/live-query.js'
+import { route } from '../../state/route.js'
+import { abbreviate, formatClock, formatSpan, formatTime } from '../../text/format.js'
+import { Outcome, toTone } from './job-state.js'
+import { linkToRun } from './run-details.js'
+
+type Active = Data<'job'>['running'][number]
+type Run = Data<'runs'>['items'][number] | Active
+
+const DAY_MS = 86_400_000
+
+/** The card. Active runs come first on its first page. */
+export function Runs({ name, running }: { name: string; running: readonly Active[] }) {
+  const { after } = route.value.params
+  const result = useQuery('runs', { name, after })
+  return (
+    <Card title="Runs">
+      <Loaded result={result}>
+        {(page, nowMs) => {
+          // The two lists are read at different moments.
+          const isActive = (run: Run) => !page.items.some((one) => toKey(one) === toKey(run))
+          const runs = [...(after ? [] : running.filter(isActive)), ...page.items]
+          return (
+            <>
+              <RunTimeline runs={runs} nowMs={after ? 0 : nowMs} />
+              <RunTable runs={runs} nowMs={nowMs} />
+              <Pager page={page} />
+            </>
+          )
+        }}
+      </Loaded>
+    </Card>
+  )
+}
+
+function RunTable({ runs, nowMs }: { runs: readonly Run[]; nowMs: number }) {
+  return (
+    <Table
+      rows={runs}
+      toKey={toKey}
+      empty={<Empty text="The history has no run." />}
+      columns={{
+        Scheduled: (run) => {
+          const time = <time>{formatTime(run.scheduledMs)}</time>
+          return 'outcome' in run ? <a href={linkToRun(run)}>{time}</a> : time
+        },
+        Outcome: (run) => (
+          <>
+            {'outcome' in run ? <Outcome {...run} /> : <Badge tone="info">running</Badge>}{' '}
+            {'cause' in run && run.cause !== 'tick' && <Badge>{run.cause}</Badge>}{' '}
+            {run.attempt > 1 && <Badge>attempt {run.attempt}</Badge>}
+          </>
+        ),
+        Instance: ({ node }) => <Name text={node} />,
+        Started: ({ startedMs }) => <When ms={startedMs} />,
+        Took: (run) => formatSpan(('endedMs' in run ? run.endedMs : nowMs) - run.startedMs),
+        Error: (run) => 'error' in run && <Name text={abbreviate(run.error ?? '')} />,
+      }}
+    />
+  )
+}
+
+/** @param nowMs 0 on a later page, which ends with its last run. */
+function RunTimeline({ runs, nowMs }: { runs: readonly Run[]; nowMs: number }) {
+  const bars = runs.map(
+    (run): Bar => ({
+      lane: run.node,
+      from: run.startedMs,
+      to: 'endedMs' in run ? run.endedMs : Math.max(nowMs, run.startedMs),
+      tone: 'outcome' in run ? toTone(run.outcome) : 'info',
+      title: `${formatTime(run.startedMs)}: ${'outcome' in run ? run.outcome : 'running'}`,
+      href: linkToRun(run),
+    }),
+  )
+  const toMs = Math.max(nowMs, ...bars.map(({ to }) => to))
+  const isLong = bars.some(({ from }) => toMs - from > DAY_MS / 2)
+  return <Timeline bars={bars} to={toMs} formatTick={isLong ? formatTime : formatClock} />
+}
+
+function toKey({ run, lane }: Run): string {
+  return `${run}/${lane}`
+}

@@ -1,0 +1,95 @@
+/** The dead letters of a queue: items whose last attempt failed. */
+
+import { useSignal } from '@preact/signals'
+import { Action } from '../../components/action.js'
+import { Details, FailureReport } from '../../components/failure.js'
+import { Name, When } from '../../components/inline.js'
+import { Card, Loaded } from '../../components/layout.js'
+import { Pager, Table } from '../../components/table.js'
+import type { Data } from '../../state/api.js'
+import { useQuery } from '../../state/live-query.js'
+import { route } from '../../state/route.js'
+import { abbreviate, countOf } from '../../text/format.js'
+import { ValueCell, ValueSection } from './item-value.js'
+
+type DeadLetter = Data<'deadLetters'>['items'][number]
+
+/** The card. */
+export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
+  const { path } = queue
+  const result = useQuery('deadLetters', { path, after: route.value.params['dead'] })
+  const opened = useSignal<DeadLetter | undefined>(undefined)
+  const open = (letter?: DeadLetter) => {
+    opened.value = letter
+  }
+  return (
+    <Card title="Dead letters" aside={<BulkActions {...queue} />}>
+      <Loaded result={result}>
+        {(page) => (
+          <>
+            <Table
+              rows={page.items}
+              toKey={({ id }) => id}
+              columns={{
+                Id: ({ id }) => <Name text={id} />,
+                Value: (letter) => <ValueCell {...letter} />,
+                Error: ({ error }) => <Name text={abbreviate(error)} />,
+                Died: ({ diedMs }) => <When ms={diedMs || undefined} />,
+                '#Attempts': ({ attempts }) => attempts,
+                _Actions: (letter) => (
+                  <>
+                    <button type="button" class="button" onClick={() => open(letter)}>
+                      Details
+                    </button>
+                    <Action
+                      label="Requeue"
+                      action="requeueDeadLetter"
+                      params={{ path, id: letter.id }}
+                    />
+                  </>
+                ),
+              }}
+            />
+            <Pager page={page} param="dead" />
+          </>
+        )}
+      </Loaded>
+      {opened.value && (
+        <Details title={`Dead letter ${opened.value.id}`} onClose={() => open()}>
+          <FailureReport failure={opened.value.failure} />
+          <ValueSection {...opened.value} />
+        </Details>
+      )}
+    </Card>
+  )
+}
+
+function BulkActions({ name, path, dead }: Data<'queue'>) {
+  const [count, names] = [countOf(dead, 'dead letter'), [`./${path}`]]
+  return (
+    <>
+      <Action
+        label="Requeue all"
+        action="requeueDeadLetters"
+        params={{ path }}
+        question={`Requeue ${count} in the queue '${name}'?`}
+        command={{ words: ['queue', 'requeue', '--all'], names }}
+      >
+        <p>They go behind the items with the same priority, and their attempts start again.</p>
+      </Action>
+      <Action
+        label="Purge"
+        action="purgeDeadLetters"
+        params={{ path }}
+        question={`Delete ${count} from the queue '${name}'?`}
+        command={{ words: ['queue', 'purge', '--dead'], names }}
+        isDestructive
+      >
+        <p>
+          All dead letters and their values are deleted, including any that arrive before you
+          confirm.
+        </p>
+      </Action>
+    </>
+  )
+}

@@ -1,0 +1,64 @@
+/** One queue: its figures, its charts, its dead letters and its items. */
+
+import { Action } from '../../components/action.js'
+import { Muted } from '../../components/inline.js'
+import { Facts, Loaded, View } from '../../components/layout.js'
+import type { Data } from '../../state/api.js'
+import { useQuery } from '../../state/live-query.js'
+import { formatNumber } from '../../text/format.js'
+import { DeadLetters } from './dead-letters.js'
+import { Items } from './items.js'
+import { QueueCharts } from './queue-charts.js'
+import { describeAge, QueueState } from './queue-state.js'
+
+/** The view. */
+export function QueueView({ name }: { name: string }) {
+  const result = useQuery('queue', { name })
+  const { data, error } = result
+  return (
+    <View
+      title={data?.name ?? name.replace(/^\.\//, '')}
+      parent={{ view: 'queues', title: 'Queues' }}
+      badges={data && <QueueState {...data} />}
+      actions={data && <PauseAction {...data} />}
+      command={{ words: ['queue', 'peek'], names: [name] }}
+    >
+      <Loaded result={result}>
+        {(queue, nowMs) => (
+          <>
+            <Facts
+              facts={{
+                Depth: formatNumber(queue.depth),
+                'In flight': formatNumber(queue.inflight),
+                'Oldest item': describeAge(queue, nowMs),
+                'Dead letters': formatNumber(queue.dead),
+                Consumers: formatNumber(queue.consumers),
+              }}
+            />
+            <QueueCharts queue={queue} nowMs={nowMs} />
+            {queue.dead > 0 && <DeadLetters queue={queue} />}
+            <Items queue={queue} />
+          </>
+        )}
+      </Loaded>
+      {error?.code === 'not-found' && (
+        <Muted>An empty queue without consumers has no keys, and cannot be shown.</Muted>
+      )}
+    </View>
+  )
+}
+
+function PauseAction({ name, path, paused }: Data<'queue'>) {
+  if (paused) return <Action label="Resume" action="resumeQueue" params={{ path }} />
+  return (
+    <Action
+      label="Pause"
+      action="pauseQueue"
+      params={{ path }}
+      question={`Pause the queue '${name}'?`}
+      command={{ words: ['queue', 'pause'], names: [`./${path}`] }}
+    >
+      <p>Consumers finish their items and take no more. Producers can still enqueue.</p>
+    </Action>
+  )
+}
