@@ -114,6 +114,11 @@ const WRONG_ARGUMENTS: Readonly<Record<string, readonly Wrong[]>> = {
   ],
   'roles.revoke': [[/^The range/, (x) => auth.roles.revoke('r', x)]],
   'maintenance.status': [[/^The endpoint/, (x) => maintenance.status(x)]],
+  'maintenance.memberMetrics': [
+    [/^endpoint /, (x) => maintenance.memberMetrics(x, [])],
+    [/^names /, (x) => maintenance.memberMetrics('a', x)],
+    [/^each of names /, (x) => maintenance.memberMetrics('a', [x])],
+  ],
   'maintenance.disarm': [[/^The alarm/, (x) => maintenance.disarm(x)]],
   'maintenance.defragment': [[/^endpoint /, (x) => maintenance.defragment(x)]],
   'maintenance.hash': [[/^The endpoint/, (x) => maintenance.hash(x)]],

@@ -21,6 +21,7 @@ import type { RequestOptions } from '../options/request-options.js'
 import { AlarmAction, AlarmType, DowngradeAction } from '../wire/generated/rpc.js'
 import { History, Maintenance } from '../wire/methods.js'
 import { toMemberId } from './cluster.js'
+import { sumMetrics } from './member-metrics.js'
 import { type SnapshotChunk, type SnapshotOptions, takeSnapshot } from './snapshot.js'
 
 /** Members accept this many revisions in one request for their times. */
@@ -133,6 +134,26 @@ export class MaintenanceClient {
       errors: response.errors,
       header: toHeader(response.header),
     })
+  }
+
+  /**
+   * Reads metrics from a member's `/metrics`, over HTTP with the client's TLS settings.
+   *
+   * @param names such as `process_resident_memory_bytes`.
+   * @returns the sum of each metric over its labels. Metrics that the member lacks are left out.
+   * @throws {ConclaveError} `unimplemented` (a custom transport, or no such path), `unavailable`
+   *   (also if the port serves only gRPC, or more than 8 MiB), `deadline-exceeded`.
+   */
+  async memberMetrics<Name extends string>(
+    endpoint: string,
+    names: readonly Name[],
+    options: RequestOptions = {},
+  ): Promise<Partial<Record<Name, number>>> {
+    checkRequestOptions(options, 'maintenance.memberMetrics()')
+    checkString(endpoint, 'endpoint')
+    checkList(names, 'names')
+    for (const name of names) checkString(name, 'each of names')
+    return sumMetrics(await this.#connection.getText(endpoint, '/metrics', options), names)
   }
 
   /** Returns all active alarms. */

@@ -6,6 +6,7 @@ import { checkTimeoutMs } from '../checks.js'
 import { ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
 import type { Clock } from '../host/clock.js'
 import { ServiceRecordsError } from '../host/dns.js'
+import type { getText } from '../host/http-get.js'
 import type { Log } from '../host/log.js'
 import type { Random } from '../host/random.js'
 import { isTlsFailure } from '../host/tls/failure.js'
@@ -38,6 +39,8 @@ import { type Closable, Waits } from './waits.js'
 export interface ConnectionOptions {
   readonly addresses: readonly string[]
   readonly transport: Transport
+  /** Makes HTTP requests to the endpoints. Undefined with a custom transport. */
+  readonly getText?: typeof getText | undefined
   readonly channel: ChannelOptions
   readonly clock: Clock
   readonly random: Random
@@ -76,6 +79,7 @@ export class Connection {
   readonly tokens: Tokens | undefined
   readonly #transport: Transport
   readonly #channelOptions: ChannelOptions
+  readonly #getText: typeof getText | undefined
   readonly #requireLeader: boolean
   readonly #attemptsMax: number
   readonly #discovery: Discovery | undefined
@@ -100,6 +104,7 @@ export class Connection {
     this.tokens = options.credentials && new Tokens(options.credentials)
     this.#transport = this.#addAuthorization(options.transport)
     this.#channelOptions = options.channel
+    this.#getText = options.getText
     const [transport, telemetry] = [this.#transport, this.telemetry]
     this.endpoints = new Endpoints({ ...options, transport, telemetry, backoff: retry })
     this.clusterGuard = new ClusterGuard({
@@ -283,6 +288,21 @@ export class Connection {
   openLifelineChannel(address: string, onConnected: (ends: string) => void): Channel {
     const { keepAliveIntervalMs: _, ...options } = this.#channelOptions
     return this.#transport.connect(address, { ...options, onConnected })
+  }
+
+  /** Reads a path over HTTP from one endpoint, without retries. */
+  async getText(address: string, path: string, options: RequestOptions): Promise<string> {
+    this.assertOpen()
+    const endpoint = this.endpoints.findByAddress(address)
+    const timeoutMs = this.#resolveTimeoutMs(options)
+    if (this.#getText === undefined)
+      throw new ConclaveError(
+        'unimplemented',
+        `Could not read ${path} of ${address}: the client has a custom transport.`,
+      )
+    const ended = new AbortController()
+    const text = this.#getText(endpoint.address, path, this.#channelOptions.tls, ended.signal)
+    return this.#waits.withTimeout(text, timeoutMs, options.signal).finally(() => ended.abort())
   }
 
   /** Closes the connection and everything registered with it. Idempotent. */

@@ -22,6 +22,7 @@ import { ClientClock } from '../host/clock-node.js'
 import type { ServiceRecords } from '../host/dns.js'
 import { NodeServiceRecords } from '../host/dns-node.js'
 import { type Environment, processEnvironment } from '../host/environment-node.js'
+import { getText } from '../host/http-get.js'
 import { guardLog, type Logger, toLog } from '../host/log.js'
 import { warningLog } from '../host/log-node.js'
 import type { Random } from '../host/random.js'
@@ -194,6 +195,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
     addresses: isDiscovered ? [found.address] : found,
     discovery: isDiscovered ? found : undefined,
     transport: isDiscovered ? found.wrapTransport(transport) : transport,
+    getText: given === undefined ? getText : undefined,
     channel: {
       connectTimeoutMs: time('connectTimeoutMs', 'DIAL_TIMEOUT', CONNECT_TIMEOUT_MS),
       keepAliveIntervalMs: Math.max(
