@@ -1,7 +1,10 @@
 /** All calls of the page. Their types reach the page through this table. */
 
+import * as cluster from './cluster.js'
 import type { Call } from './context.js'
 import * as cron from './cron.js'
+import * as keys from './keys.js'
+import * as leases from './leases.js'
 import * as locks from './locks.js'
 import * as queues from './queues.js'
 import * as shell from './shell.js'
@@ -12,6 +15,9 @@ export const QUERIES = {
   ...locks.queries,
   ...cron.queries,
   ...queues.queries,
+  ...keys.queries,
+  ...leases.queries,
+  ...cluster.queries,
 } satisfies Record<string, Call>
 
 /** Calls that change the cluster. Each returns a sentence that says what it did. */
@@ -19,4 +25,6 @@ export const ACTIONS = {
   ...locks.actions,
   ...cron.actions,
   ...queues.actions,
+  ...keys.actions,
+  ...cluster.actions,
 } satisfies Record<string, (...call: Parameters<Call>) => Promise<string>>

@@ -17,6 +17,8 @@ import { Callout } from './layout.js'
 export interface ActionProps {
   /** A verb, such as `Release`. */
   label: string
+  /** The verb on the button of the dialog. Default: `label`. */
+  submitLabel?: string
   action: ActionName
   params: Values
   /** Asks first. It names the object, such as `Release the lock 'a'?`. */
@@ -101,7 +103,7 @@ function Question(props: ActionProps) {
             type="submit"
             class={isDestructive ? 'button primary destructive' : 'button primary'}
           >
-            {state.value.isBusy ? 'Working…' : label}
+            {state.value.isBusy ? 'Working…' : (props.submitLabel ?? label)}
           </button>
         </div>
         {command && <Command {...command} />}

@@ -29,6 +29,8 @@ export interface QueryOptions {
   readonly isPresent?: boolean
   /** Runs once, and again only after an action or a transient error. */
   readonly isOnce?: boolean
+  /** A fixed pause, for a query whose time is spent waiting and costs the cluster nothing. */
+  readonly pauseMs?: number
 }
 
 /** The browser's time, once a second. */
@@ -53,6 +55,7 @@ class LiveQuery {
     readonly name: QueryName,
     readonly params: Values,
     readonly isRepeated: boolean,
+    readonly pauseMs: number | undefined,
   ) {}
 
   start(): () => void {
@@ -92,7 +95,7 @@ class LiveQuery {
     const isFailing = this.result.peek().error !== undefined
     const pauseMs = isFailing ? 0 : Math.min(Math.min(...this.#costsMs) / share, PAUSE_MS_MAX)
     const resume = () => document.hidden || void this.run()
-    this.#timer = setTimeout(resume, Math.max(PAUSE_MS_MIN, pauseMs))
+    this.#timer = setTimeout(resume, this.pauseMs ?? Math.max(PAUSE_MS_MIN, pauseMs))
   }
 
   #cancel(): void {
@@ -125,11 +128,14 @@ export const freshness = computed(() => {
 export function useQuery<Name extends QueryName>(
   name: Name,
   params: Values = {},
-  { isPresent = false, isOnce = false }: QueryOptions = {},
+  { isPresent = false, isOnce = false, pauseMs }: QueryOptions = {},
 ): Result<Data<Name>> {
   const moment = isPresent ? undefined : past.value
   const all = { ...params, ...moment }
-  const live = useMemo(() => new LiveQuery(name, all, !moment && !isOnce), [name + toSearch(all)])
+  const live = useMemo(
+    () => new LiveQuery(name, all, !moment && !isOnce, pauseMs),
+    [name + toSearch(all)],
+  )
   useEffect(() => live.start(), [live])
   // While the slider moves, the view keeps its data until that of the new moment arrives.
   const shown = useMemo(() => ({ result: live.result.peek() }), [name + toSearch(params)])

@@ -2,7 +2,10 @@
 
 import type { FunctionComponent } from 'preact'
 import type { IconName } from '../components/icon.js'
+import { ClusterView } from './cluster/cluster-view.js'
 import { CronView } from './cron/cron-view.js'
+import { KeysView } from './keys/keys-view.js'
+import { LeasesView } from './keys/leases-view.js'
 import { LocksView } from './locks/locks-view.js'
 import { QueuesView } from './queues/queues-view.js'
 
@@ -32,9 +35,9 @@ export const VIEWS: readonly ViewEntry[] = [
 
   { id: 'queues', title: 'Queues', hasPast: true, routes: { queues: QueuesView } },
 
-  { id: 'keys', title: 'Keys', hasPast: true, routes: {} },
+  { id: 'keys', title: 'Keys', hasPast: true, routes: { keys: KeysView, leases: LeasesView } },
 
-  { id: 'cluster', title: 'Cluster', hasPast: false, routes: {} },
+  { id: 'cluster', title: 'Cluster', hasPast: false, routes: { cluster: ClusterView } },
 ]
 
 /** Returns the entry that a name in the address belongs to. */
