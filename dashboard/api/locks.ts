@@ -2,7 +2,8 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/errors.js'
-import { listReleased, listTerms } from '../../recipes/inspect/lock-history.js'
+import { listReleasedLocks } from '../../recipes/inspect/deleted.js'
+import { listTerms } from '../../recipes/inspect/lock-history.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
@@ -32,7 +33,7 @@ export const queries = {
   },
 
   releasedLocks: ({ client, prefix, read }: Context) =>
-    listReleased(new Reader(client, prefix, read)),
+    listReleasedLocks(new Reader(client, prefix, read)),
 }
 
 export const actions = {

@@ -1,5 +1,6 @@
 /** All calls of the page. Their types reach the page through this table. */
 
+import * as attention from './attention.js'
 import * as cluster from './cluster.js'
 import type { Call } from './context.js'
 import * as cron from './cron.js'
@@ -7,11 +8,14 @@ import * as keys from './keys.js'
 import * as leases from './leases.js'
 import * as locks from './locks.js'
 import * as queues from './queues.js'
+import * as services from './services.js'
 import * as shell from './shell.js'
 
 /** Calls that only read. */
 export const QUERIES = {
   ...shell.queries,
+  ...attention.queries,
+  ...services.queries,
   ...locks.queries,
   ...cron.queries,
   ...queues.queries,

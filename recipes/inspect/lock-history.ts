@@ -1,4 +1,4 @@
-/** Finds the earlier holders of a lock, and the locks that were released last. */
+/** Finds the earlier holders of a lock. */
 
 import type { KeyValue } from '../../client/index.js'
 import { findShape, type LockRule, markContenders, readLimit, type Untimed } from './contenders.js'
@@ -107,26 +107,4 @@ async function readSpans(
   })
   // A term whose end has not been read must not look as if it lasts.
   return isComplete ? spans : spans.filter(({ toRevision }) => toRevision !== undefined)
-}
-
-/** Lists the Coordinators' locks whose keys were deleted in the last revisions, newest first. */
-export async function listReleased(reader: Reader) {
-  const prefix = `${reader.coordinatorKeys.locks}/`
-  await reader.read(prefix)
-  const released = new Map<string, number>()
-  const from = await skipCompacted(reader, prefix, reader.revision - WINDOWS[0]!)
-  await replay(reader, prefix, from, (events, revision) => {
-    for (const { type, kv } of events) {
-      if (type !== 'delete') continue
-      const name = kv.keyString.slice(prefix.length, kv.keyString.lastIndexOf('/'))
-      released.delete(name)
-      released.set(name, revision)
-      if (released.size > ITEMS_MAX) released.delete(released.keys().next().value!)
-    }
-    return true
-  })
-  const times = await reader.readTimes([...released.values()])
-  return [...released]
-    .reverse()
-    .map(([name, revision]) => ({ name, revision, atMs: times.get(revision) }))
 }

@@ -7,7 +7,7 @@ import { Badge, Name } from '../components/inline.js'
 import { Callout, Empty, Loaded, View } from '../components/layout.js'
 import logo from '../logo.svg'
 import { needsLogin } from '../state/api.js'
-import { freshness, useQuery } from '../state/live-query.js'
+import { freshness, reportRevision, useQuery } from '../state/live-query.js'
 import { notice } from '../state/notices.js'
 import { linkTo, past, route } from '../state/route.js'
 import { StatusContext } from '../state/status.js'
@@ -25,6 +25,7 @@ export function App() {
 
 function Frame() {
   const status = useQuery('status', {}, { isPresent: true })
+  if (status.data) reportRevision(status.data.history.revision, status.nowMs)
   const { view, params } = route.value
   const { hasPast = false } = findView(view) ?? {}
   return (

@@ -9,7 +9,9 @@ import { type ApiError, type Data, type QueryName, query } from './api.js'
 import { past, toSearch, type Values } from './route.js'
 
 /** All queries of a page together run for at most this share of the time. */
-const DUTY = 1 / 25
+const DUTY = { busy: 1 / 40, quiet: 1 / 4 }
+/** A cluster with more revisions per second is busy. */
+const QUIET_RATE_MAX = 100
 const PAUSE_MS_MIN = 1_000
 const PAUSE_MS_MAX = 60_000
 /** A response that is this late makes the data stale. */
@@ -18,7 +20,7 @@ const LATE_MS = 3_000
 /** The state of a query. After a transient error, the earlier data stays. */
 export interface Result<T> {
   readonly data?: T
-  readonly error?: ApiError
+  readonly error?: ApiError | undefined
   /** The time that the data shows, by the clock of the dashboard's server. */
   readonly nowMs: number
 }
@@ -40,6 +42,15 @@ setInterval(() => {
 }, 1_000)
 
 const running = signal<readonly LiveQuery[]>([])
+
+const load = { state: 'quiet' as keyof typeof DUTY, revision: 0, atMs: 0 }
+
+/** Reports the cluster's current revision, whose growth tells how busy the cluster is. */
+export function reportRevision(revision: number, atMs: number): void {
+  if (atMs - load.atMs < PAUSE_MS_MIN) return
+  const isQuiet = ((revision - load.revision) * 1_000) / (atMs - load.atMs) <= QUIET_RATE_MAX
+  Object.assign(load, { state: isQuiet ? 'quiet' : 'busy', revision, atMs })
+}
 
 class LiveQuery {
   readonly result = signal<Result<unknown>>({ nowMs: Date.now() })
@@ -91,7 +102,8 @@ class LiveQuery {
   }
 
   #schedule(): void {
-    const share = DUTY / Math.max(1, running.peek().filter((one) => one.isRepeated).length)
+    const share =
+      DUTY[load.state] / Math.max(1, running.peek().filter((one) => one.isRepeated).length)
     const isFailing = this.result.peek().error !== undefined
     const pauseMs = isFailing ? 0 : Math.min(Math.min(...this.#costsMs) / share, PAUSE_MS_MAX)
     const resume = () => document.hidden || void this.run()

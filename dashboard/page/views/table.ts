@@ -7,7 +7,9 @@ import { CronView } from './cron/cron-view.js'
 import { KeysView } from './keys/keys-view.js'
 import { LeasesView } from './keys/leases-view.js'
 import { LocksView } from './locks/locks-view.js'
+import { OverviewView } from './overview/overview-view.js'
 import { QueuesView } from './queues/queues-view.js'
+import { ServicesView } from './services/services-view.js'
 
 interface ViewEntry {
   readonly id: IconName
@@ -20,9 +22,9 @@ interface ViewEntry {
 
 /** The entries of the navigation. */
 export const VIEWS: readonly ViewEntry[] = [
-  { id: 'overview', title: 'Overview', hasPast: true, routes: {} },
+  { id: 'overview', title: 'Overview', hasPast: true, routes: { overview: OverviewView } },
 
-  { id: 'services', title: 'Services', hasPast: true, routes: {} },
+  { id: 'services', title: 'Services', hasPast: true, routes: { services: ServicesView } },
 
   {
     id: 'locks',

@@ -53,6 +53,8 @@ export class CronKeys {
   readonly group: string
   /** All keys except for the history. */
   readonly live: Range
+  /** The markers of all active runs. */
+  readonly markers: Range
   readonly fence: string
   readonly #root: string
 
@@ -66,6 +68,7 @@ export class CronKeys {
     this.group = group
     this.#root = `${prefix}/${group}/`
     this.fence = `${this.#root}fence`
+    this.markers = { prefix: `${this.#root}runs/` }
     this.live = { from: `${this.#root}history0`, to: `${prefix}/${group}0` }
   }
 

@@ -35,14 +35,15 @@ export function LocksView() {
   if (params['name']) return <LockView name={params['name']} isLeader={view === 'leaders'} />
   return (
     <View title="Locks and leaders" command={{ words: [view] }}>
-      <List kind="leaders" />
-      <List kind="locks" />
+      <LockList kind="leaders" />
+      <LockList kind="locks" />
       <Released />
     </View>
   )
 }
 
-function List({ kind }: { kind: keyof typeof LISTS }) {
+/** The card with the leaders, or with the held locks. */
+export function LockList({ kind }: { kind: keyof typeof LISTS }) {
   const { title, holder, waiting, empty } = LISTS[kind]
   const result = useQuery(kind, { after: route.value.params[kind] })
   return (

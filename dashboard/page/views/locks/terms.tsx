@@ -44,7 +44,9 @@ export function Terms({ path, title }: { path: string; title: string }) {
                 ),
                 Held: (term) =>
                   term.toRevision === undefined ? (
-                    <Badge tone="good">still held</Badge>
+                    <Badge tone="good">
+                      {before === undefined ? 'still held' : 'held at the end of this page'}
+                    </Badge>
                   ) : (
                     describeLength(term)
                   ),

@@ -1,0 +1,131 @@
+/** The list of what needs attention, most urgent first, and how much has been checked. */
+
+import type { Finding } from '../../../api/attention.js'
+import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
+import { Callout, Card, Loaded } from '../../components/layout.js'
+import { Table } from '../../components/table.js'
+import type { Data } from '../../state/api.js'
+import { type Result, useQuery } from '../../state/live-query.js'
+import { formatNumber, toExactName } from '../../text/format.js'
+import { byUrgency, type Check } from './use-check.js'
+
+const NOUNS = {
+  cron: 'Job',
+  queues: 'Queue',
+  locks: 'Lock',
+  services: 'Service',
+  cluster: 'Cluster',
+}
+/** For each kind, so that many failing jobs do not hide a dead letter. */
+const SHOWN_MAX = 20
+
+interface AttentionProps {
+  checks: Readonly<Record<string, Check>>
+  services: Result<Data<'services'>>
+  lost: readonly string[]
+}
+
+/** The card. */
+export function Attention({ checks, services, lost }: AttentionProps) {
+  const alarms = useQuery('checkAlarms')
+  const all = Object.values(checks)
+  const lists = [
+    alarms.data ?? [],
+    checkServices(services.data, lost),
+    ...all.map(({ findings }) => findings),
+  ]
+  const count = lists.flat().length
+  const shown = lists
+    .flatMap((list) => [...list].sort(byUrgency).slice(0, SHOWN_MAX))
+    .sort(byUrgency)
+  const isRead = alarms.data && services.data && all.every(({ checked }) => checked !== undefined)
+  const error = [...all, alarms, services].find((one) => one.error)?.error
+  const isWhole =
+    all.every(({ hasMore, isPartial }) => !hasMore && !isPartial) && !services.data?.next
+  return (
+    <Card
+      title="Needs attention"
+      aside={
+        count > shown.length && (
+          <Muted>
+            {shown.length} of {formatNumber(count)} shown
+          </Muted>
+        )
+      }
+    >
+      <Table
+        rows={shown}
+        toKey={({ view, name, problem }) => `${view}/${name}/${problem.replace(/\d.*/, '')}`}
+        columns={{
+          Name: ({ view, name }) => (
+            <NameLink
+              text={name.replace(/^\.\//, '')}
+              view={view}
+              params={view === 'cluster' ? {} : { name }}
+            />
+          ),
+          Kind: ({ view }) => NOUNS[view],
+          Problem: ({ tone, problem }) => <Badge tone={tone}>{problem}</Badge>,
+          Detail: ({ detail }) => (
+            <Name text={detail.length > 200 ? `${detail.slice(0, 199)}…` : detail} />
+          ),
+        }}
+      />
+      <Loaded result={{ nowMs: 0, data: isRead || undefined, error }}>
+        {() =>
+          count === 0 && (
+            <Callout tone="good">Nothing {!isWhole && 'that was checked '}needs attention.</Callout>
+          )
+        }
+      </Loaded>
+      {Object.entries(checks).map(
+        ([nouns, check]) => check.isLimited && <Coverage key={nouns} nouns={nouns} check={check} />,
+      )}
+    </Card>
+  )
+}
+
+function Coverage({ nouns, check }: { nouns: string; check: Check }) {
+  const { checked = 0, hasMore, isRunning, checkRest } = check
+  return (
+    <div class="pager">
+      <Muted>
+        {hasMore
+          ? `Checked the first ${formatNumber(checked)} ${nouns}.`
+          : `Checked all ${formatNumber(checked)} ${nouns} once. Only the first ones are checked again.`}
+      </Muted>
+      <button type="button" class="button" disabled={isRunning} onClick={checkRest}>
+        Check all {nouns}
+      </button>
+    </div>
+  )
+}
+
+function checkServices(page: Data<'services'> | undefined, lost: readonly string[]): Finding[] {
+  const view = 'services'
+  const listed = page?.items ?? []
+  return [
+    ...lost
+      .filter((name) => !listed.some((one) => one.name === name))
+      .map(
+        (name): Finding => ({
+          view,
+          name,
+          tone: 'bad',
+          problem: 'no instances',
+          detail: 'It had instances recently.',
+        }),
+      ),
+    ...listed
+      .filter(({ up, instances }) => up < instances)
+      .map(
+        (one): Finding => ({
+          view,
+          name: toExactName(one),
+          tone: one.up === 0 ? 'bad' : 'warn',
+          problem: `${one.up} of ${one.instances} up`,
+          detail: 'Instances are starting, draining or down.',
+        }),
+      ),
+  ]
+}

@@ -1,0 +1,72 @@
+/** Finds what the instances of a Coordinator's service hold, lead and run. */
+
+import type { KeyValue } from '../../client/index.js'
+import { SHARED_SCOPE } from '../coordinator/keys.js'
+import { CronKeys, parseLaneName } from '../cron/store/keys.js'
+import { markerCodec } from '../cron/store/records.js'
+import { hasCode } from '../errors.js'
+import { findContenderPath } from './lock-search.js'
+import type { Reader } from './reader.js'
+
+/** One thing that an instance does. `name` is as the lists of an `Inspector` show it. */
+export interface Work {
+  readonly instance: string
+  readonly kind: 'lock' | 'leader' | 'job'
+  readonly name: string
+}
+
+/** Upper bound on the keys that are read of each kind, for the service and for the shared scope. */
+const KEYS = { limit: 2_000 } as const
+
+/** Sets the reader's `isPartial` if there are too many keys. */
+export async function listWork(reader: Reader, service: string): Promise<Work[]> {
+  const lists = [service, SHARED_SCOPE].flatMap((scope) => [
+    listHeld(reader, 'lock', scope),
+    listHeld(reader, 'leader', scope),
+    listRunning(reader, scope, scope === service ? '' : `${service}:`),
+  ])
+  return (await Promise.all(lists)).flat()
+}
+
+async function listHeld(reader: Reader, kind: 'lock' | 'leader', scope: string): Promise<Work[]> {
+  const root = `${reader.coordinatorKeys[`${kind}s`]}/`
+  const { kvs, count } = await reader.read({ prefix: `${root}${scope}/` }, KEYS)
+  const holders = new Map<string, KeyValue>()
+  for (const kv of kvs) {
+    const path = findContenderPath(kv)
+    if (path && kv.createRevision <= (holders.get(path) ?? kv).createRevision) holders.set(path, kv)
+  }
+  if (count > kvs.length) {
+    reader.isPartial = true
+    // The holder of the last lock may be among the keys that were not read.
+    holders.delete(findContenderPath(kvs.at(-1)!) ?? '')
+  }
+  return [...holders].map(([path, kv]) => ({
+    instance: kv.text(),
+    kind,
+    name: path.slice(root.length),
+  }))
+}
+
+/** @param nodePrefix what the names of the service's nodes start with in this group. */
+async function listRunning(reader: Reader, group: string, nodePrefix: string): Promise<Work[]> {
+  const keys = new CronKeys(reader.coordinatorKeys.cron, group)
+  const { kvs, count } = await reader.read(keys.markers, KEYS)
+  if (count > kvs.length) reader.isPartial = true
+  return kvs.flatMap((kv): Work[] => {
+    const [node, lane] = [readNode(kv), keys.parse(kv.keyString)?.name]
+    if (lane === undefined || !node?.startsWith(nodePrefix)) return []
+    const name = `${group}/${parseLaneName(lane).job}`
+    return [{ instance: node.slice(nodePrefix.length), kind: 'job', name }]
+  })
+}
+
+function readNode(kv: KeyValue): string | undefined {
+  try {
+    const node = kv.decode(markerCodec)?.node
+    return typeof node === 'string' ? node : undefined
+  } catch (error) {
+    if (hasCode(error, 'invalid-value')) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,95 @@
+/** Tests the view of locks and leaders, and the time slider, in a browser. */
+
+import { once } from 'node:events'
+import { expect, test } from '@jest/globals'
+import { Coordinator } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { confirm, findDefects, findRow, MARKUP } from './browser.js'
+import { describeShops } from './use-shop.js'
+
+describeShops('locks', ({ shop, open, isEtcd }) => {
+  const join = (instance: string) => {
+    const app = new Coordinator({ service: 'test', instance, client: shop().client })
+    cleanups.push(() => app.close())
+    return app
+  }
+
+  test('lists leaders, held locks and released ones, and leads to the waiters in order', async () => {
+    await join('test-1').lock('brief', () => {})
+    const page = await open('locks')
+    await findRow(page, 'Leaders', 'orders/reconciler', 'orders-1').waitFor()
+    await findRow(page, 'Recently released', 'test/brief').waitFor()
+    expect(await findDefects(page)).toEqual([])
+    await findRow(page, 'Held locks', 'orders-1')
+      .getByRole('link', { name: 'orders/ledger' })
+      .click()
+    const rows = findRow(page, 'Holder and waiters')
+    await rows.nth(1).waitFor()
+    const [holder] = (await shop().inspector.lock('orders/ledger')).holders
+    expect(await rows.allInnerTexts()).toEqual([
+      expect.stringMatching(new RegExp(`orders-1.*holding.*\\b${holder!.fencingToken}\\b`, 's')),
+      expect.stringMatching(/orders-2.*waiting, no\. 1/s),
+    ])
+    await page.getByRole('button', { name: 'conclave locks orders/ledger' }).waitFor()
+  })
+
+  test('asks before it releases a lock, whose name and owner stay text', async () => {
+    const lock = await join(MARKUP).lock(MARKUP)
+    const page = await open('locks', { colorScheme: 'dark', viewport: { width: 390, height: 800 } })
+    await findRow(page, 'Held locks', MARKUP).getByRole('link').click()
+    await findRow(page, 'Earlier holders', MARKUP, 'still held').waitFor()
+    await page.getByRole('button', { name: 'Release' }).click()
+    expect(await page.getByRole('dialog').getByRole('heading').innerText()).toBe(
+      `Take 'test/${MARKUP}' from ${MARKUP}?`,
+    )
+    expect(await findDefects(page)).toEqual([])
+    await confirm(page, 'Cancel')
+    expect(lock.signal.aborted).toBe(false)
+    const lost = once(lock.signal, 'abort')
+    await page.getByRole('button', { name: 'Release' }).click()
+    await confirm(page, 'Release')
+    await lost
+    await page.getByText('The lock has no holder.').waitFor()
+  })
+
+  test('does not release a holder that took over during the question', async () => {
+    const first = await join('test-1').lock('handed')
+    const page = await open('locks?name=test/handed')
+    await page.getByRole('button', { name: 'Release' }).click()
+    await first.release()
+    await join('test-2').lock('handed')
+    await page.locator('td', { hasText: 'test-2' }).first().waitFor()
+    await page.getByRole('dialog').getByRole('button', { name: 'Release', exact: true }).click()
+    await page.getByText('Nothing was released').waitFor()
+    expect((await shop().inspector.lock('test/handed')).holders).toMatchObject([
+      { owner: 'test-2' },
+    ])
+  })
+
+  test('shows an earlier holder at a moment of its term, with actions off', async () => {
+    await join('test-1').lock('passed', () => {})
+    await join('test-2').lock('passed')
+    const page = await open('locks?name=test/passed')
+    await findRow(page, 'Earlier holders', 'test-1').getByRole('link').click()
+    await findRow(page, 'Holder and waiters', 'test-1').waitFor()
+    expect(await page.getByRole('button', { name: 'Release' }).isDisabled()).toBe(true)
+    await page.getByRole('button', { name: /^conclave locks test\/passed --rev=\d+$/ }).waitFor()
+    expect(await findDefects(page)).toEqual([])
+    await page.getByRole('link', { name: 'Back to now' }).click()
+    await findRow(page, 'Holder and waiters', 'test-2').waitFor()
+  })
+
+  test('says where the history ends', async () => {
+    const { revision } = await shop().client.kv.put('marker', '')
+    await shop().client.kv.compact(revision)
+    const page = await open(`locks?rev=${revision - 1}`)
+    await page.getByRole('alert').filter({ hasText: 'compacted' }).first().waitFor()
+    await page
+      .getByText(
+        isEtcd
+          ? `History begins at revision ${revision.toLocaleString('en-US')}`
+          : /History begins (now|\d+s ago)/,
+      )
+      .waitFor()
+  })
+})

@@ -1,0 +1,127 @@
+/** Tests the overview, the view of services, and the search in a browser. */
+
+import { expect, test } from '@jest/globals'
+import { Maintenance } from '../../client/wire/methods.js'
+import { Coordinator, Cron } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { findDefects, findRow, MARKUP } from './browser.js'
+import { describeShop, describeShops } from './use-shop.js'
+
+describeShops('services and overview', ({ shop, open }) => {
+  test('shows what each instance holds, leads and runs, as text', async () => {
+    const app = new Coordinator({
+      service: 'test',
+      instance: MARKUP,
+      version: MARKUP,
+      client: shop().client,
+    })
+    const release = new AbortController()
+    cleanups.push(
+      () => app.close(),
+      () => release.abort(),
+    )
+    await app.register({
+      address: '127.0.0.1',
+      port: 81,
+      weight: 7,
+      metadata: { [MARKUP]: MARKUP },
+    })
+    const hang = () => new Promise((resolve) => release.signal.addEventListener('abort', resolve))
+    await (await app.schedule('long', '0 0 1 1 *', hang, { shared: true })).trigger('long')
+    const page = await open('services')
+    await findRow(page, 'Services', 'test', MARKUP).waitFor()
+    await findRow(page, 'Services', '2 of 2 up', '2.3.1 ×1', '2.4.0 ×1').getByRole('link').click()
+    await findRow(
+      page,
+      'Instances',
+      'orders-1',
+      'leads orders/reconciler',
+      /holds .*orders\/ledger/,
+    ).waitFor()
+    expect(await findRow(page, 'Instances', 'orders-2').innerText()).not.toMatch(
+      /ledger|reconciler/,
+    )
+    expect(await findDefects(page)).toEqual([])
+    const phone = await open('services?name=test', {
+      colorScheme: 'dark',
+      viewport: { width: 390, height: 800 },
+    })
+    await findRow(phone, 'Instances', `${MARKUP}=${MARKUP}`, 'runs @shared/long', '7').waitFor()
+    expect(await findDefects(phone)).toEqual([])
+  })
+
+  test('puts what needs attention first, and shows the instances of an earlier moment', async () => {
+    const { client } = shop()
+    const app = new Coordinator({ service: 'gone', instance: 'gone-1', client })
+    await app.register({ address: '127.0.0.1', port: 82 })
+    await app.queue('mails').enqueue({ to: 'nobody@example.com' })
+    await app.queue(MARKUP).enqueue(1)
+    await app.schedule('tick', '* * * * * *', () => {})
+    const { revision } = await client.kv.put('marker', '')
+    await app.close()
+    const page = await open('overview')
+    for (const texts of [
+      ['billing/exchange-rates', 'failing', 'The provider responded with 503'],
+      ['mails', '1 dead letter'],
+      [MARKUP, 'no consumer'],
+      ['gone', 'no instances'],
+      ['gone/tick', 'late by', 'No running instance declares it'],
+    ])
+      await findRow(page, 'Needs attention', ...texts).waitFor()
+    expect(await findRow(page, 'Needs attention').last().innerText()).toContain('no consumer')
+    expect(await findDefects(page)).toEqual([])
+    await findRow(await open(`services?name=gone&rev=${revision}`), 'Instances', 'gone-1').waitFor()
+  })
+})
+
+describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
+  test.each(['services', 'locks', 'cron', 'queues'])(
+    'shows the code that would fill %s',
+    async (view) => {
+      const page = await open(view)
+      await page.getByText("new Coordinator({ service: 'orders' })").first().waitFor()
+    },
+  )
+
+  test('finds a lock and switches the theme with the keyboard', async () => {
+    const app = new Coordinator({ service: 'test', client: shop().client })
+    cleanups.push(() => app.close())
+    await app.lock('needle')
+    const page = await open('overview')
+    await page.getByText('Nothing needs attention.').waitFor()
+    await page.keyboard.press('/')
+    await page.keyboard.type('NEED')
+    await page.getByRole('option', { name: 'test/needle', selected: true }).waitFor()
+    expect(await findDefects(page)).toEqual([])
+    await page.keyboard.press('Enter')
+    await page.getByRole('heading', { name: 'test/needle' }).waitFor()
+    await page.getByRole('button', { name: 'Switch to the dark theme' }).press('Enter')
+    await page.reload()
+    await page.getByRole('button', { name: 'Switch to the light theme' }).waitFor()
+  })
+
+  test('says how many jobs it has checked, and checks the others on request', async () => {
+    const cron = new Cron(shop().client, 'many')
+    cleanups.push(() => cron.close())
+    const names = Array.from({ length: 150 }, (_, i) => `job-${1_000 + i}`)
+    await Promise.all(
+      names.map((name) =>
+        cron.put({ name, handler: 'work', ...(name === 'job-1149' && { schedule: '0 0 1 1 *' }) }),
+      ),
+    )
+    const page = await open('overview')
+    await page.getByText('Nothing that was checked needs attention.').waitFor()
+    await page.getByText('Checked the first 100 jobs.').waitFor()
+    await page.getByRole('button', { name: 'Check all jobs' }).click()
+    await findRow(page, 'Needs attention', 'job-1149', 'will not run').waitFor()
+    await page.getByText('Checked all 150 jobs').waitFor()
+  })
+
+  test('shows an alarm', async () => {
+    const { client } = shop()
+    const { memberId } = (await client.maintenance.status()).header
+    await client.rpc(Maintenance.alarm, { action: 1, memberID: memberId, alarm: 1 })
+    cleanups.push(() => client.maintenance.disarm())
+    await findRow(await open('overview'), 'Needs attention', 'alarm: no-space').waitFor()
+  })
+})
