@@ -1,0 +1,147 @@
+/** Tests the views of cron jobs and their actions in a browser. */
+
+import { describe, expect, test } from '@jest/globals'
+import type { Page } from 'playwright-core'
+import { Cron } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { waitFor } from '../support/processes/process-cluster.js'
+import { confirm, findRow, MARKUP } from './browser.js'
+import { findDefectsInAllLooks, press } from './looks.js'
+import { describeShop } from './use-shop.js'
+
+const HOUR_MS = 3_600_000
+
+describe.each(['conclave', 'etcd'])('on %s', (server) => {
+  describeShop('cron', { isEtcd: server === 'etcd', hasWorkers: false }, ({ shop, open }) => {
+    const createCron = (group: string, node = 'node-1') => {
+      const cron = new Cron(shop().client, group, { prefix: 'conclave/cron', node })
+      cleanups.push(() => cron.close({ drainMs: 0 }))
+      return cron
+    }
+    const findNextRuns = (page: Page) =>
+      page.getByRole('region', { name: 'Next runs' }).getByRole('listitem')
+
+    test('lists jobs by page and by group, and shows that one is late', async () => {
+      const page = await open('cron')
+      await page.getByText("await app.schedule('invoices'").waitFor()
+      const many = createCron('many')
+      await Promise.all(Array.from({ length: 51 }, (_, i) => many.put({ name: `job-${100 + i}` })))
+      await createCron('abandoned').put({ name: 'sync', schedule: '* * * * * *' })
+      const sync = findRow(page, 'Jobs', 'abandoned/sync', 'Every second', 'no running instance')
+      await sync.waitFor()
+      await page.getByLabel('Group', { exact: true }).selectOption('many')
+      await sync.waitFor({ state: 'detached' })
+      await page.getByRole('link', { name: 'Next page' }).click()
+      await findRow(page, 'Jobs', 'many/job-150', 'Only when triggered').waitFor()
+      expect(await findRow(page, 'Jobs').count()).toBe(1)
+      await findRow(page, 'Groups', 'abandoned').getByRole('link').click()
+      await sync.getByText('late by').waitFor()
+    })
+
+    test('triggers a job, and shows its run with the causes, the stack and the log', async () => {
+      const cron = createCron(`a${MARKUP}`, MARKUP)
+      let finish = () => {}
+      const finished = new Promise<void>((resolve) => {
+        finish = resolve
+      })
+      cron.handle(MARKUP, async function loadRates({ data, log }) {
+        log(`Got ${(data as { text: string }).text}`)
+        await finished
+        throw new Error(`Failed ${MARKUP}`, { cause: new TypeError(`Refused ${MARKUP}`) })
+      })
+      const schedule = { schedule: '0 6 1 jan *', timeZone: 'Asia/Tokyo', startMs: 4e12 }
+      await cron.put({ name: MARKUP, ...schedule })
+      await cron.start()
+      const page = await open('cron')
+      await findRow(page, 'Jobs', 'At 06:00, on day 1 of the month, in January', MARKUP)
+        .getByRole('link')
+        .click()
+      await findNextRuns(page).first().waitFor()
+      expect(await findNextRuns(page).allTextContents()).toEqual(
+        [2097, 2098, 2099, 2100, 2101].map((year) =>
+          expect.stringContaining(`1 Jan ${year}, 06:00:00`),
+        ),
+      )
+
+      await press(page, 'Trigger')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByRole('textbox').fill('{')
+      await press(dialog, 'Trigger')
+      await dialog.getByText('The data must be JSON').waitFor()
+      await dialog.getByRole('textbox').fill(JSON.stringify({ text: MARKUP }))
+      await confirm(page, 'Trigger')
+      await findRow(page, 'Runs', 'running', MARKUP).waitFor()
+      finish()
+      await findRow(page, 'Runs', 'failure', 'trigger', `Failed ${MARKUP}`).waitFor()
+      await page.getByText('The last run failed').waitFor()
+      expect(await cron.history(MARKUP)).toHaveLength(1)
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+
+      await page.locator('.timeline .bar.bad').click()
+      for (const text of [`Caused by TypeError: Refused ${MARKUP}`, 'loadRates', `Got ${MARKUP}`])
+        await dialog.getByText(text).waitFor()
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+      await confirm(page, 'Close')
+      await page.goto(`${shop().dashboard.url}#/cron?group=${encodeURIComponent(cron.group)}`)
+      await findRow(page, 'Jobs', MARKUP, 'failure').waitFor()
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+    })
+
+    test('pauses and resumes a job and its group, and shows the pause afterwards', async () => {
+      await createCron('billing').put({ name: 'report', schedule: '@daily' })
+      const readPause = async () => (await shop().inspector.job('billing/report')).paused
+      const page = await open('cron?group=billing')
+      await press(findRow(page, 'Groups', 'billing'), 'Pause group')
+      await confirm(page, 'Pause group')
+      await findRow(page, 'Jobs', 'billing/report', 'paused').getByRole('link').click()
+      await press(page, 'Pause')
+      await page.getByLabel('Note').fill(MARKUP)
+      await confirm(page, 'Pause')
+      expect(await readPause()).toMatchObject({ note: MARKUP, by: 'dashboard' })
+      const { revision } = await shop().inspector.jobs({ limit: 1 })
+
+      await press(page, 'Resume')
+      await page.getByText('Its group is still paused.').waitFor()
+      expect(await readPause()).toMatchObject({ note: '' })
+      await press(page, 'Resume group')
+      await findNextRuns(page).first().waitFor()
+      expect(await readPause()).toBeUndefined()
+
+      await page.goto(`${page.url()}&rev=${revision}`)
+      await page.getByText(`by dashboard: ${MARKUP}`).waitFor()
+      for (const name of ['Trigger', 'Resume', 'Resume group', 'Backfill', 'Remove'])
+        expect(await page.getByRole('button', { name, exact: true }).isDisabled()).toBe(true)
+    })
+
+    test('backfills a period, pages the history, and removes the job', async () => {
+      const cron = createCron('archive').handle('hourly', () => {})
+      await cron.put({ name: 'hourly', schedule: '@hourly' })
+      await cron.pause({ job: 'hourly' })
+      await cron.start()
+      const page = await open('cron?name=archive/hourly')
+      const fromMs = Math.floor(Date.now() / HOUR_MS - 30) * HOUR_MS
+      const toInput = (hours: number) => new Date(fromMs + hours * HOUR_MS).toJSON().slice(0, 16)
+      await press(page, 'Backfill')
+      await page.getByLabel('After').fill(toInput(0))
+      await page.getByLabel('Up to').fill(toInput(-1))
+      await press(page.getByRole('dialog'), 'Backfill')
+      await page.getByText('must be before its end').waitFor()
+      await page.getByLabel('Up to').fill(toInput(21))
+      await confirm(page, 'Backfill')
+      await page.getByText("Requested 21 runs of 'archive/hourly'.").waitFor()
+      const readHistory = () => cron.history('hourly', { limit: 50 })
+      await waitFor('21 runs', async () => (await readHistory()).length === 21)
+      expect((await readHistory()).at(-1)!.scheduledMs).toBe(fromMs + HOUR_MS)
+      await page.getByRole('link', { name: 'Next page' }).click()
+      await page.getByRole('link', { name: 'First page' }).waitFor()
+      expect(await findRow(page, 'Runs', 'success', 'backfill').count()).toBe(1)
+
+      await press(page, 'Remove')
+      await page.getByText("Delete the job 'archive/hourly' and its history?").waitFor()
+      expect(await cron.jobs()).toHaveLength(1)
+      await confirm(page, 'Remove')
+      await page.getByRole('region', { name: 'Jobs' }).waitFor()
+      expect(await cron.jobs()).toEqual([])
+    })
+  })
+})

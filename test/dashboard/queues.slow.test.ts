@@ -1,0 +1,122 @@
+/** Tests the views of queues and their actions in a browser. */
+
+import { describe, expect, test } from '@jest/globals'
+import { Queue } from '../../recipes/index.js'
+import { QueueKeys } from '../../recipes/queue/keys.js'
+import { cleanups } from '../support/cleanups.js'
+import { waitFor } from '../support/processes/process-cluster.js'
+import { confirm, findRow, MARKUP } from './browser.js'
+import { findDefectsInAllLooks, press } from './looks.js'
+import { describeShop } from './use-shop.js'
+
+describe.each(['conclave', 'etcd'])('on %s', (server) => {
+  const isEtcd = server === 'etcd'
+  describeShop('queues', { isEtcd, hasWorkers: false }, ({ shop, open }) => {
+    const createQueue = (name: string) => {
+      const queue = new Queue<string>(shop().client, `conclave/queues/${name}`, { attemptsMax: 1 })
+      cleanups.push(() => queue.close())
+      return queue
+    }
+    /** Enqueues items, and lets each of them fail. */
+    const addDeadLetters = async (queue: Queue<string>, ids: string[]) => {
+      await queue.enqueueMany(ids.map((id) => ({ id, value: `to ${id}` })))
+      const consumer = queue.consume(function sendMail() {
+        throw new Error(`Failed ${MARKUP}`, { cause: new TypeError(`Refused ${MARKUP}`) })
+      })
+      await waitFor('dead letters', async () => (await queue.dead.count()) === ids.length)
+      await consumer.close()
+    }
+
+    test('shows dead letters with their failures, and requeues one or all', async () => {
+      const page = await open('queues')
+      await page.getByText("await app.queue('mails')").waitFor()
+      await addDeadLetters(createQueue(MARKUP), [MARKUP, 'second', 'third'])
+      const read = () => shop().inspector.queue(MARKUP)
+      const { revision } = await shop().inspector.queues()
+      const listed = findRow(page, 'All queues', MARKUP)
+      await listed.locator('.badge.bad', { hasText: '3' }).waitFor()
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+      await listed.getByRole('link').click()
+
+      const first = findRow(page, 'Dead letters', 'to <img')
+      await press(first, 'Details')
+      for (const text of [`Caused by TypeError: Refused ${MARKUP}`, 'sendMail', '"to <img'])
+        await page.getByRole('dialog').getByText(text).waitFor()
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+      await confirm(page, 'Close')
+      await press(first, 'Requeue')
+      await findRow(page, 'Items', MARKUP, 'ready').waitFor()
+      await page.getByRole('img', { name: 'Depth: Items 1, Dead letters 2' }).waitFor()
+      expect(await read()).toMatchObject({ depth: 1, dead: 2 })
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+
+      await press(page, 'Requeue all')
+      await page.getByText(`Requeue 2 dead letters in the queue '${MARKUP}'?`).waitFor()
+      await confirm(page, 'Requeue all')
+      await findRow(page, 'Items', 'third').waitFor()
+      expect(await read()).toMatchObject({ depth: 3, dead: 0 })
+
+      await page.goto(`${page.url()}&rev=${revision}`)
+      await findRow(page, 'Dead letters', 'third').waitFor()
+      await page.getByText('There are no items.').waitFor()
+      for (const name of ['Pause', 'Requeue all', 'Purge'])
+        expect(await page.getByRole('button', { name, exact: true }).isDisabled()).toBe(true)
+    })
+
+    test('pages items, pauses and resumes, and purges after asking', async () => {
+      const queue = createQueue('mails')
+      await addDeadLetters(queue, ['failed'])
+      await queue.enqueueMany(Array.from({ length: 20 }, (_, i) => ({ value: `mail ${i}` })))
+      await queue.enqueue('ab', { id: 'binary', delayMs: 3_600_000 })
+      await shop().client.kv.put(new QueueKeys(queue.name).value('binary'), Uint8Array.of(255, 0))
+      const read = () => shop().inspector.queue('mails')
+      const page = await open('queues?name=mails')
+      const items = page.getByRole('region', { name: 'Items' })
+      await items.getByRole('link', { name: 'Next page' }).click()
+      await press(findRow(page, 'Items', 'binary', 'delayed', 'hex ff00'), 'Details')
+      await page.getByText('Value in hexadecimal').waitFor()
+      await confirm(page, 'Close')
+
+      await press(page, 'Pause')
+      await confirm(page, 'Pause')
+      expect(await queue.isPaused()).toBe(true)
+      await press(page, 'Resume')
+      await page.getByText("Resumed 'mails'.").waitFor()
+      expect(await queue.isPaused()).toBe(false)
+
+      await press(page.getByRole('region', { name: 'Dead letters' }), 'Purge')
+      await page.getByText("Delete 1 dead letter from the queue 'mails'?").waitFor()
+      await confirm(page, 'Purge')
+      expect(await read()).toMatchObject({ depth: 21, dead: 0 })
+      await press(items, 'Purge')
+      await page.getByText("Delete 21 waiting items from the queue 'mails'?").waitFor()
+      await confirm(page, 'Cancel')
+      expect(await read()).toMatchObject({ depth: 21 })
+      await press(items, 'Purge')
+      await confirm(page, 'Purge')
+      await page.getByText("Deleted 21 waiting items from 'mails'.").waitFor()
+      expect(await shop().client.kv.count(new QueueKeys(queue.name).items)).toBe(0)
+    })
+
+    test('fills the charts from the history, if the server records times', async () => {
+      const queue = createQueue('thumbnails')
+      await queue.enqueue('first')
+      const page = await open('queues?name=thumbnails')
+      const readDepths = async () => {
+        const [response] = await Promise.all([page.waitForResponse(/queueSamples/), page.reload()])
+        const { data } = (await response.json()) as { data: { depth: number }[] }
+        return [...new Set(data.map(({ depth }) => depth))]
+      }
+      if (isEtcd) {
+        await page.getByText('so the age is unknown').waitFor()
+        expect(await readDepths()).toEqual([])
+      } else {
+        await page.getByRole('img', { name: /Oldest item: Age [1-9]\d*s/ }).waitFor()
+        await waitFor('a sample with the item', async () => (await readDepths()).includes(1))
+        expect(await readDepths()).toContain(0)
+      }
+      await queue.enqueue('second')
+      await page.getByRole('img', { name: 'Depth: Items 2' }).waitFor()
+    })
+  })
+})
