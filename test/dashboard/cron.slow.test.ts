@@ -59,7 +59,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await findNextRuns(page).first().waitFor()
       expect(await findNextRuns(page).allTextContents()).toEqual(
         [2097, 2098, 2099, 2100, 2101].map((year) =>
-          expect.stringContaining(`1 Jan ${year}, 06:00:00`),
+          expect.stringContaining(`1 January ${year} at 06:00:00`),
         ),
       )
 

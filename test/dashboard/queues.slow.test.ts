@@ -6,6 +6,7 @@ import { QueueKeys } from '../../recipes/queue/keys.js'
 import { cleanups } from '../support/cleanups.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { confirm, findRow, MARKUP } from './browser.js'
+import { call } from './call.js'
 import { findDefectsInAllLooks, press } from './looks.js'
 import { describeShop } from './use-shop.js'
 
@@ -54,6 +55,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await page.getByText(`Requeue 2 dead letters in the queue '${MARKUP}'?`).waitFor()
       await confirm(page, 'Requeue all')
       await findRow(page, 'Items', 'third').waitFor()
+      await page.getByRole('region', { name: 'Dead letters' }).waitFor({ state: 'detached' })
       expect(await read()).toMatchObject({ depth: 3, dead: 0 })
 
       await page.goto(`${page.url()}&rev=${revision}`)
@@ -103,9 +105,8 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await queue.enqueue('first')
       const page = await open('queues?name=thumbnails')
       const readDepths = async () => {
-        const [response] = await Promise.all([page.waitForResponse(/queueSamples/), page.reload()])
-        const { data } = (await response.json()) as { data: { depth: number }[] }
-        return [...new Set(data.map(({ depth }) => depth))]
+        const { data } = await call(`${shop().dashboard.url}api/queueSamples?path=${queue.name}`)
+        return (data as { depth: number }[]).map(({ depth }) => depth)
       }
       if (isEtcd) {
         await page.getByText('so the age is unknown').waitFor()
@@ -113,7 +114,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       } else {
         await page.getByRole('img', { name: /Oldest item: Age [1-9]\d*s/ }).waitFor()
         await waitFor('a sample with the item', async () => (await readDepths()).includes(1))
-        expect(await readDepths()).toContain(0)
+        expect((await readDepths())[0]).toBe(0)
       }
       await queue.enqueue('second')
       await page.getByRole('img', { name: 'Depth: Items 2' }).waitFor()

@@ -16,6 +16,8 @@ interface ChartProps {
   /** For screen readers. */
   label: string
   series: readonly string[]
+  /** For each series, the number of its color in base.css. Default: its position. */
+  colors?: readonly number[]
   /** Oldest first. */
   samples: readonly Sample[]
   format?: (value: number) => string
@@ -24,13 +26,13 @@ interface ChartProps {
 const HEIGHT = 170
 
 /** A chart. Its legend shows the values under the pointer, or else the last ones. */
-export function Chart({ label, series, samples, format = formatNumber }: ChartProps) {
+export function Chart({ label, series, colors = [], samples, format = formatNumber }: ChartProps) {
   const element = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot | undefined>(undefined)
   useLayoutEffect(() => {
     const parent = element.current!
     const chart = new UPlot(
-      createOptions(parent, series, format),
+      createOptions(parent, series, colors, format),
       [[], ...series.map(() => [])],
       parent,
     )
@@ -58,6 +60,7 @@ export function Chart({ label, series, samples, format = formatNumber }: ChartPr
 function createOptions(
   parent: HTMLElement,
   series: readonly string[],
+  colors: readonly number[],
   format: (value: number) => string,
 ): UPlot.Options {
   const style = getComputedStyle(parent)
@@ -97,8 +100,8 @@ function createOptions(
       { label: 'Time', value: toLegend((seconds) => formatClock(seconds * 1_000)) },
       ...series.map((label, i) => ({
         label,
-        stroke: color(`series-${i % 5}`),
-        fill: `${color(`series-${i % 5}`)}14`,
+        stroke: color(`series-${colors[i] ?? i % 5}`),
+        fill: `${color(`series-${colors[i] ?? i % 5}`)}14`,
         width: 1.5,
         points: { show: false },
         value: toLegend(format),

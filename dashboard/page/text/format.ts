@@ -4,11 +4,15 @@ export { escapeText } from '../../../client/host/escape-text.js'
 export { countOf, formatSpan, formatWhen } from '../../../recipes/inspect/wording.js'
 
 /** Formats a date and time in the visitor's zone, or in `timeZone`. */
-export function formatTime(timeMs: number, timeZone?: string): string {
+export function formatTime(
+  timeMs: number,
+  timeZone?: string,
+  dateStyle: 'medium' | 'full' = 'medium',
+): string {
   try {
     const zone = timeZone === undefined ? {} : { timeZone }
     return new Date(timeMs).toLocaleString(undefined, {
-      dateStyle: 'medium',
+      dateStyle,
       timeStyle: 'medium',
       ...zone,
     })

@@ -22,6 +22,7 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
         question={`Run '${name}' now?`}
         command={toCommand('trigger')}
       >
+        <p>It runs even if it is paused. If a run is active, the job's overlap policy applies.</p>
         {idle}
         <label>
           Data as JSON, instead of the job's own (optional)

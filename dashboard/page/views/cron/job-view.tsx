@@ -1,6 +1,6 @@
 /** One job: its schedule, its next runs, its last failure, and its history. */
 
-import { Muted, Name, NameLink, NowContext, When } from '../../components/inline.js'
+import { Muted, Name, NameLink, When } from '../../components/inline.js'
 import { Callout, Card, Empty, Facts, Loaded, View } from '../../components/layout.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
@@ -20,30 +20,27 @@ export function JobView({ name }: { name: string }) {
   const result = useQuery('job', { name })
   const { data, nowMs } = result
   return (
-    <NowContext.Provider value={nowMs}>
-      <View
-        title={data?.name ?? name}
-        parent={{ view: 'cron', title: 'Cron' }}
-        badges={data && <JobState job={data} />}
-        actions={data && <JobActions job={data} nowMs={nowMs} />}
-        command={{ words: ['cron', 'history'], names: [name] }}
-      >
-        <Loaded result={result}>
-          {(job) => (
-            <>
-              <Notices job={job} />
-              <JobFacts job={job} />
-              <div class="columns">
-                <ScheduleCard job={job} />
-                <NextRuns job={job} />
-              </div>
-              <Runs name={name} running={job.running} />
-              <RunDetails name={name} timeZone={job.timeZone} />
-            </>
-          )}
-        </Loaded>
-      </View>
-    </NowContext.Provider>
+    <View
+      title={data?.name ?? name}
+      parent={{ view: 'cron', title: 'Cron' }}
+      actions={data && <JobActions job={data} nowMs={nowMs} />}
+      command={{ words: ['cron', 'history'], names: [name] }}
+    >
+      <Loaded result={result}>
+        {(job) => (
+          <>
+            <Notices job={job} />
+            <JobFacts job={job} />
+            <div class="columns">
+              <ScheduleCard job={job} />
+              <NextRuns job={job} />
+            </div>
+            <Runs name={name} running={job.running} />
+            <RunDetails name={name} timeZone={job.timeZone} />
+          </>
+        )}
+      </Loaded>
+    </View>
   )
 }
 
@@ -59,7 +56,7 @@ function Notices({ job: { paused, isJobPaused, group, groupPause, last } }: { jo
       {last?.error && (
         <Callout tone="bad">
           <p>
-            The last run failed: <Name text={last.error} />{' '}
+            The last run failed: <Name text={last.error} /> ·{' '}
             <a href={linkToRun(last)}>Stack and log</a>
           </p>
         </Callout>
@@ -68,10 +65,13 @@ function Notices({ job: { paused, isJobPaused, group, groupPause, last } }: { jo
   )
 }
 
-function JobFacts({ job: { nextMs, last, skipped, missed } }: { job: Job }) {
+/** The state changes often. In the heading, it would move the buttons. */
+function JobFacts({ job }: { job: Job }) {
+  const { nextMs, last, skipped, missed } = job
   return (
     <Facts
       facts={{
+        State: <JobState job={job} />,
         'Next run': nextMs ? <When ms={nextMs} /> : 'none',
         'Last run': last ? (
           <span class="row">
@@ -126,7 +126,7 @@ function NextRuns({ job: { upcomingMs, timeZone, paused } }: { job: Job }) {
         <ol class="padded next-runs">
           {upcomingMs.map((ms) => (
             <li key={ms}>
-              {formatTime(ms, timeZone)}
+              {formatTime(ms, timeZone, 'full')}
               <Muted>
                 <When ms={ms} />
               </Muted>

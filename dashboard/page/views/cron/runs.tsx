@@ -1,6 +1,6 @@
 /** The runs of a job, as a timeline by instance and as a table. */
 
-import { Badge, Name, When } from '../../components/inline.js'
+import { Badge, Muted, Name, When } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import { type Bar, Timeline } from '../../components/timeline.js'
@@ -21,7 +21,7 @@ export function Runs({ name, running }: { name: string; running: readonly Active
   const { after } = route.value.params
   const result = useQuery('runs', { name, after })
   return (
-    <Card title="Runs">
+    <Card title="Runs" aside={<Muted>Your time zone</Muted>}>
       <Loaded result={result}>
         {(page, nowMs) => {
           // The two lists are read at different moments.

@@ -10,7 +10,7 @@ import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { route } from '../../state/route.js'
 import { abbreviate, countOf } from '../../text/format.js'
-import { ValueCell, ValueSection } from './item-value.js'
+import { IdCell, ValueCell, ValueSection } from './item-value.js'
 
 type DeadLetter = Data<'deadLetters'>['items'][number]
 
@@ -31,7 +31,7 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
               rows={page.items}
               toKey={({ id }) => id}
               columns={{
-                Id: ({ id }) => <Name text={id} />,
+                Id: ({ id }) => <IdCell id={id} />,
                 Value: (letter) => <ValueCell {...letter} />,
                 Error: ({ error }) => <Name text={abbreviate(error)} />,
                 Died: ({ diedMs }) => <When ms={diedMs || undefined} />,

@@ -1,4 +1,4 @@
-/** The value of an item or a dead letter. */
+/** The id and the value of an item or a dead letter. */
 
 import { Section } from '../../components/failure.js'
 import { Badge, Muted, Name } from '../../components/inline.js'
@@ -7,6 +7,15 @@ import { abbreviate } from '../../text/format.js'
 interface Valued {
   readonly value: string | undefined
   readonly isHex: boolean
+}
+
+/** The id, for a table. A generated one fits on a line. */
+export function IdCell({ id }: { id: string }) {
+  return (
+    <code style={{ display: 'block', minWidth: `${Math.min(id.length, 24)}ch` }}>
+      <Name text={id} />
+    </code>
+  )
 }
 
 /** The start of the value, for a table. */

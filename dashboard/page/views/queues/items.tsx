@@ -10,7 +10,7 @@ import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { route } from '../../state/route.js'
 import { countOf } from '../../text/format.js'
-import { ValueCell, ValueSection } from './item-value.js'
+import { IdCell, ValueCell, ValueSection } from './item-value.js'
 
 type Item = Data<'queueItems'>['items'][number]
 
@@ -31,7 +31,7 @@ export function Items({ queue }: { queue: Data<'queue'> }) {
               toKey={({ id }) => id}
               empty={<Empty text="There are no items." />}
               columns={{
-                Id: ({ id }) => <Name text={id} />,
+                Id: ({ id }) => <IdCell id={id} />,
                 Value: (item) => <ValueCell {...item} />,
                 State: (item) => <ItemState {...item} />,
                 Enqueued: ({ enqueuedMs }) => <When ms={enqueuedMs} />,

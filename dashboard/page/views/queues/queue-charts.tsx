@@ -26,6 +26,7 @@ export function QueueCharts({ queue, nowMs }: { queue: Data<'queue'>; nowMs: num
           <Chart
             label="Depth"
             series={['Items', 'Dead letters']}
+            colors={[0, 2]}
             samples={states.map(({ atMs, depth, dead }) => ({ atMs, values: [depth, dead] }))}
           />
         ) : (
