@@ -3,14 +3,19 @@
  * that mounts the dashboard can then be bundled, and reads no file.
  */
 
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'vite'
 
-/** Writes `dist/dashboard/built-page.js`, which sources import as `#dashboard-page`. */
+/**
+ * Writes `dist/dashboard/built-page.js`, which sources import as `#dashboard-page`. Returns the
+ * paths of the modules that the page contains.
+ */
 export async function writeDashboardPage(root) {
+  // With any other value, such as a test runner's, Vite makes a build for development.
+  process.env.NODE_ENV = 'production'
   const { output } = await build({
     root: join(root, 'dashboard/page'),
     base: './',
@@ -32,7 +37,11 @@ export async function writeDashboardPage(root) {
   const directory = join(root, 'dist/dashboard')
   await mkdir(directory, { recursive: true })
   const code = `export const PAGE_FILES = new Map(${JSON.stringify(files)})\n`
-  await writeFile(join(directory, 'built-page.js'), code)
+  // Programs may import the file while a package is being packed.
+  const temporary = join(directory, `built-page.${process.pid}.tmp`)
+  await writeFile(temporary, code)
+  await rename(temporary, join(directory, 'built-page.js'))
+  return output.flatMap(({ moduleIds = [] }) => moduleIds)
 }
 
 // After a change to the page alone, `node scripts/dashboard-page.mjs` is enough for the tests.

@@ -25,7 +25,7 @@ const exports = Object.entries(MANIFEST.exports).flatMap(([path, targets]) => {
 
 const manifest = {
   name: 'conclave-client',
-  description: 'The client, recipes and adapters of conclave, without the server',
+  description: 'The client, recipes, adapters and dashboard of conclave, without the server',
   ...pick(MANIFEST, ['version', 'keywords', 'license', 'type', 'engines', 'main', 'types']),
   ...pick(MANIFEST, ['typesVersions', 'sideEffects']),
   exports: Object.fromEntries(exports),

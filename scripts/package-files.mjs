@@ -36,7 +36,7 @@ const EMPTY = '\0empty'
 export async function writePackageFiles(manifest, directory, isIncluded = () => false) {
   const out = join(directory, 'dist/package')
   await rm(out, { recursive: true, force: true })
-  await writeDashboardPage(ROOT)
+  const pageModules = await writeDashboardPage(ROOT)
   const entries = Object.fromEntries(
     Object.entries(manifest.exports)
       .filter(([, targets]) => typeof targets === 'object')
@@ -61,7 +61,7 @@ export async function writePackageFiles(manifest, directory, isIncluded = () => 
     writeModules(entries, join(out, 'cjs'), 'cjs', resolvePackage),
     writeDeclarations(entries, join(out, 'types')),
   ])
-  await writeIncluded([...included].sort(), join(out, 'vendor'))
+  await writeIncluded([...included].sort(), join(out, 'vendor'), pageModules)
 }
 
 /** Bundles our modules. Entry points share their common modules through `chunks`. */
@@ -101,8 +101,11 @@ async function writeModules(input, dir, format, resolvePackage) {
   }
 }
 
-/** Writes other packages as CommonJS, which both of our formats can load, and their licenses. */
-async function writeIncluded(ids, dir) {
+/**
+ * Writes other packages as CommonJS, which both of our formats can load, and the licenses of these
+ * and of the modules in the dashboard's page.
+ */
+async function writeIncluded(ids, dir, pageModules) {
   const plugin = {
     name: 'unused-package',
     resolveId: (id) => (id === UNUSED_PACKAGE ? EMPTY : null),
@@ -122,6 +125,7 @@ async function writeIncluded(ids, dir) {
   }
   const folders = output
     .flatMap(({ moduleIds }) => moduleIds)
+    .concat(pageModules)
     .map((id) => /^.*node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0])
   const licenses = await Promise.all([...new Set(folders)].filter(Boolean).sort().map(readLicense))
   await writeFile(join(dir, 'LICENSES.txt'), licenses.join(`\n\n${'='.repeat(80)}\n\n`))

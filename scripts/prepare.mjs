@@ -17,7 +17,8 @@ const isUsable = existsSync('dist/package') && existsSync('node_modules')
 
 // An unpacked package has nothing to build.
 if (!existsSync('tsconfig.json')) process.exit(0)
-if (existsSync('node_modules/typescript') && existsSync('node_modules/rolldown')) npm('run build')
+if (['typescript', 'rolldown', 'vite'].every((tool) => existsSync(`node_modules/${tool}`)))
+  npm('run build')
 else if (isPacking || !(isOwnInstall || isUsable)) npm('ci --include=dev')
 else if (!isUsable)
   console.error(

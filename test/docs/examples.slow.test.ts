@@ -62,6 +62,7 @@ const documents = [
   'docs/testing-your-code.md',
   'docs/frameworks.md',
   'docs/inspecting.md',
+  'docs/dashboard.md',
   'docs/members.md',
   'docs/lock-service.md',
   'docs/client.md',

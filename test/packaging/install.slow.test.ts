@@ -15,7 +15,7 @@ import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
-import { ProcessCluster } from '../support/processes/process-cluster.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
 import { LOCKS_ON_DISK, LOCKS_WITH_CLIENT } from './programs.js'
@@ -183,6 +183,27 @@ describeWithTools(REGISTRY, 'installing', () => {
     }
 
     test('takes less than 60 MB', () => expect(installedBytes).toBeLessThan(60e6))
+
+    test('npx conclave up prints an address that serves the dashboard', async () => {
+      const args = ['conclave', 'up', '--size=1', `--port=${await findConsecutivePorts(2)}`]
+      // The cluster ends with this program, and so with the test's end of the pipe.
+      const program = ['--', 'node', '-e', 'process.stdin.resume()']
+      const child = spawn('npx', ['--yes=false', ...args, ...program], { cwd: at, env })
+      const closed = once(child, 'close')
+      let output = ''
+      child.stderr.on('data', (chunk) => {
+        output += chunk
+      })
+      try {
+        await waitFor('the cluster', () => output.includes('conclave: ready'))
+        const [, url] = /dashboard at (\S+)/.exec(output)!
+        const [, script] = /src="([^"]+\.js)"/.exec(await (await fetch(url!)).text())!
+        expect(await (await fetch(new URL(script!, url))).text()).toContain('Locks and leaders')
+      } finally {
+        child.stdin.end()
+        await closed
+      }
+    })
 
     for (const [name, node] of NODES) {
       testWithTools({ [name]: node }, `runs a cluster on disk with ${name}`, async () => {

@@ -14,7 +14,7 @@ import { build } from 'esbuild'
 import { Packed, ROOT, runNode, runProgram } from '../support/packed.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
 import { bundle } from './bundle.js'
-import { PROTO_SPY, USES_CLIENT, USES_CLIENT_CJS, USES_SERVER } from './programs.js'
+import { PROTO_SPY, USES_CLIENT, USES_CLIENT_CJS, USES_DASHBOARD, USES_SERVER } from './programs.js'
 
 /** Packages that a client needs. */
 const CLIENT_PACKAGES = ['@grpc/grpc-js', 'eventemitter3', 'protobufjs']
@@ -76,8 +76,21 @@ describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
       if (/\.c?js$/.test(file))
         for (const [, one] of (await read(file)).matchAll(INCLUDED_FILE)) included.add(one!)
     expect(included).toContain(name === 'conclave' ? 'jose' : '@grpc/grpc-js')
+    // The dashboard's page is compressed.
+    for (const one of ['preact', '@preact/signals']) included.add(one)
     expect([...included].filter((one) => !licenses.includes(`${one} `))).toEqual([])
   })
+
+  test('serves the dashboard as ES modules, as CommonJS and in a bundle', async () => {
+    const files = { 'main.cjs': USES_DASHBOARD.replaceAll("('conclave", `('${name}`) }
+    const at = await get().program('dashboard', CLIENT_PACKAGES, files)
+    const [source, outfile] = [join(at, 'main.cjs'), join(at, 'bundle.cjs')]
+    await build({ entryPoints: [source], bundle: true, platform: 'node', outfile })
+    for (const args of [[source], ['--no-experimental-require-module', source], [outfile]]) {
+      const output = await runNode(['--no-warnings', ...args, cluster.endpoints[0]!], at)
+      expect(output).toEqual({ stdout: '200\n200\n', stderr: '', code: 0 })
+    }
+  }, 60_000)
 
   test('has no link to a file that it lacks', async () => {
     const broken: string[] = []

@@ -46,6 +46,22 @@ async function main() {
 main()
 `
 
+/** Serves the dashboard, and prints the statuses of its page and of a query. */
+export const USES_DASHBOARD = `
+const { connect } = require('conclave')
+const { createDashboard } = require('conclave/dashboard')
+
+const client = connect({ endpoints: process.argv[2] })
+const server = require('node:http').createServer(createDashboard({ client }))
+server.listen(0, '127.0.0.1', async () => {
+  const url = 'http://127.0.0.1:' + server.address().port
+  for (const path of ['/', '/api/locks'])
+    console.log((await fetch(url + path, { headers: { 'x-conclave-session': 'none' } })).status)
+  server.close().closeAllConnections()
+  client.close()
+})
+`
+
 /** A module that is loaded before a program, and prints which .proto files the program opens. */
 export const PROTO_SPY = `
 const fs = require('node:fs')
@@ -68,6 +84,7 @@ process.on('exit', () => console.log('opened', JSON.stringify(opened)))
 export const USES_TYPES = `
 import { metrics, trace } from '@opentelemetry/api'
 import { type Client, ConclaveError, connect, type WatchEvent } from 'conclave'
+import { createDashboard } from 'conclave/dashboard'
 import { type ConclaveResolver, registerConclaveResolver } from 'conclave/grpc'
 import { distribute, scheduleOn } from 'conclave/node-cron'
 import { instrument } from 'conclave/opentelemetry'
@@ -96,6 +113,7 @@ export async function use(): Promise<string | undefined> {
     const resolver: ConclaveResolver = registerConclaveResolver(registry, { authority: 'eu' })
     void resolver.target('orders')
     await request('http://orders.conclave/', { dispatcher: registryDispatcher(registry) })
+    createDashboard({ client, login: (auth) => connect({ auth }) }).close()
     distribute(client, { prefix: 'jobs' })
     await scheduleOn(client, '@daily', () => {}, { name: 'report' }).destroy()
     const machine = { apply: (text: string) => text.length, snapshot: () => 0, restore: () => {} }

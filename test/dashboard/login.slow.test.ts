@@ -1,0 +1,105 @@
+/** In Chromium: a visitor logs in as a user of the cluster, and can do only what that user can. */
+
+import { beforeAll, expect, jest, test } from '@jest/globals'
+import type { Page } from 'playwright-core'
+import type { Credentials } from '../../client/index.js'
+import { createDashboard } from '../../dashboard/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { connectTo } from '../support/processes/tool-commands.js'
+import { findDefects } from './browser.js'
+import { addUsers, call, listen } from './call.js'
+import { holdLock } from './hold-lock.js'
+import { describeShop, type ShopBed } from './use-shop.js'
+
+jest.setTimeout(120_000)
+
+const LOCK = 'locks?name=orders/ledger'
+
+async function logIn(page: Page, username: string, password = `${username}-pw`): Promise<void> {
+  await page.getByLabel('User name').fill(username)
+  await page.getByLabel('Password').fill(password)
+  await page.getByRole('button', { name: 'Log in' }).click()
+}
+
+async function release(page: Page): Promise<void> {
+  await page.getByRole('button', { name: 'Release' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Release' }).click()
+}
+
+function declare({ shop, open }: ShopBed): void {
+  beforeAll(() => addUsers(shop().client))
+  const connectAs = (auth: Credentials | false) => connectTo(shop().cluster.endpoints[0]!, { auth })
+
+  /** Holds a lock, and serves a dashboard. The test enables authentication. */
+  async function start(prefix = 'conclave') {
+    const root = connectAs({ username: 'root', password: 'root-pw' })
+    cleanups.push(() => root.auth.disable())
+    const url = await listen(
+      createDashboard({ client: connectAs(false), login: connectAs, prefix }),
+    )
+    return { root, url, lock: await holdLock(root, prefix) }
+  }
+
+  test('an open page asks for a login once authentication is on, and after logging out', async () => {
+    const { root, url, lock } = await start()
+    const page = await open(LOCK, { url })
+    await page.getByRole('button', { name: 'Release' }).waitFor()
+    await root.auth.enable()
+    await logIn(page, 'root', 'wrong')
+    await page.getByText('The user name or the password is wrong.').waitFor()
+    expect(await page.content()).not.toContain('ledger')
+    expect(await findDefects(page)).toEqual([])
+    expect((await call(`${url}api/locks`)).status).toBe(401)
+
+    await logIn(page, 'root')
+    await page.getByRole('button', { name: 'Release' }).waitFor()
+    await page.reload()
+    await release(page)
+    await page.getByText('Released').first().waitFor()
+    expect(await lock.isHeld()).toBe(false)
+    await page.getByRole('button', { name: 'Log out' }).click()
+    await page.getByLabel('Password').waitFor()
+    await page.reload()
+    await page.getByLabel('Password').waitFor()
+  })
+
+  test('a reader cannot act, and must log in again after a change of its password', async () => {
+    const { root, url, lock } = await start()
+    await root.auth.enable()
+    const page = await open(LOCK, { url })
+    await logIn(page, 'reader')
+    await release(page)
+    await page
+      .getByText(/permission/i)
+      .first()
+      .waitFor()
+    expect(await lock.isHeld()).toBe(true)
+    await page.keyboard.press('Escape')
+
+    await root.auth.users.changePassword('reader', 'new')
+    await logIn(page, 'reader', 'new')
+    await page.getByRole('button', { name: 'Log out' }).waitFor()
+  })
+
+  test('a user with one prefix sees and changes only that', async () => {
+    const [own, other] = [await start('tenant'), await start()]
+    await own.root.auth.enable()
+    const page = await open(LOCK, { url: own.url })
+    await logIn(page, 'tenant')
+    await release(page)
+    await page.getByText('Released').first().waitFor()
+    expect(await own.lock.isHeld()).toBe(false)
+
+    await page.close()
+    const body = { username: 'tenant', password: 'tenant-pw' }
+    const token = String((await call(`${other.url}api/logIn`, { body })).data)
+    const api = `${other.url}api/`
+    expect((await call(`${api}locks`, { token })).content).not.toContain('ledger')
+    expect((await call(`${api}lock?name=orders/ledger`, { token })).status).toBe(403)
+    expect((await call(`${api}releaseLock`, { token, body: other.lock.release })).status).toBe(403)
+    expect(await other.lock.isHeld()).toBe(true)
+  })
+}
+
+describeShop('logging in on conclave', { hasWorkers: false }, declare)
+describeShop('logging in on etcd', { hasWorkers: false, isEtcd: true }, declare)
