@@ -37,13 +37,21 @@ const MOUNTS: Record<string, (dashboard: Dashboard) => Promise<string>> = {
 }
 
 describeShop('the dashboard', { hasWorkers: false }, ({ shop, open }) => {
+  /** Opens a page that may violate policies and call other origins. */
+  async function openUnchecked(url: string) {
+    const page = await (await open('', { url: 'about:blank' })).context().browser()!.newPage()
+    cleanups.push(() => page.close())
+    await page.goto(url)
+    return page
+  }
+
   test.each(Object.keys(MOUNTS))('reads and acts under a path of %s', async (name) => {
     const { client } = shop()
     const lock = await holdLock(client, 'conclave')
     const page = await open('locks?name=orders/ledger', {
       url: await MOUNTS[name]!(createDashboard({ client })),
     })
-    await page.getByRole('button', { name: 'Release' }).click()
+    await page.getByRole('button', { name: 'Release', exact: true }).click()
     await confirm(page, 'Release')
     expect(await lock.isHeld()).toBe(false)
   })
@@ -67,10 +75,7 @@ describeShop('the dashboard', { hasWorkers: false }, ({ shop, open }) => {
     }
     const url = await listen(listener)
     const other = await listen((_, response) => response.end('<!doctype html><body>'))
-    // A page of its own, because the bed's pages must not make such requests.
-    const page = await (await open('locks')).context().browser()!.newPage()
-    cleanups.push(() => page.close())
-    await page.goto(other)
+    const page = await openUnchecked(other)
 
     const body = JSON.stringify(lock.release)
     const headers = { [SESSION_HEADER]: 'none' }
@@ -101,9 +106,7 @@ describeShop('the dashboard', { hasWorkers: false }, ({ shop, open }) => {
   test('has a policy that blocks injected markup, scripts and other hosts', async () => {
     let requests = 0
     const other = await listen((_, response) => response.end(String(++requests)))
-    const page = await (await open('locks')).context().browser()!.newPage()
-    cleanups.push(() => page.close())
-    await page.goto(`${shop().dashboard.url}#/locks`)
+    const page = await openUnchecked(`${shop().dashboard.url}#/locks`)
     await waitForView(page)
     for (const [code, directive] of [
       [`document.body.innerHTML = '<b>'`, 'require-trusted-types-for'],

@@ -13,6 +13,7 @@ import { describeShop, type ShopBed } from './use-shop.js'
 
 jest.setTimeout(120_000)
 
+const RELEASE = { name: 'Release', exact: true }
 const LOCK = 'locks?name=orders/ledger'
 
 async function logIn(page: Page, username: string, password = `${username}-pw`): Promise<void> {
@@ -22,8 +23,8 @@ async function logIn(page: Page, username: string, password = `${username}-pw`):
 }
 
 async function release(page: Page): Promise<void> {
-  await page.getByRole('button', { name: 'Release' }).click()
-  await page.getByRole('dialog').getByRole('button', { name: 'Release' }).click()
+  for (const parent of [page, page.getByRole('dialog')])
+    await parent.getByRole('button', RELEASE).click()
 }
 
 function declare({ shop, open }: ShopBed): void {
@@ -43,19 +44,19 @@ function declare({ shop, open }: ShopBed): void {
   test('an open page asks for a login once authentication is on, and after logging out', async () => {
     const { root, url, lock } = await start()
     const page = await open(LOCK, { url })
-    await page.getByRole('button', { name: 'Release' }).waitFor()
+    await page.getByRole('button', RELEASE).waitFor()
     await root.auth.enable()
     await logIn(page, 'root', 'wrong')
     await page.getByText('The user name or the password is wrong.').waitFor()
-    expect(await page.content()).not.toContain('ledger')
+    expect(await page.locator('body').innerHTML()).not.toContain('ledger')
     expect(await findDefects(page)).toEqual([])
     expect((await call(`${url}api/locks`)).status).toBe(401)
 
     await logIn(page, 'root')
-    await page.getByRole('button', { name: 'Release' }).waitFor()
+    await page.getByRole('button', RELEASE).waitFor()
     await page.reload()
     await release(page)
-    await page.getByText('Released').first().waitFor()
+    await page.getByText(/^Released '/).waitFor()
     expect(await lock.isHeld()).toBe(false)
     await page.getByRole('button', { name: 'Log out' }).click()
     await page.getByLabel('Password').waitFor()
@@ -87,7 +88,7 @@ function declare({ shop, open }: ShopBed): void {
     const page = await open(LOCK, { url: own.url })
     await logIn(page, 'tenant')
     await release(page)
-    await page.getByText('Released').first().waitFor()
+    await page.getByText(/^Released '/).waitFor()
     expect(await own.lock.isHeld()).toBe(false)
 
     await page.close()
