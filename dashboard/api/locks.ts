@@ -14,7 +14,7 @@ export const queries = {
   leaders: (context: Context, params: Params) => context.inspector.leaders(toPage(context, params)),
 
   /** A lock, or with `isLeader` an election. `held` is absent if it is free. */
-  async lock({ inspector, read, prefix }: Context, params: Params) {
+  async lock({ client, inspector, read, prefix }: Context, params: Params) {
     const [name, kind] = [params.text('name'), params.flag('isLeader') ? 'leader' : 'lock'] as const
     try {
       const held = await inspector[kind](name, read)
@@ -22,6 +22,8 @@ export const queries = {
     } catch (error) {
       if (!hasCode(error, 'not-found')) throw error
       const path = name.startsWith('./') ? name.slice(2) : `${prefix}/${kind}s/${name}`
+      // Throws for a user who may not read it, and so cannot know that it is free.
+      await client.kv.getAll({ from: `${path}/`, to: `${path}/0` }, { ...read, countOnly: true })
       return { path, held: undefined }
     }
   },

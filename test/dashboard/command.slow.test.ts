@@ -11,7 +11,8 @@ import { cleanups } from '../support/cleanups.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
-import { run, start, startMember } from '../support/processes/tool-commands.js'
+import { connectTo, run, start, startMember } from '../support/processes/tool-commands.js'
+import { clientFiles, describeTls } from '../support/tools/tls-setup.js'
 import { addUsers, call, listen } from './call.js'
 
 jest.setTimeout(90_000)
@@ -102,6 +103,24 @@ describe('conclave ui', () => {
     const { code, stderr } = await run((await startMember()).url, `ui ${flags}`)
     expect(stderr).toContain(message)
     expect(code).not.toBe(0)
+  })
+})
+
+describeTls('conclave ui with TLS', (certificates) => {
+  test("gives visitors none of the rights of its certificate's user", async () => {
+    const { ca, server } = certificates
+    const root = certificates.issue('root')
+    const tls = { ...clientFiles(server), trustedCaFile: ca.certFile, clientCertAuth: true }
+    const member = await startMember({ ...tls, bcryptCost: 4 })
+    const client = connectTo(member.url, { tls: { ...clientFiles(root), caFile: ca.certFile } })
+    await addUsers(client)
+    await client.auth.enable()
+    const flags = `--cacert=${ca.certFile} --cert=${root.certFile} --key=${root.keyFile}`
+    const { url } = await startUi(member.url, flags)
+    expect((await call(`${url}api/locks`)).status).toBe(401)
+    const body = { username: 'tenant', password: 'tenant-pw' }
+    const token = String((await call(`${url}api/logIn`, { body })).data)
+    expect((await call(`${url}api/lock?name=a/b`, { token })).status).toBe(403)
   })
 })
 

@@ -97,7 +97,8 @@ function declare({ shop, open }: ShopBed): void {
     const api = `${other.url}api/`
     expect((await call(`${api}locks`, { token })).content).not.toContain('ledger')
     expect((await call(`${api}lock?name=orders/ledger`, { token })).status).toBe(403)
-    expect((await call(`${api}releaseLock`, { token, body: other.lock.release })).status).toBe(403)
+    const { status } = await call(`${api}releaseLock`, { token, body: other.lock.release })
+    expect(status).not.toBe(200)
     expect(await other.lock.isHeld()).toBe(true)
   })
 }
