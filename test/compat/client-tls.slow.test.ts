@@ -119,6 +119,17 @@ for (const [name, server] of selectServerPrograms())
       await client(other, { tls: { ca, serverName: 'other.example' } }).kv.get('k')
     })
 
+    test('metrics are read with the TLS settings of the client', async () => {
+      const { ca, client: mine } = certificates
+      const read = (cluster: RunningCluster, tls: ConnectOptions['tls']) =>
+        client(cluster, { tls }).maintenance.memberMetrics(cluster.endpoints[0]!, [
+          'etcd_server_has_leader',
+        ])
+      const tls = { ca: ca.cert, cert: mine.cert, key: mine.key }
+      expect(await read(mutual, tls)).toEqual({ etcd_server_has_leader: 1 })
+      await expect(read(other, tls)).rejects.toThrow(/valid for DNS:other.example/)
+    })
+
     test('a server that requires client certificates accepts only those that its authority has signed', async () => {
       const { ca, client: mine, untrusted } = certificates
       expect(await rejection(mutual, { tls: { ca: ca.cert } })).toMatch(/client certificate/)
