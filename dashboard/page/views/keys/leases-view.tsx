@@ -105,16 +105,26 @@ function One({ name, after }: { name: string; after: string | undefined }) {
   )
 }
 
-/** Counts down between two responses. */
+/** Counts down between two responses. A lease that runs out meanwhile may have been renewed. */
 function Countdown({ lease }: { lease: Lease }) {
   const receivedMs = useMemo(() => Date.now(), [lease])
-  const passedSeconds = Math.floor(Math.max(0, tickMs.value - receivedMs) / 1_000)
-  const seconds = Math.max(0, lease.ttlSeconds - passedSeconds)
+  const passed = Math.floor(Math.max(0, tickMs.value - receivedMs) / 1_000)
+  const isOutdated = passed > lease.ttlSeconds
+  const seconds = lease.ttlSeconds - (isOutdated ? 0 : passed)
   const share = seconds / lease.grantedTtlSeconds
   return (
-    <Meter share={share} tone={share < 0.25 ? 'warn' : 'info'}>
-      {seconds === 0 ? '0s' : formatSpan(seconds * 1_000)}{' '}
-      <Muted>of {formatSpan(lease.grantedTtlSeconds * 1_000)}</Muted>
+    <Meter share={share} tone={isOutdated ? 'plain' : 'info'}>
+      {formatSeconds(seconds)}{' '}
+      <Muted>
+        of {formatSeconds(lease.grantedTtlSeconds)}
+        {isOutdated && `, ${formatSeconds(passed)} ago`}
+      </Muted>
     </Meter>
   )
+}
+
+/** Shows the seconds too, below an hour. */
+function formatSeconds(seconds: number): string {
+  if (seconds < 60) return `${seconds}s`
+  return formatSpan(seconds * 1_000) + (seconds < 3_600 && seconds % 60 ? `${seconds % 60}s` : '')
 }
