@@ -1,17 +1,26 @@
 /** Queries for the frame around the views: the settings, the kept history, and names to search. */
 
-import { readKeptHistory } from '../../recipes/inspect/kept-history.js'
+import { type KeptHistory, readKeptHistory } from '../../recipes/inspect/kept-history.js'
 import type { Context } from './context.js'
 
 /** Names of each kind that the search offers. Others are found by their whole name. */
 const NAMES_MAX = 200
 
+const NO_HISTORY: KeptHistory = { firstRevision: 0, revision: 0, earliestMs: undefined }
+
+function toStatus({ client, isLoggedIn, isReadOnly, prefix }: Context, history: KeptHistory) {
+  const username = isLoggedIn ? client.username : undefined
+  return { isReadOnly, prefix, username, endpoints: client.endpoints, history }
+}
+
 export const queries = {
-  async status({ client, request, isLoggedIn, isReadOnly, prefix }: Context) {
-    const username = isLoggedIn ? client.username : undefined
-    const history = await readKeptHistory(client, `${prefix}/`, request)
-    return { isReadOnly, prefix, username, endpoints: client.endpoints, history }
+  async status(context: Context) {
+    const { client, prefix, request } = context
+    return toStatus(context, await readKeptHistory(client, `${prefix}/`, request))
   },
+
+  /** The status without the history, which cannot be read without a quorum. */
+  settings: async (context: Context) => toStatus(context, NO_HISTORY),
 
   /** The time of the moment that is shown. */
   moment: async ({ nowMs }: Context) => ({ atMs: nowMs }),

@@ -89,4 +89,15 @@ describeShop('the cluster on conclave', { members: 3, hasWorkers: false }, (bed)
     follower.signal('SIGCONT')
     await page.getByText('1 failure', { exact: true }).waitFor()
   })
+
+  test('opens without a quorum', async () => {
+    await Promise.all(
+      shop()
+        .cluster.members.slice(1)
+        .map((member) => member.end()),
+    )
+    const page = await open('cluster')
+    await page.getByText('no quorum').waitFor()
+    await page.getByText('Could not read the alarms.').waitFor()
+  })
 })

@@ -24,10 +24,13 @@ export function App() {
 }
 
 function Frame() {
-  const status = useQuery('status', {}, { isPresent: true })
-  if (status.data) reportRevision(status.data.history.revision, status.nowMs)
+  const whole = useQuery('status', {}, { isPresent: true })
+  if (whole.data) reportRevision(whole.data.history.revision, whole.nowMs)
+  const settings = useQuery('settings', {}, { isPresent: true, isOnce: true })
   const { view, params } = route.value
   const { hasPast = false } = findView(view) ?? {}
+  // The view of the cluster is needed most when there is no quorum.
+  const status = hasPast || whole.data ? whole : settings
   return (
     <StatusContext.Provider value={status.data}>
       <div class="frame">
