@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import type { Page } from 'playwright-core'
+import { confirm, findDefects, findRow, waitForView } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
-import { confirm, findDefects, findRow, waitForView } from './browser.js'
 import { describeShop } from './use-shop.js'
 
 const VIEWS = ['Overview', 'Services', 'Cron', 'Queues', 'Keys', 'Cluster', 'Locks and leaders']

@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core'
 import { type Client, connect, op } from '../../client/index.js'
 import { toBatches } from '../../recipes/inspect/reader.js'
 import { cleanups } from '../support/cleanups.js'
-import { confirm, findDefects, findRow, MARKUP, waitForView } from './browser.js'
+import { confirm, findDefects, findRow, MARKUP, waitForView } from '../support/dashboard/browser.js'
 import { serveDashboard } from './serve.js'
 import { describeShop, type ShopBed } from './use-shop.js'
 

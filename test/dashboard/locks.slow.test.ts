@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { expect, test } from '@jest/globals'
 import { Coordinator } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
-import { confirm, findDefects, findRow, MARKUP } from './browser.js'
+import { confirm, findDefects, findRow, MARKUP } from '../support/dashboard/browser.js'
 import { describeShops } from './use-shop.js'
 
 describeShops('locks', ({ shop, open, isEtcd }) => {

@@ -1,7 +1,7 @@
 /** Presses buttons, and checks a view in each of its looks. */
 
 import type { Locator, Page } from 'playwright-core'
-import { findDefects } from './browser.js'
+import { findDefects } from '../support/dashboard/browser.js'
 
 /** Presses the only button with this label. */
 export function press(within: Page | Locator, name: string): Promise<void> {

@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals'
 import { Maintenance } from '../../client/wire/methods.js'
 import { Coordinator, Cron } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
-import { findDefects, findRow, MARKUP } from './browser.js'
+import { findDefects, findRow, MARKUP } from '../support/dashboard/browser.js'
 import { describeShop, describeShops } from './use-shop.js'
 
 describeShops('services and overview', ({ shop, open }) => {

@@ -3,10 +3,10 @@
 import { afterAll, beforeAll, expect } from '@jest/globals'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { cleanups } from '../support/cleanups.js'
+import { CHROMIUM, launchBrowser, openTab } from '../support/dashboard/browser.js'
 import { etcdServer } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
-import { CHROMIUM, launchBrowser, openTab } from './browser.js'
 import { Shop, type ShopOptions } from './shop.js'
 
 /** What the tests of a group use. Only `isEtcd` may be read outside of a test. */

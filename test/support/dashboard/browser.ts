@@ -9,7 +9,7 @@ import {
   type Locator,
   type Page,
 } from 'playwright-core'
-import { findTool } from '../support/tools/find-tool.js'
+import { findTool } from '../tools/find-tool.js'
 
 /** The browser that `CHROMIUM_BIN` names, or else the one on the PATH. */
 export const CHROMIUM = findTool('chromium', 'CHROMIUM_BIN')
