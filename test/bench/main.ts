@@ -4,6 +4,7 @@ import { orUsage, printUsage, UsageError } from '../support/command-line.js'
 import { benchAbuse } from './abuse/bench.js'
 import { benchAuthorize } from './authorize.js'
 import { benchClient } from './client-bench.js'
+import { benchDashboard } from './dashboard/bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
 import { benchHandover } from './handover/bench.js'
@@ -27,6 +28,7 @@ const BENCHMARKS = {
   operations: benchOperations,
   failover: benchFailover,
   abuse: benchAbuse,
+  dashboard: benchDashboard,
   authorize: benchAuthorize,
   import: benchImport,
 }
