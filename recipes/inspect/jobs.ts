@@ -149,11 +149,12 @@ export class JobReader {
 
   async #summarize(jobs: readonly FoundJob[]): Promise<JobSummary[]> {
     const paths = [...new Set(jobs.map(({ path }) => path))]
-    const [groups, records, nowMs] = await Promise.all([
+    const [groups, records, shownMs] = await Promise.all([
       this.#reader.readEach(paths, (path) => toGroupReads(toKeys(path))),
       this.#reader.readEach(jobs, ({ path, job }) => toJobReads(toKeys(path), job)),
-      this.#reader.readNowMs(),
+      this.#reader.findNowMs(),
     ])
+    const nowMs = shownMs ?? this.#reader.client.clock.wall()
     const indexes = new Map(paths.map((path) => [path, new LiveIndex(toKeys(path))]))
     for (const [i, path] of paths.entries())
       for (const { kvs } of groups[i]!) for (const kv of kvs) indexes.get(path)!.put(kv)
@@ -164,7 +165,9 @@ export class JobReader {
       if (!index.jobs.has(found.job)) return []
       const info = createJobInfo(index, found.job, nowMs)
       const [last] = history!.kvs.flatMap(parseRun)
-      const overdueMs = findOverdueTick(index, found.job, info, nowMs)
+      // Against the current time, every job of an old revision would seem late.
+      const overdueMs =
+        shownMs === undefined ? undefined : findOverdueTick(index, found.job, info, nowMs)
       return [{ name: this.#toName(found), ...info, last, overdueMs }]
     })
   }

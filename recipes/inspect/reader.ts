@@ -106,8 +106,13 @@ export class Reader {
 
   /** Returns the time of the requested revision if it is known, or else the current time. */
   async readNowMs(): Promise<number> {
+    return (await this.findNowMs()) ?? this.client.clock.wall()
+  }
+
+  /** Like {@link readNowMs}, but undefined if the time of the requested revision is unknown. */
+  async findNowMs(): Promise<number | undefined> {
     const past = this.pastRevision
-    return (past && (await this.readTimes([past])).get(past)) || this.client.clock.wall()
+    return past === undefined ? this.client.clock.wall() : (await this.readTimes([past])).get(past)
   }
 
   /** Returns undefined if the user may not make one of the reads. */

@@ -83,7 +83,10 @@ export interface JobSummary extends JobInfo {
   readonly name: string
   /** The finished run with the latest scheduled time. */
   readonly last: RunRecord | undefined
-  /** The oldest tick that is over 5 s late, beyond the job's jitter, and has not been handled. */
+  /**
+   * The oldest tick that is over 5 s late, beyond the job's jitter, and has not been handled.
+   * Undefined at a past revision whose time is unknown, as on etcd.
+   */
   readonly overdueMs: number | undefined
 }
 

@@ -21,12 +21,13 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
     const findNextRuns = (page: Page) =>
       page.getByRole('region', { name: 'Next runs' }).getByRole('listitem')
 
-    test('lists jobs by page and by group, and shows that one is late', async () => {
+    test('lists jobs by page and by group, and shows when one is late', async () => {
       const page = await open('cron')
       await page.getByText("await app.schedule('invoices'").waitFor()
       const many = createCron('many')
       await Promise.all(Array.from({ length: 51 }, (_, i) => many.put({ name: `job-${100 + i}` })))
       await createCron('abandoned').put({ name: 'sync', schedule: '* * * * * *' })
+      const { revision } = await shop().inspector.jobs({ limit: 1 })
       const sync = findRow(page, 'Jobs', 'abandoned/sync', 'Every second', 'no running instance')
       await sync.waitFor()
       await page.getByLabel('Group', { exact: true }).selectOption('many')
@@ -36,6 +37,8 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       expect(await findRow(page, 'Jobs').count()).toBe(1)
       await findRow(page, 'Groups', 'abandoned').getByRole('link').click()
       await sync.getByText('late by').waitFor()
+      await page.goto(`${page.url()}&rev=${revision}`)
+      await sync.filter({ hasNotText: 'late by' }).waitFor()
     })
 
     test('triggers a job, and shows its run with the causes, the stack and the log', async () => {
