@@ -75,6 +75,12 @@ export class KeyEntry implements Weighed, Revision {
     this.cached = undefined
   }
 
+  /** Returns the first revision from `revision` on that changed the key, or infinity. */
+  findChange(revision: number): number {
+    if (this.main < revision) return Number.POSITIVE_INFINITY
+    return this.history?.[findLastAt(this.history, revision - 1) + 2] ?? this.main
+  }
+
   /** Returns the version that the key had at `revision`, or undefined if it did not exist then. */
   versionAt(revision: number): Revision | undefined {
     if (this.main <= revision) return this.version > 0 ? this : undefined
@@ -153,6 +159,20 @@ export class KeyIndex implements HeapData {
   scan({ from, to }: Interval, visit: (entry: KeyEntry) => boolean, revision?: number): void {
     const visited = this.#tree.scan(from, to, visit, revision)
     this.visitedKeys += visited
+  }
+
+  /**
+   * Returns the first revision from `revision` on that changed a key in the interval, or infinity.
+   * Returns `revision` if the interval has more than `keysMax` entries.
+   */
+  findChange(interval: Interval, revision: number, keysMax: number): number {
+    if (this.countLive(interval) > keysMax) return revision
+    let [first, left] = [Number.POSITIVE_INFINITY, keysMax]
+    this.scan(interval, (entry) => {
+      first = left-- === 0 ? revision : Math.min(first, entry.findChange(revision))
+      return first > revision
+    })
+    return first
   }
 
   /** Whether any key was live at `revision`. */

@@ -240,6 +240,31 @@ describe('start revision', () => {
     expect(client.lines()).toEqual(['#0 r8: put a=6@6, put a=7@7', '#0 r8: put a=8@8'])
   })
 
+  test('revisions that changed only other keys take no turn', async () => {
+    const { sim, client } = await open({ sliceEventsMax: 1 })
+    for (const write of [() => sim.put('a', '1'), () => sim.delete('a'), () => {}]) {
+      for (let i = 0; i < 9; i++) sim.put('other', 'x')
+      write()
+    }
+    client.watch('a', 'b', { startRevision: 2 })
+    client.lines()
+    for (let turn = 0; turn < 3; turn++) sim.clock.turn()
+    expect(client.lines()).toEqual(['#0 r30: put a=1@11', '#0 r30: delete a@21'])
+    expect(opened!.hub.stats.slowWatchers).toBe(0)
+  })
+
+  test('a lone deletion at the compact revision is not skipped', async () => {
+    const { sim, client, settle } = await open()
+    sim.put('a', '1')
+    sim.delete('a')
+    for (let i = 0; i < 3; i++) sim.put('other', 'x')
+    sim.store.compact(3)
+    await sim.clock.run(100)
+    client.watch('a', '', { startRevision: 3 })
+    settle()
+    expect(client.lines()).toEqual(['#0 r6: created', '#0 r6: delete a@3'])
+  })
+
   test('a watcher that is slightly behind does not wait for one that is far behind', async () => {
     const { sim, client } = await open({ sliceEventsMax: 2 })
     for (let i = 2; i <= 21; i++) sim.put('a', `${i}`)

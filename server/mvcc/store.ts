@@ -311,6 +311,17 @@ export class Store {
   }
 
   /**
+   * Returns a revision from `from` on, before which no key of the interval has changed. It is the
+   * newest at most, and `from` if the interval has more than `keysMax` keys.
+   */
+  skipUnchanged(interval: Interval, from: number, keysMax: number): number {
+    const { reader, revision, compactRevision } = this.#state
+    // The index forgets a deletion at the compact revision, which watchers still get.
+    if (from <= compactRevision || from >= revision) return from
+    return Math.min(revision, reader.index.findChange(interval, from, keysMax))
+  }
+
+  /**
    * Subscribes to changes. `listener` is called in the turn of the event loop in which a change is
    * made. Returns a function that unsubscribes.
    */

@@ -96,6 +96,9 @@ class Run {
       if (random.chance(0.7)) return op.put(random.pick(KEYS), value)
       return op.del(random.pick(KEYS), random.pick(ENDS))
     })
+    // As in etcd, a deletion up to the last key may overlap a put.
+    const isOpenEnded = (each: (typeof ops)[number]) => each.requestDeleteRange?.rangeEnd[0] === 0
+    if (this.compacts && ops.length > 1 && ops.some(isOpenEnded)) return
     // Nested transactions may put a key and then delete it.
     const nested = !this.compacts && random.chance(0.3)
     const request = txn([], nested ? ops.map((each) => op.txn([], [each])) : ops)

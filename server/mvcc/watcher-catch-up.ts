@@ -1,7 +1,8 @@
 /**
  * Reads history for watchers that are behind, one slice per turn of the event loop.
  *
- *   1. Cancel watchers that need a compacted revision.
+ *   1. Cancel watchers that need a compacted revision. If only a few watchers are behind, skip the
+ *      revisions that changed none of their keys.
  *   2. Read a slice of history, starting at the next revision of the watcher that has waited
  *      longest. All watchers whose next revision is in the slice take part, so that many
  *      watchers can resume from nearby revisions with a single read.
@@ -17,6 +18,10 @@ import type { Change } from './store-backend.js'
 import { appendEvent, type EncodedWatchEvent, SharedEvent } from './watch-response.js'
 import { WatcherIndex } from './watcher-index.js'
 
+/** With more watchers or keys, the search in the index would cost more than a slice. */
+const SKIP_WATCHERS_MAX = 8
+const SKIP_KEYS_MAX = 4_096
+
 /** Limits on the work in one turn. */
 export interface CatchUpLimits {
   /**
@@ -30,7 +35,10 @@ export interface CatchUpLimits {
 }
 
 /** The part of a store that {@link WatcherCatchUp} uses. */
-export type HistorySource = Pick<Store, 'revision' | 'compactRevision' | 'history'>
+export type HistorySource = Pick<
+  Store,
+  'revision' | 'compactRevision' | 'history' | 'skipUnchanged'
+>
 
 /** Options for {@link WatcherCatchUp}. */
 export interface WatcherCatchUpOptions {
@@ -103,6 +111,7 @@ export class WatcherCatchUp {
     this.#cancelCompacted(store.compactRevision)
     const [first] = this.#behindWatchers
     if (first === undefined) return
+    if (this.#behindWatchers.size <= SKIP_WATCHERS_MAX) this.#skipUnchanged(store)
     const from = first.next
     const { changes, next } = store.history(from, this.#options.limits.sliceEventsMax)
     const slice: Slice = { participants: new Set(), batches: new Map() }
@@ -124,6 +133,16 @@ export class WatcherCatchUp {
   #cancelCompacted(compactRevision: number): void {
     for (const watcher of [...this.#behindWatchers])
       if (watcher.next < compactRevision) watcher.stream.compacted(watcher, compactRevision)
+  }
+
+  /** All watchers skip to the same revision, so that they can still share a read. */
+  #skipUnchanged(store: HistorySource): void {
+    const watchers = [...this.#behindWatchers]
+    const keysMax = Math.floor(SKIP_KEYS_MAX / watchers.length)
+    const to = Math.min(
+      ...watchers.map(({ interval, next }) => store.skipUnchanged(interval, next, keysMax)),
+    )
+    for (const watcher of watchers) watcher.next = Math.max(watcher.next, to)
   }
 
   /** Fills the batches and delivers large ones. Returns the first revision that was not read. */
