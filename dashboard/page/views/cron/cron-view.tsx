@@ -25,7 +25,7 @@ function Lists() {
   const groups = useQuery('cronGroups', { after: afterGroup })
   const names = groups.data?.items.map(({ name }) => name) ?? []
   return (
-    <View title="Cron" command={{ words: ['cron'], names: group ? [group] : [] }}>
+    <View title="Cron" command={{ words: ['cron', 'ls'], names: group ? [group] : [] }}>
       <Card title="Jobs" aside={<GroupFilter names={names} group={group} />}>
         <Loaded result={jobs}>{(page) => <Jobs page={page} />}</Loaded>
       </Card>

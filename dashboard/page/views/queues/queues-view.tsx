@@ -18,7 +18,7 @@ export function QueuesView() {
 function List() {
   const result = useQuery('queues', { after: route.value.params['after'] })
   return (
-    <View title="Queues" command={{ words: ['queue'] }}>
+    <View title="Queues" command={{ words: ['queue', 'ls'] }}>
       <Card title="All queues">
         <Loaded result={result}>
           {(page, nowMs) => (
