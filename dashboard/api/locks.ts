@@ -14,7 +14,8 @@ export const queries = {
   leaders: (context: Context, params: Params) => context.inspector.leaders(toPage(context, params)),
 
   /** A lock, or with `isLeader` an election. `held` is absent if it is free. */
-  async lock({ client, inspector, read, prefix }: Context, params: Params) {
+  async lock(context: Context, params: Params) {
+    const { inspector, read, prefix } = context
     const [name, kind] = [params.text('name'), params.flag('isLeader') ? 'leader' : 'lock'] as const
     try {
       const held = await inspector[kind](name, read)
@@ -22,8 +23,7 @@ export const queries = {
     } catch (error) {
       if (!hasCode(error, 'not-found')) throw error
       const path = name.startsWith('./') ? name.slice(2) : `${prefix}/${kind}s/${name}`
-      // Throws for a user who may not read it, and so cannot know that it is free.
-      await client.kv.getAll({ from: `${path}/`, to: `${path}/0` }, { ...read, countOnly: true })
+      await checkReadable(context, path)
       return { path, held: undefined }
     }
   },
@@ -40,7 +40,8 @@ export const queries = {
 
 export const actions = {
   /** The token keeps a holder that took over during the question from losing the lock. */
-  async releaseLock({ inspector, request }: Context, params: Params) {
+  async releaseLock(context: Context, params: Params) {
+    const { inspector, request } = context
     const [path, fencingToken] = [params.text('path'), params.integer('fencingToken')]
     const [holder] = await inspector
       .releaseLock(`./${path}`, { ...request, fencingToken })
@@ -50,9 +51,15 @@ export const actions = {
       })
     if (holder !== undefined)
       return `Released '${path}' from the holder with token ${fencingToken}.`
+    await checkReadable(context, path)
     throw new ConclaveError(
       'conflict',
       `Nothing was released: '${path}' no longer has a holder with token ${fencingToken}.`,
     )
   },
+}
+
+/** Throws for a user who may not read a lock, and so cannot know that it is free. */
+async function checkReadable({ client, read }: Context, path: string): Promise<void> {
+  await client.kv.getAll({ from: `${path}/`, to: `${path}/0` }, { ...read, countOnly: true })
 }

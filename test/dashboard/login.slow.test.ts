@@ -98,7 +98,7 @@ function declare({ shop, open }: ShopBed): void {
     expect((await call(`${api}locks`, { token })).content).not.toContain('ledger')
     expect((await call(`${api}lock?name=orders/ledger`, { token })).status).toBe(403)
     const { status } = await call(`${api}releaseLock`, { token, body: other.lock.release })
-    expect(status).not.toBe(200)
+    expect(status).toBe(403)
     expect(await other.lock.isHeld()).toBe(true)
   })
 }
