@@ -78,7 +78,13 @@ function createOptions(
     padding: [10, 28, 0, 0],
     cursor: { y: false, drag: { x: false } },
     scales: {
-      x: { range: (_, min, max) => [Math.min(min, max - 60), max] },
+      x: {
+        // Without samples, the bounds are null.
+        range: (_, min, max) => {
+          const end = max || Date.now() / 1_000
+          return [Math.min(min || end, end - 60), end]
+        },
+      },
       y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },
     },
     axes: [
