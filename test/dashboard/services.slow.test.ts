@@ -117,6 +117,23 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
     await page.getByText('Checked all 150 jobs').waitFor()
   })
 
+  test('goes on refreshing after slow responses', async () => {
+    const page = await open('none')
+    await page.route('**/api/services*', async (route) => {
+      const json = { ...(await (await route.fetch()).json()), costMs: 60_000 }
+      await route.fulfill({ json })
+    })
+    await page.goto(`${shop().dashboard.url}#/services`)
+    await page.getByText("new Coordinator({ service: 'orders' })").waitFor()
+    const app = new Coordinator({ service: 'late', client: shop().client })
+    cleanups.push(
+      () => app.close(),
+      () => page.unrouteAll({ behavior: 'ignoreErrors' }),
+    )
+    await app.register({ address: '127.0.0.1', port: 83 })
+    await findRow(page, 'Services', 'late').waitFor()
+  })
+
   test('shows an alarm', async () => {
     const { client } = shop()
     const { memberId } = (await client.maintenance.status()).header

@@ -13,7 +13,8 @@ const DUTY = { busy: 1 / 40, quiet: 1 / 4 }
 /** A cluster with more revisions per second is busy. */
 const QUIET_RATE_MAX = 100
 const PAUSE_MS_MIN = 1_000
-const PAUSE_MS_MAX = 60_000
+/** A slow response, such as the first of a new process, must not freeze a quiet cluster's page. */
+const PAUSE_MS_MAX = { busy: 60_000, quiet: 10_000 }
 /** A response that is this late makes the data stale. */
 const LATE_MS = 3_000
 
@@ -105,7 +106,9 @@ class LiveQuery {
     const share =
       DUTY[load.state] / Math.max(1, running.peek().filter((one) => one.isRepeated).length)
     const isFailing = this.result.peek().error !== undefined
-    const pauseMs = isFailing ? 0 : Math.min(Math.min(...this.#costsMs) / share, PAUSE_MS_MAX)
+    const pauseMs = isFailing
+      ? 0
+      : Math.min(Math.min(...this.#costsMs) / share, PAUSE_MS_MAX[load.state])
     const resume = () => document.hidden || void this.run()
     this.#timer = setTimeout(resume, this.pauseMs ?? Math.max(PAUSE_MS_MIN, pauseMs))
   }
