@@ -3,13 +3,14 @@
 import type { KeyValue } from '../../client/index.js'
 import { hasCode } from '../errors.js'
 import { toPosition } from './key-spans.js'
-import { type Reader, toBatches } from './reader.js'
+import type { Reader } from './reader.js'
 import { findCoordinatorRoot, searchPaths } from './search.js'
 
 type LeasedKey = Pick<KeyValue, 'keyString' | 'lease'>
 
-/** With more leases, the keys are searched instead. */
+/** With more leases or leased keys, such as a busy queue's markers, the keys are searched instead. */
 const LEASES_MAX = 1_000
+const LEASED_KEYS_MAX = 10_000
 const LEASES_AT_ONCE = 64
 
 /** Returns the path in a key `<path>/<its lease id in hex>[-<slot>]`. */
@@ -55,10 +56,17 @@ async function listLeasedKeys(reader: Reader): Promise<LeasedKey[] | undefined> 
   try {
     const leases = await client.lease.list(request)
     if (leases.length > LEASES_MAX) return undefined
-    const found: LeasedKey[][] = []
-    for (const batch of toBatches(leases, LEASES_AT_ONCE))
-      found.push(...(await Promise.all(batch.map(readKeys))))
-    return found.flat()
+    let found: LeasedKey[] = []
+    // The first batches are small, because each lease can have thousands of keys.
+    for (
+      let at = 0, size = 1;
+      at < leases.length;
+      at += size, size = Math.min(at, LEASES_AT_ONCE)
+    ) {
+      found = found.concat(...(await Promise.all(leases.slice(at, at + size).map(readKeys))))
+      if (found.length > LEASED_KEYS_MAX) return undefined
+    }
+    return found
   } catch (error) {
     if (hasCode(error, 'permission-denied')) return undefined
     throw error

@@ -74,7 +74,9 @@ export async function* searchPaths(
         kvs.map(({ key }) => toPosition(key)),
         limit === PAGE_KEYS,
       )
-    if (skipped && last.startsWith(skipped)) [from, limit] = [skipPrefix(skipped), PROBE_KEYS]
+    // After a page with several recipes, the next ones are probably small too.
+    const jumpLimit = seen.size > seenBefore + 1 ? PAGE_KEYS : PROBE_KEYS
+    if (skipped && last.startsWith(skipped)) [from, limit] = [skipPrefix(skipped), jumpLimit]
     else [from, limit] = [`${last}\0`, PAGE_KEYS]
   }
   reader.isPartial = true
