@@ -10,7 +10,7 @@ import { recognizeChild, searchPaths } from './search.js'
 const REVISIONS = 1_000
 const NAMES_MAX = 50
 /** On a busy cluster, those revisions cover only a moment. Services are also listed this long ago. */
-const EARLIER_MS = 15 * 60_000
+const AGES_MS = [1, 15, 120, 720].map((minutes) => minutes * 60_000)
 const SERVICES_MAX = 1_000
 
 /** Lists the locks that were released or given up in the last revisions, newest first. */
@@ -22,12 +22,13 @@ export async function listReleasedLocks(reader: Reader) {
     .map(([name, revision]) => ({ name, revision, atMs: times.get(revision) }))
 }
 
-/** Lists the services that have no instance, but had one in the last revisions or 15 minutes ago. */
+/** Lists the services that have no instance, but had one in the last revisions or at one of those times. */
 export async function listLostServices(reader: Reader, client: Client): Promise<string[]> {
   const root = `${reader.coordinatorKeys.services}/`
   const names = new Set((await findDeleted(reader, root)).keys())
-  const revision = await findEarlierRevision(reader, client)
-  if (revision !== undefined) {
+  const revisions = await Promise.all(AGES_MS.map((ms) => findEarlierRevision(reader, client, ms)))
+  for (const revision of new Set(revisions)) {
+    if (!revision) continue
     const earlier = new Reader(client, reader.prefix, { ...reader.request, revision })
     for await (const path of searchPaths(earlier, root, recognizeChild(root)))
       if (names.add(path.slice(root.length)).size >= SERVICES_MAX) break
@@ -57,9 +58,13 @@ async function findDeleted(reader: Reader, root: string): Promise<Map<string, nu
   return deleted
 }
 
-async function findEarlierRevision(reader: Reader, client: Client): Promise<number | undefined> {
+async function findEarlierRevision(
+  reader: Reader,
+  client: Client,
+  ageMs: number,
+): Promise<number | undefined> {
   try {
-    const timeMs = (await reader.readNowMs()) - EARLIER_MS
+    const timeMs = (await reader.readNowMs()) - ageMs
     const revision = await client.maintenance.revisionAt(timeMs, reader.request)
     return (
       revision && (await skipCompacted(reader, `${reader.coordinatorKeys.services}/`, revision))
