@@ -1,14 +1,17 @@
-/** Runs the command that each view shows, in a shell. */
+/** Runs the command that each view and dialog shows, in a shell. */
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from '@jest/globals'
-import { waitForView } from '../support/dashboard/browser.js'
-import { COMMAND } from '../support/processes/process-cluster.js'
+import { Cron } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { confirm, waitForView } from '../support/dashboard/browser.js'
+import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
+import { press } from './looks.js'
 import { describeShop } from './use-shop.js'
 
 async function runInShell(line: string): Promise<string> {
-  const script = `conclave() { "$NODE" "$COMMAND" "$@"; }; ${line}`
+  const script = `conclave() { "$NODE" "$COMMAND" "$@"; }; echo y | ${line}`
   const env = { ...process.env, NODE: process.execPath, COMMAND }
   return (await promisify(execFile)('sh', ['-c', script], { env })).stdout
 }
@@ -53,4 +56,33 @@ describeShop('the commands of the views', {}, ({ shop, open }) => {
       }
     }
   }, 180_000)
+
+  test('of dialogs do what their forms say', async () => {
+    const { client, inspector } = shop()
+    const cron = new Cron(client, 'archive', { prefix: 'conclave/cron' })
+    cleanups.push(() => cron.close())
+    const data: unknown[] = []
+    cron.handle('hourly', (run) => void data.push(run.data))
+    await cron.put({ name: 'hourly', schedule: '0 0 1 1 *' })
+    await cron.start()
+    const page = await open('cron?name=archive/hourly')
+    const run = async (label: string, inputs: Record<string, string> = {}) => {
+      await press(page, label)
+      const dialog = page.getByRole('dialog')
+      for (const [name, text] of Object.entries(inputs)) await dialog.getByLabel(name).fill(text)
+      const title = await dialog.locator('.command').getAttribute('title')
+      await confirm(page, 'Cancel')
+      await runInShell(title!.replace('Copy: ', ''))
+    }
+    await run('Trigger', { Data: '"it\'s"' })
+    await waitFor('the run', () => data.includes("it's"))
+    await run('Backfill', { After: '2020-06-01T00:00', 'Up to': '2021-06-01T00:00' })
+    await waitFor('the backfill', async () =>
+      (await cron.history('hourly')).some(({ scheduledMs }) => scheduledMs === Date.UTC(2021, 0)),
+    )
+    await run('Pause', { Note: '-until noon' })
+    expect((await inspector.job('archive/hourly')).paused).toMatchObject({ note: '-until noon' })
+    await run('Remove')
+    await expect(inspector.job('archive/hourly')).rejects.toMatchObject({ code: 'not-found' })
+  })
 })

@@ -2,6 +2,7 @@
 
 import { signal, useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { type ActionName, type ApiError, post } from '../state/api.js'
 import { refresh } from '../state/live-query.js'
 import { notify } from '../state/notices.js'
@@ -12,6 +13,8 @@ import { Command, type CommandWords } from './code.js'
 import { Dialog } from './dialog.js'
 import { Name } from './inline.js'
 import { Callout } from './layout.js'
+
+type Inputs = Readonly<Record<string, string>>
 
 /** An action on one object. */
 export interface ActionProps {
@@ -26,9 +29,9 @@ export interface ActionProps {
   /** Below the question: the consequences, and inputs whose values are added to `params` by name. */
   children?: ComponentChildren
   /** Converts the values of the inputs. An error that it throws is shown. */
-  toParams?: (inputs: Readonly<Record<string, string>>) => Values
+  toParams?: (inputs: Inputs) => Values
   isDestructive?: boolean
-  command?: CommandWords
+  command?: CommandWords | ((inputs: Inputs) => CommandWords)
   onDone?: () => void
 }
 
@@ -74,18 +77,24 @@ export function ActionDialog() {
 function Question(props: ActionProps) {
   const { label, question = '', children, command, isDestructive } = props
   const state = useSignal<{ isBusy?: true; error?: string }>({})
+  const form = useRef<HTMLFormElement>(null)
+  const inputs = useSignal<Inputs>({})
+  const readInputs = () => {
+    inputs.value = Object.fromEntries(new FormData(form.current!)) as Inputs
+  }
+  useLayoutEffect(readInputs, [])
   const submit = async (event: SubmitEvent) => {
     event.preventDefault()
     if (state.value.isBusy) return
-    const inputs = Object.fromEntries(new FormData(event.target as HTMLFormElement))
+    readInputs()
     state.value = { isBusy: true }
-    await run(props, inputs as Record<string, string>).then(close, (error: Error) => {
+    await run(props, inputs.value).then(close, (error: Error) => {
       state.value = { error: error.message }
     })
   }
   return (
     <Dialog label={escapeText(question)} onClose={close}>
-      <form class="stack" onSubmit={submit}>
+      <form ref={form} class="stack" onInput={readInputs} onSubmit={submit}>
         <h2>
           <Name text={question} />
         </h2>
@@ -106,16 +115,15 @@ function Question(props: ActionProps) {
             {state.value.isBusy ? 'Working…' : (props.submitLabel ?? label)}
           </button>
         </div>
-        {command && <Command {...command} />}
+        {command && (
+          <Command {...(typeof command === 'function' ? command(inputs.value) : command)} />
+        )}
       </form>
     </Dialog>
   )
 }
 
-async function run(
-  { action, params, toParams, onDone }: ActionProps,
-  inputs: Record<string, string>,
-) {
+async function run({ action, params, toParams, onDone }: ActionProps, inputs: Inputs) {
   try {
     notify(await post(action, { ...params, ...(toParams?.(inputs) ?? inputs) }))
     onDone?.()

@@ -20,7 +20,7 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
         action="triggerJob"
         params={{ name }}
         question={`Run '${name}' now?`}
-        command={toCommand('trigger')}
+        command={({ data }) => toCommand('trigger', ...(data?.trim() ? ['--data', data] : []))}
       >
         <p>It runs even if it is paused. If a run is active, the job's overlap policy applies.</p>
         {idle}
@@ -37,7 +37,9 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
           params={{ name }}
           question={`Run '${name}' for a past period?`}
           toParams={({ from, to }) => ({ fromMs: Date.parse(from!), toMs: Date.parse(to!) })}
-          command={toCommand('backfill', '--from', '1h ago')}
+          command={({ from, to }) =>
+            toCommand('backfill', `--from=${toUtc(from)}`, `--to=${toUtc(to)}`)
+          }
         >
           <p>
             The job runs once for each scheduled time in the period, one run after another, even if
@@ -53,7 +55,7 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
         action="removeJob"
         params={{ name }}
         question={`Delete the job '${name}' and its history?`}
-        command={toCommand('remove')}
+        command={toCommand('rm')}
         onDone={() => go(linkTo('cron'))}
         isDestructive
       >
@@ -63,6 +65,10 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
       </Action>
     </>
   )
+}
+
+function toUtc(localInput = ''): string {
+  return new Date(localInput).toJSON() ?? ''
 }
 
 function TimeInput({ label, name, ms }: { label: string; name: string; ms: number }) {

@@ -25,7 +25,15 @@ export function PauseAction({ name, isPaused, isGroup = false }: PauseActionProp
       action={isGroup ? 'pauseCronGroup' : 'pauseJob'}
       params={{ name }}
       question={`Pause ${isGroup ? 'all jobs of' : 'the job'} '${name}'?`}
-      command={{ words: ['cron', 'pause', ...(isGroup ? ['--group'] : [])], names: [name] }}
+      command={({ note }) => ({
+        words: [
+          'cron',
+          'pause',
+          ...(isGroup ? ['--group'] : []),
+          ...(note ? [`--note=${note}`] : []),
+        ],
+        names: [name],
+      })}
     >
       <p>Active runs finish. Runs that are due during the pause are not made up for.</p>
       <label>
