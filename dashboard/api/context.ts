@@ -1,12 +1,16 @@
 /** What a query or action works with: the visitor's client, and the moment that it shows. */
 
 import type { Client, RequestOptions } from '../../client/index.js'
+import { invalidArgument } from '../../client/internal.js'
 import { Inspector } from '../../recipes/inspect/inspector.js'
 import { findRevisionAt } from '../../recipes/inspect/kept-history.js'
 import type { Params } from './params.js'
 
 /** Timeout of each request to the cluster. */
 export const REQUEST_TIMEOUT_MS = 5_000
+
+/** By how much the clocks of dashboards and members may differ. */
+const SKEW_MS_MAX = 60_000
 
 /** The options of the dashboard that calls need. */
 export interface Settings {
@@ -46,7 +50,10 @@ export async function createContext(
   let revision = params.findInteger('rev')
   let timeMs = params.findInteger('at')
   if (revision !== undefined) [timeMs] = await client.maintenance.revisionTimes([revision], request)
-  else if (timeMs !== undefined) revision = await findRevisionAt(client, timeMs, request)
+  else if (timeMs !== undefined) {
+    checkPast(client, timeMs, 'The time to show')
+    revision = await findRevisionAt(client, timeMs, request)
+  }
   return {
     ...visitor,
     ...settings,
@@ -55,6 +62,12 @@ export async function createContext(
     read: { ...request, ...(revision !== undefined && { revision }) },
     nowMs: timeMs ?? client.clock.wall(),
   }
+}
+
+/** @throws {ConclaveError} `invalid-argument`: the time is in the future. */
+export function checkPast(client: Client, timeMs: number, subject: string): void {
+  if (timeMs > client.clock.wall() + SKEW_MS_MAX)
+    throw invalidArgument(`${subject} is in the future. Choose a past time.`)
 }
 
 /** Returns the options for the page of a list that the parameter `after` names. */

@@ -9,7 +9,7 @@ import { JobReader } from '../../recipes/inspect/jobs.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import type { JobSummary } from '../../recipes/inspect/summaries.js'
 import { countOf } from '../../recipes/inspect/wording.js'
-import { type Context, toPage } from './context.js'
+import { type Context, checkPast, toPage } from './context.js'
 import type { Params } from './params.js'
 
 const UPCOMING_RUNS = 5
@@ -79,6 +79,7 @@ export const actions = {
   async backfillJob(context: Context, params: Params) {
     const [fromMs, toMs] = [params.integer('fromMs'), params.integer('toMs')]
     if (fromMs >= toMs) throw invalidArgument('The start of the period must be before its end.')
+    checkPast(context.client, toMs, 'The end of the period')
     const { cron, job, name } = await openJob(context, params)
     const runs = await cron.backfill(job, fromMs, toMs, context.request)
     return `Requested ${countOf(runs, 'run')} of '${name}'.`

@@ -128,6 +128,7 @@ describe('a bad request', () => {
       ['api/logIn', { body: ' '.repeat(1e5) }, 413, 'more than'],
       ['api/locks?rev=-1', {}, 400, 'rev'],
       ['api/locks?at=soon', {}, 400, 'at'],
+      ['api/locks?at=9999999999999', {}, 400, 'in the future'],
       ['api/locks', { body: {} }, 404, 'no call'],
       ['api/constructor', {}, 404, 'no call'],
       ['assets/..%2Fpackage.json', {}, 404, 'does not exist'],
