@@ -1,4 +1,4 @@
-/** Queries for the overview: which jobs, queues and locks need attention, and the alarms. */
+/** Queries for the overview: which jobs, queues, locks and members need attention. */
 
 import { hasCode } from '../../recipes/errors.js'
 import type {
@@ -9,6 +9,7 @@ import type {
 } from '../../recipes/inspect/summaries.js'
 import { countOf, formatSpan } from '../../recipes/inspect/wording.js'
 import { type Context, toPage } from './context.js'
+import { PROBE_TIMEOUT_MS } from './member-probe.js'
 import type { Params } from './params.js'
 
 /** Something that needs attention. */
@@ -24,7 +25,7 @@ export interface Finding {
 
 type Problem = Omit<Finding, 'view' | 'name'>
 
-/** The page repeats the first check of each kind, and makes the later ones on request. */
+/** The page repeats the first check of each kind, and makes the later ones less often. */
 const CHECKED = { first: 100, later: 1_000 }
 const OLD_LOCK_MS = 5 * 60_000
 const OLD_ITEM_MS = 5 * 60_000
@@ -39,21 +40,37 @@ export const queries = {
   checkLocks: (context: Context, params: Params) =>
     check(context, params, 'locks', (page) => context.inspector.locks(page), findLockProblems),
 
-  /** Alarms have no history, so there are none while the visitor looks back. */
-  async checkAlarms({ client, request, read }: Context): Promise<Finding[]> {
-    if (read.revision !== undefined) return []
-    const alarms = await client.maintenance.alarms(request).catch((error: unknown) => {
-      if (hasCode(error, 'permission-denied')) return []
-      throw error
-    })
-    return alarms.map(({ memberId, kind }) => ({
-      view: 'cluster',
-      name: `member ${BigInt.asUintN(64, memberId).toString(16)}`,
-      tone: 'bad',
-      problem: `alarm: ${kind}`,
-      detail: 'The cluster refuses writes until the alarm is disarmed.',
-    }))
+  /** Members and alarms have no history, so there is no finding while the visitor looks back. */
+  async checkCluster(context: Context): Promise<Finding[]> {
+    if (context.read.revision !== undefined) return []
+    const members = context.client.endpoints.map((endpoint) => checkMember(context, endpoint))
+    return (await Promise.all([checkAlarms(context), ...members])).flat()
   },
+}
+
+async function checkAlarms({ client, request }: Context): Promise<Finding[]> {
+  const alarms = await client.maintenance.alarms(request).catch((error: unknown) => {
+    if (hasCode(error, 'permission-denied')) return []
+    throw error
+  })
+  return alarms.map(({ memberId, kind }) => ({
+    view: 'cluster',
+    name: `member ${BigInt.asUintN(64, memberId).toString(16)}`,
+    tone: 'bad',
+    problem: `alarm: ${kind}`,
+    detail: 'The cluster refuses writes until the alarm is disarmed.',
+  }))
+}
+
+async function checkMember({ client, request }: Context, endpoint: string): Promise<Finding[]> {
+  try {
+    await client.maintenance.status(endpoint, { ...request, timeoutMs: PROBE_TIMEOUT_MS })
+    return []
+  } catch (error) {
+    if (hasCode(error, 'permission-denied')) return []
+    const detail = 'The member does not respond to the dashboard.'
+    return [{ view: 'cluster', name: endpoint, tone: 'bad', problem: 'unreachable', detail }]
+  }
 }
 
 async function check<T extends { readonly name: string; readonly path?: string }>(

@@ -92,6 +92,9 @@ function declare({ shop, open }: ShopBed): void {
     expect(await own.lock.isHeld()).toBe(false)
 
     await page.close()
+    const overview = await open('overview', { url: other.url })
+    await logIn(overview, 'tenant')
+    await overview.getByText('The check is incomplete').waitFor()
     const body = { username: 'tenant', password: 'tenant-pw' }
     const token = String((await call(`${other.url}api/logIn`, { body })).data)
     const api = `${other.url}api/`

@@ -53,6 +53,11 @@ export function reportRevision(revision: number, atMs: number): void {
   Object.assign(load, { state: isQuiet ? 'quiet' : 'busy', revision, atMs })
 }
 
+/** Whether the cluster has few writes, and so has time for costly queries. */
+export function isClusterQuiet(): boolean {
+  return load.state === 'quiet'
+}
+
 class LiveQuery {
   readonly result = signal<Result<unknown>>({ nowMs: Date.now() })
   /** When the data arrived, by the browser's clock. */

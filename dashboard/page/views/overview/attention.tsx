@@ -18,6 +18,7 @@ const NOUNS = {
 }
 /** For each kind, so that many failing jobs do not hide a dead letter. */
 const SHOWN_MAX = 20
+const CLUSTER_PAUSE_MS = 3_000
 
 interface AttentionProps {
   checks: Readonly<Record<string, Check>>
@@ -27,10 +28,10 @@ interface AttentionProps {
 
 /** The card. */
 export function Attention({ checks, services, lost }: AttentionProps) {
-  const alarms = useQuery('checkAlarms')
+  const cluster = useQuery('checkCluster', {}, { pauseMs: CLUSTER_PAUSE_MS })
   const all = Object.values(checks)
   const lists = [
-    alarms.data ?? [],
+    cluster.data ?? [],
     checkServices(services.data, lost),
     ...all.map(({ findings }) => findings),
   ]
@@ -38,10 +39,10 @@ export function Attention({ checks, services, lost }: AttentionProps) {
   const shown = lists
     .flatMap((list) => [...list].sort(byUrgency).slice(0, SHOWN_MAX))
     .sort(byUrgency)
-  const isRead = alarms.data && services.data && all.every(({ checked }) => checked !== undefined)
-  const error = [...all, alarms, services].find((one) => one.error)?.error
-  const isWhole =
-    all.every(({ hasMore, isPartial }) => !hasMore && !isPartial) && !services.data?.next
+  const isRead = cluster.data && services.data && all.every(({ checked }) => checked !== undefined)
+  const error = [...all, cluster, services].find((one) => one.error)?.error
+  const isPartial = all.some((one) => one.isPartial)
+  const isWhole = all.every(({ hasMore }) => !hasMore) && !services.data?.next
   return (
     <Card
       title="Needs attention"
@@ -73,8 +74,16 @@ export function Attention({ checks, services, lost }: AttentionProps) {
       />
       <Loaded result={{ nowMs: 0, data: isRead || undefined, error }}>
         {() =>
-          count === 0 && (
-            <Callout tone="good">Nothing {!isWhole && 'that was checked '}needs attention.</Callout>
+          isPartial ? (
+            <Callout tone="warn">
+              The check is incomplete: you may not read some keys, or there are too many.
+            </Callout>
+          ) : (
+            count === 0 && (
+              <Callout tone="good">
+                Nothing {!isWhole && 'that was checked '}needs attention.
+              </Callout>
+            )
           )
         }
       </Loaded>
@@ -92,7 +101,7 @@ function Coverage({ nouns, check }: { nouns: string; check: Check }) {
       <Muted>
         {hasMore
           ? `Checked the first ${formatNumber(checked)} ${nouns}.`
-          : `Checked all ${formatNumber(checked)} ${nouns} once. Only the first ones are checked again.`}
+          : `Checked all ${formatNumber(checked)} ${nouns}. The first 100 are checked most often.`}
       </Muted>
       <button type="button" class="button" disabled={isRunning} onClick={checkRest}>
         Check all {nouns}
@@ -113,7 +122,7 @@ function checkServices(page: Data<'services'> | undefined, lost: readonly string
           name,
           tone: 'bad',
           problem: 'no instances',
-          detail: 'It had instances recently.',
+          detail: 'It had instances in the last 12 hours.',
         }),
       ),
     ...listed

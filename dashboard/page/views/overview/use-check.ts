@@ -1,9 +1,9 @@
-/** Checks the first jobs, queues or locks all the time, and the others once, on request. */
+/** Checks the first jobs, queues or locks all the time, the next page now and then, and all on request. */
 
 import { signal } from '@preact/signals'
-import { useEffect, useMemo } from 'preact/hooks'
+import { useEffect, useMemo, useRef } from 'preact/hooks'
 import { type ApiError, type Data, query } from '../../state/api.js'
-import { useQuery } from '../../state/live-query.js'
+import { isClusterQuiet, useQuery } from '../../state/live-query.js'
 import { notify } from '../../state/notices.js'
 import { past, toSearch } from '../../state/route.js'
 
@@ -11,6 +11,7 @@ type Checked = Data<'checkJobs'>
 
 /** Upper bound on the findings that are kept of the later pages. */
 const FINDINGS_MAX = 1_000
+const SECOND_PAGE_PAUSE_MS = 60_000
 
 /** The state of one check. */
 export type Check = ReturnType<typeof useCheck>
@@ -21,39 +22,53 @@ export function useCheck(name: 'checkJobs' | 'checkQueues' | 'checkLocks') {
   const moment = past.value ?? {}
   const { rest, ended } = useMemo(
     () => ({
-      rest: signal<(Checked & { isRunning: boolean }) | undefined>(undefined),
+      rest: signal<(Checked & { isRunning: boolean; isAsked: boolean }) | undefined>(undefined),
       ended: new AbortController(),
     }),
     [toSearch(moment)],
   )
   useEffect(() => () => ended.abort(), [ended])
-  const checkRest = async () => {
-    let all: Checked = { findings: [], checked: 0, next: first?.next, isPartial: false }
+  const next = useRef<string | undefined>(undefined)
+  next.current = first?.next
+  /** Unless the visitor has asked, checks one page, and keeps the last findings meanwhile. */
+  const checkRest = async (isAsked: boolean) => {
+    let all: Checked = { findings: [], checked: 0, next: next.current, isPartial: false }
     try {
-      while (all.next !== undefined) {
-        rest.value = { ...all, isRunning: true }
+      for (let page = 0; all.next !== undefined && (isAsked || page === 0); page++) {
+        rest.value = { ...((!isAsked && rest.peek()) || all), isRunning: true, isAsked }
         const { data } = await query(name, { ...moment, after: all.next }, ended.signal)
         const findings = [...all.findings, ...data.findings].sort(byUrgency).slice(0, FINDINGS_MAX)
         const isPartial = all.isPartial || data.isPartial
         all = { findings, checked: all.checked + data.checked, next: data.next, isPartial }
       }
     } catch (failure) {
-      if (!ended.signal.aborted) notify((failure as ApiError).message, true)
+      if (isAsked && !ended.signal.aborted) notify((failure as ApiError).message, true)
     }
-    rest.value = { ...all, isRunning: false }
+    rest.value = { ...all, isRunning: false, isAsked }
   }
-  const later = rest.value
+  const isLimited = first?.next !== undefined
+  useEffect(() => {
+    if (!isLimited) return
+    void checkRest(false)
+    const timer = setInterval(() => {
+      const { isRunning, isAsked } = rest.peek() ?? {}
+      if (!isRunning && !isAsked && !past.peek() && !document.hidden && isClusterQuiet())
+        void checkRest(false)
+    }, SECOND_PAGE_PAUSE_MS)
+    return () => clearInterval(timer)
+  }, [isLimited, ended])
+  const later = isLimited ? rest.value : undefined
   return {
     findings: [...(first?.findings ?? []), ...(later?.findings ?? [])],
     /** Undefined until the first result. */
     checked: first && first.checked + (later?.checked ?? 0),
-    /** Whether some are checked only on request. */
-    isLimited: first?.next !== undefined,
+    /** Whether some are checked less often. */
+    isLimited,
     hasMore: (later ?? first)?.next !== undefined,
     isPartial: first?.isPartial || later?.isPartial,
     isRunning: later?.isRunning,
     error: first ? undefined : error,
-    checkRest,
+    checkRest: () => checkRest(true),
   }
 }
 
