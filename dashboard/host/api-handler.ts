@@ -1,6 +1,7 @@
 /** Serves the API of the page: queries by GET, actions and logins by POST. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
 import { hasCode } from '../../recipes/errors.js'
 import { type Call, createContext, type Settings, type Visitor } from '../api/context.js'
@@ -14,6 +15,8 @@ import type { Visitors } from './visitors.js'
 /** Fits the largest value that a member accepts by default, as hexadecimal text. */
 const ACTION_BYTES_MAX = 4 * 1024 * 1024
 const LOGIN_BYTES_MAX = 16 * 1024
+/** Queries that show no keys, and work without a quorum. */
+const LOCAL_QUERIES = ['cluster', 'settings']
 
 /** A call of the API. */
 export interface ApiRequest extends Admitted {
@@ -52,7 +55,10 @@ export class ApiHandler {
     if (request.method === 'GET' && isQuery(name)) {
       const params = new Params(Object.fromEntries(new URLSearchParams(call.search)))
       const query = QUERIES[name as keyof typeof QUERIES]
-      return this.#run(query, await this.visitors.identify(token), params, call.signal)
+      const visitor = await this.visitors.identify(token, {
+        needsQuorum: !LOCAL_QUERIES.includes(name),
+      })
+      return this.#run(query, visitor, params, call.signal)
     }
     if (request.method === 'POST' && name === 'logIn') {
       const params = await readParams(LOGIN_BYTES_MAX)
@@ -80,7 +86,12 @@ export class ApiHandler {
     const { clock } = visitor.client
     const startMs = clock.now()
     const context = await createContext(visitor, this.settings, params, signal)
-    const data = await call(context, params)
+    const data = await call(context, params).catch((error: unknown) => {
+      const { revision } = context.read
+      if (revision === undefined || !hasCode(error, 'compacted')) throw error
+      const message = `Revision ${revision} has been compacted. Choose a later moment.`
+      throw new ConclaveError('compacted', message)
+    })
     return { data, nowMs: context.nowMs, costMs: clock.now() - startMs }
   }
 }

@@ -70,10 +70,15 @@ const OPTION_NAMES: Known<keyof DashboardOptions> = {
  * const dashboard = createDashboard({ client, readOnly: true })
  */
 export function createDashboard(options: DashboardOptions): Dashboard {
+  return buildDashboard(options, false)
+}
+
+/** Like {@link createDashboard}. `isAnonymous` promises that `client` has no user or certificate. */
+export function buildDashboard(options: DashboardOptions, isAnonymous: boolean): Dashboard {
   checkOptions(options)
   const { client, login, requireLogin = false, readOnly = false, prefix = DEFAULT_PREFIX } = options
   const hosts = (options.hosts ?? []).map((host) => host.toLowerCase())
-  const visitors = new Visitors(client, login, requireLogin)
+  const visitors = new Visitors(client, login, requireLogin, isAnonymous)
   const api = new ApiHandler(visitors, { isReadOnly: readOnly, prefix })
   const admission = new Admission(client.clock)
   const route = async (request: IncomingMessage, response: ServerResponse) => {

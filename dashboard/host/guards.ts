@@ -2,7 +2,6 @@
 
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
-import { describeValue } from '../../client/internal.js'
 import { SESSION_HEADER } from '../api/protocol.js'
 import { Refusal } from './responses.js'
 
@@ -13,7 +12,7 @@ export function checkHost(request: IncomingMessage, hosts: readonly string[]): v
   if (isIP(name) !== 0 || /^([\w-]+\.)*localhost$/.test(name) || hosts.includes(name)) return
   throw new Refusal(
     403,
-    `The host ${describeValue(host)} is not allowed. Add its name to the option hosts, or to --allow-host.`,
+    `The host ${JSON.stringify(host)} is not allowed. Add its name to the option hosts, or to --allow-host.`,
   )
 }
 
@@ -31,7 +30,7 @@ export function checkOrigin(request: IncomingMessage, hosts: readonly string[]):
   if (site === undefined ? origin !== undefined && !isOwn : site !== 'same-origin')
     throw new Refusal(
       403,
-      `Requests from ${describeValue(origin ?? site)} are not allowed. Behind a proxy, add its public name to the option hosts, or to --allow-host.`,
+      `Requests from ${JSON.stringify(origin ?? site)} are not allowed. Behind a proxy, add its public name to the option hosts, or to --allow-host.`,
     )
   if (request.headers[SESSION_HEADER] === undefined)
     throw new Refusal(403, `The header ${SESSION_HEADER} is missing. Use the dashboard's page.`)

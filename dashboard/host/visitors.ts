@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { type Client, ConclaveError, type Credentials } from '../../client/index.js'
-import { Auth } from '../../client/internal.js'
+import { Auth, sleep } from '../../client/internal.js'
 import { hasCode } from '../../recipes/errors.js'
 import { REQUEST_TIMEOUT_MS, type Visitor } from '../api/context.js'
 import { Refusal } from './responses.js'
@@ -13,6 +13,9 @@ const IDLE_MS_MAX = 8 * 3_600_000
 /** How long the answer to whether authentication is enabled is reused. */
 const AUTH_STATE_MS = 1_000
 
+/** Only a quorum gives that answer. After this time, the last one may stand in for it. */
+const QUORUM_WAIT_MS = 500
+
 const REQUEST = { timeoutMs: REQUEST_TIMEOUT_MS }
 
 /** The visitors of one dashboard. */
@@ -20,21 +23,28 @@ export class Visitors {
   /** By token, least recently used first. */
   readonly #sessions = new Map<string, { readonly client: Client; readonly usedMs: number }>()
   #authState: { readonly isEnabled: Promise<boolean>; readonly untilMs: number } | undefined
+  #wasAuthEnabled: boolean | undefined
   #isClosed = false
 
   constructor(
     readonly client: Client,
     readonly login: ((credentials: Credentials) => Client) | undefined,
     readonly isLoginRequired: boolean,
-  ) {}
+    isAnonymous: boolean,
+  ) {
+    // The cluster itself refuses an anonymous client if it has to.
+    if (isAnonymous) this.#wasAuthEnabled = false
+  }
 
   /**
    * Finds the visitor. With `isFresh`, reuses no answer to whether authentication is enabled.
+   * Without `needsQuorum`, uses the last answer if the cluster gives none.
    *
    * @throws {ConclaveError} `unauthenticated`: the visitor must log in.
    */
-  async identify(token: string, { isFresh = false } = {}): Promise<Visitor> {
-    if (!(await this.#needsLogin(isFresh))) return { client: this.client, isLoggedIn: false }
+  async identify(token: string, { isFresh = false, needsQuorum = true } = {}): Promise<Visitor> {
+    if (!(await this.#needsLogin(isFresh, needsQuorum)))
+      return { client: this.client, isLoggedIn: false }
     const nowMs = this.client.clock.now()
     for (const [one, { usedMs }] of this.#sessions)
       if (nowMs - usedMs > IDLE_MS_MAX) this.logOut(one)
@@ -48,7 +58,7 @@ export class Visitors {
 
   /** Returns the token of a new session. @throws {ConclaveError} `unauthenticated`. */
   async logIn(credentials: Credentials): Promise<string> {
-    if (!(await this.#needsLogin(true)))
+    if (!(await this.#needsLogin(true, true)))
       throw new Refusal(409, 'No login is needed. Reload the page.')
     const wrong = new ConclaveError('unauthenticated', 'The user name or the password is wrong.')
     // Clients may take an empty one for a request not to log in.
@@ -96,14 +106,29 @@ export class Visitors {
     if (this.#isClosed) throw new Refusal(503, 'The dashboard is closed.')
   }
 
-  async #needsLogin(isFresh: boolean): Promise<boolean> {
+  async #needsLogin(isFresh: boolean, needsQuorum: boolean): Promise<boolean> {
     if (this.login === undefined) return false
     const nowMs = this.client.clock.now()
     if (isFresh || this.#authState === undefined || this.#authState.untilMs < nowMs)
-      this.#authState = { isEnabled: isAuthEnabled(this.client), untilMs: nowMs + AUTH_STATE_MS }
-    if (await this.#authState.isEnabled) return true
+      this.#authState = { isEnabled: this.#askCluster(), untilMs: nowMs + AUTH_STATE_MS }
+    const { isEnabled } = this.#authState
+    if (await (needsQuorum ? isEnabled : this.#orLastAnswer(isEnabled))) return true
     if (!this.isLoginRequired) return false
     throw new Refusal(403, 'The dashboard requires a login. Enable authentication in the cluster.')
+  }
+
+  async #askCluster(): Promise<boolean> {
+    this.#wasAuthEnabled = await isAuthEnabled(this.client)
+    return this.#wasAuthEnabled
+  }
+
+  async #orLastAnswer(answer: Promise<boolean>): Promise<boolean> {
+    if (this.#wasAuthEnabled === undefined) return answer
+    const ended = new AbortController()
+    const waited = sleep(this.client.clock, QUORUM_WAIT_MS, ended.signal)
+    await Promise.race([answer, waited]).catch(() => {})
+    ended.abort()
+    return this.#wasAuthEnabled
   }
 }
 

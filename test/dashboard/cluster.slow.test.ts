@@ -8,6 +8,8 @@ import { Maintenance } from '../../client/wire/methods.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findDefects, findRow } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
+import { start } from '../support/processes/tool-commands.js'
+import { call } from './call.js'
 import { serveDashboard } from './serve.js'
 import { describeShop, type ShopBed } from './use-shop.js'
 
@@ -90,14 +92,30 @@ describeShop('the cluster on conclave', { members: 3, hasWorkers: false }, (bed)
     await page.getByText('1 failure', { exact: true }).waitFor()
   })
 
-  test('opens without a quorum', async () => {
-    await Promise.all(
-      shop()
-        .cluster.members.slice(1)
-        .map((member) => member.end()),
-    )
-    const page = await open('cluster')
-    await page.getByText('no quorum').waitFor()
-    await page.getByText('Could not read the alarms.').waitFor()
+  test('names a dead member in the overview', async () => {
+    const { cluster } = shop()
+    const page = await open('overview')
+    await page.getByText('Nothing needs attention.').waitFor()
+    await cluster.members[2]!.end()
+    await findRow(page, 'Needs attention', cluster.endpoints[2]!, 'unreachable').waitFor()
+  })
+
+  test('opens without a quorum, unless it cannot tell whether the visitor must log in', async () => {
+    const { client, cluster } = shop()
+    const options = { client, login: () => client }
+    const [used, unused] = [await serveDashboard(options), await serveDashboard(options)]
+    cleanups.push(used.stop, unused.stop)
+    await cluster.leader()
+    expect((await call(`${used.url}api/settings`)).status).toBe(200)
+    await Promise.all(cluster.up.slice(1).map((member) => member.end()))
+    const ui = start(cluster.endpoints.join(), 'ui --listen=127.0.0.1:0')
+    await waitFor('the address', () => ui.output.stdout.endsWith('\n'))
+    for (const url of [used.url, /http\S+/.exec(ui.output.stdout)![0]]) {
+      const page = await open('overview', { url })
+      await page.getByRole('link', { name: 'Cluster view' }).click()
+      await page.getByText('no quorum').waitFor()
+      await page.getByText('Could not read the alarms.').waitFor()
+    }
+    expect((await call(`${unused.url}api/cluster`)).status).toBe(503)
   })
 })

@@ -66,6 +66,11 @@ function Frame() {
               </>
             )}
           </Loaded>
+          {hasPast && !status.data && status.error?.isTransient && (
+            <Callout tone="info">
+              The <a href="#/cluster">Cluster view</a> shows which members respond.
+            </Callout>
+          )}
         </main>
       </div>
       <Notice />

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { createDashboard, type DashboardOptions } from '../../../dashboard/index.js'
+import { buildDashboard, type DashboardOptions } from '../../../dashboard/host/dashboard.js'
 import { hostPort } from '../../../recipes/registry/instance.js'
 import type { ListenAddress } from './commands.js'
 
@@ -19,12 +19,18 @@ export interface ListeningDashboard {
   stop(): Promise<void>
 }
 
-/** Starts to listen. @throws a ConclaveError for an option, or Node's error for the address. */
+/**
+ * Starts to listen.
+ *
+ * @param isAnonymous whether the client has neither a user nor a certificate.
+ * @throws a ConclaveError for an option, or Node's error for the address.
+ */
 export async function listenDashboard(
   options: DashboardOptions,
   { host, port }: ListenAddress,
+  isAnonymous = false,
 ): Promise<ListeningDashboard> {
-  const dashboard = createDashboard(options)
+  const dashboard = buildDashboard(options, isAnonymous)
   const server = createServer(dashboard).setTimeout(IDLE_MS_MAX)
   server.maxConnections = CONNECTIONS_MAX
   await once(server.listen(port, host), 'listening')

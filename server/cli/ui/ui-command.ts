@@ -52,6 +52,7 @@ export async function uiCommand(context: CliContext, words: readonly string[], f
         hosts: [...(flags.allowHost ?? []), ...(isIP(host) ? [] : [host])],
       },
       { host: address, port },
+      options.cert === undefined && !requireLogin,
     )
     if (isExposed)
       context.printError([

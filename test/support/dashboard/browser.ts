@@ -27,7 +27,8 @@ export interface Tab {
 
 export function launchBrowser(): Promise<Browser> {
   const args = ['--disable-gpu', '--disable-quic', '--disable-background-networking']
-  return chromium.launch({ executablePath: CHROMIUM!, args })
+  // Tests emit SIGINT to end a command that runs in their process.
+  return chromium.launch({ executablePath: CHROMIUM!, args, handleSIGINT: false })
 }
 
 /** Opens an address in a new profile. Closing the page removes the profile. */
