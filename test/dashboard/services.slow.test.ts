@@ -2,9 +2,10 @@
 
 import { expect, test } from '@jest/globals'
 import { Maintenance } from '../../client/wire/methods.js'
-import { Coordinator, Cron } from '../../recipes/index.js'
+import { Coordinator, Cron, Queue } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { findDefects, findRow, MARKUP } from '../support/dashboard/browser.js'
+import { waitFor } from '../support/processes/process-cluster.js'
 import { describeShop, describeShops } from './use-shop.js'
 
 describeShops('services and overview', ({ shop, open }) => {
@@ -103,18 +104,22 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
   test('says how many jobs it has checked, and checks the others on request', async () => {
     const cron = new Cron(shop().client, 'many')
     cleanups.push(() => cron.close())
-    const names = Array.from({ length: 150 }, (_, i) => `job-${1_000 + i}`)
+    const names = Array.from({ length: 1_150 }, (_, i) => `job-${1_000 + i}`)
     await Promise.all(
       names.map((name) =>
-        cron.put({ name, handler: 'work', ...(name === 'job-1149' && { schedule: '0 0 1 1 *' }) }),
+        cron.put({
+          name,
+          handler: 'work',
+          ...(/^job-[12]149$/.test(name) && { schedule: '0 0 1 1 *' }),
+        }),
       ),
     )
     const page = await open('overview')
-    await page.getByText('Nothing that was checked needs attention.').waitFor()
-    await page.getByText('Checked the first 100 jobs.').waitFor()
-    await page.getByRole('button', { name: 'Check all jobs' }).click()
     await findRow(page, 'Needs attention', 'job-1149', 'will not run').waitFor()
-    await page.getByText('Checked all 150 jobs').waitFor()
+    await page.getByText('Checked the first 1,100 jobs.').waitFor()
+    await page.getByRole('button', { name: 'Check all jobs' }).click()
+    await findRow(page, 'Needs attention', 'job-2149', 'will not run').waitFor()
+    await page.getByText('Checked all 1,150 jobs').waitFor()
   })
 
   test('goes on refreshing after slow responses', async () => {
@@ -132,6 +137,32 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
     )
     await app.register({ address: '127.0.0.1', port: 83 })
     await findRow(page, 'Services', 'late').waitFor()
+  })
+
+  test('tells two queues with one name apart', async () => {
+    const { client } = shop()
+    for (const path of ['twin', 'conclave/queues/twin']) await new Queue(client, path).enqueue(path)
+    for (const name of ['twin', 'conclave/queues/twin']) {
+      const page = await open('queues')
+      await page.getByRole('link', { name, exact: true }).click()
+      await findRow(page, 'Items', `"${name}"`).waitFor()
+    }
+  })
+
+  test('goes to a typed time, and stays there while another is incomplete', async () => {
+    const { client } = shop()
+    await waitFor('some history', async () => {
+      return (await client.maintenance.revisionAt(client.clock.wall() - 4_000)) !== undefined
+    })
+    const atMs = Math.floor(client.clock.wall() / 1_000) * 1_000 - 2_000
+    const page = await open('locks')
+    const field = page.getByLabel('Time to show')
+    await field.fill(new Date(atMs).toJSON().slice(0, 19).replace(/:00$/, ''))
+    await page.waitForURL(`**/locks?at=${atMs}`)
+    await field.fill('0002-01-01T01:01:01')
+    await field.press('Enter')
+    await page.getByText('Choose a time from').waitFor()
+    expect(page.url()).toContain(`at=${atMs}`)
   })
 
   test('shows an alarm', async () => {

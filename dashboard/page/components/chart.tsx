@@ -79,10 +79,10 @@ function createOptions(
     cursor: { y: false, drag: { x: false } },
     scales: {
       x: {
-        // Without samples, the bounds are null.
-        range: (_, min, max) => {
-          const end = max || Date.now() / 1_000
-          return [Math.min(min || end, end - 60), end]
+        // With fewer than two samples, the bounds that uPlot proposes are null or a day apart.
+        range: ({ data: [times] }) => {
+          const end = times.at(-1) ?? Date.now() / 1_000
+          return [Math.min(times[0] ?? end, end - 60), end]
         },
       },
       y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },

@@ -4,6 +4,7 @@ import { useSignal } from '@preact/signals'
 import { useRef } from 'preact/hooks'
 import { Icon } from '../components/icon.js'
 import { useQuery } from '../state/live-query.js'
+import { notify } from '../state/notices.js'
 import { go, linkWith, past } from '../state/route.js'
 import { useStatus } from '../state/status.js'
 import { formatNumber, formatTime, formatWhen } from '../text/format.js'
@@ -53,30 +54,54 @@ export function TimeBar({ nowMs }: { nowMs: number }) {
         onInput={({ currentTarget }) => move(currentTarget.valueAsNumber)}
       />
       <div class="row moment">
-        {position === undefined && !past.value ? (
-          <span class="muted">Now. Drag to look back.</span>
-        ) : (
-          <>
-            {hasTimes && position !== undefined && (
-              <input
-                type="datetime-local"
-                aria-label="Time to show"
-                step={1}
-                value={toLocalInput(position * 1_000)}
-                onChange={({ currentTarget: { value } }) =>
-                  value && move(Date.parse(value) / 1_000)
-                }
-              />
-            )}
-            {(rev !== undefined || !hasTimes) && (
-              <span>Revision {formatNumber((hasTimes ? rev : position) ?? 0)}</span>
-            )}
-            <a class="button primary" href={linkWith({ at: undefined })}>
-              Back to now
-            </a>
-          </>
+        {!past.value && <span class="muted">{hasTimes ? 'Now' : 'Now. Drag to look back.'}</span>}
+        {hasTimes && <TimeField value={position ?? max} min={min} max={max} onMove={move} />}
+        {past.value && (rev !== undefined || !hasTimes) && (
+          <span>Revision {formatNumber((hasTimes ? rev : position) ?? 0)}</span>
+        )}
+        {past.value && (
+          <a class="button primary" href={linkWith({ at: undefined })}>
+            Back to now
+          </a>
         )}
       </div>
     </section>
+  )
+}
+
+interface TimeFieldProps {
+  /** In seconds since 1970, as the bounds are. */
+  value: number
+  min: number
+  max: number
+  onMove: (to: number) => void
+}
+
+/** Keeps what is being typed, and follows it only within the history. */
+function TimeField({ value, min, max, onMove }: TimeFieldProps) {
+  const typed = useSignal<string | undefined>(undefined)
+  const isKept = (text: string) =>
+    Date.parse(text) / 1_000 >= min && Date.parse(text) / 1_000 <= max
+  const finish = () => {
+    if (typed.value && !isKept(typed.value))
+      notify(`Choose a time from ${formatTime(min * 1_000)} until now.`, true)
+    typed.value = undefined
+  }
+  return (
+    <input
+      type="datetime-local"
+      aria-label="Time to show"
+      step={1}
+      value={typed.value ?? toLocalInput(value * 1_000)}
+      onFocus={({ currentTarget }) => {
+        typed.value = currentTarget.value
+      }}
+      onInput={({ currentTarget: { value: text } }) => {
+        typed.value = text
+        if (isKept(text)) onMove(Date.parse(text) / 1_000)
+      }}
+      onKeyDown={({ key, currentTarget }) => key === 'Enter' && currentTarget.blur()}
+      onBlur={finish}
+    />
   )
 }

@@ -43,9 +43,23 @@ export function formatId(id: string): string {
   return BigInt.asUintN(64, BigInt(id)).toString(16)
 }
 
+interface Named {
+  readonly name: string
+  readonly path: string
+}
+
 /** Returns the name that means only this recipe to an `Inspector` and to the commands. */
-export function toExactName({ name, path }: { name: string; path: string }): string {
-  return name === path ? `./${path}` : name
+export function toExactName(one: Named, all: readonly Named[] = []): string {
+  return one.name === one.path || hasNamesake(one, all) ? `./${one.path}` : one.name
+}
+
+/** Returns the name for a list, or the path if another row has the same name. */
+export function toShownName(one: Named, all: readonly Named[]): string {
+  return hasNamesake(one, all) ? one.path : one.name
+}
+
+function hasNamesake(one: Named, all: readonly Named[]): boolean {
+  return all.some(({ name, path }) => name === one.name && path !== one.path)
 }
 
 /** Cuts a text for a table cell. */

@@ -5,7 +5,7 @@ import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import { useQuery } from '../../state/live-query.js'
 import { route } from '../../state/route.js'
-import { formatNumber, toExactName } from '../../text/format.js'
+import { formatNumber, toExactName, toShownName } from '../../text/format.js'
 import { describeAge, QueueState } from './queue-state.js'
 import { QueueView } from './queue-view.js'
 
@@ -35,9 +35,9 @@ function List() {
                 columns={{
                   Queue: (queue) => (
                     <NameLink
-                      text={queue.name}
+                      text={toShownName(queue, page.items)}
                       view="queues"
-                      params={{ name: toExactName(queue) }}
+                      params={{ name: toExactName(queue, page.items) }}
                     />
                   ),
                   State: (queue) => <QueueState {...queue} />,

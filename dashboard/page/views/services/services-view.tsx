@@ -6,7 +6,7 @@ import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { type Result, useQuery } from '../../state/live-query.js'
 import { linkTo, route } from '../../state/route.js'
-import { toExactName } from '../../text/format.js'
+import { toExactName, toShownName } from '../../text/format.js'
 import { ServiceView } from './service-view.js'
 
 const VERSIONS_MAX = 4
@@ -60,7 +60,11 @@ export function ServiceList({ result, lost, rowsMax }: ServiceListProps) {
               }
               columns={{
                 Name: (one) => (
-                  <NameLink text={one.name} view="services" params={{ name: toExactName(one) }} />
+                  <NameLink
+                    text={toShownName(one, listed)}
+                    view="services"
+                    params={{ name: toExactName(one, listed) }}
+                  />
                 ),
                 Health: ({ up, instances }) => (
                   <Badge tone={up === 0 ? 'bad' : up < instances ? 'warn' : 'good'}>
