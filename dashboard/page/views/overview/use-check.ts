@@ -11,6 +11,8 @@ type Checked = Data<'checkJobs'>
 
 /** Upper bound on the findings that are kept of the later pages. */
 const FINDINGS_MAX = 1_000
+/** The rest of the view is read first. */
+const SECOND_PAGE_DELAY_MS = 2_000
 const SECOND_PAGE_PAUSE_MS = 60_000
 
 /** The state of one check. */
@@ -49,13 +51,14 @@ export function useCheck(name: 'checkJobs' | 'checkQueues' | 'checkLocks') {
   const isLimited = first?.next !== undefined
   useEffect(() => {
     if (!isLimited) return
-    void checkRest(false)
-    const timer = setInterval(() => {
-      const { isRunning, isAsked } = rest.peek() ?? {}
-      if (!isRunning && !isAsked && !past.peek() && !document.hidden && isClusterQuiet())
-        void checkRest(false)
-    }, SECOND_PAGE_PAUSE_MS)
-    return () => clearInterval(timer)
+    const check = () => {
+      const last = rest.peek()
+      const isDue = !last?.isAsked && !past.peek() && !document.hidden && isClusterQuiet()
+      if (last === undefined || (isDue && !last.isRunning)) void checkRest(false)
+      timer = setTimeout(check, SECOND_PAGE_PAUSE_MS)
+    }
+    let timer = setTimeout(check, SECOND_PAGE_DELAY_MS)
+    return () => clearTimeout(timer)
   }, [isLimited, ended])
   const later = isLimited ? rest.value : undefined
   return {
