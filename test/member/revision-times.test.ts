@@ -95,7 +95,7 @@ test('--at finds the revision of a time, or says where the history ends', async 
   await ask(machine, (client) => client.kv.compact(second.revision))
   const message = await at('9s ago').catch(String)
   expect(message).toMatch(`compacted up to revision ${second.revision}`)
-  expect(await at(String(message).split(' ').at(-1)!)).toBe(second.revision)
+  expect(await at(/(\S+)\.$/.exec(String(message))![1]!)).toBe(second.revision)
 })
 
 test('a server without the service has unknown times and no --at', async () => {
