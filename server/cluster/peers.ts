@@ -289,5 +289,5 @@ export class Peers {
 
 /** Whether members can connect to a URL that a peer has announced. */
 function isHttpUrl(text: string): boolean {
-  return URL.canParse(text) && new URL(text).protocol === 'http:'
+  return URL.canParse(text) && /^https?:$/.test(new URL(text).protocol)
 }
