@@ -26,7 +26,10 @@ export async function listReleasedLocks(reader: Reader) {
 export async function listLostServices(reader: Reader, client: Client): Promise<string[]> {
   const root = `${reader.coordinatorKeys.services}/`
   const names = new Set((await findDeleted(reader, root)).keys())
-  const revisions = await Promise.all(AGES_MS.map((ms) => findEarlierRevision(reader, client, ms)))
+  const nowMs = await reader.readNowMs()
+  const revisions = await Promise.all(
+    AGES_MS.map((ms) => findEarlierRevision(reader, client, nowMs - ms)),
+  )
   for (const revision of new Set(revisions)) {
     if (!revision) continue
     const earlier = new Reader(client, reader.prefix, { ...reader.request, revision })
@@ -61,10 +64,9 @@ async function findDeleted(reader: Reader, root: string): Promise<Map<string, nu
 async function findEarlierRevision(
   reader: Reader,
   client: Client,
-  ageMs: number,
+  timeMs: number,
 ): Promise<number | undefined> {
   try {
-    const timeMs = (await reader.readNowMs()) - ageMs
     const revision = await client.maintenance.revisionAt(timeMs, reader.request)
     return (
       revision && (await skipCompacted(reader, `${reader.coordinatorKeys.services}/`, revision))
