@@ -141,13 +141,15 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #prefetched: Delivery<T>[] = []
   /** One for each item, from the end of its wait in {@link #prefetched} until it is settled. */
   readonly #running = new Set<Promise<void>>()
+  /** The running items whose successors may be claimed; see {@link #claimSuccessor}. */
+  readonly #acking = new Set<Delivery<T>>()
   /** Handlers that have not returned. */
   readonly #attempts = new Set<HandlerAttempt<T>>()
   readonly #gate: HandlerGate
   readonly #hooks: ClaimingConsumer<T> = {
     getCapacity: () => this.#capacity,
     getMode: (position) => {
-      const freeCount = this.#concurrency - this.#running.size
+      const freeCount = this.#concurrency - this.#placesTaken
       if (position >= freeCount || !this.#gate.isOpen) return 'prefetched'
       return this.#sharingMode
     },
@@ -163,6 +165,7 @@ export class Consumer<T> implements AsyncDisposable {
   /** Logs errors from listeners, and from handlers that have settled their item themselves. */
   readonly #callbackFailures: FailureReporter
   #onFreePlace: (() => void) | undefined
+  #isClaimScheduled = false
   #closed: Promise<void> | undefined
   readonly #removeAbortListener: () => void
 
@@ -283,7 +286,11 @@ export class Consumer<T> implements AsyncDisposable {
   }
 
   get #capacity(): number {
-    return this.#claimedMax - this.#running.size - this.#prefetched.length
+    return this.#claimedMax - this.#placesTaken
+  }
+
+  get #placesTaken(): number {
+    return this.#running.size - this.#acking.size + this.#prefetched.length
   }
 
   get #sharingMode(): 'shared' | 'alone' {
@@ -366,12 +373,35 @@ export class Consumer<T> implements AsyncDisposable {
       if (delivery === undefined) return
       const run = this.#process(delivery).finally(() => {
         this.#running.delete(run)
+        this.#acking.delete(delivery)
         this.#startAttempts()
-        this.#onFreePlace?.()
-        this.#claimer.onCapacity()
+        this.#onCapacity()
       })
       this.#running.add(run)
     }
+  }
+
+  #onCapacity(): void {
+    this.#onFreePlace?.()
+    this.#claimer.onCapacity()
+  }
+
+  /**
+   * Claims the next item while this one is being acknowledged, which saves a round trip. Its handler
+   * still waits for the response. A single handler does not do this: it must find an item of a
+   * higher priority that it has just enqueued, and the watch may not have reported that yet.
+   */
+  #claimSuccessor(delivery: Delivery<T>): void {
+    if (this.#concurrency === 1) return
+    this.#acking.add(delivery)
+    this.#claimer.onAcking(delivery.claim)
+    if (this.#isClaimScheduled) return
+    this.#isClaimScheduled = true
+    // The handlers that return in this turn share a transaction.
+    this.#client.clock.soon(() => {
+      this.#isClaimScheduled = false
+      this.#onCapacity()
+    })
   }
 
   /** Runs an attempt as soon as the gate admits it, or else returns the item. */
@@ -421,11 +451,14 @@ export class Consumer<T> implements AsyncDisposable {
   }
 
   async #settle(
-    { item, claim }: Delivery<T>,
+    delivery: Delivery<T>,
     failure: { readonly error: unknown } | undefined,
   ): Promise<void> {
+    const { item, claim } = delivery
     if (failure === undefined) {
-      await claim.ack()
+      const acked = claim.ack()
+      this.#claimSuccessor(delivery)
+      await acked
       return this.#events.emit('acked', item)
     }
     if (claim.isInterrupted) return claim.release()

@@ -101,6 +101,8 @@ export class ItemClaimer<T> {
   readonly #rule: RetryRule
   readonly #knownItems: KnownItems
   readonly #claims: HeldClaims
+  /** Claims that no longer count towards the demand, because their consumers ask for successors. */
+  readonly #acking = new Set<ItemClaim>()
   readonly #codecReporter: FailureReporter
   readonly #controller = new AbortController()
   readonly #requests: RequestQueue<ClaimRequest<T>, Delivery<T>[]>
@@ -188,6 +190,11 @@ export class ItemClaimer<T> {
     if (this.#claiming !== undefined) this.#claimIfNeeded()
   }
 
+  /** Called when a consumer gives away the place of an item that is being acknowledged. */
+  onAcking(claim: ItemClaim): void {
+    this.#acking.add(claim)
+  }
+
   /** Returns an item without counting the attempt, in the background. */
   release(claim: ItemClaim, delayMs = 0): void {
     this.#claims.settleInBackground(claim, () => claim.release(delayMs))
@@ -225,8 +232,9 @@ export class ItemClaimer<T> {
   }
 
   #updateDemand(): void {
-    if (this.#session?.alive && !this.#controller.signal.aborted)
-      this.#demandPublisher?.update({ held: this.#claims.size, wanted: this.#requestedCount })
+    if (!this.#session?.alive || this.#controller.signal.aborted) return
+    const held = this.#claims.size - this.#acking.size
+    this.#demandPublisher?.update({ held, wanted: this.#requestedCount })
   }
 
   /** Claims ready items for waiting callers. Called whenever that may have become possible. */
@@ -441,6 +449,7 @@ export class ItemClaimer<T> {
       {
         onEnd: (isInterrupted) => {
           this.#claims.remove(claim, isInterrupted)
+          this.#acking.delete(claim)
           this.#updateDemand()
         },
         onDead: (record) =>

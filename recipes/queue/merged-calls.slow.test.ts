@@ -253,3 +253,57 @@ describe('a consumer with room for several transactions', () => {
     expect(ready.map(({ attempts }) => attempts)).toEqual(Array(100).fill(0))
   })
 })
+
+describe('a consumer whose acknowledgement is in flight', () => {
+  const values = createValues(6)
+
+  /** Lets the first handler return, and delays its acknowledgement. The other handlers hang. */
+  async function delayFirstAck(concurrency: number) {
+    await fill(values)
+    const started: string[] = []
+    let finish = () => {}
+    const handler = ({ value }: QueueItem<string>) =>
+      new Promise<void>((resolve) => {
+        if (started.push(value) === 1) finish = resolve
+      })
+    const consumer = user.queue.consume(handler, { concurrency })
+    await sim.run(2_000)
+    const sent = user.worker.injectFault('Txn', 'held')
+    finish()
+    const deliver = await sim.settle(sent)
+    await sim.run(200)
+    return { consumer, started, deliver }
+  }
+
+  const inspect = () => sim.settle(user.queue.inspect())
+
+  test('claims the next item meanwhile, and starts it after the response', async () => {
+    const { started, deliver } = await delayFirstAck(2)
+    expect((await inspect()).inflight).toHaveLength(3)
+    expect(started).toEqual(['v0', 'v1'])
+    await deliver()
+    await sim.run(200)
+    expect((await inspect()).inflight).toHaveLength(2)
+    expect(started).toEqual(['v0', 'v1', 'v2'])
+  })
+
+  test('does not ask the other consumers for a larger share', async () => {
+    const putsBefore = user.worker.calls.get('Put') ?? 0
+    await delayFirstAck(2)
+    expect(user.worker.calls.get('Put')).toBe(putsBefore + 1)
+  })
+
+  test('returns that item uncounted if it is closed first', async () => {
+    const { consumer, started, deliver } = await delayFirstAck(2)
+    const closing = consumer.close({ drainMs: 0 })
+    await deliver()
+    await sim.settle(closing)
+    expect(started).toEqual(['v0', 'v1'])
+    expect((await inspect()).ready.map(({ attempts }) => attempts)).toEqual(Array(5).fill(0))
+  })
+
+  test('claims nothing if it runs one handler at a time', async () => {
+    await delayFirstAck(1)
+    expect((await inspect()).inflight).toHaveLength(1)
+  })
+})
