@@ -130,7 +130,9 @@ class LmdbDatabase implements Database {
   get(table: string, key: string): Uint8Array | undefined {
     this.#assertOpen()
     try {
-      return getTable(this.#tables, table).get(key)
+      const reused = getTable(this.#tables, table).getBinaryFast(key)
+      // Copies a small value into Node's buffer pool; `get` would allocate memory for each.
+      return reused && Buffer.from(new Uint8Array(reused.buffer, reused.byteOffset, reused.length))
     } catch (error) {
       throw toDamageError(this.#file.path, error) ?? error
     }
