@@ -461,6 +461,20 @@ describe('detected in rejections:', () => {
     expect(broken(builder)).toEqual([])
   })
 
+  test('a compaction during a read of the current revision, unless that is a stream', () => {
+    const builder = plain()
+    const reading = builder.begin('c1', call.range('a', 'z'))
+    builder.perform('c2', call.put('a', 'c2#2'))
+    builder.perform('c2', call.compact(5))
+    const read = builder.end(reading, createRejection('compacted'))
+    expect(broken(builder)).toEqual(['rejection'])
+    read.streamed = true
+    expect(broken(builder)).toEqual([])
+    const later = builder.begin('c1', call.range('a', 'z'))
+    builder.end(later, createRejection('compacted')).streamed = true
+    expect(broken(builder)).toEqual(['rejection'])
+  })
+
   test('an unrecorded compaction that came after a later write', () => {
     const builder = plain()
     const request = call.range('a', '', { revision: 2 })

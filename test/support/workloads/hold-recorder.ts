@@ -24,6 +24,7 @@ type Recording = Pick<Worker, 'process' | 'recorder' | 'material' | 'log'>
 export class HoldRecorder {
   readonly #worker: Recording
   readonly #record: Pending
+  #releaseBegan: Moment | undefined
 
   /** Must be called right after the lock has been granted. */
   constructor(worker: Recording, request: LockRequest, held: HeldLock) {
@@ -42,6 +43,7 @@ export class HoldRecorder {
   async release(release: () => Promise<void>): Promise<void> {
     const { recorder } = this.#worker
     const began = recorder.nextMoment()
+    this.#releaseBegan = began
     try {
       await release()
       this.#recordEnd({ kind: 'released', began, moment: recorder.nextMoment() })
@@ -52,9 +54,10 @@ export class HoldRecorder {
     }
   }
 
-  /** Records that the holder's process is being killed. */
+  /** Records that the holder's process is being killed. A pending release has ended the hold. */
   recordKill(): void {
-    this.#recordLoss({ reason: 'killed' })
+    const moment = this.#releaseBegan ?? this.#worker.recorder.nextMoment()
+    this.#recordEnd({ kind: 'lost', reason: 'killed', moment })
   }
 
   #recordUnknown({ code }: ConclaveError, moment: Moment): void {

@@ -54,11 +54,16 @@ function checkCompacted(
   operation: Operation,
   { time, compactions }: RejectionContext,
 ): string | undefined {
-  const oldest = Math.min(...listRequestedRevisions(operation.call))
+  const { call, began, streamed } = operation
+  const revisions = listRequestedRevisions(call)
+  // All parts of a stream are read at the revision of the first, as in etcd.
+  if (streamed && revisions.length === 0)
+    revisions.push(isSerializable(call) ? 1 : time.floor(began))
+  const oldest = Math.min(...revisions)
   // A compaction of an already compacted revision is rejected. A read is rejected only at lower
   // revisions.
-  const mark = operation.call.kind === 'compaction' ? oldest : oldest + 1
-  if (mark < 0 && operation.call.kind !== 'range') return undefined
+  const mark = call.kind === 'compaction' ? oldest : oldest + 1
+  if (mark < 0 && call.kind !== 'range') return undefined
   if (compactions.mayHaveReached(mark, operation, time)) return undefined
   return `revision ${oldest} was not compacted`
 }
