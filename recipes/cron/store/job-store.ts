@@ -71,9 +71,11 @@ export class JobStore {
     const key = this.#keys.job(job.name)
     let written: string | undefined
     let firstRevision: number | undefined
+    /** Version of the key that the first transaction would have written. */
+    let sentVersion = Number.POSITIVE_INFINITY
     let isCreating = false
     const { fence } = this.#keys
-    return retryUnknownOutcome(client, options, async (request) => {
+    return retryUnknownOutcome(client, options, async (request, isRetry) => {
       // The earlier request could still arrive after a removal, and create the job again.
       if (isCreating) await client.kv.put(fence, '', request)
       for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
@@ -83,6 +85,9 @@ export class JobStore {
         // An earlier request with an unknown outcome was applied.
         if (kv !== null && kv.text() === written) return { isWritten: true, revision: modRevision }
         if (kv !== null && onlyNew) return { isWritten: false, revision: modRevision }
+        // A concurrent put may have replaced it. To write again would run a single tick twice.
+        if (isRetry && kv !== null && kv.version > sentVersion)
+          return { isWritten: true, revision: modRevision }
         const stored = kv === null ? undefined : { value: kv.decode(jobCodec), modRevision }
         // A program that puts a job with an abbreviation at every start must still start.
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
@@ -103,6 +108,7 @@ export class JobStore {
         if (isSame && !isNew) return { isWritten: false, revision: modRevision, isDelayIgnored }
         written = isNew ? JSON.stringify(createJobRecord(job, nowMs)) : text
         isCreating = kv === null
+        sentVersion = Math.min(sentVersion, (kv?.version ?? 0) + 1)
         const guards = isCreating
           ? [compare(fence).modRevision('<', read.revision + 1)]
           : tick?.guards

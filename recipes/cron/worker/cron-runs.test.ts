@@ -373,6 +373,21 @@ describe('if the response is lost', () => {
     expect(await sim.put(a, UNSCHEDULED)).toBe(false)
   })
 
+  test.each([
+    ['creates', undefined],
+    ['changes', UNSCHEDULED],
+  ])('to a put that %s a job, it does not undo a later put', async (_, before) => {
+    const [a, b] = [sim.createNode('a'), sim.createNode('b')]
+    if (before) await sim.put(a, before)
+    const lost = a.worker.injectFault('Txn', 'answerLost')
+    const putting = a.cron.put({ ...UNSCHEDULED, data: 'earlier' })
+    await sim.settle(lost)
+    await sim.run(20)
+    await sim.put(b, { ...UNSCHEDULED, data: 'later' })
+    expect(await sim.settle(putting)).toBe(true)
+    expect((await sim.settle(a.cron.jobs()))[0]!.job.data).toBe('later')
+  })
+
   test('to a put that arrives after the removal of its job, the job stays removed', async () => {
     const a = sim.createNode('a')
     const late = a.worker.injectFault('Txn', 'arrivesLate')
