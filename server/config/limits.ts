@@ -39,6 +39,9 @@ export const KEEP_ALIVES_WAITING_MAX = 1_000
 /** Maximum size in bytes of the entries kept in memory. Beyond this, the log is compacted early. */
 export const LOG_BYTES_MAX = 128 * MiB
 
+/** Maximum number of entries by which a leader postpones a log compaction for a lagging member. */
+export const LOG_POSTPONED_ENTRIES_MAX = 100_000
+
 /** Maximum size in bytes of the entries in one append message. */
 export const APPEND_BYTES_MAX = 1 * MiB
 

@@ -28,12 +28,15 @@ export class MemberRaftEvents implements RaftEvents {
 
   /** Sends messages. A snapshot message is sent together with the snapshot's data. */
   send(messages: readonly Message[]): void {
-    const { peers, snapshots } = this.#components
+    const { peers, snapshots, logCompactor } = this.#components
     if (!messages.some(isSnapshot)) {
       peers.send(messages)
       return
     }
-    for (const message of messages.filter(isSnapshot)) snapshots.send(message)
+    for (const message of messages.filter(isSnapshot)) {
+      logCompactor.keepEntriesFor(message.to)
+      snapshots.send(message)
+    }
     const others = messages.filter((message) => !isSnapshot(message))
     if (others.length > 0) peers.send(others)
   }

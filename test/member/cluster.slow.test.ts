@@ -246,6 +246,36 @@ describe('a lagging member', () => {
     expect((await sim.fingerprints()).size).toBe(1)
   })
 
+  test.each([
+    ['receives', 'write'],
+    ['installs', 'read'],
+  ])('needs no second snapshot if many writes arrive while it %s the first', async (_, blocked) => {
+    const { leader, lagging } = await leaveBehind(200)
+    let receivedCount = 0
+    let resume: (() => void) | undefined
+    lagging.disk.delay = async ({ operation, path }) => {
+      if (operation === 'rename' && path.includes('.snap')) receivedCount++
+      if (resume === undefined && operation === blocked && path.includes('.snap'))
+        await new Promise<void>((resolve) => {
+          resume = resolve
+        })
+    }
+    await sim.boot(lagging)
+    await sim.until('the snapshot to arrive', () => resume !== undefined)
+    for (let i = 0; i < 200; i++) await sim.put(leader, 'k', `w${i}`)
+    resume!()
+    await sim.until(
+      'the member to catch up',
+      () => lagging.member!.machine.appliedIndex >= leader.member!.machine.appliedIndex,
+    )
+    expect(await sim.get(lagging, 'k')).toBe('w199')
+    expect(receivedCount).toBe(1)
+    await sim.put(leader, 'k', 'last')
+    await sim.run(1000)
+    const { firstIndex, lastIndex } = leader.member!.raft
+    expect(lastIndex - firstIndex).toBeLessThan(options.snapshotCount)
+  })
+
   test('gets log entries if the log still has them', async () => {
     sim = await ClusterSimulation.start(3, { snapshotCount: 50, snapshotCatchupEntries: 5000 })
     const leader = await sim.leader()
