@@ -21,6 +21,7 @@ import { readGroup, readJob } from './read-group.js'
 import { retryUnknownOutcome } from './requests.js'
 import { Slices } from './slices.js'
 import { listUpcomingTicks } from './ticks.js'
+import { compareFence, type JobPut, settlePut } from './unanswered-put.js'
 
 /** Result of {@link JobStore.put}. */
 export interface PutResult {
@@ -69,25 +70,16 @@ export class JobStore {
     const nowMs = client.clock.wall()
     if (job.after !== undefined) await this.#checkChain(job, options)
     const key = this.#keys.job(job.name)
-    let written: string | undefined
     let firstRevision: number | undefined
-    /** Version of the key that the first transaction would have written. */
-    let sentVersion = Number.POSITIVE_INFINITY
-    let isCreating = false
-    const { fence } = this.#keys
-    return retryUnknownOutcome(client, options, async (request, isRetry) => {
-      // The earlier request could still arrive after a removal, and create the job again.
-      if (isCreating) await client.kv.put(fence, '', request)
+    let unanswered: JobPut | undefined
+    return retryUnknownOutcome(client, options, async (request) => {
+      const putRevision = unanswered && (await settlePut(client, unanswered, request))
+      if (putRevision !== undefined) return { isWritten: true, revision: putRevision }
       for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
         const read = await client.kv.getAll({ from: key, to: `${key}\0` }, request)
         const kv = read.kvs[0] ?? null
         const modRevision = kv?.modRevision ?? 0
-        // An earlier request with an unknown outcome was applied.
-        if (kv !== null && kv.text() === written) return { isWritten: true, revision: modRevision }
         if (kv !== null && onlyNew) return { isWritten: false, revision: modRevision }
-        // A concurrent put may have replaced it. To write again would run a single tick twice.
-        if (isRetry && kv !== null && kv.version > sentVersion)
-          return { isWritten: true, revision: modRevision }
         const stored = kv === null ? undefined : { value: kv.decode(jobCodec), modRevision }
         // A program that puts a job with an abbreviation at every start must still start.
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
@@ -106,19 +98,19 @@ export class JobStore {
         const isDelaySpent = tick?.isHandled && !isNew && job.runInMs !== undefined
         const isDelayIgnored = isDelaySpent === true && (isMoved || !isSame || tick.isRunningHere)
         if (isSame && !isNew) return { isWritten: false, revision: modRevision, isDelayIgnored }
-        written = isNew ? JSON.stringify(createJobRecord(job, nowMs)) : text
-        isCreating = kv === null
-        sentVersion = Math.min(sentVersion, (kv?.version ?? 0) + 1)
-        const guards = isCreating
-          ? [compare(fence).modRevision('<', read.revision + 1)]
-          : tick?.guards
+        unanswered = {
+          key,
+          text: isNew ? JSON.stringify(createJobRecord(job, nowMs)) : text,
+          fence: this.#keys.fence,
+          readRevision: read.revision,
+        }
         const { succeeded, revision } = await client
           .txn()
-          .if(compare(key).modRevision('=', modRevision), ...(guards ?? []))
-          .then(op.put(key, written))
+          .if(compare(key).modRevision('=', modRevision), compareFence(unanswered))
+          .if(...(tick?.guards ?? []))
+          .then(op.put(key, unanswered.text))
           .commit(request)
         if (succeeded) return { isWritten: true, revision, isDelayIgnored }
-        written = undefined
       }
       throw new ConclaveError(
         'conflict',

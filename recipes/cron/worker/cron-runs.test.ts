@@ -388,6 +388,35 @@ describe('if the response is lost', () => {
     expect((await sim.settle(a.cron.jobs()))[0]!.job.data).toBe('later')
   })
 
+  describe.each([
+    ['creates', undefined],
+    ['changes', UNSCHEDULED],
+  ])('to a put that %s a job, which is removed before the retry', (_, before) => {
+    test.each([
+      ['answerLost', 'stays removed', []],
+      ['arrivesLate', 'is stored', ['new']],
+    ] as const)('after %s, the job %s', async (fault, _outcome, expected) => {
+      const [a, b] = [sim.createNode('a'), sim.createNode('b')]
+      if (before) await sim.put(a, before)
+      const lost = a.worker.injectFault('Txn', fault)
+      const putting = a.cron.put({ ...UNSCHEDULED, data: 'new' })
+      await sim.settle(lost)
+      await sim.run(20)
+      await sim.settle(b.cron.remove('work'))
+      expect(await sim.settle(putting)).toBe(true)
+      expect((await sim.settle(a.cron.jobs())).map(({ job }) => job.data)).toEqual(expected)
+    })
+  })
+
+  test('to a put with removeWhenDone, the job runs once', async () => {
+    await startNodeWith('a', () => {})
+    const admin = sim.createNode('admin')
+    void admin.worker.injectFault('Txn', 'answerLost')
+    await sim.put(admin, { name: 'work', runInMs: 0, removeWhenDone: true })
+    await sim.run(5_000)
+    expect(sim.calls).toHaveLength(1)
+  })
+
   test('to a put that arrives after the removal of its job, the job stays removed', async () => {
     const a = sim.createNode('a')
     const late = a.worker.injectFault('Txn', 'arrivesLate')
