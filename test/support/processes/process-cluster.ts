@@ -81,6 +81,7 @@ export class ProcessMember {
   #child: ChildProcess | undefined
   #stderr = ''
   #exitCode: number | null | undefined
+  #exitSignal: NodeJS.Signals | null = null
   #startError: Error | undefined
 
   constructor(options: MemberOptions) {
@@ -136,10 +137,11 @@ export class ProcessMember {
       this.#child = undefined
       this.#startError = error
     })
-    child.once('exit', (code) => {
+    child.once('exit', (code, signal) => {
       if (this.#child !== child) return
       this.#child = undefined
       this.#exitCode = code
+      this.#exitSignal = signal
     })
   }
 
@@ -178,9 +180,13 @@ export class ProcessMember {
 
   /** @throws if the process has exited or was not started; `cause` is the error from `spawn`. */
   assertUp(): void {
-    if (this.isUp) return
-    const reason = this.#startError?.message ?? this.#stderr
-    throw new Error(`Member ${this.name} exited: ${reason}`, { cause: this.#startError })
+    if (!this.isUp) throw new Error(this.describeExit(), { cause: this.#startError })
+  }
+
+  /** Says how the last process ended, and what it wrote to stderr. */
+  describeExit(): string {
+    const status = this.#exitSignal ?? `code ${this.#exitCode}`
+    return `Member ${this.name} exited: ${this.#startError?.message ?? `${this.#stderr} (${status})`}`
   }
 
   /** The member's status; undefined if it does not respond. */
@@ -324,7 +330,7 @@ export class ProcessCluster implements RunningCluster {
         return found !== undefined || ended !== undefined
       })
     } catch (error) {
-      throw new Error(`${(error as Error).message}: ${await describeMembers(this.up)}`)
+      throw new Error(`${(error as Error).message}: ${await describeMembers(this.members)}`)
     }
     ended?.assertUp()
     return found!
@@ -405,6 +411,7 @@ export async function findAgreedLeader(
 /** Describes which leader each member follows, for the error message after a timeout. */
 async function describeMembers(members: readonly ProcessMember[]): Promise<string> {
   const descriptions = members.map(async (member) => {
+    if (!member.isUp) return member.describeExit()
     const { leader, raftTerm, header } = (await member.status()) ?? {}
     if (header === undefined) return `${member.name} does not respond; ${member.stderr.slice(-500)}`
     return `${member.name} is ${header.memberId} and follows ${leader} in term ${raftTerm}`
