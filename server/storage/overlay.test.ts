@@ -19,6 +19,7 @@ describe('an overlay', () => {
           if (i === readAt) [...(overlay.table('t')?.entries({}) ?? [])]
           overlay.set('t', key, value)
           last.set(key, value)
+          for (const read of 'abcde') expect(overlay.get('t', read)).toBe(last.get(read))
         }
         const expected = [...last].sort(([a], [b]) => (a < b ? -1 : 1))
         const batch = overlay.toBatch().map(({ key, value }) => [key, value ?? null])
@@ -27,5 +28,14 @@ describe('an overlay', () => {
         expect(overlay.writes).toBe(last.size)
       }),
     )
+  })
+
+  test.each([100, 30_000])('finds and splits %d writes that arrive in key order', (count) => {
+    const overlay = new Overlay()
+    const keys = Array.from({ length: count }, (_, i) => String(100_000 + i))
+    for (const key of keys) overlay.set('t', key, Buffer.from(key))
+    expect(keys.map((key) => String(overlay.get('t', key)))).toEqual(keys)
+    const parts = [overlay.split('t', 40)!, overlay]
+    expect(parts.flatMap((part) => part.toBatch().map(({ key }) => key))).toEqual(keys)
   })
 })

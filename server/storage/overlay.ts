@@ -1,29 +1,49 @@
 /** Uncommitted writes, and reads that merge them with the database. */
 
 import type { DatabaseReader, DatabaseWrite, KeyRange } from '../host/database/database.js'
-import { OrderedMap } from '../host/database/ordered-map.js'
+import { lowerBound, OrderedMap } from '../host/database/ordered-map.js'
 
 /** Estimated size of a write on disk, in addition to its key and value. */
 const WRITE_OVERHEAD_BYTES = 32
+/** Upper bound on the writes in a table's lists, which may have to move to its map in one step. */
+const LISTED_WRITES_MAX = 12_000
 
 /**
  * The writes to one table. A deletion is stored as `null`, so that it hides the key in the
  * database. The sorted map is created by the first range read, because most batches never need it.
+ *
+ * New versions arrive in key order. As long as all writes do, they stay in two lists, which saves
+ * hashing and sorting the keys.
  */
 export class OverlayTable {
-  readonly #values = new Map<string, Uint8Array | null>()
+  #listedKeys: string[] = []
+  #listedValues: (Uint8Array | null)[] = []
+  /** Replaces the lists. */
+  #map: Map<string, Uint8Array | null> | undefined
   #sorted: OrderedMap<Uint8Array | null> | undefined
   #putIterator: Iterator<[string, Uint8Array | null], undefined> | undefined
 
   /** Returns `null` for a deleted key, `undefined` for one that was not written. */
   get(key: string): Uint8Array | null | undefined {
-    return this.#values.get(key)
+    if (this.#map !== undefined) return this.#map.get(key)
+    const keys = this.#listedKeys
+    if (keys.length === 0 || key < keys[0]!) return undefined
+    const index = lowerBound(keys, key)
+    return keys[index] === key ? this.#listedValues[index] : undefined
   }
 
   /** Sets a value. Returns the previous one. */
   set(key: string, value: Uint8Array | null): Uint8Array | null | undefined {
-    const before = this.#values.get(key)
-    this.#values.set(key, value)
+    const keys = this.#listedKeys
+    const isInOrder = keys.length === 0 || key > keys[keys.length - 1]!
+    if (this.#map === undefined && isInOrder && keys.length < LISTED_WRITES_MAX) {
+      keys.push(key)
+      this.#listedValues.push(value)
+      return undefined
+    }
+    const map = this.#useMap()
+    const before = map.get(key)
+    map.set(key, value)
     this.#sorted?.set(key, value)
     return before
   }
@@ -31,9 +51,10 @@ export class OverlayTable {
   /** Removes and returns up to `max` values, oldest first. Skips deletions. */
   takePut(max: number): (readonly [string, Uint8Array])[] {
     const taken: (readonly [string, Uint8Array])[] = []
+    const map = this.#useMap()
     while (taken.length < max) {
       // Continues after the entries that earlier calls removed or skipped.
-      this.#putIterator ??= this.#values.entries()
+      this.#putIterator ??= map.entries()
       const { done, value: entry } = this.#putIterator.next()
       if (done) {
         this.#putIterator = undefined
@@ -42,7 +63,7 @@ export class OverlayTable {
       const [key, value] = entry
       if (value === null) continue
       taken.push([key, value])
-      this.#values.delete(key)
+      map.delete(key)
       this.#sorted?.delete(key)
     }
     return taken
@@ -50,13 +71,23 @@ export class OverlayTable {
 
   /** Returns the entries of a range in order, as of this call. */
   entries(range: KeyRange): Iterable<readonly [string, Uint8Array | null]> {
-    this.#sorted ??= toOrderedMap(this.#values)
+    this.#sorted ??= toOrderedMap(this.#useMap())
     return this.#sorted.entries(range)
   }
 
   /** Returns all entries in order. */
   sortedEntries(): (readonly [string, Uint8Array | null])[] {
-    return [...this.#values].sort(([a], [b]) => (a < b ? -1 : 1))
+    if (this.#map !== undefined) return [...this.#map].sort(([a], [b]) => (a < b ? -1 : 1))
+    return this.#listedKeys.map((key, i) => [key, this.#listedValues[i] ?? null])
+  }
+
+  #useMap(): Map<string, Uint8Array | null> {
+    if (this.#map === undefined) {
+      this.#map = new Map(this.sortedEntries())
+      this.#listedKeys = []
+      this.#listedValues = []
+    }
+    return this.#map
   }
 }
 

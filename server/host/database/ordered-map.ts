@@ -199,7 +199,7 @@ export class OrderedMap<V extends NonNullable<unknown> | null> {
 }
 
 /** Returns the index of the first key that is not less than `key`. */
-function lowerBound(keys: readonly string[], key: string): number {
+export function lowerBound(keys: readonly string[], key: string): number {
   let low = 0
   let high = keys.length
   if (high > 0 && keys[high - 1]! < key) return high
