@@ -151,7 +151,7 @@ export class ClientPipelineStream
       ),
     )
     if (this.#batcher === undefined) this.ensureOpen()
-    else this.#batcher.scheduleFlush()
+    else this.#batcher.onQueued(call)
     return true
   }
 

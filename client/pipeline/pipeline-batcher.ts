@@ -9,6 +9,7 @@ import {
   type PipelineResponse,
 } from '../wire/generated/pipeline.js'
 import { RangeResponse } from '../wire/generated/rpc.js'
+import { KV } from '../wire/methods.js'
 import { encodeBatch } from './batch.js'
 import type { CallQueue, Window } from './call-queue.js'
 import type { PendingCall } from './pending-call.js'
@@ -21,6 +22,8 @@ export const ACKNOWLEDGE_CALLS = 256
  * them.
  */
 export const ACKNOWLEDGE_BYTES = 256 * 1024
+/** A transaction of this many bytes gains little from sharing a message with other calls. */
+const LARGE_TXN_BYTES = 2048
 
 /** Options for a {@link PipelineBatcher}. */
 export interface PipelineBatcherOptions {
@@ -90,6 +93,17 @@ export class PipelineBatcher {
   onDrain(): void {
     this.#isFull = false
     this.flush()
+  }
+
+  /**
+   * Sends a call that has been queued. A large transaction that is the first call of its turn
+   * leaves at once, so that the member works on it while the program prepares the next one.
+   */
+  onQueued({ kind, sizeBytes, options }: PendingCall): void {
+    const isLarge = sizeBytes >= LARGE_TXN_BYTES && kind.method.path === KV.txn.path
+    // A call that is aborted in the same turn must not be sent.
+    if (isLarge && options.signal === undefined && !this.#isFlushScheduled) this.flush()
+    this.scheduleFlush()
   }
 
   /** Sends the queued calls at the end of this turn of the event loop. */

@@ -55,6 +55,17 @@ describe('pipelined calls', () => {
     expect(first.stream.batches).toEqual([1, 128, 128, 44])
   })
 
+  test.each([
+    ['leaves at once', {}, [1, 1, 2]],
+    ['waits if it can be aborted', { signal: new AbortController().signal }, [1, 3]],
+  ])('that start with a large transaction: it %s', async (_, options, batches) => {
+    const { client, first } = createFakePipeline()
+    await client.kv.put('first', '')
+    const txn = client.txn().then(op.put('k', 'x'.repeat(4096)))
+    await Promise.all(numbers(3).map(() => txn.commit(options)))
+    expect(first.stream.batches).toEqual(batches)
+  })
+
   test('share messages of up to 256 KiB, except for larger calls', async () => {
     const { client, first } = createFakePipeline()
     await client.kv.put('first', '')
