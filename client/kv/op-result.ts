@@ -1,7 +1,7 @@
 /** Results of the operations in a transaction. */
 
 import { ConclaveError } from '../errors.js'
-import type { ResponseOp, TxnResponse } from '../wire/generated/rpc.js'
+import type { ResponseHeader, ResponseOp, TxnResponse } from '../wire/generated/rpc.js'
 import {
   type DeleteResult,
   type Header,
@@ -64,8 +64,20 @@ export interface TxnOutcome<
 /** Converts the response of a transaction. */
 export function toTxnResult(response: TxnResponse): TxnOutcome<boolean> {
   const header = toHeader(response.header)
+  shareHeaders(response.responses)
   const responses = response.responses.map(toOpResult)
   return { succeeded: response.succeeded, responses, revision: header.revision, header }
+}
+
+/** Gives consecutive writes with equal headers the same object, which is converted only once. */
+function shareHeaders(responses: readonly ResponseOp[]): void {
+  let shared: ResponseHeader | undefined
+  for (const { responsePut, responseDeleteRange } of responses) {
+    const write = responsePut ?? responseDeleteRange
+    if (write === undefined) continue
+    if (write.header?.revision === shared?.revision) write.header = shared
+    else shared = write.header
+  }
 }
 
 function toOpResult(response: ResponseOp): OpResult {

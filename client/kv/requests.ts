@@ -194,6 +194,7 @@ export function toDeleteResult(response: DeleteRangeResponse): DeleteResult {
 
 /** Converts a response header. All fields are zero if the server sent none. */
 export function toHeader(header: ResponseHeader | undefined): Header {
+  if (header !== undefined && 'toJSON' in header) return header
   return withToJson(header ?? { ...NO_HEADER })
 }
 

@@ -79,6 +79,16 @@ subject('txn', (server) => {
     expect(third).toMatchObject({ type: 'delete', deleted: 1 })
   })
 
+  test('a write has the new revision once the transaction has changed a key', async () => {
+    const key = (name: string) => `${server.keyPrefix}${name}`
+    const { responses, revision } = await server.client
+      .txn()
+      .then(op.delete(key('a')), op.put(key('b'), ''), op.delete(key('c')))
+      .commit()
+    const expected = [revision - 1, revision, revision].map((at) => ({ header: { revision: at } }))
+    expect(JSON.parse(JSON.stringify(responses))).toMatchObject(expected)
+  })
+
   test('all changes in a transaction share one revision', async () => {
     const { revision } = await server.client
       .txn()
