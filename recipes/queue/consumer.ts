@@ -373,9 +373,9 @@ export class Consumer<T> implements AsyncDisposable {
       if (delivery === undefined) return
       const run = this.#process(delivery).finally(() => {
         this.#running.delete(run)
-        this.#acking.delete(delivery)
+        const hasSuccessor = this.#acking.delete(delivery)
         this.#startAttempts()
-        this.#onCapacity()
+        if (!hasSuccessor) this.#onCapacity()
       })
       this.#running.add(run)
     }
