@@ -117,7 +117,8 @@ class Holder {
     if (lifelines.length === 0) return
     // Anybody can send a RST, but only a proxy can send a FIN.
     if (event === 'reset') for (const lifeline of lifelines) lifeline.breakOff()
-    else if (!this.#isProxied || this.#isMisled) return
+    // The guarantee excludes a holder that cannot notice the FIN, as when another fault pauses it.
+    else if (!this.#isProxied || this.#isMisled || this.#process.isPaused) return
     else if (event === 'closeAll') for (const lifeline of lifelines) lifeline.forgeFin(true)
     else if (event === 'closeOne') this.#random.pick(lifelines).forgeFin(true)
     else if (lifelines.length === 2 && this.#sessions.current?.releaseOn === 'disconnect') {
