@@ -125,10 +125,15 @@ export class JobStore {
    * @returns whether the job existed.
    */
   async remove(name: string, options: RequestOptions): Promise<boolean> {
+    const key = this.#keys.job(name)
+    let createRevision: number | undefined
     return retryUnknownOutcome(this.#client, options, async (request, isRetry) => {
+      // A repeated or late request must not delete a job that was put after the removal.
+      createRevision ??= (await this.#client.kv.get(key, request))?.createRevision
+      if (createRevision === undefined) return false
       const { succeeded } = await this.#client
         .txn()
-        .if(compare(this.#keys.job(name)).exists())
+        .if(compare(key).createRevision('=', createRevision))
         .then(...createRemoveOps(this.#keys, name))
         .commit(request)
       return succeeded || isRetry

@@ -426,6 +426,28 @@ describe('if the response is lost', () => {
     expect(await sim.settle(a.cron.jobs())).toEqual([])
   })
 
+  test('to a removal, a job that is put before the retry stays', async () => {
+    const [a, b] = [sim.createNode('a'), sim.createNode('b')]
+    await sim.put(a, UNSCHEDULED)
+    const lost = a.worker.injectFault('Txn', 'answerLost')
+    const removing = a.cron.remove('work')
+    await sim.settle(lost)
+    await sim.run(20)
+    expect(await sim.settle(b.cron.put(UNSCHEDULED))).toBe(true)
+    expect(await sim.settle(removing)).toBe(true)
+    expect(await sim.settle(a.cron.jobs())).toHaveLength(1)
+  })
+
+  test('to a removal that arrives after the next put, the new job stays', async () => {
+    const a = sim.createNode('a')
+    await sim.put(a, UNSCHEDULED)
+    const late = a.worker.injectFault('Txn', 'arrivesLate')
+    expect(await sim.settle(a.cron.remove('work'))).toBe(true)
+    await sim.put(a, UNSCHEDULED)
+    await sim.settle((await late)())
+    expect(await sim.settle(a.cron.jobs())).toHaveLength(1)
+  })
+
   test('to a trigger, the job runs once', async () => {
     const a = await startNodeWith('a', () => {})
     await sim.put(a, UNSCHEDULED)
