@@ -31,7 +31,7 @@ import type { Host } from '../host/host.js'
 import type { Members } from '../state/members.js'
 import { DataDirectory, findEtcdData } from '../storage/data-directory.js'
 import { findSnapshots, removeSnapshots } from '../storage/snapshot-file.js'
-import { installSnapshot } from '../storage/snapshot-install.js'
+import { installSnapshot, toNextPath } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
 import { Wal, type WalContents } from '../storage/wal.js'
 import { MemberState } from './member-state.js'
@@ -371,6 +371,7 @@ async function bootFromLog(
       assertLogReachesState(directory, stored, machine.appliedIndex)
       // Received snapshot files are no longer needed: the one that the log refers to is installed.
       await removeSnapshots(host.disk, directory.snapshotDirectory)
+      await host.databases.remove(toNextPath(directory.databasePath))
       if (!config.forceNewCluster) return stored
       const problem = findForceProblem(state, stored.memberId)
       if (problem === undefined) return forceNewCluster(host.log, wal, state, stored)

@@ -314,6 +314,7 @@ export class MemberComponents {
       selfId,
       directory: booted.directory.snapshotDirectory,
       freeze: () => booted.state.freeze(),
+      prepareInstall: () => booted.state.prepareInstall(),
       report: (peer, isDelivered) => this.raft.reportSnapshot(peer, isDelivered),
       measure: (peer, direction) => this.peers.stats(peer)?.[direction].start(this.monitor.now),
       step: (message) => this.raft.step([message]),

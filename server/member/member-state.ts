@@ -6,20 +6,18 @@ import type { MemberConfig } from '../config/config.js'
 import type { Tuning } from '../config/tuning.js'
 import type { DatabaseSnapshot } from '../host/database/database.js'
 import type { Host } from '../host/host.js'
-import { IndexBuilder } from '../mvcc/index-builder.js'
-import { KV_TABLE } from '../mvcc/kv-record.js'
+import type { IndexBuilder } from '../mvcc/index-builder.js'
 import { readMark } from '../mvcc/store-meta.js'
 import { isAppliedIndexRecord, readAppliedPoint } from '../state/applied-state.js'
-import { HeapQuota } from '../state/heap-quota.js'
 import { StateMachine } from '../state/machine.js'
 import { Backend } from '../storage/backend.js'
 import { crc32c } from '../storage/crc32c.js'
 import type { DataDirectory } from '../storage/data-directory.js'
 import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
-import type { SnapshotEntry } from '../storage/snapshot-format.js'
-import { installSnapshot } from '../storage/snapshot-install.js'
+import type { FoundSnapshot } from '../storage/snapshot-file.js'
 import { backgroundBudget, TableScan } from '../storage/table-scan.js'
 import { TABLES } from '../storage/tables.js'
+import { SnapshotInstaller, type SnapshotPreparation } from './snapshot-installer.js'
 
 /** Heap bytes of a write that the database has not committed yet. */
 const WRITE_HEAP_BYTES = 256
@@ -38,6 +36,7 @@ interface MemberStateDependencies {
 /** The state of a member. A snapshot replaces the database and the state machine (etcd #14571). */
 export class MemberState {
   readonly #deps: MemberStateDependencies
+  readonly #installer: SnapshotInstaller
   #database: DefragmentableDatabase
   #backend: Backend
   #machine: StateMachine
@@ -63,6 +62,7 @@ export class MemberState {
 
   private constructor(deps: MemberStateDependencies, opened: OpenedState) {
     this.#deps = deps
+    this.#installer = new SnapshotInstaller(deps.host, deps.directory.databasePath)
     this.#database = opened.database
     this.#backend = opened.backend
     this.#machine = opened.machine
@@ -142,19 +142,27 @@ export class MemberState {
   }
 
   /**
+   * Starts to load a snapshot that is being received. Returns undefined if this member has ever
+   * stored a key, because the heap may have no room for both states.
+   */
+  prepareInstall(): SnapshotPreparation | undefined {
+    return this.#machine.store.revision === 1 ? this.#installer.prepare() : undefined
+  }
+
+  /**
    * Replaces the state with a snapshot file. After a crash, the next start completes the install.
    */
-  install(path: string): Promise<void> {
-    const installed = this.#install(path)
+  install(snapshot: FoundSnapshot): Promise<void> {
+    const installed = this.#install(snapshot)
     this.#installing = installed.catch(() => {})
     return installed
   }
 
-  async #install(path: string): Promise<void> {
+  async #install(snapshot: FoundSnapshot): Promise<void> {
     await this.#close()
     // The heap has no room for both states.
     this.#machine.release()
-    const built = await installAndIndex(this.#deps, path)
+    const built = await this.#installer.install(snapshot)
     const { database, backend, machine } = await openBackendAndMachine(this.#deps, built)
     this.#database = database
     this.#backend = backend
@@ -169,6 +177,7 @@ export class MemberState {
    */
   async close(): Promise<void> {
     await this.#installing
+    await this.#installer.discard()
     await this.#close()
   }
 
@@ -176,6 +185,7 @@ export class MemberState {
   async abandon(): Promise<void> {
     await this.#abandon()
     await this.#installing
+    await this.#installer.discard()
     await this.#abandon()
   }
 
@@ -194,29 +204,6 @@ interface OpenedState {
   readonly database: DefragmentableDatabase
   readonly backend: Backend
   readonly machine: StateMachine
-}
-
-/** Replaces the database with a snapshot. Builds the key index while the disk is writing. */
-async function installAndIndex(
-  { host, directory }: MemberStateDependencies,
-  path: string,
-): Promise<IndexBuilder> {
-  const { disk, databases } = host
-  const builder = new IndexBuilder(databases.recordHeapBytes)
-  const heapQuota = new HeapQuota(host.heap)
-  heapQuota.track(builder.index)
-  const onRecords = (table: string, entries: readonly SnapshotEntry[]) => {
-    if (table !== KV_TABLE) return
-    for (const [key, record] of entries) builder.add(key, record)
-    heapQuota.assertFits()
-  }
-  try {
-    const { databasePath } = directory
-    await installSnapshot({ disk, databases, path, databasePath, tables: TABLES, onRecords })
-  } finally {
-    heapQuota.close()
-  }
-  return builder
 }
 
 async function openBackendAndMachine(

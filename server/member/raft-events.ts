@@ -111,7 +111,7 @@ export class MemberRaftEvents implements RaftEvents {
     const { deps, watchHub, pipelines, snapshots, logCompactor, reconfiguration } = this.#components
     watchHub.detach()
     pipelines.detach()
-    await deps.booted.state.install(snapshots.findReceivedFile(metadata))
+    await deps.booted.state.install({ path: snapshots.findReceivedFile(metadata), metadata })
     if (!deps.isRunning()) return
     watchHub.attach(this.#components.machine.store)
     this.#components.revisionSampler.skip()

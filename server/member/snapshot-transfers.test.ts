@@ -22,7 +22,7 @@ const METADATA = SnapshotMetadata.create({ index: 50, term: 2, confState: { vote
 const snapshotTo = (to: bigint) => Message.create({ type: MessageType.SNAPSHOT, to, from: 1n })
 
 /** Creates a sender and a receiver that share a disk. */
-async function setup() {
+async function setup({ isAccepted = false } = {}) {
   const clock = new VirtualClock()
   const disk = new MemoryDisk()
   await disk.makeDirectory('snap')
@@ -38,6 +38,7 @@ async function setup() {
     stepped: [] as Message[],
     openSnapshots: 0,
     isInstalling: false,
+    preparedBytes: 0,
     /** Delays the writes of the receiver. */
     writeGate: Promise.resolve() as Promise<void>,
     list: () => disk.list('snap'),
@@ -74,8 +75,21 @@ async function setup() {
         }
         return { snapshot, metadata: METADATA }
       },
+      prepareInstall: () => ({
+        write: async (chunk) => {
+          harness.preparedBytes += chunk.length
+        },
+        discard: async () => {
+          harness.preparedBytes = 0
+        },
+      }),
       report: (peer, isDelivered) => harness.reports.push([peer, isDelivered]),
-      step: (message) => harness.stepped.push(message),
+      step: (message) => {
+        harness.stepped.push(message)
+        clock.soon(() => {
+          harness.isInstalling = isAccepted
+        })
+      },
       installing: () => harness.isInstalling,
     })
   const receiver = createTransfers(undefined)
@@ -128,9 +142,11 @@ describe('sending', () => {
     sender.send(snapshotTo(2n))
     await harness.settle(20)
     expect([harness.openSnapshots, (await harness.list()).length]).toEqual([1, 1])
+    expect(harness.preparedBytes).toBeGreaterThan(0)
     channel.close()
     open()
     await harness.settle()
+    expect(harness.preparedBytes).toBe(0)
     expect([harness.reports, harness.openSnapshots, await harness.list()]).toEqual([
       [[2n, false]],
       0,
@@ -168,6 +184,17 @@ describe('receiving', () => {
     stream.send({ header: { clusterId, from: 1n, message } })
     return offered
   }
+
+  test.each([true, false])(
+    'keeps what it has prepared if Raft accepts it: %s',
+    async (isAccepted) => {
+      const { harness, sender, receiver } = await setup({ isAccepted })
+      sender.send(snapshotTo(2n))
+      await harness.settle()
+      const { size } = await harness.disk.open(receiver.findReceivedFile(METADATA), 'read')
+      expect(harness.preparedBytes).toBe(isAccepted ? size : 0)
+    },
+  )
 
   test('a new snapshot replaces the previous one, unless the previous one is from a later term', async () => {
     const { harness, channel } = await setup()

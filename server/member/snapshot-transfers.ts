@@ -23,6 +23,7 @@ import type { Disk } from '../host/disk/disk.js'
 import { SnapshotReceiver } from '../storage/snapshot-receiver.js'
 import { streamSnapshot } from '../storage/snapshot-stream.js'
 import { TABLES } from '../storage/tables.js'
+import type { SnapshotPreparation } from './snapshot-installer.js'
 
 /** Options for {@link SnapshotTransfers}. */
 export interface SnapshotTransfersOptions {
@@ -35,6 +36,8 @@ export interface SnapshotTransfersOptions {
   readonly directory: string
   /** Returns a snapshot of the database and its last applied entry. */
   readonly freeze: () => Promise<{ snapshot: DatabaseSnapshot; metadata: SnapshotMetadata }>
+  /** Starts to load a snapshot while it is being received, if the member can. */
+  readonly prepareInstall: () => SnapshotPreparation | undefined
   /** Reports to Raft whether the peer has received its snapshot. */
   readonly report: (peer: bigint, ok: boolean) => void
   readonly step: (message: Message) => void
@@ -153,8 +156,11 @@ export class SnapshotTransfers {
       throw error
     }
     const endMeasure = this.#options.measure?.(header.from, 'receivedSnapshots')
+    const preparation = this.#options.prepareInstall()
     return {
-      write: (data) => receiver.write(data),
+      write: async (data) => {
+        await Promise.all([receiver.write(data), preparation?.write(data)])
+      },
       finish: async () => {
         this.#received.set(metadata.index, await receiver.finish())
         this.#clearIncoming(own)
@@ -162,11 +168,13 @@ export class SnapshotTransfers {
         log.info('received a snapshot', { from: header.from.toString(16), index: metadata.index })
         endMeasure?.(true)
         step(message)
+        // Raft ignores a snapshot that has become outdated.
+        if (preparation) clock.soon(() => installing() || void preparation.discard())
       },
       abort: async () => {
         endMeasure?.(false)
         this.#clearIncoming(own)
-        await receiver.abort()
+        await Promise.all([receiver.abort(), preparation?.discard()])
       },
     }
   }

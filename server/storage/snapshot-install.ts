@@ -1,5 +1,5 @@
 /**
- * Replaces the database with the contents of a snapshot file.
+ * Replaces the database with the contents of a snapshot.
  *
  * The data is written to a new database at `<database>.next`, which then replaces the old one in a
  * single file-system operation. After a crash, the caller installs the snapshot again if the
@@ -11,86 +11,131 @@ import type { Database, Databases, DatabaseWrite } from '../host/database/databa
 import type { Disk } from '../host/disk/disk.js'
 import { SnapshotDecoder, type SnapshotSink } from './snapshot-decoder.js'
 import { readSnapshotFile } from './snapshot-file.js'
-import { SnapshotDamaged } from './snapshot-format.js'
+import { SnapshotDamaged, type SnapshotEntry } from './snapshot-format.js'
 
 /** A batch is written as soon as it has this many bytes or writes. */
 const BATCH_BYTES_MAX = 4 * 2 ** 20
 const BATCH_WRITES_MAX = 5_000
 
-/** Options for {@link installSnapshot}. */
-export interface InstallOptions {
-  readonly disk: Disk
+/** Options for {@link NextDatabase}. */
+export interface NextDatabaseOptions {
   readonly databases: Databases
-  /** Path of the snapshot file. It is not removed. */
-  readonly path: string
-  /** The database to replace. It must be closed. */
+  /** The database to replace. */
   readonly databasePath: string
   readonly tables: readonly string[]
   /** Receives all records in order. If it throws, the database stays unchanged. */
   readonly onRecords?: SnapshotSink['onRecords']
 }
 
+/** Options for {@link installSnapshot}. */
+export interface InstallOptions extends NextDatabaseOptions {
+  readonly disk: Disk
+  /** Path of the snapshot file. It is not removed. */
+  readonly path: string
+}
+
 /**
- * Installs a snapshot and returns its metadata.
+ * Installs a snapshot file and returns its metadata. The database must be closed.
  *
  * @throws {SnapshotDamaged} if the file is incomplete or damaged. The database is unchanged.
  */
 export async function installSnapshot(options: InstallOptions): Promise<SnapshotMetadata> {
-  const { databases, databasePath, tables } = options
-  const next = `${databasePath}.next`
-  await databases.remove(next)
-  const database = await databases.open(next, tables)
-  let metadata: SnapshotMetadata
+  const next = await NextDatabase.create(options)
   try {
-    metadata = await fillDatabase(database, options)
+    await next.readFile(options.disk, options.path)
+    await next.install()
   } catch (error) {
-    await database.close().catch(() => {})
-    await databases.remove(next).catch(() => {})
+    await next.discard()
     throw error
   }
-  await database.close()
-  await databases.replace(next, databasePath)
-  return metadata
+  return next.metadata!
 }
 
-async function fillDatabase(
-  database: Database,
-  options: InstallOptions,
-): Promise<SnapshotMetadata> {
-  let metadata: SnapshotMetadata | undefined
-  let batch: DatabaseWrite[] = []
-  let bytes = 0
-  const decoder = new SnapshotDecoder({
-    onMetadata: (found) => {
-      metadata = found
+/** Returns the path of the database that will replace this one. A crash may leave it behind. */
+export function toNextPath(databasePath: string): string {
+  return `${databasePath}.next`
+}
+
+/** A database that a snapshot fills. Calls must not overlap. After an error, only call `discard`. */
+export class NextDatabase {
+  readonly #options: NextDatabaseOptions
+  readonly #database: Database
+  readonly #decoder = new SnapshotDecoder({
+    onMetadata: (metadata) => {
+      this.#metadata = metadata
     },
-    onRecords: (table, entries) => {
-      if (!options.tables.includes(table))
-        throw new SnapshotDamaged(`The snapshot has an unknown table ${table}`)
-      options.onRecords?.(table, entries)
-      for (const [key, value] of entries) {
-        batch.push({ table, key, value })
-        bytes += key.length + value.length
-      }
-    },
+    onRecords: (table, entries) => this.#add(table, entries),
   })
-  // The next batch is read and decoded while this one is written.
-  let writing = Promise.resolve()
-  const startWrite = async () => {
-    await writing
-    writing = database.write(batch)
+  #metadata: SnapshotMetadata | undefined
+  #batch: DatabaseWrite[] = []
+  #batchBytes = 0
+  /** The write of the previous batch. The next batch is decoded meanwhile. */
+  #writing = Promise.resolve()
+
+  /** Creates an empty database. */
+  static async create(options: NextDatabaseOptions): Promise<NextDatabase> {
+    const { databases, databasePath, tables } = options
+    await databases.remove(toNextPath(databasePath))
+    return new NextDatabase(options, await databases.open(toNextPath(databasePath), tables))
+  }
+
+  private constructor(options: NextDatabaseOptions, database: Database) {
+    this.#options = options
+    this.#database = database
+  }
+
+  /** Undefined until the whole snapshot has been added and verified. */
+  get metadata(): SnapshotMetadata | undefined {
+    return this.#decoder.isFinished ? this.#metadata : undefined
+  }
+
+  /** Adds a chunk, which must not change afterwards. @throws {SnapshotDamaged} or a disk error. */
+  async write(chunk: Uint8Array): Promise<void> {
+    this.#decoder.feed(chunk)
+    await this.#writeBatchIfDue()
+  }
+
+  /** Adds a whole snapshot. @throws {SnapshotDamaged} or a disk error. */
+  readFile(disk: Disk, path: string): Promise<void> {
+    return readSnapshotFile(disk, path, this.#decoder, () => this.#writeBatchIfDue())
+  }
+
+  /** Replaces the old database, which must be closed. @throws {SnapshotDamaged} or a disk error. */
+  async install(): Promise<void> {
+    const { databases, databasePath } = this.#options
+    this.#decoder.end()
+    await this.#database.close()
+    await databases.replace(toNextPath(databasePath), databasePath)
+  }
+
+  /** Removes the new database. Never rejects: the next start removes what is left. */
+  async discard(): Promise<void> {
+    const { databases, databasePath } = this.#options
+    await this.#writing.catch(() => {})
+    await this.#database.close().catch(() => {})
+    await databases.remove(toNextPath(databasePath)).catch(() => {})
+  }
+
+  #add(table: string, entries: SnapshotEntry[]): void {
+    if (!this.#options.tables.includes(table))
+      throw new SnapshotDamaged(`The snapshot has an unknown table ${table}`)
+    this.#options.onRecords?.(table, entries)
+    for (const [key, value] of entries) {
+      this.#batch.push({ table, key, value })
+      this.#batchBytes += key.length + value.length
+    }
+  }
+
+  async #writeBatchIfDue(): Promise<void> {
+    const { isFinished } = this.#decoder
+    const isFull = this.#batchBytes >= BATCH_BYTES_MAX || this.#batch.length >= BATCH_WRITES_MAX
+    if (!isFull && !isFinished) return
+    await this.#writing
+    this.#writing = this.#database.write(this.#batch)
     // The next `await` throws the error.
-    writing.catch(() => {})
-    batch = []
-    bytes = 0
+    this.#writing.catch(() => {})
+    this.#batch = []
+    this.#batchBytes = 0
+    if (isFinished) await this.#writing
   }
-  try {
-    await readSnapshotFile(options.disk, options.path, decoder, async () => {
-      if (bytes >= BATCH_BYTES_MAX || batch.length >= BATCH_WRITES_MAX) await startWrite()
-    })
-    await startWrite()
-  } finally {
-    await writing
-  }
-  return metadata!
 }

@@ -435,7 +435,7 @@ describe('snapshot', () => {
   test('replaces the database completely or not at all if the process crashes at any step', async () => {
     const disk = new FragileDisk()
     const content: Content = { kv: {}, lease: {}, meta: { index: Buffer.from('9') } }
-    for (let n = 0; n < 6000; n++) content['kv']![`k${n}`] = Buffer.alloc(60, String(n))
+    for (let n = 0; n < 9000; n++) content['kv']![`k${n}`] = Buffer.alloc(60, String(n))
     const source = await databaseWith(content)
     const expected = contentOf(source)
     const stream = streamSnapshot(source.snapshot(), TABLES, metadataOf(9), new CountingClock())
