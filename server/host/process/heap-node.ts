@@ -30,6 +30,11 @@ export function getNodeHeap(): Heap {
   return heap
 }
 
+/** Returns the size in bytes of the members' data on the heap; 0 before the first member starts. */
+export function readHeapDataBytes(): number {
+  return [...(heap?.data ?? [])].reduce((sum, { heapBytes }) => sum + heapBytes, 0)
+}
+
 /**
  * Replaces this process with one whose heap suits the memory. The pid, the parent and the standard
  * streams stay the same. Call it before anything is written or opened.

@@ -37,3 +37,16 @@ test('the young generation grows once the process is busy', async () => {
     console.log(sizeMb())`
   expect(await run(script)).toBeGreaterThan(8)
 })
+
+test('the young generation grows with much data, even if the process is not busy', async () => {
+  const script = `
+    const { mock } = await import('node:test')
+    const { getNodeHeap } = await import(${JSON.stringify(new URL('heap-node.js', MODULE).href)})
+    const setTimer = mock.method(globalThis, 'setInterval')
+    tuneV8()
+    getNodeHeap().data.add({ heapBytes: 1e7 })
+    for (const call of setTimer.mock.calls) call.arguments[0]()
+    allocate()
+    console.log(sizeMb())`
+  expect(await run(script)).toBeGreaterThan(8)
+})

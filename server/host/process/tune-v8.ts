@@ -2,8 +2,13 @@
 
 import { type EventLoopUtilization, performance } from 'node:perf_hooks'
 import { setFlagsFromString } from 'node:v8'
+import { readHeapDataBytes } from './heap-node.js'
 
 const CHECK_INTERVAL_MS = 1_000
+const DATA_CHECK_INTERVAL_MS = 200
+
+/** Heap bytes of about 20,000 keys. Loading many more is slow with little memory for new objects. */
+const MUCH_DATA_BYTES = 4 * 2 ** 20
 
 /** Shares of the time that the event loop is active, beyond which a server is used or busy. */
 const USED_UTILIZATION = 0.02
@@ -19,12 +24,20 @@ export function tuneV8(): void {
 }
 
 /**
- * Keeps the memory for new objects at its initial size until the server is busy. V8 soon enlarges it
- * to 16 or 32 MB, however few requests arrive. That saves a tenth of the CPU time under load.
+ * Keeps the memory for new objects at its initial size until the server is busy or has much data. V8
+ * soon enlarges it to 16 or 32 MB, however few requests arrive. That saves a tenth of the CPU time
+ * under load.
  */
 function limitYoungGeneration(): void {
   setFlagsFromString('--semi-space-growth-factor=1')
-  onceUtilized(BUSY_UTILIZATION, () => setFlagsFromString('--semi-space-growth-factor=2'))
+  const allowGrowth = () => {
+    clearInterval(timer)
+    setFlagsFromString('--semi-space-growth-factor=2')
+  }
+  const timer = setInterval(() => {
+    if (readHeapDataBytes() >= MUCH_DATA_BYTES) allowGrowth()
+  }, DATA_CHECK_INTERVAL_MS).unref()
+  onceUtilized(BUSY_UTILIZATION, allowGrowth)
 }
 
 /**
