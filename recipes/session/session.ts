@@ -28,7 +28,7 @@ import {
 import { IS_DEFAULT, pickReleaseOptions, type ReleaseOn } from './release-options.js'
 
 const NOT_BOUND_TEXT =
-  "releaseOn is not in effect yet, so only the TTL frees the session's keys. 'exit' needs a direct connection to a conclave member that offers lifelines; 'disconnect' through a proxy needs two different members."
+  "releaseOn is not in effect, so only the TTL frees the session's keys. etcd does not support it. 'exit' needs a direct connection to a conclave member that offers lifelines; 'disconnect' through a proxy needs two different members."
 
 /** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
 const BIND_TIMEOUT_MS = 1_000
