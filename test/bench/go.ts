@@ -71,7 +71,7 @@ export async function benchGo(argv: readonly string[]): Promise<void> {
     try {
       for (const server of servers) running.push([server.name, await server.start(members)])
       const samples = await runRounds(tool, running, names, rounds)
-      process.stdout.write(`${members} members\n\n${formatTable(names, running, samples)}\n`)
+      process.stdout.write(`Members: ${members}\n\n${formatTable(names, running, samples)}\n`)
     } finally {
       await Promise.all(running.map(([, cluster]) => cluster.stop()))
     }
