@@ -86,14 +86,18 @@ export class RevisionTimes {
   /** @param committed undefined if the log is not known, in which case there are no bounds. */
   constructor(committed: readonly CommittedEntry[] | undefined) {
     let [entry, previousMs, entryMs] = [0, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
-    for (const { index, result, atMs, session } of committed ?? []) {
+    // A write over the quota creates a revision that only a later entry reports.
+    let unreportedMs: number | undefined
+    for (const { index, result, atMs, session, overQuota } of committed ?? []) {
       if (index !== entry) [entry, previousMs, entryMs] = [index, entryMs, atMs]
+      if (overQuota) unreportedMs ??= atMs
       if (!result?.ok) continue
       const revision = (result.response as { header?: { revision?: number } }).header?.revision
       if (revision === undefined || revision <= (this.#revisions.at(-1) ?? 0)) continue
       this.#revisions.push(revision)
       this.#atMs.push(atMs)
-      this.#earliestMs.push(session === undefined ? atMs : previousMs)
+      this.#earliestMs.push(unreportedMs ?? (session === undefined ? atMs : previousMs))
+      unreportedMs = undefined
     }
   }
 
