@@ -11,7 +11,7 @@ import { checkRevisions } from '../../support/checkers/check-revisions.js'
 import { checkClientWatch } from '../../support/checkers/client-watch.js'
 import type { CommittedEntry } from '../../support/checkers/committed.js'
 import { checkCron } from '../../support/checkers/cron-rules.js'
-import { checkCronTimes, readCronPuts } from '../../support/checkers/cron-times.js'
+import { checkCronTimes, findMoveMs, readCronPuts } from '../../support/checkers/cron-times.js'
 import { checkGroups } from '../../support/checkers/group-rules.js'
 import { type CalmPeriod, checkLeases } from '../../support/checkers/lease-rules.js'
 import { checkRegisterSample } from '../../support/checkers/linearizability/register-sample.js'
@@ -58,6 +58,7 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
   const replayed = replayLog(committed)
   const { storeHistory } = replayed
   const pipeline = checkPipeline({ operations, log: storeHistory.log ?? [], pipelined })
+  const cronPuts = readCronPuts(storeHistory.events, CRON_GROUP)
   const checks: (() => readonly Violation[])[] = [
     () => material.violations,
     () => checkAccesses(material.accesses, committed),
@@ -96,8 +97,13 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
     () => checkSwaps(material.swaps, storeHistory.events),
     () => checkQueues(material.queues, storeHistory.events, QUEUE_ATTEMPTS_MAX),
     // Jobs named `once-<n>` run a single time. The workload may move that time back.
-    () => checkCron(material.cronCalls, { overlaps: !isSteady(evidence.plan), reorders: /^once/ }),
-    () => checkCronTimes(material.cronCalls, readCronPuts(storeHistory.events, CRON_GROUP)),
+    () =>
+      checkCron(material.cronCalls, {
+        overlaps: !isSteady(evidence.plan),
+        reorders: /^once/,
+        requestOf: (call) => findMoveMs(call, cronPuts),
+      }),
+    () => checkCronTimes(material.cronCalls, cronPuts),
     () => checkApplications(material.applications, storeHistory.events),
   ]
   for (const check of checks) {

@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { type CronCall, type CronGuarantees, checkCron } from './cron-rules.js'
+import { findMoveMs } from './cron-times.js'
 
 /** Creates a handler call for the tick at the given second. The call takes half a second. */
 function call(second: number, change: Partial<CronCall> = {}): CronCall {
@@ -57,4 +58,18 @@ test('a run that was lost before it started does not overlap with others', () =>
 
 test('accepts overlapping runs if they are allowed', () => {
   expect(rules([call(1, { heldUntilMs: 2_100 }), call(2)], { overlaps: true })).toEqual([])
+})
+
+test.each([
+  ['moved away and back', 5_000, 3, []],
+  ['put again with the same time', 1_000, 3, ['duplicate tick']],
+  ['moved back by a put that is applied twice', 5_000, 1, ['duplicate tick']],
+])('checks the second run of a job that is %s', (_, secondRunAtMs, lastPutMs, expected) => {
+  const puts = [
+    { job: 'beat', revision: 5, putMs: 1, runAtMs: 1_000 },
+    { job: 'beat', revision: 20, putMs: 2, runAtMs: secondRunAtMs },
+    { job: 'beat', revision: 30, putMs: lastPutMs, runAtMs: 1_000 },
+  ]
+  const calls = [call(1), call(1, { fencingToken: 40, startMs: 9_000 })]
+  expect(rules(calls, { requestOf: (one) => findMoveMs(one, puts) })).toEqual(expected)
 })

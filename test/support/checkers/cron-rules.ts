@@ -46,6 +46,8 @@ export interface CronGuarantees {
    * have earlier ticks, so the order of their tokens is not checked. Default none.
    */
   readonly reorders?: RegExp
+  /** Identifies the request for a call's tick, if a program can ask for the same tick again. */
+  readonly requestOf?: (call: CronCall) => number | undefined
 }
 
 /** Checks all rules. @returns the violations. */
@@ -58,7 +60,8 @@ export function checkCron(calls: readonly CronCall[], guarantees: CronGuarantees
     const nameOf = ({ scheduledMs, attempt }: CronCall) =>
       guarantees.reruns === true ? `${scheduledMs} ${attempt}` : `${scheduledMs}`
     const ticks = new Map<string, CronCall[]>()
-    for (const call of lane) addToGroup(ticks, nameOf(call), call)
+    for (const call of lane)
+      addToGroup(ticks, `${nameOf(call)} ${guarantees.requestOf?.(call)}`, call)
     found.push(...findDuplicates(ticks, 'duplicate tick'))
     if (guarantees.reorders?.test(lane[0]!.job) !== true) found.push(...checkTokens(lane))
     if (guarantees.overlaps !== true) found.push(...checkOverlap(lane))

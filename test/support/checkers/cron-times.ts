@@ -44,7 +44,7 @@ export function readCronPuts(events: readonly ModelEvent[], group: string): Cron
 export function checkCronTimes(calls: readonly CronCall[], puts: readonly CronPut[]): Violation[] {
   return calls.flatMap((call) => {
     const { job, scheduledMs, fencingToken } = call
-    const before = puts.filter((put) => put.job === job && put.revision < fencingToken)
+    const before = listPutsBefore(call, puts)
     const last = before.at(-1)
     const message = `${job} ran tick ${scheduledMs} with token ${fencingToken}; its last put was ${JSON.stringify(last)}`
     if (last === undefined || !hasTick(last, scheduledMs))
@@ -56,6 +56,19 @@ export function checkCronTimes(calls: readonly CronCall[], puts: readonly CronPu
       ? []
       : [{ rule: 'cron: outdated tick', message }]
   })
+}
+
+/**
+ * Returns when a program moved a job's `runAtMs` to the tick of this call; undefined for a schedule.
+ * Each such move runs the job once more, even to a time that the job has had before.
+ */
+export function findMoveMs(call: CronCall, puts: readonly CronPut[]): number | undefined {
+  const before = listPutsBefore(call, puts)
+  return before[before.findLastIndex(({ runAtMs }) => runAtMs !== call.scheduledMs) + 1]?.putMs
+}
+
+function listPutsBefore({ job, fencingToken }: CronCall, puts: readonly CronPut[]): CronPut[] {
+  return puts.filter((put) => put.job === job && put.revision < fencingToken)
 }
 
 function hasTick({ schedule, runAtMs, startMs = 0, endMs }: CronPut, atMs: number): boolean {
