@@ -19,6 +19,7 @@ import type { Answer } from '../../support/checkers/operation.js'
 import type { Call } from '../../support/model/call.js'
 import type { Workloads } from '../../support/workloads/workloads.js'
 import { clockRates } from '../faults/clocks.js'
+import { listClientEndpoints } from '../plans/client-endpoints.js'
 import type { Plan } from '../plans/plan.js'
 import type { Fleet } from './fleet.js'
 import type { ManagedMachine } from './managed-machine.js'
@@ -83,7 +84,15 @@ export class LivenessCheck {
       () => this.#allHaveRevision(revision),
       endMs,
     )
-    for (const managed of this.#voters()) await this.#read(managed, endMs)
+    await this.#readFromVoters(endMs).catch((error) => {
+      // If a single value exceeds the log's size limit, a distant member needs one snapshot after
+      // another for as long as the load lasts.
+      const { logBytesMax = DEFAULT_TUNING.logBytesMax } = this.#plan.tuning
+      if (!(error instanceof LivenessError) || this.#plan.work.valueBytes <= logBytesMax)
+        throw error
+      this.#workloads.stop()
+      return this.#readFromVoters(simulation.clock.now() + settlingMs)
+    })
     this.#workloads.stop()
     await this.#waitFor(
       'the workloads to end',
@@ -161,6 +170,10 @@ export class LivenessCheck {
     }
   }
 
+  async #readFromVoters(endMs: number): Promise<void> {
+    for (const managed of this.#voters()) await this.#read(managed, endMs)
+  }
+
   /**
    * Retries a read from a voter until it succeeds. Stops if the member is no longer a voter,
    * because its removal may complete late.
@@ -206,6 +219,9 @@ export class LivenessCheck {
     // overload. A client's backlog then drains slowly, and the reads of its caches wait behind it.
     const backlogMs = this.#plan.tuning.uncommittedBytesMax === undefined ? 0 : SETTLING_MS
     if (await this.#runUntil(level, simulation.clock.now() + WATCHERS_MS + backlogMs)) return
+    const endpoints = listClientEndpoints(this.#plan)
+    if (!this.#voters().some(({ machine }) => endpoints.includes(machine.clientUrl)))
+      return simulation.log.add('simulation', 'the clients know no voter: no watch has to recover')
     throw this.#createError(`watchers to reach revision ${revision}: ${behind.join()}`)
   }
 

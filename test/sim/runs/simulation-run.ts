@@ -26,6 +26,7 @@ import { runHangUps } from '../faults/hang-ups.js'
 import { Defragmenter, toCheckOptions } from '../faults/maintenance.js'
 import { countNetworkFaults } from '../faults/network-faults.js'
 import { setLatencies } from '../faults/set-latencies.js'
+import { listClientEndpoints } from '../plans/client-endpoints.js'
 import type { Plan } from '../plans/plan.js'
 import { ROOT_CREDENTIALS } from '../users/auth-plan.js'
 import { enableAuth, runUsers } from '../users/users.js'
@@ -43,8 +44,6 @@ import { countExpiredLeases, countMembershipChanges, findLongestOutage } from '.
 const CHECK_INTERVAL_MS = 100
 /** Timeout for stopping faults and clients, and for comparing members, in milliseconds. */
 const SHUTDOWN_TIMEOUT_MS = 120_000
-/** Number of additional endpoints that clients know, for machines that may join later. */
-const SPARE_ENDPOINTS = 4
 
 /** Duration of the workloads after faults beyond the guarantees, in milliseconds. */
 const AFTERMATH_MS = 10_000
@@ -171,10 +170,7 @@ export class SimulationRun {
 
   #startWork(): Workloads {
     const simulation = this.#simulation
-    const known = this.#plan.members + SPARE_ENDPOINTS
-    const endpoints = Array.from({ length: known }, (_, i) => `http://127.0.0.1:${1001 + i}`)
-    const hasJoiners = this.#plan.faults.addVoter !== null || this.#plan.faults.addLearner !== null
-    const reach = hasJoiners ? endpoints : endpoints.slice(0, this.#plan.members)
+    const reach = listClientEndpoints(this.#plan)
     const createProcess = (name: string) => {
       const process = simulation.process(name)
       this.#configureNewNodes()
