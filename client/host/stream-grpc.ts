@@ -1,7 +1,7 @@
 /** Base class for both ends of a gRPC stream, with flow control in both directions. */
 
 import { ConclaveError } from '../errors.js'
-import type { Codec, Init } from '../wire/codec.js'
+import { type Codec, encodeBytes, type Init } from '../wire/codec.js'
 import type { RpcError } from '../wire/status.js'
 import { queueMicrotask } from './real-timers.js'
 import type { MessageStream, Receiver } from './stream.js'
@@ -57,7 +57,7 @@ export abstract class GrpcStream<In, Out> implements MessageStream<In, Init<Out>
   protected abstract abort(error: RpcError): void
 
   send(message: Init<Out>): boolean {
-    return !this.#isSendClosed && this.sendBytes(this.#codec.encode(message).finish())
+    return !this.#isSendClosed && this.sendBytes(encodeBytes(this.#codec, message))
   }
 
   sendBytes(bytes: Uint8Array): boolean {

@@ -5,6 +5,7 @@
 
 import protobuf from 'protobufjs/minimal.js'
 import { messageOf } from '../thrown-value.js'
+import { BufferView } from './buffer-view.js'
 
 /** Reads protobuf wire data from a byte array; see protobufjs. */
 export type Reader = protobuf.Reader
@@ -138,6 +139,15 @@ function readVarint(reader: Reader): void {
     }
   }
   throw new InvalidMessage('a varint is longer than ten bytes')
+}
+
+/** Reads bytes, as a view of the same type as the message. */
+export function readBytes(reader: Reader): Uint8Array {
+  const { buf } = reader
+  if (!(buf instanceof BufferView)) return reader.bytes()
+  const length = reader.size()
+  const end = reader.skip(length).pos
+  return new BufferView(buf.buffer, buf.byteOffset + end - length, length)
 }
 
 const UTF_8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

@@ -77,6 +77,7 @@ function read(field) {
   if (field.type === 'int64') return isNumber(field) ? 'readInt53(reader)' : 'readInt64(reader)'
   if (field.type === 'uint64') return isNumber(field) ? 'readUint53(reader)' : 'readUint64(reader)'
   if (field.type === 'string') return 'readString(reader)'
+  if (field.type === 'bytes') return 'readBytes(reader)'
   return `reader.${field.type}()`
 }
 
@@ -268,6 +269,7 @@ for (const file of files) {
     'Writer',
     'invalid',
     'openReader',
+    'readBytes',
     'readInt53',
     'readInt64',
     'readString',

@@ -15,6 +15,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readString,
   Writer,
 } from '../codec.js'
@@ -108,10 +109,10 @@ export const User: Codec<User> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.name = reader.bytes()
+            message.name = readBytes(reader)
             break
           case 18:
-            message.password = reader.bytes()
+            message.password = readBytes(reader)
             break
           case 26:
             message.roles.push(readString(reader))
@@ -176,10 +177,10 @@ export const Permission: Codec<Permission> = {
             message.permType = reader.int32() as Type
             break
           case 18:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 26:
-            message.rangeEnd = reader.bytes()
+            message.rangeEnd = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -237,7 +238,7 @@ export const Role: Codec<Role> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.name = reader.bytes()
+            message.name = readBytes(reader)
             break
           case 18:
             message.keyPermission.push(Permission.decode(reader, reader.size(), depth + 1))

@@ -17,6 +17,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readInt53,
   readInt64,
   readString,
@@ -475,7 +476,7 @@ export const ApplicationCommand: Codec<ApplicationCommand> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.data = reader.bytes()
+            message.data = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -929,7 +930,7 @@ export const UserRecord: Codec<UserRecord> = {
             message.name = readString(reader)
             break
           case 18:
-            message.passwordHash = reader.bytes()
+            message.passwordHash = readBytes(reader)
             break
           case 24:
             message.hasNoPassword = reader.bool()
@@ -1133,7 +1134,7 @@ export const PipelineBatch: Codec<PipelineBatch> = {
             message.first = readUint53(reader)
             break
           case 42:
-            message.calls.push(reader.bytes())
+            message.calls.push(readBytes(reader))
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -1252,7 +1253,7 @@ export const AnswersRecord: Codec<AnswersRecord> = {
             message.first = readUint53(reader)
             break
           case 18:
-            message.answers.push(reader.bytes())
+            message.answers.push(readBytes(reader))
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -15,6 +15,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readInt53,
   readInt64,
   Writer,
@@ -65,13 +66,13 @@ export const CampaignRequest: Codec<CampaignRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.name = reader.bytes()
+            message.name = readBytes(reader)
             break
           case 16:
             message.lease = readInt64(reader)
             break
           case 26:
-            message.value = reader.bytes()
+            message.value = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -182,10 +183,10 @@ export const LeaderKey: Codec<LeaderKey> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.name = reader.bytes()
+            message.name = readBytes(reader)
             break
           case 18:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 24:
             message.rev = readInt53(reader)
@@ -239,7 +240,7 @@ export const LeaderRequest: Codec<LeaderRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.name = reader.bytes()
+            message.name = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -447,7 +448,7 @@ export const ProclaimRequest: Codec<ProclaimRequest> = {
             message.leader = LeaderKey.decode(reader, reader.size(), depth + 1, message.leader)
             break
           case 18:
-            message.value = reader.bytes()
+            message.value = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -15,6 +15,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readInt53,
   readInt64,
   Writer,
@@ -70,7 +71,7 @@ export const KeyValue: Codec<KeyValue> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 16:
             message.createRevision = readInt53(reader)
@@ -82,7 +83,7 @@ export const KeyValue: Codec<KeyValue> = {
             message.version = readInt53(reader)
             break
           case 42:
-            message.value = reader.bytes()
+            message.value = readBytes(reader)
             break
           case 48:
             message.lease = readInt64(reader)

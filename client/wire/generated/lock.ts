@@ -15,6 +15,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readInt64,
   Writer,
   writeBigint,
@@ -53,7 +54,7 @@ export const LockRequest: Codec<LockRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.name = reader.bytes()
+            message.name = readBytes(reader)
             break
           case 16:
             message.lease = readInt64(reader)
@@ -112,7 +113,7 @@ export const LockResponse: Codec<LockResponse> = {
             message.header = ResponseHeader.decode(reader, reader.size(), depth + 1, message.header)
             break
           case 18:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -160,7 +161,7 @@ export const UnlockRequest: Codec<UnlockRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

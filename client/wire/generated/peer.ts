@@ -11,6 +11,7 @@ import {
   invalid,
   openReader,
   type Reader,
+  readBytes,
   readInt53,
   readInt64,
   readString,
@@ -350,7 +351,7 @@ export const SnapshotChunk: Codec<SnapshotChunk> = {
             break
           case 18:
             message.header = undefined
-            message.data = reader.bytes()
+            message.data = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -20,6 +20,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readInt64,
   readString,
   readUint53,
@@ -93,7 +94,7 @@ export const PipelineRequest: Codec<PipelineRequest> = {
             message.hello = PipelineHello.decode(reader, reader.size(), depth + 1, message.hello)
             break
           case 18:
-            message.calls.push(reader.bytes())
+            message.calls.push(readBytes(reader))
             break
           case 24:
             message.acknowledged = readUint53(reader)
@@ -467,7 +468,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
             )
             break
           case 18:
-            message.answers.push(reader.bytes())
+            message.answers.push(readBytes(reader))
             break
           case 24:
             message.clusterId = readUint64(reader)
@@ -482,7 +483,7 @@ export const PipelineResponse: Codec<PipelineResponse> = {
             message.leaderId = readUint64(reader)
             break
           case 58:
-            message.rangePart = reader.bytes()
+            message.rangePart = readBytes(reader)
             break
           case 64:
             message.rangeIndex = reader.uint32()

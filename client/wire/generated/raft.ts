@@ -15,6 +15,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readUint53,
   readUint64,
   Writer,
@@ -82,7 +83,7 @@ export const Entry: Codec<Entry> = {
             message.type = reader.int32() as EntryType
             break
           case 34:
-            message.data = reader.bytes()
+            message.data = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -449,7 +450,7 @@ export const ConfigChange: Codec<ConfigChange> = {
             message.steps.push(ConfigChangeStep.decode(reader, reader.size(), depth + 1))
             break
           case 26:
-            message.context = reader.bytes()
+            message.context = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -15,6 +15,7 @@ import {
   NO_BYTES,
   openReader,
   type Reader,
+  readBytes,
   readInt53,
   readInt64,
   readString,
@@ -186,10 +187,10 @@ export const RangeRequest: Codec<RangeRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 18:
-            message.rangeEnd = reader.bytes()
+            message.rangeEnd = readBytes(reader)
             break
           case 24:
             message.limit = readInt53(reader)
@@ -376,10 +377,10 @@ export const PutRequest: Codec<PutRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 18:
-            message.value = reader.bytes()
+            message.value = readBytes(reader)
             break
           case 24:
             message.lease = readInt64(reader)
@@ -498,10 +499,10 @@ export const DeleteRangeRequest: Codec<DeleteRangeRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 18:
-            message.rangeEnd = reader.bytes()
+            message.rangeEnd = readBytes(reader)
             break
           case 24:
             message.prevKv = reader.bool()
@@ -851,7 +852,7 @@ export const Compare: Codec<Compare> = {
             message.target = reader.int32() as CompareTarget
             break
           case 26:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 32:
             message.createRevision = undefined
@@ -879,7 +880,7 @@ export const Compare: Codec<Compare> = {
             message.createRevision = undefined
             message.modRevision = undefined
             message.lease = undefined
-            message.value = reader.bytes()
+            message.value = readBytes(reader)
             break
           case 64:
             message.version = undefined
@@ -889,7 +890,7 @@ export const Compare: Codec<Compare> = {
             message.lease = readInt64(reader)
             break
           case 514:
-            message.rangeEnd = reader.bytes()
+            message.rangeEnd = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -1445,7 +1446,7 @@ export const SnapshotResponse: Codec<SnapshotResponse> = {
             message.remainingBytes = readUint53(reader)
             break
           case 26:
-            message.blob = reader.bytes()
+            message.blob = readBytes(reader)
             break
           case 34:
             message.version = readString(reader)
@@ -1614,10 +1615,10 @@ export const WatchCreateRequest: Codec<WatchCreateRequest> = {
         const tag = reader.tag()
         switch (tag) {
           case 10:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 18:
-            message.rangeEnd = reader.bytes()
+            message.rangeEnd = readBytes(reader)
             break
           case 24:
             message.startRevision = readInt53(reader)
@@ -2453,7 +2454,7 @@ export const LeaseTimeToLiveResponse: Codec<LeaseTimeToLiveResponse> = {
             message.grantedTTL = readInt53(reader)
             break
           case 42:
-            message.keys.push(reader.bytes())
+            message.keys.push(readBytes(reader))
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -4816,10 +4817,10 @@ export const AuthRoleRevokePermissionRequest: Codec<AuthRoleRevokePermissionRequ
             message.role = readString(reader)
             break
           case 18:
-            message.key = reader.bytes()
+            message.key = readBytes(reader)
             break
           case 26:
-            message.rangeEnd = reader.bytes()
+            message.rangeEnd = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
