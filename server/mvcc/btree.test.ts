@@ -84,6 +84,21 @@ describe('BTree', () => {
     )
   })
 
+  test('finds and weighs neighbors across the bounds of leaves and branches', () => {
+    const tree = new BTree<Item>()
+    const items = Array.from({ length: 10_000 }, (_, i) => ({
+      key: String(10_000 + i),
+      weight: 1,
+      ...NO_PAST,
+    }))
+    for (const item of items) tree.insert(item, 1)
+    for (const item of [...items, ...[...items].reverse()]) {
+      tree.get(item.key)!.weight++
+      tree.addWeight(item.key, 1, 2)
+    }
+    expect(items.filter(({ key }, i) => tree.weightOf('', key) !== 3 * i)).toEqual([])
+  })
+
   test('can be emptied and refilled', () => {
     const tree = new BTree<Item>()
     const keys = Array.from({ length: 20_000 }, (_, i) => String((i * 7919) % 20_000))

@@ -76,6 +76,16 @@ class Node<T extends Weighed> {
 export class BTree<T extends Weighed> {
   #root = new Node<T>(true, [], [], [])
   #size = 0
+  /**
+   * The leaf that was found last, until nodes are split or merged. A write first looks its key up,
+   * and keys often arrive in order, so the next search is likely to end there too.
+   */
+  #leaf: Node<T> | undefined
+  /** The keys in `[#leafFrom, #leafTo)` belong to that leaf. */
+  #leafFrom = ''
+  #leafTo: string | undefined
+  /** The nodes from the root to that leaf. */
+  #path: Node<T>[] = []
 
   /** Number of items. */
   get size(): number {
@@ -94,9 +104,20 @@ export class BTree<T extends Weighed> {
 
   /** Adds an item at a revision. @throws {Error} if the key already exists. */
   insert(item: T, revision: number): void {
-    const root = this.#root
-    insertBelow(root, item, revision, true)
+    const { items } = this.#findLeaf(item.key)
+    const index = lowerBound(items, item.key)
+    if (index === items.length) items.push(item)
+    else if (items[index]!.key === item.key) throw new Error('Duplicate key in the tree')
+    else items.splice(index, 0, item)
     this.#size++
+    this.#addToPath(item.weight, revision)
+    if (items.length > NODE_MAX) this.#splitFullNodes(item.key, revision)
+  }
+
+  #splitFullNodes(key: string, revision: number): void {
+    this.#forgetLeaf()
+    const root = this.#root
+    splitBelow(root, key, true)
     if (root.count <= NODE_MAX) return
     const right = split(root, true)
     this.#root = new Node<T>(false, [], [root, right.node], ['', right.key])
@@ -109,6 +130,7 @@ export class BTree<T extends Weighed> {
   remove(key: string): boolean {
     const item = this.get(key)
     if (!item) return false
+    this.#forgetLeaf()
     removeBelow(this.#root, item)
     this.#size--
     while (!this.#root.isLeaf && this.#root.children.length === 1)
@@ -118,11 +140,12 @@ export class BTree<T extends Weighed> {
 
   /** Adds `difference` to the weight of an existing item. */
   addWeight(key: string, difference: number, revision: number): void {
-    let node = this.#root
-    node.weight += difference
-    node.changedAt = revision
-    while (!node.isLeaf) {
-      node = node.children[childIndex(node.keys, key)]!
+    this.#findLeaf(key)
+    this.#addToPath(difference, revision)
+  }
+
+  #addToPath(difference: number, revision: number): void {
+    for (const node of this.#path) {
       node.weight += difference
       node.changedAt = revision
     }
@@ -188,9 +211,27 @@ export class BTree<T extends Weighed> {
   }
 
   #findLeaf(key: string): Node<T> {
+    if (this.#leaf && key >= this.#leafFrom && (this.#leafTo === undefined || key < this.#leafTo))
+      return this.#leaf
+    this.#leafFrom = ''
+    this.#leafTo = undefined
     let node = this.#root
-    while (!node.isLeaf) node = node.children[childIndex(node.keys, key)]!
+    for (let depth = 0; ; depth++) {
+      this.#path[depth] = node
+      if (node.isLeaf) break
+      const { keys, children } = node
+      const index = childIndex(keys, key)
+      if (index > 0) this.#leafFrom = keys[index]!
+      if (index + 1 < keys.length) this.#leafTo = keys[index + 1]
+      node = children[index]!
+    }
+    this.#leaf = node
     return node
+  }
+
+  #forgetLeaf(): void {
+    this.#leaf = undefined
+    this.#path = []
   }
 
   #weightBefore(key: string): number {
@@ -266,26 +307,17 @@ function addPastWeight<T extends Weighed>(
   node.pastWeight = sum.weight - before
 }
 
-/** @param last Whether the node is the last one on its level. */
-function insertBelow<T extends Weighed>(
-  node: Node<T>,
-  item: T,
-  revision: number,
-  last: boolean,
-): void {
-  node.weight += item.weight
-  node.changedAt = revision
-  if (node.isLeaf) {
-    const index = lowerBound(node.items, item.key)
-    if (node.items[index]?.key === item.key) throw new Error('Duplicate key in the tree')
-    if (index === node.items.length) node.items.push(item)
-    else node.items.splice(index, 0, item)
-    return
-  }
-  const index = childIndex(node.keys, item.key)
+/**
+ * Splits the nodes on the way to a key that have too many items or children.
+ *
+ * @param last Whether the node is the last one on its level.
+ */
+function splitBelow<T extends Weighed>(node: Node<T>, key: string, last: boolean): void {
+  if (node.isLeaf) return
+  const index = childIndex(node.keys, key)
   const child = node.children[index]!
   const childLast = last && index === node.children.length - 1
-  insertBelow(child, item, revision, childLast)
+  splitBelow(child, key, childLast)
   if (child.count <= NODE_MAX) return
   const right = split(child, childLast)
   node.children.splice(index + 1, 0, right.node)
