@@ -19,7 +19,8 @@ import {
 } from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
 import type { Table } from '../storage/tables.js'
-import { decodeKey } from './interval.js'
+import { allocate } from './allocate.js'
+import { decodeKey, readKey, writeKey } from './interval.js'
 import type { StoredKv } from './stored-kv.js'
 
 /** Table that holds all versions, by revision key. */
@@ -32,30 +33,33 @@ const TAG_VERSION = 0x20
 const TAG_VALUE = 0x2a
 const TAG_LEASE = 0x30
 
-/** Up to this length, copying a key in a loop is faster than `Buffer.write`. */
-const SHORT_KEY_LENGTH = 48
-
-/** The method behind `toString('latin1')`. It accepts any Uint8Array. */
-const { latin1Slice } = Buffer.prototype as { latin1Slice(start: number, end: number): string }
-
+/** Encodes the record of a put. */
 export function encodeRecord(kv: StoredKv): Uint8Array {
+  const bytes = allocate(measureRecord(kv))
+  const end = writeRecord(bytes, 0, kv)
+  if (end !== bytes.length)
+    throw new Error(`Encoded a record with ${end} bytes, expected ${bytes.length}`)
+  return bytes
+}
+
+/** Returns the size of a record in bytes. */
+export function measureRecord(kv: StoredKv): number {
   const { key, value, createRevision, modRevision, version, lease } = kv
-  const hasLease = lease !== 0n
-  const size =
+  return (
     (key.length > 0 ? 1 + varintSize(key.length) + key.length : 0) +
     (createRevision > 0 ? 1 + varintSize(createRevision) : 0) +
     (modRevision > 0 ? 1 + varintSize(modRevision) : 0) +
     (version > 0 ? 1 + varintSize(version) : 0) +
     (value.length > 0 ? 1 + varintSize(value.length) + value.length : 0) +
-    (hasLease ? 1 + bigVarintSize(lease) : 0)
-  const bytes = Buffer.allocUnsafe(size)
-  let at = 0
-  if (key.length > 0) {
-    at = writeField(bytes, at, TAG_KEY, key.length)
-    if (key.length > SHORT_KEY_LENGTH) bytes.write(key, at, 'latin1')
-    else for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i)
-    at += key.length
-  }
+    (lease !== 0n ? 1 + bigVarintSize(lease) : 0)
+  )
+}
+
+/** Writes a record, and returns the next position. */
+export function writeRecord(bytes: Buffer, start: number, kv: StoredKv): number {
+  const { key, value, createRevision, modRevision, version, lease } = kv
+  let at = start
+  if (key.length > 0) at = writeKey(bytes, writeField(bytes, at, TAG_KEY, key.length), key)
   if (createRevision > 0) at = writeField(bytes, at, TAG_CREATE_REVISION, createRevision)
   if (modRevision > 0) at = writeField(bytes, at, TAG_MOD_REVISION, modRevision)
   if (version > 0) at = writeField(bytes, at, TAG_VERSION, version)
@@ -64,20 +68,15 @@ export function encodeRecord(kv: StoredKv): Uint8Array {
     bytes.set(value, at)
     at += value.length
   }
-  if (hasLease) {
-    bytes[at] = TAG_LEASE
-    at = writeBigVarint(bytes, at + 1, lease)
-  }
-  if (at !== size) throw new Error(`Encoded a record with ${at} bytes, expected ${size}`)
-  return bytes
+  if (lease === 0n) return at
+  bytes[at] = TAG_LEASE
+  return writeBigVarint(bytes, at + 1, lease)
 }
 
 /** Encodes the record of a deletion. */
 export function encodeTombstone(key: string): Uint8Array {
-  const bytes = Buffer.allocUnsafe(1 + varintSize(key.length) + key.length)
-  const at = writeField(bytes, 0, TAG_KEY, key.length)
-  if (key.length > SHORT_KEY_LENGTH) bytes.write(key, at, 'latin1')
-  else for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i)
+  const bytes = allocate(1 + varintSize(key.length) + key.length)
+  writeKey(bytes, writeField(bytes, 0, TAG_KEY, key.length), key)
   return bytes
 }
 
@@ -95,7 +94,7 @@ export function decodeRecordWithoutValue(bytes: Uint8Array): StoredKv {
       const tag = bytes[reader.pos++]
       if (tag === TAG_KEY) {
         const length = reader.uint32()
-        kv.key = latin1Slice.call(bytes, reader.pos, reader.skip(length).pos)
+        kv.key = readKey(bytes, reader.pos, reader.skip(length).pos)
       } else if (tag === TAG_CREATE_REVISION) kv.createRevision = readInt53(reader)
       else if (tag === TAG_MOD_REVISION) kv.modRevision = readInt53(reader)
       else if (tag === TAG_VERSION) kv.version = readInt53(reader)
@@ -160,7 +159,8 @@ function readLength(bytes: Uint8Array, start: number): void {
   lengthEnd = at
 }
 
-function writeField(bytes: Uint8Array, start: number, tag: number, value: number): number {
+/** Writes a tag and a varint, and returns the next position. */
+export function writeField(bytes: Uint8Array, start: number, tag: number, value: number): number {
   bytes[start] = tag
   return writeVarint(bytes, start + 1, value)
 }

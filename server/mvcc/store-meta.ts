@@ -8,6 +8,7 @@
 import { ConclaveError } from '../../client/errors.js'
 import type { DatabaseReader } from '../host/database/database.js'
 import type { Table } from '../storage/tables.js'
+import { allocate } from './allocate.js'
 
 const META_TABLE: Table = 'meta'
 
@@ -40,7 +41,7 @@ export function writeMark(
   name: StoreMark,
   value: number,
 ): void {
-  const bytes = Buffer.allocUnsafe(8)
+  const bytes = allocate(8)
   bytes.writeUInt32BE(Math.floor(value / TWO_32), 0)
   bytes.writeUInt32BE(value % TWO_32, 4)
   backend.put(META_TABLE, name, bytes)

@@ -1,11 +1,18 @@
 /** Tests the encoding of watch events and responses. */
 
 import { describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
 import { EventType } from '../../client/wire/generated/kv.js'
 import { WatchResponse } from '../../client/wire/generated/rpc.js'
 import { encodeKey } from './interval.js'
 import type { StoredKv } from './stored-kv.js'
-import { eventBytes, ResponseEncoder, SharedEvent, splitIntoFragments } from './watch-response.js'
+import {
+  eventBytes,
+  ResponseEncoder,
+  SharedEvent,
+  splitIntoFragments,
+  toEventMessages,
+} from './watch-response.js'
 
 function kv(key: string, modRevision: number, valueBytes = 1): StoredKv {
   const value = new Uint8Array(valueBytes).fill(7)
@@ -17,11 +24,40 @@ function event(key: string, valueBytes = 1): SharedEvent {
 }
 
 describe('SharedEvent', () => {
+  test('has the same bytes as the generated codec writes', () => {
+    const number = fc.oneof(fc.nat(2), fc.maxSafeNat())
+    const stored = fc.record({
+      key: fc
+        .uint8Array({ minLength: 1, maxLength: 200, size: 'max' })
+        .map((bytes) => String.fromCharCode(...bytes)),
+      createRevision: number,
+      modRevision: number,
+      version: number,
+      value: fc.oneof(fc.nat(2), fc.nat(20_000)).map((length) => new Uint8Array(length).fill(7)),
+      lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
+    })
+    const toMessage = (one: StoredKv) => ({ ...one, key: Buffer.from(one.key, 'latin1') })
+    fc.assert(
+      fc.property(
+        fc.boolean(),
+        stored,
+        fc.option(stored, { nil: undefined }),
+        (isPut, kv, prev) => {
+          const shared = new SharedEvent({ type: isPut ? 'put' : 'delete', kv, prev })
+          const type = isPut ? EventType.PUT : EventType.DELETE
+          const events = [{ type, kv: toMessage(kv), prevKv: prev && toMessage(prev) }]
+          const expected = WatchResponse.encode({ events }).finish()
+          expect(Buffer.compare(shared.toWatchEvent(true).encoded, expected)).toBe(0)
+        },
+      ),
+    )
+  })
+
   test('is encoded once with and once without the previous value, or only once if there is none', () => {
     const update = event('a')
     expect(update.toWatchEvent(true)).toBe(update.toWatchEvent(true))
-    expect(update.toWatchEvent(true).event!.prevKv?.modRevision).toBe(2)
-    expect(update.toWatchEvent(false).event!.prevKv).toBeUndefined()
+    expect(toEventMessages([update.toWatchEvent(true)])[0]!.prevKv?.modRevision).toBe(2)
+    expect(toEventMessages([update.toWatchEvent(false)])[0]!.prevKv).toBeUndefined()
     const create = new SharedEvent({ type: 'put', kv: kv('a', 2), prev: undefined })
     expect(create.toWatchEvent(true)).toBe(create.toWatchEvent(false))
   })
@@ -40,7 +76,7 @@ describe('ResponseEncoder', () => {
       const head = { watchId: 4, fragment: true }
       const bytes = encoder.encode(header, head, forms)
       const whole = WatchResponse.create({ header, ...head })
-      const encoded = WatchResponse.encode({ ...whole, events: forms.map((form) => form.event!) })
+      const encoded = WatchResponse.encode({ ...whole, events: toEventMessages(forms) })
       expect(Buffer.compare(bytes, encoded.finish())).toBe(0)
     }
     const decoded = WatchResponse.decode(encoder.encode({}, {}, forms))

@@ -6,16 +6,17 @@
  * which are the last field of WatchResponse.
  */
 
-import { encodeBytes, type Init, Writer } from '../../client/wire/codec.js'
-import { Event, EventType } from '../../client/wire/generated/kv.js'
+import { encodeBytes, type Init, varintSize } from '../../client/wire/codec.js'
+import { type Event, EventType } from '../../client/wire/generated/kv.js'
 import { type ResponseHeader, WatchResponse } from '../../client/wire/generated/rpc.js'
+import { allocate } from './allocate.js'
+import { measureRecord, writeField, writeRecord } from './kv-record.js'
 import { EVENTS_KEPT_MAX } from './store-backend.js'
-import { type StoreEvent, toWire } from './stored-kv.js'
+import type { StoredKv, StoreEvent } from './stored-kv.js'
 
 /** An element of `WatchResponse.events`, or several that {@link appendEvent} has packed. */
 export interface EncodedWatchEvent {
-  /** The message; undefined if the events are packed. */
-  readonly event: Event | undefined
+  readonly isPacked: boolean
   /** Number of events. */
   readonly count: number
   /** Tag, length and message. */
@@ -24,6 +25,10 @@ export interface EncodedWatchEvent {
 
 /** Field 11, length-delimited. */
 const EVENTS_TAG = (11 << 3) | 2
+/** The fields of an event. */
+const TYPE_TAG = 0x08
+const KV_TAG = 0x12
+const PREV_KV_TAG = 0x1a
 
 /** Upper bound on the size of a response without its events. */
 export const RESPONSE_OVERHEAD_BYTES = 64
@@ -53,41 +58,48 @@ export class SharedEvent {
       this.#withPrevious ??= this.#makeWithPrevious()
       return this.#withPrevious
     }
-    this.#plain ??= encodeWatchEvent(this.#message())
+    this.#plain ??= encodeWatchEvent(this.#source, undefined)
     return this.#plain
   }
 
   #makeWithPrevious(): EncodedWatchEvent {
     const { prev } = this.#source
     if (prev === undefined) return this.toWatchEvent(false)
-    return encodeWatchEvent({ ...this.#message(), prevKv: toWire(prev) })
-  }
-
-  #message(): Event {
-    const type = this.isPut ? EventType.PUT : EventType.DELETE
-    return { type, kv: toWire(this.#source.kv), prevKv: undefined }
+    return encodeWatchEvent(this.#source, prev)
   }
 }
 
-function encodeWatchEvent(event: Event): EncodedWatchEvent {
-  const writer = Writer.create()
-  Event.encode(event, writer.uint32(EVENTS_TAG).fork()).ldelim()
-  return { event, count: 1, encoded: writer.finish() }
+function encodeWatchEvent({ type, kv }: StoreEvent, prev: StoredKv | undefined): EncodedWatchEvent {
+  const kvBytes = measureRecord(kv)
+  const prevBytes = prev ? measureRecord(prev) : 0
+  const bytes =
+    (type === 'put' ? 0 : 2) + measureField(kvBytes) + (prev ? measureField(prevBytes) : 0)
+  const encoded = allocate(measureField(bytes))
+  let at = writeField(encoded, 0, EVENTS_TAG, bytes)
+  if (type !== 'put') at = writeField(encoded, at, TYPE_TAG, EventType.DELETE)
+  at = writeRecord(encoded, writeField(encoded, at, KV_TAG, kvBytes), kv)
+  if (prev) writeRecord(encoded, writeField(encoded, at, PREV_KV_TAG, prevBytes), prev)
+  return { isPacked: false, count: 1, encoded }
+}
+
+/** Returns the size of a nested message together with its tag and length. */
+function measureField(bytes: number): number {
+  return 1 + varintSize(bytes) + bytes
 }
 
 /** Adds an event to a list. In a long list, it packs events into buffers, outside the heap. */
 export function appendEvent(events: EncodedWatchEvent[], event: EncodedWatchEvent): void {
   const start = events.push(event) - PACKED_EVENTS
-  if (start < EVENTS_KEPT_MAX || events[start]!.event === undefined) return
+  if (start < EVENTS_KEPT_MAX || events[start]!.isPacked) return
   for (const run of splitIntoFragments(events.splice(start), PACKED_BYTES_MAX)) {
     const encoded = Buffer.concat(run.map((one) => one.encoded))
-    events.push({ event: undefined, count: run.length, encoded })
+    events.push({ isPacked: true, count: run.length, encoded })
   }
 }
 
 /** Returns the messages of events, packed or not. */
 export function toEventMessages(events: readonly EncodedWatchEvent[]): Event[] {
-  return events.flatMap(({ event, encoded }) => event ?? WatchResponse.decode(encoded).events)
+  return events.flatMap(({ encoded }) => WatchResponse.decode(encoded).events)
 }
 
 /** Number of events, packed or not. */

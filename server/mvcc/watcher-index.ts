@@ -68,7 +68,7 @@ export class WatcherIndex<T extends object> {
   /** Returns the items whose interval contains the key, in any order, as a new list. */
   find(key: string): T[] {
     const found: T[] = []
-    const existing = this.#points.get(key)
+    const existing = this.#points.size > 0 ? this.#points.get(key) : undefined
     if (existing instanceof Set) for (const item of existing) found.push(item)
     else if (existing !== undefined) found.push(existing)
     collect(this.#root, key, found)
