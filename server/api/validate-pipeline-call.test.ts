@@ -1,14 +1,18 @@
-/** Tests which writes in a pipeline are classified as multi-key. */
+/** Tests which writes in a pipeline are classified as multi-key, and which are kept decoded. */
 
 import { describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { compare, del, op, put, txn } from '../../test/support/model/requests.js'
+import { decodeCall } from '../state/apply-pipeline.js'
+import { CheckedTxns } from '../state/checked-txns.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 
 const member = {
   space: { assertRoomFor: () => {} },
   historyUse: { recordRead: () => {} },
+  machine: { checkedTxns: new CheckedTxns() },
   minTtlSeconds: 1,
   config: { maxTxnOps: 128, maxRequestBytes: 1_000_000 },
 } as unknown as Parameters<typeof validatePipelineCall>[0]
@@ -47,4 +51,36 @@ describe('isMultiKey', () => {
     ],
     ['an invalid call', { put: put('', '') }],
   ])('is false for %s', (_, call) => expect(isMultiKey(call)).toBe(false))
+})
+
+describe('checked transactions', () => {
+  const { checkedTxns } = member.machine
+  const encodePuts = (keys: readonly string[], sequence = 1) =>
+    encodeBytes(PipelineCall, {
+      sequence,
+      txn: txn(
+        [],
+        keys.map((key) => op.put(key, 'v'.repeat(600))),
+      ),
+    })
+
+  test('are found by their bytes, equal the decoded call, and have passed the checks', () => {
+    const key = fc.constantFrom('a', 'b', 'c', '')
+    fc.assert(
+      fc.property(fc.array(fc.tuple(key, key), { maxLength: 8 }), (pairs) => {
+        for (const keys of pairs) validatePipelineCall(member, encodePuts(keys))
+        for (const keys of [...pairs].reverse()) {
+          const isValid = keys[0] !== keys[1] && !keys.includes('')
+          const bytes = encodePuts(keys)
+          expect(checkedTxns.take(bytes)).toEqual(isValid ? decodeCall(bytes) : undefined)
+        }
+      }),
+    )
+  })
+
+  test('do not accumulate if they are never applied', () => {
+    const calls = Array.from({ length: 100 }, (_, i) => encodePuts(['a', 'b'], i + 1))
+    for (const bytes of calls) validatePipelineCall(member, bytes)
+    expect(calls.filter((bytes) => checkedTxns.take(bytes))).toEqual(calls.slice(-8))
+  })
 })

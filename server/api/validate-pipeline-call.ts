@@ -13,6 +13,7 @@ import type { RequestOp, TxnRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { createQueuedCall, type QueuedCall } from '../member/pipeline/pipeline-call-queue.js'
 import { decodeCall } from '../state/apply-pipeline.js'
+import type { CheckedTxns } from '../state/checked-txns.js'
 import { encodeRefusal, sessionErrors } from '../state/pipeline-answer.js'
 import { isReadOnly, isSerializable } from '../state/txn.js'
 import type { PipelineMeter } from './metering/pipeline-meter.js'
@@ -41,6 +42,7 @@ const errors = {
 /** The parts of a member that validation needs. */
 type PipelineValidationContext = ValidationContext & {
   readonly config: { readonly maxRequestBytes: number }
+  readonly machine: { readonly checkedTxns: CheckedTxns }
 }
 
 /**
@@ -98,6 +100,7 @@ function toQueuedWrite(
   try {
     if (length > member.config.maxRequestBytes) throw etcdErrors.requestTooLarge.error()
     const data = checkWrite(member, call, bytes)
+    if (call.txn !== undefined) member.machine.checkedTxns.add(bytes, call)
     return createQueuedCall({ sequence, bytes: length, data, isMultiKey: isMultiKey(call) })
   } catch (error) {
     if (!(error instanceof RpcError)) throw error

@@ -117,7 +117,7 @@ class BatchRun implements PipelineOutcome {
 
   /** Runs the calls that have not been applied yet. A rejected call has an error as its answer. */
   *applyCalls({ calls, first }: PipelineBatch, open: OpenBatch): Steps<void> {
-    const { store, sessions } = this.#state
+    const { store, sessions, checkedTxns } = this.#state
     const next = open.session.applied + 1 - first
     let txns = 0
     let wasLarge = false
@@ -138,11 +138,12 @@ class BatchRun implements PipelineOutcome {
       let answer: Uint8Array
       try {
         if (sessions.isFull(open)) throw etcdErrors.requestTooManyRequests.error()
-        call = readCall(calls[i]!, first + i)
+        const checked = checkedTxns.take(calls[i]!)
+        call = checkSequence(checked ?? tryDecodeCall(calls[i]!), first + i)
         if (call.txn) txns++
         answer = call.refusal
           ? encodeError(before, call.refusal)
-          : yield* this.#run(call, callsLeft)
+          : yield* this.#run(call, callsLeft, checked !== undefined)
       } catch (error) {
         if (!(error instanceof RpcError)) throw error
         if (store.revision !== before)
@@ -157,7 +158,7 @@ class BatchRun implements PipelineOutcome {
   }
 
   /** @throws {RpcError} if the call is rejected. It then has no effect. */
-  *#run(call: PipelineCall, callsLeft: number): Steps<Uint8Array> {
+  *#run(call: PipelineCall, callsLeft: number, isChecked: boolean): Steps<Uint8Array> {
     const state = this.#state
     const bytes = cost(call)
     if (this.#isCorrupt) throw etcdErrors.corrupt.error()
@@ -168,7 +169,7 @@ class BatchRun implements PipelineOutcome {
     if (put) answer = encodePutAnswer(this.#report(call, applyPut(state, put)))
     else if (txn) {
       if (isReadOnly(txn)) throw sessionErrors.numberedRead.error()
-      checkTxn(txn, Number.POSITIVE_INFINITY)
+      if (!isChecked) checkTxn(txn, Number.POSITIVE_INFINITY)
       const response = this.#report(call, yield* applyTxn(state, txn, this.#step))
       answer = this.#txnAnswers.encode(response, callsLeft)
     } else answer = yield* this.#runOther(call)
@@ -209,9 +210,8 @@ class BatchRun implements PipelineOutcome {
   }
 }
 
-/** @throws invalidCall if the bytes are not a call, or the call has a different number. */
-function readCall(bytes: Uint8Array, sequence: number): PipelineCall {
-  const call = tryDecodeCall(bytes)
+/** @throws invalidCall if there is no call, or it has a different number. */
+function checkSequence(call: PipelineCall | undefined, sequence: number): PipelineCall {
   if (call === undefined || (call.sequence !== 0 && call.sequence !== sequence))
     throw sessionErrors.invalidCall.error()
   return call

@@ -22,6 +22,7 @@ import { applyAuth } from './apply-auth.js'
 import { applyCompaction, applyDeleteRange, applyPut, type KvState } from './apply-kv.js'
 import { applyLeaseCheckpoint, applyLeaseGrant, applyLeaseRevoke } from './apply-lease.js'
 import type { AuthStore } from './auth-store.js'
+import type { CheckedTxns } from './checked-txns.js'
 import type { Members } from './members.js'
 import { cost } from './quota.js'
 import type { Sessions } from './sessions.js'
@@ -35,6 +36,8 @@ export interface ReplicatedState extends KvState {
   readonly alarms: Alarms
   readonly auth: AuthStore
   readonly application?: ApplicationState | undefined
+  /** Not replicated. */
+  readonly checkedTxns: CheckedTxns
   /** Receives each write. Not replicated. */
   readonly writeObserver?: WriteObserver | undefined
 }

@@ -45,6 +45,7 @@ import { checkMemberChange, executeMemberChange } from './apply-member.js'
 import { applyPipeline } from './apply-pipeline.js'
 import { AuthStore } from './auth-store.js'
 import { authorizeWrite, type Caller, toCaller } from './authorize.js'
+import { CheckedTxns } from './checked-txns.js'
 import { commandEffects } from './effects.js'
 import { computeFingerprint } from './fingerprint.js'
 import { HeapQuota } from './heap-quota.js'
@@ -105,6 +106,7 @@ export class StateMachine {
   readonly store: Store
   readonly lessor: Lessor
   readonly sessions: Sessions
+  readonly checkedTxns = new CheckedTxns()
   readonly members: Members
   readonly alarms: Alarms
   readonly auth: AuthStore
