@@ -92,20 +92,25 @@ function keepAlive(
   let hasEnded = false
   let tail: Promise<void> = Promise.resolve()
 
+  const respond = async (renewal: Promise<Init<LeaseKeepAliveResponse>>) => {
+    try {
+      stream.send(await renewal)
+    } catch (error) {
+      stream.fail(toRpcError(error))
+    }
+    if (pendingCount-- === KEEP_ALIVES_WAITING_MAX) stream.resume()
+    if (hasEnded && pendingCount === 0) stream.end()
+  }
+
   stream.receive({
     message({ ID }) {
       const renewal = renew(member, credentials, ID)
-      renewal.catch(() => {})
       if (++pendingCount === KEEP_ALIVES_WAITING_MAX) stream.pause()
-      tail = tail.then(async () => {
-        try {
-          stream.send(await renewal)
-        } catch (error) {
-          stream.fail(toRpcError(error))
-        }
-        if (pendingCount-- === KEEP_ALIVES_WAITING_MAX) stream.resume()
-        if (hasEnded && pendingCount === 0) stream.end()
-      })
+      if (pendingCount === 1) tail = respond(renewal)
+      else {
+        renewal.catch(() => {})
+        tail = tail.then(() => respond(renewal))
+      }
     },
     end() {
       hasEnded = true

@@ -24,5 +24,8 @@ export async function proposeCommand<Response extends { header: ResponseHeader |
     ? await identifyUser(member, credentials)
     : ANONYMOUS
   const response = (await member.propose(command, caller)) as { header?: Init<ResponseHeader> }
-  return { ...response, header: member.header(response.header?.revision) } as Init<Response>
+  // A spread is slow if other properties follow it.
+  const complete = { ...response }
+  complete.header = member.header(response.header?.revision)
+  return complete as Init<Response>
 }

@@ -1,6 +1,7 @@
 /** Starts and stops the components of a member. */
 
 import type { Timer } from '../../client/host/clock.js'
+import { LinkedList } from '../../client/host/linked-list.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { RpcError } from '../../client/wire/status.js'
 import type { MemberComponents } from './components.js'
@@ -16,7 +17,7 @@ import { chooseSuccessor } from './leader/leader-tracker.js'
  */
 export class Lifecycle {
   readonly #components: MemberComponents
-  readonly #onStop = new Set<() => void>()
+  readonly #onStop = new LinkedList<() => void>()
   #tick: Timer | undefined
   #stopError: RpcError | undefined
   #isAbandoned = false
@@ -34,8 +35,8 @@ export class Lifecycle {
 
   /** Calls `run` when this member stops. Returns a function that removes the callback. */
   onStop(run: () => void): () => void {
-    this.#onStop.add(run)
-    return () => this.#onStop.delete(run)
+    const link = this.#onStop.add(run)
+    return () => link.remove()
   }
 
   /** Starts Raft and all timers. */
@@ -120,7 +121,7 @@ export class Lifecycle {
     components.lifelines.stop()
     components.watchHub.close()
     components.peers.close()
-    for (const run of [...this.#onStop]) run()
+    for (const run of [...this.#onStop.drain()]) run()
   }
 
   async #close(): Promise<void> {

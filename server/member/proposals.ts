@@ -54,8 +54,8 @@ export type ApplyResponse = Extract<ApplyResult, { ok: true }>['response']
 
 interface Waiter {
   readonly startedAtMs: number
-  readonly resolve: (response: ApplyResponse) => void
-  readonly reject: (error: unknown) => void
+  resolve: (response: ApplyResponse) => void
+  reject: (error: unknown) => void
   /** The encoded proposal. Undefined if it cannot be repeated. */
   data: Uint8Array | undefined
   /** Term in which Raft accepted the proposal; infinite if it must not be repeated. */
@@ -67,21 +67,23 @@ export class Proposals {
   /** Number of proposals that Raft has refused, that were lost, or that have timed out. */
   failedCount = 0
   readonly #options: ProposalsOptions
-  /** Oldest first, which is the order of timeouts. */
+  /**
+   * Oldest first, which is the order of timeouts. The key is the request id minus the first one,
+   * because small integers are faster keys.
+   */
   readonly #waiters = new Map<number, Waiter>()
-  /** Request ids of the proposals that wait for a leader. */
+  /** Keys of the proposals that wait for a leader. */
   readonly #parked = new Set<number>()
   /** Total size in bytes of the encoded proposals in `#waiters`. */
   #keptBytes = 0
   /** Term of the last applied entry. */
   #appliedTerm = 0
-  #nextRequestId: number
+  #nextKey = 0
   #timer: Timer | undefined
   #stopError: RpcError | undefined
 
   constructor(options: ProposalsOptions) {
     this.#options = options
-    this.#nextRequestId = options.firstRequestId
   }
 
   /** Number of waiting callers. */
@@ -113,8 +115,9 @@ export class Proposals {
     source: Init<Command>,
     requestBytesMax: number,
   ): Promise<ApplyResponse> {
-    const { selfId: proposer } = this.#options
-    return this.#start((requestId, waiter) => {
+    const { selfId: proposer, firstRequestId } = this.#options
+    return this.#start((key, waiter) => {
+      const requestId = firstRequestId + key
       // Encoded separately, because spreading the objects into one costs several times as much.
       const encode = (message: Init<Command>, writer?: Writer) =>
         Command.encode(
@@ -124,7 +127,7 @@ export class Proposals {
       const data = encodeBytes<Command>({ encode }, command)
       if (data.length > requestBytesMax) return etcdErrors.requestTooLarge.error()
       if (this.#keptBytes + data.length <= this.#options.parkedBytesMax) this.#keep(waiter, data)
-      return this.#propose(requestId, waiter, data)
+      return this.#propose(key, waiter, data)
     })
   }
 
@@ -137,22 +140,21 @@ export class Proposals {
   submitConfigChange(
     propose: (origin: ChangeOrigin) => RpcError | undefined,
   ): Promise<ApplyResponse> {
-    return this.#start((requestId) => propose({ proposer: this.#options.selfId, requestId }))
+    const { selfId: proposer, firstRequestId } = this.#options
+    return this.#start((key) => propose({ proposer, requestId: firstRequestId + key }))
   }
 
-  #start(
-    propose: (requestId: number, waiter: Waiter) => RpcError | undefined,
-  ): Promise<ApplyResponse> {
+  #start(propose: (key: number, waiter: Waiter) => RpcError | undefined): Promise<ApplyResponse> {
     if (this.#stopError !== undefined) return Promise.reject(this.#stopError)
     if (this.#waiters.size >= PROPOSALS_WAITING_MAX)
       return Promise.reject(etcdErrors.requestTooManyRequests.error())
-    const requestId = this.#nextRequestId++
+    const key = this.#nextKey++
     return new Promise((resolve, reject) => {
       const startedAtMs = this.#options.clock.now()
       const waiter: Waiter = { startedAtMs, resolve, reject, data: undefined, term: Infinity }
-      this.#waiters.set(requestId, waiter)
-      const refusal = propose(requestId, waiter)
-      if (refusal !== undefined) this.#reject(requestId, refusal)
+      this.#waiters.set(key, waiter)
+      const refusal = propose(key, waiter)
+      if (refusal !== undefined) this.#reject(key, refusal)
       else if (this.#timer === undefined) this.#armTimer()
     })
   }
@@ -172,18 +174,19 @@ export class Proposals {
   /** Completes the proposal of an applied entry, if this member proposed it. */
   settle(applied: AppliedEntry): void {
     if (applied.proposer !== this.#options.selfId) return
-    const waiter = this.#waiters.get(applied.requestId)
+    const key = applied.requestId - this.#options.firstRequestId
+    const waiter = this.#waiters.get(key)
     if (waiter === undefined) return
-    this.#remove(applied.requestId, waiter)
     if (applied.result.ok) waiter.resolve(applied.result.response)
     else waiter.reject(applied.result.error)
+    this.#remove(key, waiter)
   }
 
   /** Submits the proposals that were waiting for a leader. */
   onLeaderKnown(): void {
     const parked = [...this.#parked]
     this.#parked.clear()
-    for (const requestId of parked) this.#repeat(requestId, this.#waiters.get(requestId)!)
+    for (const key of parked) this.#repeat(key, this.#waiters.get(key)!)
   }
 
   /**
@@ -195,8 +198,7 @@ export class Proposals {
   onApplied(term: number): void {
     if (term <= this.#appliedTerm) return
     this.#appliedTerm = term
-    for (const [requestId, waiter] of this.#waiters)
-      if (waiter.term < term) this.#repeat(requestId, waiter)
+    for (const [key, waiter] of this.#waiters) if (waiter.term < term) this.#repeat(key, waiter)
   }
 
   /**
@@ -220,16 +222,16 @@ export class Proposals {
     this.#keptBytes = 0
   }
 
-  #repeat(requestId: number, waiter: Waiter): void {
+  #repeat(key: number, waiter: Waiter): void {
     const refusal =
       waiter.data === undefined
         ? etcdErrors.timeoutDueToLeaderFail.error()
-        : this.#propose(requestId, waiter, waiter.data)
-    if (refusal !== undefined) this.#reject(requestId, refusal)
+        : this.#propose(key, waiter, waiter.data)
+    if (refusal !== undefined) this.#reject(key, refusal)
   }
 
   /** Proposes, or waits for a leader. Returns an error if neither is possible. */
-  #propose(requestId: number, waiter: Waiter, data: Uint8Array): RpcError | undefined {
+  #propose(key: number, waiter: Waiter, data: Uint8Array): RpcError | undefined {
     const { propose, term } = this.#options
     try {
       propose(data)
@@ -241,7 +243,7 @@ export class Proposals {
         return etcdErrors.requestTooManyRequests.error()
       if (waiter.data === undefined) return etcdErrors.noLeader.error()
       waiter.term = Infinity
-      this.#parked.add(requestId)
+      this.#parked.add(key)
       return undefined
     }
   }
@@ -271,23 +273,27 @@ export class Proposals {
   #expire(): void {
     const { clock, timeoutMs, timeoutError } = this.#options
     const now = clock.now()
-    for (const [requestId, waiter] of this.#waiters) {
+    for (const [key, waiter] of this.#waiters) {
       if (waiter.startedAtMs + timeoutMs > now) break
-      this.#reject(requestId, timeoutError(waiter.startedAtMs))
+      this.#reject(key, timeoutError(waiter.startedAtMs))
     }
     this.#armTimer()
   }
 
-  #reject(requestId: number, error: RpcError): void {
+  #reject(key: number, error: RpcError): void {
     if (error.code !== Status.INVALID_ARGUMENT) this.failedCount++
-    const waiter = this.#waiters.get(requestId)!
-    this.#remove(requestId, waiter)
+    const waiter = this.#waiters.get(key)!
     waiter.reject(error)
+    this.#remove(key, waiter)
   }
 
-  #remove(requestId: number, waiter: Waiter): void {
+  #remove(key: number, waiter: Waiter): void {
     this.#release(waiter)
-    this.#parked.delete(requestId)
-    this.#waiters.delete(requestId)
+    this.#parked.delete(key)
+    this.#waiters.delete(key)
+    // Old tables of the map refer to the waiter until a full garbage collection.
+    waiter.resolve = waiter.reject = ignore
   }
 }
+
+function ignore(): void {}

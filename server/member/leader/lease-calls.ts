@@ -43,7 +43,7 @@ export class LeaseCalls {
   }
 
   /** Renews a lease. Returns the granted TTL in seconds. @throws {RpcError} `leaseNotFound` */
-  async renew(ID: bigint): Promise<number> {
+  renew(ID: bigint): Promise<number> {
     return this.#leaderForwarder.runOnLeader(
       () => this.renewAsLeader(ID),
       async (leader) => (await this.#callLeader(leader, Peer.leaseKeepAlive, { ID })).TTL,

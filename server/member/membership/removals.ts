@@ -10,6 +10,7 @@
 
 import { ConclaveError } from '../../../client/errors.js'
 import type { Clock, Timer } from '../../../client/host/clock.js'
+import { LinkedList } from '../../../client/host/linked-list.js'
 import type { Log } from '../../../client/host/log.js'
 import { REMOVED_STOP_DELAY_MS } from '../../config/limits.js'
 import type { Members } from '../../state/members.js'
@@ -61,7 +62,7 @@ export class Removals {
   readonly #waiters = new Map<() => void, bigint>()
   /** When this member applied its own removal, in monotonic milliseconds. */
   #ownRemovalAppliedMs: number | undefined
-  readonly #outOfServiceListeners = new Set<() => void>()
+  readonly #outOfServiceListeners = new LinkedList<() => void>()
   #isOutOfService = false
   #outOfServiceTimer: Timer | undefined
   #shutdownTimer: Timer | undefined
@@ -96,8 +97,8 @@ export class Removals {
    */
   onOutOfService(listener: () => void): () => void {
     if (this.#isOutOfService) listener()
-    else this.#outOfServiceListeners.add(listener)
-    return () => this.#outOfServiceListeners.delete(listener)
+    const link = this.#isOutOfService ? undefined : this.#outOfServiceListeners.add(listener)
+    return () => link?.remove()
   }
 
   /** Reads the removals from a newly opened state. */
@@ -184,7 +185,7 @@ export class Removals {
   #leaveServiceSoon(): void {
     this.#outOfServiceTimer ??= this.#options.clock.after(REMOVED_STOP_DELAY_MS, () => {
       this.#isOutOfService = true
-      for (const listener of [...this.#outOfServiceListeners]) listener()
+      for (const listener of this.#outOfServiceListeners.drain()) listener()
     })
   }
 
