@@ -21,6 +21,9 @@ const PARTS_MAX = 100
 /** Bytes between two syncs. One sync of a large file would delay all other syncs on the disk. */
 const SYNC_INTERVAL_BYTES = 8 * 2 ** 20
 
+/** Chunks are written once they have this many bytes, since each write wakes another thread. */
+const WRITE_BYTES_MIN = 2 ** 20
+
 /** Options for {@link SnapshotReceiver}. */
 export interface SnapshotReceiverOptions {
   readonly disk: Disk
@@ -40,6 +43,8 @@ export class SnapshotReceiver {
   /** The last operation. Operations run one at a time. */
   #last: Promise<unknown> = Promise.resolve()
   #closed = false
+  #unwritten: Uint8Array[] = []
+  #unwrittenBytes = 0
   #syncedBytes = 0
   /** The last sync before the end of the file. */
   #syncing: Promise<void> | undefined
@@ -64,7 +69,11 @@ export class SnapshotReceiver {
       this.#decoder.feed(chunk)
       this.#part ??= await this.#openPart()
       const { file } = this.#part
-      await file.writeAt(file.size, [chunk])
+      this.#unwritten.push(chunk)
+      this.#unwrittenBytes += chunk.length
+      if (this.#unwrittenBytes < WRITE_BYTES_MIN && !this.#decoder.isFinished) return
+      this.#unwrittenBytes = 0
+      await file.writeAt(file.size, this.#unwritten.splice(0))
       if (file.size - this.#syncedBytes < SYNC_INTERVAL_BYTES) return
       this.#syncedBytes = file.size
       // The next chunks are received meanwhile. The next `await` throws the error.

@@ -146,9 +146,9 @@ async function collect(stream: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 /** Encodes a small snapshot that has every kind of frame. */
-async function smallSnapshot(index = 9): Promise<Buffer> {
+async function smallSnapshot(index = 9, value = Buffer.from('one')): Promise<Buffer> {
   const database = await databaseWith({
-    kv: { a: Buffer.from('one'), b: Buffer.alloc(0) },
+    kv: { a: value, b: Buffer.alloc(0) },
     meta: { index: Buffer.from('9') },
   })
   return collect(
@@ -360,18 +360,19 @@ describe('snapshot', () => {
   })
 
   test('is either complete or absent if the power fails at any point while it is being received', async () => {
-    const bytes = await smallSnapshot()
+    // Large enough for several writes.
+    const bytes = await smallSnapshot(9, Buffer.alloc(2.5 * 2 ** 20, 'one'))
     const whole = new FragileDisk()
-    const path = await receive(whole, bytes)
+    const path = await receive(whole, bytes, 9, CHUNK_BYTES_MAX)
     for (let step = 1; step <= whole.calls; step++) {
       const disk = new FragileDisk()
       disk.lossAt = step
-      await expect(receive(disk, bytes)).rejects.toThrow(PowerLoss)
+      await expect(receive(disk, bytes, 9, CHUNK_BYTES_MAX)).rejects.toThrow(PowerLoss)
       disk.powerLoss()
       const found = await findSnapshots(disk, 'snap')
       expect(disk.paths()).toEqual(found.map(({ path }) => path))
-      if (found.length > 0) expect(disk.bytes(path)).toEqual(bytes)
-      expect(await receive(disk, bytes)).toBe(path)
+      if (found.length > 0) expect(disk.bytes(path).equals(bytes)).toBe(true)
+      expect(await receive(disk, bytes, 9, CHUNK_BYTES_MAX)).toBe(path)
       disk.powerLoss()
       expect(await findSnapshots(disk, 'snap')).toEqual([{ path, metadata: metadataOf(9) }])
     }

@@ -110,7 +110,7 @@ export class MessageAssembler {
   #append(payload: Buffer, at: number, count: number): void {
     const end = this.#filled + count
     if (end > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(Math.max(end, 2 * this.#buffer.length))
+      const larger = Buffer.allocUnsafe(Math.min(2 * end, this.#total ?? end))
       this.#buffer.copy(larger, 0, 0, this.#filled)
       this.#buffer = larger
     }
