@@ -17,6 +17,9 @@ const BUSY_UTILIZATION = 0.6
 /** Bytes of bytecode that a function runs between two checks of V8's optimizer. V8 uses 67,584. */
 const INTERRUPT_BUDGET_BYTES = 12_000
 
+/** Bytes of bytecode that the optimizer inlines into one function. V8 uses 920. */
+const INLINED_BYTES_MAX = 300
+
 /** Changes V8's flags for the whole process. */
 export function tuneV8(): void {
   limitYoungGeneration()
@@ -43,12 +46,16 @@ function limitYoungGeneration(): void {
 /**
  * Optimizes the code of a used server after hundreds of requests instead of thousands. Until then, a
  * request takes more than twice as long. Later versions of Node have a compiler for this stage.
+ * Less inlining and no loop peeling save a third of the optimizer's time, which competes with the
+ * requests whenever a new kind of load begins.
  */
 function optimizeEarly(): void {
   if (!process.versions.node.startsWith('20.')) return
-  onceUtilized(USED_UTILIZATION, () =>
-    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`),
-  )
+  onceUtilized(USED_UTILIZATION, () => {
+    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`)
+    setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES_MAX}`)
+    setFlagsFromString('--no-turbo-loop-peeling')
+  })
 }
 
 /** Calls `run` after the first interval in which the event loop is active for this share of time. */
