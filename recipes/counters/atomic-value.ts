@@ -19,7 +19,7 @@ import {
 } from '../commits/confirmed-commits.js'
 import { ConflictError } from '../stm/stm.js'
 import { MergedWrites } from '../waiting/merged-writes.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { WaitContext } from '../waiting/wait-context.js'
 
 /** State of the key at some point in time. */
 export interface AtomicValueState {
@@ -90,18 +90,19 @@ export class AtomicValue {
    *
    * @param next returns the new value, or undefined to leave it unchanged. May be called several
    *   times.
+   * @param waiting ends the attempts. Default: they end with the client's errors.
    * @throws {ConflictError} after too many conflicts.
    * @throws {ConclaveError} with `outcomeUnknown`, `unavailable`, ….
    */
   async update(
     next: (state: AtomicValueState) => NextValue | undefined,
-    waiting: WaitContext,
+    waiting?: WaitContext,
   ): Promise<AtomicValueChange> {
-    const read = () => this.read({ signal: waiting.signal })
+    const read = () => this.read({ signal: waiting?.signal })
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
     for (let attempt = 1; ; ) {
-      waiting.throwIfEnded()
+      waiting?.throwIfEnded()
       const value = this.#computeNext(next, before, isFresh)
       if (value === undefined) {
         if (isFresh) return { before, after: before }
@@ -141,17 +142,18 @@ export class AtomicValue {
     }
   }
 
-  async #commit(before: AtomicValueState, put: Op, waiting: WaitContext): Promise<CommitResult> {
+  async #commit(before: AtomicValueState, put: Op, waiting?: WaitContext): Promise<CommitResult> {
     const { client, key } = this
     const markerPrefix = this.#markerPrefix
     const condition = compare(key).modRevision('=', before.modRevision)
     try {
       if (markerPrefix === undefined) {
         const merged = updates.tryCommit(client, { prefix: key, condition, write: put })
-        const revision = merged && (await awaitCommit(merged, waiting))
+        const revision = merged && (await (waiting ? awaitCommit(merged, waiting) : merged))
         if (revision !== undefined) return { succeeded: true, responses: [], revision }
-        waiting.throwIfEnded()
+        waiting?.throwIfEnded()
       }
+      waiting ??= new WaitContext(client, {}, this.#label)
       const transaction = { conditions: [condition], writes: [put], reads: [op.get(key)] }
       if (markerPrefix === undefined) return await commitWithoutMarker(client, transaction, waiting)
       return await ConfirmedCommits.forClient(client, markerPrefix).commit(transaction, waiting)
@@ -196,10 +198,10 @@ export class AtomicValue {
     return this.#lastState ?? state
   }
 
-  async #backOff(attempt: number, waiting: WaitContext): Promise<void> {
+  async #backOff(attempt: number, waiting?: WaitContext): Promise<void> {
     const { clock, random } = this.client
-    await sleep(clock, computeBackoffMs(BACKOFF, attempt, 'full', random), waiting.signal)
-    waiting.throwIfEnded()
+    await sleep(clock, computeBackoffMs(BACKOFF, attempt, 'full', random), waiting?.signal)
+    waiting?.throwIfEnded()
   }
 }
 

@@ -161,8 +161,8 @@ export class RateLimiter {
    * Acquires permits if they are available now. Returns false if they are not, or if an `acquire`
    * call on this object is waiting for them to accrue. Throws the same errors as {@link take}.
    */
-  async tryAcquire(options: AcquireOptions = {}): Promise<boolean> {
-    return (await this.take(options)).granted
+  tryAcquire(options: AcquireOptions = {}): Promise<boolean> {
+    return this.take(options).then(({ granted }) => granted)
   }
 
   /**
@@ -244,12 +244,12 @@ export class RateLimiter {
     this.#spareTokens = 0
     const min = permits - reserved
     const max = mayTakeBlock ? Math.max(min, this.#blockSize) : min
-    const taking = this.#takeTokens({ min, max, isAbandoned: () => waiting.hasEnded }).then(
-      (taken) => {
-        this.#spareTokens += taken === 0 ? reserved : taken - min
-        return taken > 0
-      },
-    )
+    const demand = { min, max, isAbandoned: () => waiting.hasEnded, taken: 0, left: 0 }
+    const taking = this.#bucket.take(demand).then(() => {
+      const taken = this.#recordAnswer(demand)
+      this.#spareTokens += taken === 0 ? reserved : taken - min
+      return taken > 0
+    })
     if (max > min) {
       const clear = () => {
         this.#pendingBlock = undefined
@@ -290,7 +290,8 @@ export class RateLimiter {
       const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
       const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize))
       const max = Math.max(wanted, firstPermits) - this.#spareTokens
-      return this.#takeTokens({ min: 1, max: Math.max(1, max), isAbandoned })
+      const demand = { min: 1, max: Math.max(1, max), isAbandoned, taken: 0, left: 0 }
+      return this.#bucket.take(demand).then(() => this.#recordAnswer(demand))
     })
     if (taken === undefined) return
     this.#spareTokens += taken
@@ -303,9 +304,8 @@ export class RateLimiter {
     )
   }
 
-  /** Returns how many tokens it has taken from the bucket. */
-  async #takeTokens(demand: Demand): Promise<number> {
-    const { taken, left } = await this.#bucket.take(demand)
+  /** Returns how many tokens were taken from the bucket. */
+  #recordAnswer({ taken, left }: Demand): number {
     this.#bucketTokens = left
     if (taken > 0) this.#usedAtMs = this.client.clock.now()
     return taken

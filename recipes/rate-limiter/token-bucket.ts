@@ -11,10 +11,10 @@ import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
 import { hasCode } from '../errors.js'
 import { ExpiringLeases } from '../session/expiring-leases.js'
 import { SharedBatches } from '../waiting/shared-batches.js'
-import { WaitContext } from '../waiting/wait-context.js'
+import type { WaitContext } from '../waiting/wait-context.js'
 import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
 
-/** A request for tokens. */
+/** A request for tokens, and its answer from the latest attempt to update the bucket. */
 export interface Demand {
   /** It takes no tokens if fewer than this are left. */
   readonly min: number
@@ -22,20 +22,14 @@ export interface Demand {
   readonly max: number
   /** Whether the caller has stopped waiting. It then takes no tokens. */
   isAbandoned(): boolean
-}
-
-/** The answer to a {@link Demand}. */
-export interface Supply {
-  readonly taken: number
+  taken: number
   /** Tokens left after this demand and the earlier ones, including a fraction. */
-  readonly left: number
+  left: number
 }
 
 interface Request {
   readonly bucket: TokenBucket
   readonly demand: Demand
-  /** The answer from the latest attempt to update the bucket. */
-  supply: Supply | undefined
 }
 
 /**
@@ -96,24 +90,22 @@ export class TokenBucket {
   }
 
   /**
-   * Takes tokens. If the response to the update is lost, this fails, and the tokens that it may
-   * have taken are granted to no caller.
+   * Takes tokens, and sets the answer in `demand`. If the response to the update is lost, this fails,
+   * and the tokens that it may have taken are granted to no caller.
    */
-  async take(demand: Demand): Promise<Supply> {
-    const request: Request = { bucket: this, demand, supply: undefined }
-    await TokenBucket.#batches.add(this.#client, this.#batchKey, request)
-    return request.supply!
+  take(demand: Demand): Promise<void> {
+    return TokenBucket.#batches.add(this.#client, this.#batchKey, { bucket: this, demand })
   }
 
   #serve(requests: readonly Request[]): Promise<void> {
     return this.#update((tokens) => {
       let left = tokens
-      for (const request of requests) {
-        const { min, max, isAbandoned } = request.demand
-        const taken = left < min || isAbandoned() ? 0 : Math.min(Math.floor(left), max)
-        left -= taken
-        request.supply = { taken, left }
-        request.bucket.rate = this.rate
+      for (const { bucket, demand } of requests) {
+        const { min, max, isAbandoned } = demand
+        demand.taken = left < min || isAbandoned() ? 0 : Math.min(Math.floor(left), max)
+        left -= demand.taken
+        demand.left = left
+        bucket.rate = this.rate
       }
       return left
     })
@@ -123,7 +115,6 @@ export class TokenBucket {
   async #update(spend: (tokens: number) => number): Promise<void> {
     const { key } = this.#value
     const leases = ExpiringLeases.forClient(this.#client)
-    const waiting = new WaitContext(this.#client, {}, this.#label)
     for (let lostLeases = 0; ; ) {
       let missingLeaseMs: number | undefined
       try {
@@ -137,7 +128,7 @@ export class TokenBucket {
           if (lease !== undefined) return { text: this.#encode(bucket, tokens), lease }
           missingLeaseMs = keepMs
           return undefined
-        }, waiting)
+        })
         if (missingLeaseMs === undefined) return
         await leases.get(key, missingLeaseMs)
       } catch (error) {

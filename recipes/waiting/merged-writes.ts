@@ -5,6 +5,7 @@
 
 import type { Compare, Keyspace, Op } from '../../client/index.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
+import { trackRequest } from '../retry/unanswered-requests.js'
 import { CallMerger } from './call-merger.js'
 
 /** A write with its condition. */
@@ -83,6 +84,7 @@ function areIndependent(calls: readonly Call[]): boolean {
 
 /** Returns undefined if a condition failed, or if the server rejected the transaction. */
 async function commitTogether(client: Keyspace, calls: readonly Call[]) {
+  const settle = trackRequest(client)
   try {
     const { succeeded, revision } = await client
       .txn()
@@ -93,5 +95,7 @@ async function commitTogether(client: Keyspace, calls: readonly Call[]) {
   } catch (error) {
     if (isOutcomeUnknown(error) || isTransient(error)) throw error
     return undefined
+  } finally {
+    settle()
   }
 }

@@ -5,8 +5,14 @@ import type { Keyspace } from '../../client/index.js'
 interface Batch<Request, Result> {
   readonly requests: Request[]
   readonly result: Promise<Result>
-  /** A batch takes no more requests once it has started. */
-  hasStarted: boolean
+  readonly resolve: (result: Result) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** A key that has requests. */
+interface BusyKey<Request, Result> {
+  /** The batch that has not started yet. */
+  next: Batch<Request, Result> | undefined
 }
 
 /**
@@ -16,8 +22,7 @@ interface Batch<Request, Result> {
  */
 export class SharedBatches<Request, Result> {
   readonly #run: (requests: readonly Request[]) => Promise<Result>
-  /** The newest batch of each key. */
-  readonly #newest = new WeakMap<Keyspace, Map<string, Batch<Request, Result>>>()
+  readonly #busyKeys = new WeakMap<Keyspace, Map<string, BusyKey<Request, Result>>>()
 
   /** @param run serves the requests, oldest first. All of them get its result or its error. */
   constructor(run: (requests: readonly Request[]) => Promise<Result>) {
@@ -26,24 +31,46 @@ export class SharedBatches<Request, Result> {
 
   /** Adds a request to the next batch, and returns the result of that batch. */
   add(client: Keyspace, key: string, request: Request): Promise<Result> {
-    if (!this.#newest.has(client)) this.#newest.set(client, new Map())
-    const batches = this.#newest.get(client)!
-    const newest = batches.get(key)
-    if (newest !== undefined && !newest.hasStarted) {
-      newest.requests.push(request)
-      return newest.result
+    let keys = this.#busyKeys.get(client)
+    if (keys === undefined) {
+      keys = new Map()
+      this.#busyKeys.set(client, keys)
     }
-    const start = async () => {
-      batch.hasStarted = true
-      try {
-        return await this.#run(batch.requests)
-      } finally {
-        if (batches.get(key) === batch) batches.delete(key)
-      }
-    }
-    const result = (newest?.result ?? Promise.resolve()).then(start, start)
-    const batch: Batch<Request, Result> = { requests: [request], result, hasStarted: false }
-    batches.set(key, batch)
-    return result
+    const busy = keys.get(key) ?? this.#open(keys, key)
+    if (busy.next === undefined) busy.next = createBatch(request)
+    else busy.next.requests.push(request)
+    return busy.next.result
   }
+
+  #open(keys: Map<string, BusyKey<Request, Result>>, key: string): BusyKey<Request, Result> {
+    const busy = { next: undefined }
+    keys.set(key, busy)
+    void this.#serve(busy, () => keys.delete(key))
+    return busy
+  }
+
+  async #serve(busy: BusyKey<Request, Result>, onIdle: () => void): Promise<void> {
+    do {
+      // Requests that are made at the same time join the batch.
+      await undefined
+      const { requests, resolve, reject } = busy.next!
+      busy.next = undefined
+      try {
+        resolve(await this.#run(requests))
+      } catch (error) {
+        reject(error)
+      }
+    } while (busy.next !== undefined)
+    onIdle()
+  }
+}
+
+function createBatch<Request, Result>(first: Request): Batch<Request, Result> {
+  let resolve!: (result: Result) => void
+  let reject!: (error: unknown) => void
+  const result = new Promise<Result>((onResult, onError) => {
+    resolve = onResult
+    reject = onError
+  })
+  return { requests: [first], result, resolve, reject }
 }
