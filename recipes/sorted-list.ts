@@ -68,6 +68,10 @@ export class SortedList<T> {
    * the order.
    */
   delete(item: T): void {
+    if (item === this.first && this.#chunks[0]!.length > 1) {
+      this.#size--
+      return void this.#chunks[0]!.shift()
+    }
     const isNotEarlier = (other: T) => this.#compare(other, item) >= 0
     const chunkIndex = this.#findChunk(isNotEarlier)
     const chunk = this.#chunks[chunkIndex] ?? []

@@ -69,14 +69,14 @@ export function toTxnResult(response: TxnResponse): TxnOutcome<boolean> {
   return { succeeded: response.succeeded, responses, revision: header.revision, header }
 }
 
-/** Gives consecutive writes with equal headers the same object, which is converted only once. */
+/** Gives consecutive operations with equal headers the same object, which is converted only once. */
 function shareHeaders(responses: readonly ResponseOp[]): void {
   let shared: ResponseHeader | undefined
-  for (const { responsePut, responseDeleteRange } of responses) {
-    const write = responsePut ?? responseDeleteRange
-    if (write === undefined) continue
-    if (write.header?.revision === shared?.revision) write.header = shared
-    else shared = write.header
+  for (const { responsePut, responseDeleteRange, responseRange } of responses) {
+    const response = responsePut ?? responseDeleteRange ?? responseRange
+    if (response === undefined) continue
+    if (response.header?.revision === shared?.revision) response.header = shared
+    else shared = response.header
   }
 }
 

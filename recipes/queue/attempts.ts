@@ -47,13 +47,19 @@ export function planAttempt(
   mode: ClaimMode | undefined,
   nonce: string,
 ): PlannedAttempt {
-  const { delayMs: _delay, dueMs: _due, ...rest } = stored
   const attempt = countAttempts(stored, attemptsMax) + 1
   const needsIsolation = mode !== undefined && isSuspect(stored, attemptsMax)
   const lastClaim = { attempt, mode: needsIsolation ? 'shared' : (mode ?? 'alone'), nonce }
-  const record = { ...rest, attempts: attempt, lastClaim }
+  // A spread is slow if other properties follow it.
+  const record = Object.assign({}, withoutDelay(stored), { attempts: attempt, lastClaim })
   if (needsIsolation) return { record, preparation: 'isolate' }
   return { record, preparation: mode === 'prefetched' && stored.attempts > 0 ? 'record' : 'none' }
+}
+
+function withoutDelay(record: ItemRecord): ItemRecord {
+  if (record.delayMs === undefined && record.dueMs === undefined) return record
+  const { delayMs: _delay, dueMs: _due, ...rest } = record
+  return rest
 }
 
 /** Returns the record that takes an attempt back. */

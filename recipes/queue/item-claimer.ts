@@ -299,9 +299,10 @@ export class ItemClaimer<T> {
 
   #watch(): Promise<void> {
     const onChange = (entries: ReadonlySet<KnownItem> | undefined) => {
-      const claims = entries && [...entries].flatMap(({ id }) => this.#claims.get(id) ?? [])
-      for (const claim of claims ?? this.#claims.list())
-        if (this.#isClaimDeleted(claim)) claim.lose('deleted')
+      for (const { id } of entries ?? this.#claims.list()) {
+        const claim = this.#claims.get(id)
+        if (claim !== undefined && this.#isClaimDeleted(claim)) claim.lose('deleted')
+      }
       recipeTelemetry.observer?.track({
         type: 'consumer',
         name: this.#keys.name,

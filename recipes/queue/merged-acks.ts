@@ -53,7 +53,7 @@ export class MergedAcks {
       requestCount++
       const txn = session.client.txn()
       for (const { id, token } of acks) {
-        const claim = keys.claim(id)
+        const claim = Buffer.from(keys.claim(id))
         txn
           .if(compare(claim).modRevision('=', token))
           .then(op.delete(claim), op.delete(keys.item(id)), op.delete(keys.value(id)))

@@ -39,7 +39,8 @@ export function chooseShare(
   wanted: number,
   nowMs: number,
 ): Share {
-  const consumers = listFreeConsumers(known)
+  // The only consumer need not wait until the watch shows that it has capacity again.
+  const consumers = known.hasConsumerBesides([leaseId.toString(16)]) ? listFreeConsumers(known) : []
   const assign = createRoundRobin(consumers)
   const ownIndex = consumers.findIndex((consumer) => consumer.leaseId === leaseId)
   const take: KnownItem[] = []
