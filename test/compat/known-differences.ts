@@ -1,8 +1,8 @@
 /**
- * What etcd 3.4 does differently from etcd 3.7, our reference, and one detail that etcd does not
- * define in any version.
+ * What etcd 3.4 does differently from etcd 3.7, our reference; one detail that etcd does not
+ * define in any version; and one in which conclave follows the older versions.
  *
- * Each rule converts a response from etcd 3.4 to the one that etcd 3.7 would send, but only where
+ * Each rule converts a response from etcd to the one that conclave must send, but only where
  * its reason applies. All other differences are reported. `docs/divergence.md` names those that
  * programs may notice.
  */
@@ -12,7 +12,10 @@ import { EventType, type Event as WatchEvent } from '../../client/wire/generated
 import type {
   LeaseTimeToLiveResponse,
   PutRequest,
+  RangeRequest,
+  RangeResponse,
   TxnRequest,
+  TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import type { Step } from './sequence.js'
 import type { Answer, WatchHistory } from './side.js'
@@ -23,7 +26,7 @@ export interface KnownDifference {
   readonly name: string
   /** What etcd 3.4 does, what etcd 3.7 does, and why. */
   readonly reason: string
-  /** Whether the rule is needed only once in thousands of sequences. */
+  /** Whether the rule is needed at most once in thousands of sequences with etcd 3.4. */
   readonly isRare?: true
   /** Returns what etcd 3.7 would have sent, or undefined if the rule does not apply. */
   readonly toNewerAnswer?: (step: Step, etcd: Answer, model: Answer) => Answer | undefined
@@ -77,6 +80,28 @@ export const knownDifferences: readonly KnownDifference[] = [
     },
   },
   {
+    name: 'a range with keys_only has no leases',
+    isRare: true,
+    reason: 'etcd 3.7 omits them. Older versions include them, and so does conclave.',
+    toNewerAnswer(step, etcd, model) {
+      if (!('response' in etcd) || !('response' in model)) return undefined
+      let response: object = etcd.response
+      if (step.kind === 'range')
+        response = withLeases(
+          step.request,
+          response as RangeResponse,
+          model.response as RangeResponse,
+        )
+      else if (step.kind === 'txn')
+        response = withTxnLeases(
+          step.request,
+          response as TxnResponse,
+          model.response as TxnResponse,
+        )
+      return response === etcd.response ? undefined : { response }
+    },
+  },
+  {
     name: 'changes that a compaction removes may still be sent for a moment',
     isRare: true,
     reason:
@@ -113,6 +138,34 @@ export const knownDifferences: readonly KnownDifference[] = [
 /** Returns how many events etcd 3.4 may omit for this watcher. */
 export function countForgettableEvents(model: ModelWatchHistory): number {
   return findForgettableEvents(model).length
+}
+
+/** Adds the model's leases to a `keys_only` range that has none. Otherwise returns `etcd`. */
+function withLeases(
+  request: RangeRequest,
+  etcd: RangeResponse,
+  model: RangeResponse,
+): RangeResponse {
+  const hasLeases = ({ kvs }: RangeResponse) => kvs.some(({ lease }) => lease !== 0n)
+  if (!request.keysOnly || hasLeases(etcd) || !hasLeases(model)) return etcd
+  return { ...etcd, kvs: etcd.kvs.map((kv, i) => ({ ...kv, lease: model.kvs[i]?.lease ?? 0n })) }
+}
+
+/** Like {@link withLeases}, for each range in a transaction. */
+function withTxnLeases(request: TxnRequest, etcd: TxnResponse, model: TxnResponse): TxnResponse {
+  let hasChanged = false
+  const responses = etcd.responses.map((op, i) => {
+    const { requestRange, requestTxn } = (etcd.succeeded ? request.success : request.failure)[i]!
+    const expected = model.responses[i]
+    let { responseRange, responseTxn } = op
+    if (requestRange && responseRange && expected?.responseRange)
+      responseRange = withLeases(requestRange, responseRange, expected.responseRange)
+    if (requestTxn && responseTxn && expected?.responseTxn)
+      responseTxn = withTxnLeases(requestTxn, responseTxn, expected.responseTxn)
+    hasChanged ||= responseRange !== op.responseRange || responseTxn !== op.responseTxn
+    return { ...op, responseRange, responseTxn }
+  })
+  return hasChanged ? { ...etcd, responses } : etcd
 }
 
 function collectPuts({ success, failure }: TxnRequest): PutRequest[] {
