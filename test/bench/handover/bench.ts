@@ -92,7 +92,8 @@ async function measure(name: string, spec: LockSpec, kills: number): Promise<str
   } finally {
     await waiter.close()
   }
-  const line = [name, String(kills), ...[0.5, 0.99, 1].map((q) => formatQuantile(timesMs, q))]
+  const [median, p99, max] = [0.5, 0.99, 1].map((q) => formatQuantile(timesMs, q))
+  const line = [name, String(kills), median!, kills >= 100 ? p99! : '', max!]
   process.stderr.write(`  ${line.join('  ')}\n`)
   return line
 }
