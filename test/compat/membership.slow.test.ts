@@ -109,7 +109,7 @@ beforeAll(async () => {
       )
     }),
   )
-  await Promise.all(sides.map(healthy))
+  await Promise.all(sides.map((side) => healthy(side)))
 }, 2 * HEALTHY_MS)
 afterAll(async () => {
   await Promise.all(sides.map(({ cluster }) => cluster.stop()))
@@ -138,11 +138,13 @@ async function promoted(side: Side, through: ProcessMember, ID: bigint) {
 /**
  * Waits until members can be added. Tries to add a member whose URL is taken: a healthy cluster
  * rejects it for that reason.
+ *
+ * @param through the member to ask, since each judges by its own connections. Default: the leader.
  */
-async function healthy({ cluster, ask }: Side): Promise<void> {
+async function healthy({ cluster, ask }: Side, through?: ProcessMember): Promise<void> {
   const isHealthy = async () => {
     const leader = await cluster.leader()
-    const answer = await ask(leader, Cluster.memberAdd, { peerURLs: [leader.peerUrl] })
+    const answer = await ask(through ?? leader, Cluster.memberAdd, { peerURLs: [leader.peerUrl] })
     return String(answer).includes('Peer URLs already exists')
   }
   await waitFor('a healthy cluster', isHealthy, HEALTHY_MS)
@@ -197,6 +199,7 @@ describe('membership changes', () => {
     const answers = await runOnEach(async (side) => {
       const { leader, followers } = side
       const follower = followers[0]!
+      await healthy(side, follower)
       const learner = await side.cluster.prepareMember()
       const add = { peerURLs: [learner.peerUrl], isLearner: true }
       const { header, member, members } = await side.get(follower, Cluster.memberAdd, add)
