@@ -230,7 +230,8 @@ describe('membership changes', () => {
         // etcd 3.4 responds with UNAVAILABLE, later versions with FAILED_PRECONDITION.
         rejection: String(rejection).replace(/^\w+: /, ''),
         promoted: await promoted(side, follower, ID),
-        again: await side.ask(leader, Cluster.memberPromote, { ID }),
+        // The new voter may still lack the entry of its promotion, and both servers check that first.
+        again: await promoted(side, leader, ID),
       }
       await healthy(side)
       const { members: rest } = await side.get(leader, Cluster.memberRemove, { ID })
