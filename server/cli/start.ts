@@ -5,7 +5,7 @@
  */
 
 import { resizeHeap } from '../host/process/heap-node.js'
-import { tuneV8 } from '../host/process/tune-v8.js'
+import { limitYoungGeneration } from '../host/process/tune-v8.js'
 
 if (process.argv[2] === 'server') resizeHeap()
 
@@ -30,7 +30,7 @@ async function main(args: readonly string[]): Promise<number> {
     const { runCommand } = await import('./run-command.js')
     return runCommand(args, process)
   }
-  tuneV8()
+  limitYoungGeneration()
   const { serverCommand } = await import('./server/server-command.js')
   const exitCode = await serverCommand(args.slice(1))
   // Handles that the stopped server has left open must not keep the process alive.

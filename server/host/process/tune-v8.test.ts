@@ -10,7 +10,7 @@ const MODULE = new URL('../../../dist/server/host/process/tune-v8.js', import.me
 async function run(script: string): Promise<number> {
   const source = `
     import { getHeapSpaceStatistics } from 'node:v8'
-    import { tuneV8 } from ${JSON.stringify(MODULE.href)}
+    import { limitYoungGeneration } from ${JSON.stringify(MODULE.href)}
     const kept = []
     function allocate() {
       for (let i = 0; i < 2e6; i++) kept[i % 50_000] = { i, list: [i] }
@@ -24,12 +24,12 @@ async function run(script: string): Promise<number> {
 
 test('the young generation stays small while the process is not busy', async () => {
   expect(await run('allocate(); console.log(sizeMb())')).toBeGreaterThan(8)
-  expect(await run('tuneV8(); allocate(); console.log(sizeMb())')).toBeLessThan(4)
+  expect(await run('limitYoungGeneration(); allocate(); console.log(sizeMb())')).toBeLessThan(4)
 })
 
 test('the young generation grows once the process is busy', async () => {
   const script = `
-    tuneV8()
+    limitYoungGeneration()
     while (sizeMb() < 8) {
       allocate()
       await new Promise(setImmediate)
@@ -43,7 +43,7 @@ test('the young generation grows with much data, even if the process is not busy
     const { mock } = await import('node:test')
     const { getNodeHeap } = await import(${JSON.stringify(new URL('heap-node.js', MODULE).href)})
     const setTimer = mock.method(globalThis, 'setInterval')
-    tuneV8()
+    limitYoungGeneration()
     getNodeHeap().data.add({ heapBytes: 1e7 })
     for (const call of setTimer.mock.calls) call.arguments[0]()
     allocate()

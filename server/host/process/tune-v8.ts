@@ -1,4 +1,4 @@
-/** Adapts V8 to the load of a server: an idle one saves memory, a used one saves CPU time. */
+/** Changes V8's flags for a server process: an idle one saves memory, a used one saves CPU time. */
 
 import { type EventLoopUtilization, performance } from 'node:perf_hooks'
 import { setFlagsFromString } from 'node:v8'
@@ -10,8 +10,7 @@ const DATA_CHECK_INTERVAL_MS = 200
 /** Heap bytes of about 20,000 keys. Loading many more is slow with little memory for new objects. */
 const MUCH_DATA_BYTES = 4 * 2 ** 20
 
-/** Shares of the time that the event loop is active, beyond which a server is used or busy. */
-const USED_UTILIZATION = 0.02
+/** Share of the time that the event loop is active, from which a server is busy. */
 const BUSY_UTILIZATION = 0.6
 
 /** Bytes of bytecode that a function runs between two checks of V8's optimizer. V8 uses 67,584. */
@@ -20,18 +19,12 @@ const INTERRUPT_BUDGET_BYTES = 12_000
 /** Bytes of bytecode that the optimizer inlines into one function. V8 uses 920. */
 const INLINED_BYTES_MAX = 300
 
-/** Changes V8's flags for the whole process. */
-export function tuneV8(): void {
-  limitYoungGeneration()
-  optimizeEarly()
-}
-
 /**
  * Keeps the memory for new objects at its initial size until the server is busy or has much data. V8
  * soon enlarges it to 16 or 32 MB, however few requests arrive. That saves a tenth of the CPU time
  * under load.
  */
-function limitYoungGeneration(): void {
+export function limitYoungGeneration(): void {
   setFlagsFromString('--semi-space-growth-factor=1')
   const allowGrowth = () => {
     clearInterval(timer)
@@ -40,33 +33,33 @@ function limitYoungGeneration(): void {
   const timer = setInterval(() => {
     if (readHeapDataBytes() >= MUCH_DATA_BYTES) allowGrowth()
   }, DATA_CHECK_INTERVAL_MS).unref()
-  onceUtilized(BUSY_UTILIZATION, allowGrowth)
+  onceBusy(allowGrowth)
 }
 
 /**
- * Optimizes the code of a used server after hundreds of requests instead of thousands. Until then, a
+ * Optimizes the code of a server after hundreds of requests instead of thousands. Until then, a
  * request takes more than twice as long. Later versions of Node have a compiler for this stage.
  * Less inlining and no loop peeling save a third of the optimizer's time, which competes with the
  * requests whenever a new kind of load begins.
+ *
+ * Call it after the server has started, or V8 also optimizes the code that loads the modules.
  */
-function optimizeEarly(): void {
+export function optimizeEarly(): void {
   if (!process.versions.node.startsWith('20.')) return
-  onceUtilized(USED_UTILIZATION, () => {
-    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`)
-    setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES_MAX}`)
-    setFlagsFromString('--no-turbo-loop-peeling')
-  })
+  setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`)
+  setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES_MAX}`)
+  setFlagsFromString('--no-turbo-loop-peeling')
 }
 
-/** Calls `run` after the first interval in which the event loop is active for this share of time. */
-function onceUtilized(share: number, run: () => void): void {
+/** Calls `run` after the first interval in which the server is busy. */
+function onceBusy(run: () => void): void {
   let previous: EventLoopUtilization | undefined
   const timer = setInterval(() => {
     const current = performance.eventLoopUtilization()
     // The first interval does not count: starting the server keeps the event loop busy.
     const isReached =
       previous !== undefined &&
-      performance.eventLoopUtilization(current, previous).utilization >= share
+      performance.eventLoopUtilization(current, previous).utilization >= BUSY_UTILIZATION
     previous = current
     if (!isReached) return
     clearInterval(timer)
