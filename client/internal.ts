@@ -34,6 +34,7 @@ export type { LeaseBinding } from './lease/lease-binder.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'
 export { Fifo } from './pipeline/fifo.js'
+export { type PromiseWithResolvers, promiseWithResolvers } from './promise-with-resolvers.js'
 export {
   type Activity,
   type LockKind,

@@ -4,6 +4,7 @@ import { asBuiltIn, ConclaveError, createAbortError, createError } from '../erro
 import type { Clock } from '../host/clock.js'
 import { queueMicrotask } from '../host/real-timers.js'
 import type { Known } from '../options/known-names.js'
+import { type PromiseWithResolvers, promiseWithResolvers } from '../promise-with-resolvers.js'
 import { checkListener, type Listener, TypedEvents, throwLater } from '../typed-events.js'
 import type { Event } from '../wire/generated/kv.js'
 import { type BufferLimits, WatchBuffer } from './buffer.js'
@@ -88,7 +89,7 @@ export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDispos
   #events: TypedEvents<WatcherEvents> | undefined
   /** Revision at which the watch started. */
   #createdRevision: number | undefined
-  #createdPromise: PromiseWithResolvers | undefined
+  #createdPromise: PromiseWithResolvers<number> | undefined
   /** Set when the watch has ended. Buffered events are read first. */
   #ending: Ending | undefined
   #isEndReported = false
@@ -125,6 +126,8 @@ export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDispos
     if (this.#createdRevision !== undefined) return Promise.resolve(this.#createdRevision)
     if (this.#createdPromise === undefined) {
       this.#createdPromise = promiseWithResolvers()
+      // The promise may be ignored, so its rejection must not end the process.
+      this.#createdPromise.promise.catch(() => {})
       if (this.#ending !== undefined)
         this.#createdPromise.reject(this.#ending.error ?? createError('cancelled'))
     }
@@ -367,22 +370,4 @@ function countBytes(events: readonly Event[]): number {
   for (const { kv, prevKv } of events)
     bytes += (kv?.key.length ?? 0) + (kv?.value.length ?? 0) + (prevKv?.value.length ?? 0)
   return bytes
-}
-
-interface PromiseWithResolvers {
-  readonly promise: Promise<number>
-  resolve(revision: number): void
-  reject(error: ConclaveError): void
-}
-
-function promiseWithResolvers(): PromiseWithResolvers {
-  let resolve!: (revision: number) => void
-  let reject!: (error: ConclaveError) => void
-  const promise = new Promise<number>((onOpen, onFailure) => {
-    resolve = onOpen
-    reject = onFailure
-  })
-  // The promise may be ignored, so its rejection must not end the process.
-  promise.catch(() => {})
-  return { promise, resolve, reject }
 }

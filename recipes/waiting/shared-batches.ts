@@ -1,12 +1,11 @@
 /** Merges the concurrent requests of one client for one key, so that they do not race each other. */
 
 import type { Keyspace } from '../../client/index.js'
+import { type PromiseWithResolvers, promiseWithResolvers } from '../../client/internal.js'
 
 interface Batch<Request, Result> {
   readonly requests: Request[]
-  readonly result: Promise<Result>
-  readonly resolve: (result: Result) => void
-  readonly reject: (error: unknown) => void
+  readonly result: PromiseWithResolvers<Result>
 }
 
 /** A key that has requests. */
@@ -37,9 +36,9 @@ export class SharedBatches<Request, Result> {
       this.#busyKeys.set(client, keys)
     }
     const busy = keys.get(key) ?? this.#open(keys, key)
-    if (busy.next === undefined) busy.next = createBatch(request)
+    if (busy.next === undefined) busy.next = { requests: [request], result: promiseWithResolvers() }
     else busy.next.requests.push(request)
-    return busy.next.result
+    return busy.next.result.promise
   }
 
   #open(keys: Map<string, BusyKey<Request, Result>>, key: string): BusyKey<Request, Result> {
@@ -53,24 +52,14 @@ export class SharedBatches<Request, Result> {
     do {
       // Requests that are made at the same time join the batch.
       await undefined
-      const { requests, resolve, reject } = busy.next!
+      const { requests, result } = busy.next!
       busy.next = undefined
       try {
-        resolve(await this.#run(requests))
+        result.resolve(await this.#run(requests))
       } catch (error) {
-        reject(error)
+        result.reject(error)
       }
     } while (busy.next !== undefined)
     onIdle()
   }
-}
-
-function createBatch<Request, Result>(first: Request): Batch<Request, Result> {
-  let resolve!: (result: Result) => void
-  let reject!: (error: unknown) => void
-  const result = new Promise<Result>((onResult, onError) => {
-    resolve = onResult
-    reject = onError
-  })
-  return { requests: [first], result, resolve, reject }
 }

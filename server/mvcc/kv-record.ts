@@ -46,11 +46,11 @@ export function encodeRecord(kv: StoredKv): Uint8Array {
 export function measureRecord(kv: StoredKv): number {
   const { key, value, createRevision, modRevision, version, lease } = kv
   return (
-    (key.length > 0 ? 1 + varintSize(key.length) + key.length : 0) +
+    (key.length > 0 ? measureField(key.length) : 0) +
     (createRevision > 0 ? 1 + varintSize(createRevision) : 0) +
     (modRevision > 0 ? 1 + varintSize(modRevision) : 0) +
     (version > 0 ? 1 + varintSize(version) : 0) +
-    (value.length > 0 ? 1 + varintSize(value.length) + value.length : 0) +
+    (value.length > 0 ? measureField(value.length) : 0) +
     (lease !== 0n ? 1 + bigVarintSize(lease) : 0)
   )
 }
@@ -75,7 +75,7 @@ export function writeRecord(bytes: Buffer, start: number, kv: StoredKv): number 
 
 /** Encodes the record of a deletion. */
 export function encodeTombstone(key: string): Uint8Array {
-  const bytes = allocate(1 + varintSize(key.length) + key.length)
+  const bytes = allocate(measureField(key.length))
   writeKey(bytes, writeField(bytes, 0, TAG_KEY, key.length), key)
   return bytes
 }
@@ -157,6 +157,11 @@ function readLength(bytes: Uint8Array, start: number): void {
   }
   lengthRead = value >>> 0
   lengthEnd = at
+}
+
+/** Returns the size of bytes or a nested message, together with the tag and length. */
+export function measureField(bytes: number): number {
+  return 1 + varintSize(bytes) + bytes
 }
 
 /** Writes a tag and a varint, and returns the next position. */

@@ -6,11 +6,11 @@
  * which are the last field of WatchResponse.
  */
 
-import { encodeBytes, type Init, varintSize } from '../../client/wire/codec.js'
+import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { type Event, EventType } from '../../client/wire/generated/kv.js'
 import { type ResponseHeader, WatchResponse } from '../../client/wire/generated/rpc.js'
 import { allocate } from './allocate.js'
-import { measureRecord, writeField, writeRecord } from './kv-record.js'
+import { measureField, measureRecord, writeField, writeRecord } from './kv-record.js'
 import { EVENTS_KEPT_MAX } from './store-backend.js'
 import type { StoredKv, StoreEvent } from './stored-kv.js'
 
@@ -80,11 +80,6 @@ function encodeWatchEvent({ type, kv }: StoreEvent, prev: StoredKv | undefined):
   at = writeRecord(encoded, writeField(encoded, at, KV_TAG, kvBytes), kv)
   if (prev) writeRecord(encoded, writeField(encoded, at, PREV_KV_TAG, prevBytes), prev)
   return { isPacked: false, count: 1, encoded }
-}
-
-/** Returns the size of a nested message together with its tag and length. */
-function measureField(bytes: number): number {
-  return 1 + varintSize(bytes) + bytes
 }
 
 /** Adds an event to a list. In a long list, it packs events into buffers, outside the heap. */

@@ -6,7 +6,7 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
-import type { Heap, HeapData } from '../host/process/heap.js'
+import { type Heap, type HeapData, measureHeapData } from '../host/process/heap.js'
 
 const MiB = 2 ** 20
 
@@ -44,9 +44,7 @@ export class HeapQuota {
 
   /** Size in bytes of the data of all members in the process. */
   get usedBytes(): number {
-    let bytes = 0
-    for (const { heapBytes } of this.#heap.data) bytes += heapBytes
-    return bytes
+    return measureHeapData(this.#heap)
   }
 
   /** The part of {@link usedBytes} that a compaction can free. */

@@ -8,7 +8,7 @@ import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
 import { readFreeAddressSpace } from './address-space.js'
-import type { Heap } from './heap.js'
+import { type Heap, measureHeapData } from './heap.js'
 
 const MiB = 2 ** 20
 
@@ -32,7 +32,7 @@ export function getNodeHeap(): Heap {
 
 /** Returns the size in bytes of the members' data on the heap; 0 before the first member starts. */
 export function readHeapDataBytes(): number {
-  return [...(heap?.data ?? [])].reduce((sum, { heapBytes }) => sum + heapBytes, 0)
+  return heap === undefined ? 0 : measureHeapData(heap)
 }
 
 /**

@@ -15,3 +15,10 @@ export interface Heap {
   /** The data of all members in the process. Each member adds and removes its own. */
   readonly data: Set<HeapData>
 }
+
+/** Returns the size in bytes of the data of all members in the process. */
+export function measureHeapData(heap: Heap): number {
+  let bytes = 0
+  for (const { heapBytes } of heap.data) bytes += heapBytes
+  return bytes
+}
