@@ -1,6 +1,6 @@
 /**
  * What etcd 3.4 does differently from etcd 3.7, our reference; one detail that etcd does not
- * define in any version; and one in which conclave follows the older versions.
+ * define in any version; and two in which conclave follows the older versions.
  *
  * Each rule converts a response from etcd to the one that conclave must send, but only where
  * its reason applies. All other differences are reported. `docs/divergence.md` names those that
@@ -14,12 +14,22 @@ import type {
   PutRequest,
   RangeRequest,
   RangeResponse,
+  StatusResponse,
   TxnRequest,
   TxnResponse,
+  WatchResponse,
 } from '../../client/wire/generated/rpc.js'
 import type { Step } from './sequence.js'
 import type { Answer, WatchHistory } from './side.js'
 import type { ModelWatchHistory } from './side-model.js'
+
+/** What a rule may need to know besides the step and its responses. */
+export interface Situation {
+  /** Status of etcd before the sequence. */
+  readonly status: StatusResponse
+  /** Whether the stream has a watcher that a compaction has canceled, but the client has not. */
+  readonly hasCompactedWatcher: boolean
+}
 
 /** A rule for one difference between the two versions. */
 export interface KnownDifference {
@@ -29,7 +39,12 @@ export interface KnownDifference {
   /** Whether the rule is needed at most once in thousands of sequences with etcd 3.4. */
   readonly isRare?: true
   /** Returns what etcd 3.7 would have sent, or undefined if the rule does not apply. */
-  readonly toNewerAnswer?: (step: Step, etcd: Answer, model: Answer) => Answer | undefined
+  readonly toNewerAnswer?: (
+    step: Step,
+    etcd: Answer,
+    model: Answer,
+    situation: Situation,
+  ) => Answer | undefined
   /** Does the same for the whole history of a watcher. */
   readonly toNewerHistory?: (
     etcd: WatchHistory,
@@ -47,6 +62,19 @@ export const knownDifferences: readonly KnownDifference[] = [
     toNewerAnswer(step, etcd, model) {
       const applies = step.kind === 'watchProgress' && 'silent' in model && 'response' in etcd
       return applies ? model : undefined
+    },
+  },
+  {
+    name: 'a compacted watcher prevents progress reports',
+    isRare: true,
+    reason:
+      'etcd 3.7 counts it as a watcher that is not synced, until the client cancels it too. ' +
+      'conclave responds as if it did not exist.',
+    toNewerAnswer(step, etcd, model, { status, hasCompactedWatcher }) {
+      const isMissing = step.kind === 'watchProgress' && 'silent' in etcd && 'response' in model
+      if (!isMissing || !hasCompactedWatcher) return undefined
+      const { revision } = (model.response as WatchResponse).header!
+      return { response: { ...model.response, header: { ...status.header, revision } } }
     },
   },
   {
@@ -83,7 +111,8 @@ export const knownDifferences: readonly KnownDifference[] = [
     name: 'a range with keys_only has no leases',
     isRare: true,
     reason: 'etcd 3.7 omits them. Older versions include them, and so does conclave.',
-    toNewerAnswer(step, etcd, model) {
+    toNewerAnswer(step, etcd, model, { status }) {
+      if (/^3\.[0-6]\./.test(status.version)) return undefined
       if (!('response' in etcd) || !('response' in model)) return undefined
       let response: object = etcd.response
       if (step.kind === 'range')

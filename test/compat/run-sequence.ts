@@ -115,9 +115,11 @@ class SequenceRun {
   }
 
   #toNewerAnswer(step: Step, etcd: Answer, model: Answer): Answer {
+    const { hasCompactedWatcher } = this.#model
+    const situation = { status: this.#etcd.status, hasCompactedWatcher }
     let answer = etcd
     for (const { name, toNewerAnswer } of knownDifferences) {
-      const changed = toNewerAnswer?.(step, answer, model)
+      const changed = toNewerAnswer?.(step, answer, model, situation)
       if (changed === undefined) continue
       answer = changed
       this.#countRule(name)

@@ -65,6 +65,11 @@ export class ModelSide implements Side {
     return this.#watchers
   }
 
+  /** Whether a compaction has canceled a watcher, but the client has not. */
+  get hasCompactedWatcher(): boolean {
+    return [...this.#open.values()].some(({ canceled }) => canceled !== undefined)
+  }
+
   async execute(step: Step): Promise<Answer> {
     if (isCall(step)) {
       const outcome = this.model.execute(step)

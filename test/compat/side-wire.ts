@@ -7,6 +7,7 @@
 
 import type { Channel } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
+import type { StatusResponse } from '../../client/wire/generated/rpc.js'
 import type { Method } from '../../client/wire/method.js'
 import { KV, Lease, Maintenance } from '../../client/wire/methods.js'
 import { RequestResponseStream } from './request-response-stream.js'
@@ -35,6 +36,8 @@ const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
 
 /** Executes the steps on a server. Created by {@link WireSide.open}. */
 export class WireSide implements Side {
+  /** Status of the server before the sequence. */
+  readonly status: StatusResponse
   readonly #channel: Channel
   /** Difference between the revisions on the server and those in the sequence. */
   readonly #baseRevision: number
@@ -52,10 +55,12 @@ export class WireSide implements Side {
     const revision = await (fresh ? currentRevision(channel) : emptyServer(channel))
     if (fresh && revision !== 1)
       throw new Error('a fresh sequence needs a new server, but this one has been used')
-    return new WireSide(channel, revision - 1)
+    const status = await channel.call(Maintenance.status, {})
+    return new WireSide(channel, revision - 1, status)
   }
 
-  private constructor(channel: Channel, base: number) {
+  private constructor(channel: Channel, base: number, status: StatusResponse) {
+    this.status = status
     this.#channel = channel
     this.#baseRevision = base
     this.#watches = new WatchRecorder(channel, base)
