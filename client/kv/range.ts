@@ -90,9 +90,13 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return end
 }
 
+/** Whether a range with this end includes all keys from its first one on. */
+export function isUnbounded(rangeEnd: Uint8Array | undefined): boolean {
+  return rangeEnd?.length === 1 && rangeEnd[0] === 0
+}
+
 function toBoundedRange(key: Uint8Array, rangeEnd: Uint8Array): WireRange {
-  const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0
-  if (!isUnbounded && Buffer.compare(key, rangeEnd) >= 0)
+  if (!isUnbounded(rangeEnd) && Buffer.compare(key, rangeEnd) >= 0)
     throw invalidArgument(
       `The range must end after its first key, but ${describeKey(rangeEnd)} does not come after ${describeKey(key)}.`,
     )

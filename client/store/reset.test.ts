@@ -8,9 +8,11 @@ import {
   type Client,
   ConclaveError,
   type ConnectOptions,
+  op,
   type StoreReset,
   StoreResetError,
   type WatchBatch,
+  type WatchOptions,
 } from '../index.js'
 
 const resetOf = (client: Client) =>
@@ -109,6 +111,16 @@ describe.each(KINDS)('%s, when the store is replaced by an empty one', (_name, o
     expect(await cache.getAll(undefined, { consistent: true })).toEqual(['new'])
   })
 
+  test('a new store is recognized by an empty value at the same revision', async () => {
+    await using store = await ReplaceableStore.start()
+    const client = store.connect(options)
+    await client.kv.put('k/0', 'old')
+    const cache = client.cache('k/', { decode: (kv) => kv.text() })
+    await cache.ready()
+    await store.replace((writer) => writer.kv.put('k/0', ''))
+    expect(await cache.getAll(undefined, { consistent: true })).toEqual([''])
+  })
+
   test('a consistent read returns the new values, even if the stores look alike', async () => {
     await using store = await ReplaceableStore.start()
     const client = store.connect(options)
@@ -194,6 +206,60 @@ describe('no reset is reported', () => {
     await client.watch('k').created
     await flushPromises()
     expect(resets).toEqual([])
+  })
+
+  describe('for a key that one revision puts and deletes', () => {
+    const deletion = op.delete({ fromKey: 'gone' })
+    const kv = { key: Buffer.from('gone'), value: Buffer.from('v'), modRevision: 11 }
+
+    /** Opens a stream to a slow member, after which the client checks the store. */
+    async function checkStore({ client, first, resets }: Awaited<ReturnType<typeof createClient>>) {
+      const kvs = [{ ...kv, key: Buffer.from('k'), modRevision: 10 }]
+      const read = new Promise<void>((resolve) => {
+        first.onRange = ({ revision }) => {
+          resolve()
+          return { ...header(11), kvs: revision === 10 ? kvs : [] }
+        }
+      })
+      first.onWatch = ({ createRequest }, stream) =>
+        void stream.send({ watchId: createRequest!.watchId, created: true, ...header(5) })
+      await Promise.all([client.watch('k').created, read])
+      await flushPromises()
+      return resets
+    }
+
+    test.each([
+      ['transaction', () => deletion],
+      ['nested transaction', (client: Client) => op.txn(client.txn().else(deletion))],
+    ])('in a %s of the client', async (_, createOp) => {
+      const sim = await createClient()
+      sim.first.onTxn = () => ({ ...header(11), succeeded: true })
+      await sim.client.txn().then(op.put('gone', 'v'), createOp(sim.client)).commit()
+      expect(await checkStore(sim)).toEqual([])
+    })
+
+    test.each<[string, WatchOptions]>([
+      ['omits deletions', { filters: ['noDelete'] }],
+      ['gets the put at the end of a fragment', { fragment: true }],
+    ])('if a watch %s', async (_, options) => {
+      const sim = await createClient()
+      sim.first.onWatch = ({ createRequest }, stream) => {
+        if (createRequest === undefined) return
+        const { watchId } = createRequest
+        stream.send({ watchId, created: true, ...header(10) })
+        stream.send({
+          watchId,
+          events: [{ kv }],
+          fragment: options.fragment === true,
+          ...header(11),
+        })
+      }
+      const watcher = sim.client.watch('gone', options)
+      await watcher.created
+      await flushPromises()
+      watcher.close()
+      expect(await checkStore(sim)).toEqual([])
+    })
   })
 
   test('for a server without cluster ids', async () => {

@@ -1,6 +1,7 @@
 /** Recognizes a store by a key-value pair that the client has seen in it. */
 
 import { ConclaveError } from '../errors.js'
+import { isUnbounded } from '../kv/range.js'
 import type { Init } from '../wire/codec.js'
 import type { Event, KeyValue } from '../wire/generated/kv.js'
 import type {
@@ -8,6 +9,7 @@ import type {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  RequestOp,
   ResponseHeader,
   TxnRequest,
   TxnResponse,
@@ -98,8 +100,9 @@ export class StoreFingerprint {
     else if (path === KV.txn.path) {
       const { success = [], failure = [] } = request as Init<TxnRequest>
       const { succeeded, header } = response as TxnResponse
-      const put = (succeeded ? success : failure).find((one) => one.requestPut !== undefined)
-      if (put?.requestPut !== undefined) this.#rememberPut(put.requestPut, header)
+      const ops = succeeded ? success : failure
+      const put = ops.find((one) => one.requestPut !== undefined)?.requestPut
+      if (put !== undefined && !ops.some(mayUndoPut)) this.#rememberPut(put, header)
     }
   }
 
@@ -117,7 +120,12 @@ export class StoreFingerprint {
     }
   }
 
-  /** Remembers the last event if it is a put. */
+  /**
+   * Remembers the last event if it is a put.
+   *
+   * @param events must include deletions and end with a whole revision, because a transaction can
+   *   delete a key that it has put.
+   */
   rememberEvents(events: readonly Event[]): void {
     const { kv, type } = events[events.length - 1]!
     if (type === 0 && kv !== undefined) this.remember(kv)
@@ -175,12 +183,18 @@ export class StoreFingerprint {
   }
 }
 
+/** Servers refuse a deletion that covers a put of the same branch, unless its range has no end. */
+function mayUndoPut({ requestDeleteRange, requestTxn }: Init<RequestOp>): boolean {
+  if (requestTxn === undefined) return isUnbounded(requestDeleteRange?.rangeEnd)
+  const { success = [], failure = [] } = requestTxn
+  return success.some(mayUndoPut) || failure.some(mayUndoPut)
+}
+
 function isSame(seen: SeenKeyValue, kv: KeyValue | undefined): boolean {
   if (kv === undefined) return false
-  const start = Buffer.from(kv.value.buffer, kv.value.byteOffset, seen.value.length)
   return (
     kv.modRevision === seen.modRevision &&
     kv.value.length === seen.valueLength &&
-    start.equals(seen.value)
+    Buffer.compare(kv.value.subarray(0, VALUE_BYTES_MAX), seen.value) === 0
   )
 }

@@ -6,7 +6,7 @@ import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
 import { ConclaveError } from '../errors.js'
 import { StoreResetError } from '../store/monitor.js'
-import type { WatchRequest, WatchResponse } from '../wire/generated/rpc.js'
+import { FilterType, type WatchRequest, type WatchResponse } from '../wire/generated/rpc.js'
 import { Watch } from '../wire/methods.js'
 import { RpcError } from '../wire/status.js'
 import {
@@ -167,14 +167,16 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
   }
 
   onMessage(response: WatchResponse): void {
-    const { events, header } = response
+    const { events, header, fragment } = response
+    const feed = this.#byId.get(response.watchId)
     if (events.length > 0) {
       this.#connection.telemetry.recordWatchEvents(events.length, header?.revision ?? 0)
-      this.#connection.store.fingerprint.rememberEvents(events)
+      if (feed !== undefined && !fragment && !feed.request.filters.includes(FilterType.NODELETE))
+        this.#connection.store.fingerprint.rememberEvents(events)
     }
     if (response.created) this.#handleCreated(response)
     else if (response.watchId === NO_WATCH) this.#handleProgress(response)
-    else this.#byId.get(response.watchId)?.receive(response)
+    else feed?.receive(response)
   }
 
   onBroken(error: RpcError): boolean {

@@ -19,6 +19,7 @@ import type {
   RangeResponse,
   RangeStreamResponse,
   StatusResponse,
+  TxnResponse,
   WatchRequest,
   WatchResponse,
 } from '../../../client/wire/generated/rpc.js'
@@ -66,6 +67,7 @@ export class FakeMember {
   onPut: (request: PutRequest) => Init<PutResponse> | Promise<Init<PutResponse>> = () => ({})
   onRange: (request: RangeRequest) => Init<RangeResponse> | Promise<Init<RangeResponse>> =
     () => ({})
+  onTxn: () => Init<TxnResponse> = () => ({})
   onWatch: (request: WatchRequest, stream: MemberStream<WatchRequest, WatchResponse>) => void =
     () => {}
   onKeepAlive: (
@@ -92,6 +94,7 @@ export class FakeMember {
       this.ranges++
       return this.onRange(request)
     }),
+    unary(KV.txn, () => this.onTxn()),
     unary(Maintenance.status, () => this.onStatus()),
     streaming(KV.rangeStream, (stream) => {
       const mine: MemberStream<RangeRequest, RangeStreamResponse> = new MemberStream(stream, () =>
