@@ -17,6 +17,7 @@ import type { Clock } from './host/clock.js'
 import type { Log } from './host/log.js'
 import type { Random } from './host/random.js'
 import type { MessageStream } from './host/stream.js'
+import { WeakValues } from './host/weak-values.js'
 import type { Bytes } from './kv/bytes.js'
 import type { KeyValue } from './kv/key-value.js'
 import { KvClient } from './kv/kv.js'
@@ -31,7 +32,7 @@ import {
 import { Txn } from './kv/txn.js'
 import { LeaseClient } from './lease/lease.js'
 import type { Keyspace } from './namespace/keyspace.js'
-import { Namespace, type NamespaceDependencies } from './namespace/namespace.js'
+import { getNamespace, type Namespace, type NamespaceDependencies } from './namespace/namespace.js'
 import { SERVICE_NAMES } from './options/names.js'
 import { type ConnectOptions, type PipelineOptions, resolveOptions } from './options/options.js'
 import type { RequestOptions } from './options/request-options.js'
@@ -97,7 +98,7 @@ export class Client implements Keyspace, AsyncDisposable {
     )
     this.#namespaceDeps = this.#createNamespaceDeps()
     if (options.namespace !== undefined)
-      this.#namespace = new Namespace(this.#namespaceDeps, options.namespace)
+      this.#namespace = getNamespace(this.#namespaceDeps, options.namespace)
     const { calls, streams, lease, feeds } = this.#namespaceDeps
     this.kv = this.#namespace?.kv ?? new KvClient(calls, streams)
     this.lease = this.#namespace?.lease ?? lease
@@ -207,7 +208,7 @@ export class Client implements Keyspace, AsyncDisposable {
   /**
    * Returns a view of this client that is limited to keys with the given prefix. The view adds the
    * prefix to the keys of requests and conditions, and removes it from the keys of responses, watch
-   * events and leases. Namespaces can be nested.
+   * events and leases. Namespaces can be nested. The same prefix returns the same view.
    *
    * @param prefix must not be empty. It usually ends with `/`.
    * @example
@@ -218,7 +219,7 @@ export class Client implements Keyspace, AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`.
    */
   namespace(prefix: Bytes): Namespace {
-    return this.#namespace?.namespace(prefix) ?? new Namespace(this.#namespaceDeps, prefix)
+    return this.#namespace?.namespace(prefix) ?? getNamespace(this.#namespaceDeps, prefix)
   }
 
   /**
@@ -326,6 +327,7 @@ export class Client implements Keyspace, AsyncDisposable {
       streams: { clock, timeoutMs, stream: (method, options) => this.stream(method, options) },
       lease: new LeaseClient(connection, this.#calls),
       feeds: createFeedSourceProvider(connection),
+      namespaces: new WeakValues(),
       guarantees: () => this.guarantees,
     }
   }

@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Cluster } from '../../server/index.js'
 import { useSingleMember } from '../../test/support/client/use-single-member.js'
+import { collectGarbage } from '../../test/support/cost.js'
 import type { Calls } from '../calls/calls.js'
 import { type Client, compare, connect, json, type Keyspace, op } from '../index.js'
 import type { Event } from '../wire/generated/kv.js'
@@ -30,6 +31,21 @@ describe('a namespace', () => {
     expect(await keysOf(client)).toEqual(['a/b/k'])
     expect(await keysOf(client.namespace('a/'))).toEqual(['b/k'])
     expect(await keysOf(inner)).toEqual(['k'])
+  })
+
+  test('is the same object for the same prefix, however that is written', () => {
+    const view = client.namespace('ä/b/')
+    expect(client.namespace(Buffer.from('ä/b/'))).toBe(view)
+    expect(client.namespace('ä/').namespace('b/')).toBe(view)
+    expect(client.namespace(Uint8Array.of(0xfe))).not.toBe(client.namespace(Uint8Array.of(0xff)))
+  })
+
+  test('is freed when the program no longer uses it', async () => {
+    const reference = new WeakRef(client.namespace('tenant/'))
+    await collectGarbage()
+    expect(reference.deref()).toBeUndefined()
+    await client.namespace('tenant/').kv.put('k', 'v')
+    expect(await keysOf(client)).toEqual(['tenant/k'])
   })
 
   test('that is passed to connect() applies to the whole client', async () => {

@@ -7,6 +7,7 @@ import { type ConclaveError, invalidArgument } from '../errors.js'
 import type { Clock } from '../host/clock.js'
 import type { Log } from '../host/log.js'
 import type { Random } from '../host/random.js'
+import type { WeakValues } from '../host/weak-values.js'
 import { type Bytes, toBytes } from '../kv/bytes.js'
 import type { KeyValue } from '../kv/key-value.js'
 import { KvClient } from '../kv/kv.js'
@@ -32,6 +33,14 @@ export interface NamespaceDependencies {
   readonly lease: LeaseClient
   readonly feeds: FeedSourceProvider
   readonly guarantees: () => Guarantees
+  /** The namespaces in use, by prefix. */
+  readonly namespaces: WeakValues<Namespace>
+}
+
+/** Returns the one namespace of a prefix, so that its recipes share their sessions and batches. */
+export function getNamespace(deps: NamespaceDependencies, prefix: Bytes): Namespace {
+  const key = Buffer.from(toBytes(prefix, 'prefix of a namespace')).toString('latin1')
+  return deps.namespaces.getOrCreate(key, () => new Namespace(deps, prefix))
 }
 
 /**
@@ -134,6 +143,6 @@ export class Namespace implements Keyspace {
   namespace(prefix: Bytes): Namespace {
     const nested = toBytes(prefix, 'prefix of a namespace')
     if (nested.length === 0) throw invalidArgument('The prefix of a namespace must not be empty.')
-    return new Namespace(this.#deps, Buffer.concat([this.prefix, nested]))
+    return getNamespace(this.#deps, Buffer.concat([this.prefix, nested]))
   }
 }
