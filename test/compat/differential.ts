@@ -1,86 +1,79 @@
 /**
- * `npm run test:differential -- --seeds N [--from S]`: sends the same random sequences to our
- * server and to etcd until a response differs.
- *
- * More options: `--lanes` is the number of pairs of servers that run at the same time (3),
- * `--differences` the number of differences after which the run stops (1), and `--tally` counts
- * every kind of response. `ETCD_BIN` names another etcd binary. Exits with 1 if something differs
- * or etcd is missing.
+ * `npm run test:differential`: sends the same random sequences to our server and to etcd until a
+ * response differs.
  */
 
-import { parseArgs } from 'node:util'
+import { command, type Values, wholeNumber } from '../support/command-line.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { runDifferential } from './differential-run.js'
 
-const values = readOptions()
+const USAGE = `npm run test:differential -- [options]
 
-function readOptions() {
-  try {
-    return parseArgs({
-      options: {
-        seeds: { type: 'string', default: '1000' },
-        from: { type: 'string', default: '0' },
-        lanes: { type: 'string', default: '3' },
-        differences: { type: 'string', default: '1' },
-        tally: { type: 'boolean', default: false },
-      },
-    }).values
-  } catch (error) {
-    console.error((error as Error).message)
-    process.exit(1)
+Needs etcd, on the PATH or in ETCD_BIN. Exits with 1 if it is missing or a response differs.
+
+  --seeds N         number of sequences (1000)
+  --from S          first seed (0)
+  --lanes N         pairs of servers that run at the same time (3)
+  --differences N   differences after which the run stops (1)
+  --tally           count every kind of response`
+
+const FLAGS = {
+  seeds: { type: 'string' },
+  from: { type: 'string' },
+  lanes: { type: 'string' },
+  differences: { type: 'string' },
+  tally: { type: 'boolean', default: false },
+  help: { type: 'boolean', short: 'h', default: false },
+} as const
+
+process.exitCode = await command(USAGE, FLAGS, main)
+
+async function main(values: Values<typeof FLAGS>): Promise<number> {
+  const options = {
+    seeds: wholeNumber('seeds', values.seeds, 1000, 1),
+    from: wholeNumber('from', values.from, 0),
+    lanes: wholeNumber('lanes', values.lanes, 3, 1),
+    differencesMax: wholeNumber('differences', values.differences, 1, 1),
   }
+  const etcd = findEtcd()
+  if (etcd === undefined) {
+    console.error('no etcd was found to compare with: set ETCD_BIN or put etcd on the PATH')
+    return 1
+  }
+  const startedMs = performance.now()
+  const { differences, sequences, tally } = await runDifferential({
+    ...options,
+    etcd,
+    onSequence: (done, steps) => printProgress(done, options.seeds, steps),
+  }).catch((error: unknown) => {
+    console.error(`the servers could not be started: ${(error as Error).message}`)
+    process.exit(1)
+  })
+  if (process.stdout.isTTY) process.stdout.write('\n')
+
+  for (const { seed, report } of differences) {
+    console.log(`\n${paint(31, 'DIFFERENT')} ${report}`)
+    console.log(`\nagain: npm run test:differential -- --from ${seed} --seeds 1\n`)
+  }
+  if (values.tally)
+    for (const [name, count] of [...tally.outcomes, ...tally.rules].sort())
+      console.log(`${String(count).padStart(8)}  ${name}`)
+  if (differences.length > 0) {
+    console.log(paint(31, `${differences.length} of ${sequences} sequences differ`))
+    return 1
+  }
+  const seconds = Math.round((performance.now() - startedMs) / 1000)
+  console.log(`${paint(32, 'same')}: ${sequences} sequences, ${tally.steps} steps, ${seconds} s`)
+  return 0
 }
 
-const colorful = process.stdout.isTTY && process.env['NO_COLOR'] === undefined
-const paint = (code: number, text: string) => (colorful ? `\x1b[${code}m${text}\x1b[0m` : text)
-
-/** Reads a whole number from the command line. */
-function whole(name: 'seeds' | 'from' | 'lanes' | 'differences'): number {
-  const value = Number(values[name])
-  if (Number.isSafeInteger(value) && value >= 0) return value
-  console.error(`--${name} must be a whole number, not "${values[name]}"`)
-  process.exit(1)
-}
-
-const etcd = findEtcd()
-if (etcd === undefined) {
-  console.error('no etcd was found to compare with: set ETCD_BIN or put etcd on the PATH')
-  process.exit(1)
-}
-
-const seeds = whole('seeds')
-const progress = (done: number, steps: number) => {
+function printProgress(done: number, seeds: number, steps: number): void {
   const line = `${done} of ${seeds} sequences, ${steps} steps`
   if (process.stdout.isTTY) process.stdout.write(`\r${line}`)
-  else if (done % Math.max(1, Math.ceil(seeds / 10)) === 0) console.log(line)
+  else if (done % Math.ceil(seeds / 10) === 0) console.log(line)
 }
 
-const startedMs = performance.now()
-const result = await runDifferential({
-  etcd,
-  seeds,
-  from: whole('from'),
-  lanes: Math.max(1, whole('lanes')),
-  differencesMax: Math.max(1, whole('differences')),
-  onSequence: progress,
-}).catch((error: unknown) => {
-  console.error(`the servers could not be started: ${(error as Error).message}`)
-  process.exit(1)
-})
-if (process.stdout.isTTY) process.stdout.write('\n')
-
-for (const { seed, report } of result.differences) {
-  console.log(`\n${paint(31, 'DIFFERENT')} ${report}`)
-  console.log(`\nagain: npm run test:differential -- --from ${seed} --seeds 1\n`)
+function paint(code: number, text: string): string {
+  const isColorful = process.stdout.isTTY && process.env['NO_COLOR'] === undefined
+  return isColorful ? `\x1b[${code}m${text}\x1b[0m` : text
 }
-if (values.tally)
-  for (const [name, count] of [...result.tally.outcomes, ...result.tally.rules].sort())
-    console.log(`${String(count).padStart(8)}  ${name}`)
-const seconds = Math.round((performance.now() - startedMs) / 1000)
-if (result.differences.length > 0) {
-  console.log(paint(31, `${result.differences.length} of ${result.sequences} sequences differ`))
-  process.exit(1)
-}
-console.log(
-  `${paint(32, 'same')}: ${result.sequences} sequences, ${result.tally.steps} steps, ${seconds} s`,
-)
