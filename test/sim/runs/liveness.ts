@@ -85,13 +85,13 @@ export class LivenessCheck {
       endMs,
     )
     await this.#readFromVoters(endMs).catch((error) => {
-      // If a single value exceeds the log's size limit, a distant member needs one snapshot after
-      // another for as long as the load lasts.
-      const { logBytesMax = DEFAULT_TUNING.logBytesMax } = this.#plan.tuning
-      if (!(error instanceof LivenessError) || this.#plan.work.valueBytes <= logBytesMax)
-        throw error
+      // If a single value exceeds the log's size limit or the flow control window, a distant member
+      // stays behind for as long as the load lasts.
+      const { logBytesMax, inflightBytesMax } = { ...DEFAULT_TUNING, ...this.#plan.tuning }
+      const fits = this.#plan.work.valueBytes <= Math.min(logBytesMax, inflightBytesMax)
+      if (!(error instanceof LivenessError) || fits) throw error
       this.#workloads.stop()
-      return this.#readFromVoters(simulation.clock.now() + settlingMs)
+      return this.#readFromVoters(simulation.clock.now() + settlingMs + this.#estimateCatchUpMs())
     })
     this.#workloads.stop()
     await this.#waitFor(
@@ -168,6 +168,12 @@ export class LivenessCheck {
       if (this.#shouldStop(endMs)) throw this.#createError('a new write')
       await this.#fleet.simulation.run(STEP_MS)
     }
+  }
+
+  /** Returns the time that the slowest voter needs if it gets one entry per round trip. */
+  #estimateCatchUpMs(): number {
+    const indexes = this.#voters().flatMap(({ machine }) => machine.member?.raft.lastIndex ?? [])
+    return (Math.max(...indexes) - Math.min(...indexes)) * 2 * this.#plan.links.far.meanMs
   }
 
   async #readFromVoters(endMs: number): Promise<void> {
