@@ -2,7 +2,7 @@
 
 import { ConclaveError, invalidArgument } from '../errors.js'
 import { type Bytes, describeKey, toBytes } from '../kv/bytes.js'
-import { prefixEnd } from '../kv/range.js'
+import { isUnbounded, prefixEnd } from '../kv/range.js'
 import type { KeyValue } from '../wire/generated/kv.js'
 
 /** Request with a key and an optional range end. */
@@ -85,6 +85,6 @@ export class KeyPrefix {
   }
 
   #prefixRangeEnd(end: Uint8Array): Uint8Array {
-    return end.length === 1 && end[0] === 0 ? this.#end : this.addPrefix(end)
+    return isUnbounded(end) ? this.#end : this.addPrefix(end)
   }
 }

@@ -9,6 +9,7 @@ import type { Log } from '../host/log.js'
 import type { Random } from '../host/random.js'
 import type { WeakValues } from '../host/weak-values.js'
 import { type Bytes, toBytes } from '../kv/bytes.js'
+import { toKeyText } from '../kv/key-text.js'
 import type { KeyValue } from '../kv/key-value.js'
 import { KvClient } from '../kv/kv.js'
 import type { Range } from '../kv/range.js'
@@ -39,7 +40,7 @@ export interface NamespaceDependencies {
 
 /** Returns the one namespace of a prefix, so that its recipes share their sessions and batches. */
 export function getNamespace(deps: NamespaceDependencies, prefix: Bytes): Namespace {
-  const key = Buffer.from(toBytes(prefix, 'prefix of a namespace')).toString('latin1')
+  const key = toKeyText(toBytes(prefix, 'prefix of a namespace'))
   return deps.namespaces.getOrCreate(key, () => new Namespace(deps, prefix))
 }
 
