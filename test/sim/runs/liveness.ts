@@ -88,8 +88,9 @@ export class LivenessCheck {
       // If a single value exceeds the log's size limit or the flow control window, a distant member
       // stays behind for as long as the load lasts.
       const { logBytesMax, inflightBytesMax } = { ...DEFAULT_TUNING, ...this.#plan.tuning }
-      const fits = this.#plan.work.valueBytes <= Math.min(logBytesMax, inflightBytesMax)
-      if (!(error instanceof LivenessError) || fits) throw error
+      const { work, links } = this.#plan
+      const fits = work.valueBytes <= Math.min(logBytesMax, inflightBytesMax)
+      if (!(error instanceof LivenessError) || fits || links.farShare === 0) throw error
       this.#workloads.stop()
       return this.#readFromVoters(simulation.clock.now() + settlingMs + this.#estimateCatchUpMs())
     })
