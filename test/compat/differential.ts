@@ -4,6 +4,7 @@
  */
 
 import { command, type Values, wholeNumber } from '../support/command-line.js'
+import { paintFor } from '../support/paint.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { runDifferential } from './differential-run.js'
 
@@ -16,6 +17,8 @@ Needs etcd, on the PATH or in ETCD_BIN. Exits with 1 if it is missing or a respo
   --lanes N         pairs of servers that run at the same time (3)
   --differences N   differences after which the run stops (1)
   --tally           count every kind of response`
+
+const paint = paintFor(process.stdout)
 
 const FLAGS = {
   seeds: { type: 'string' },
@@ -52,18 +55,18 @@ async function main(values: Values<typeof FLAGS>): Promise<number> {
   if (process.stdout.isTTY) process.stdout.write('\n')
 
   for (const { seed, report } of differences) {
-    console.log(`\n${paint(31, 'DIFFERENT')} ${report}`)
+    console.log(`\n${paint.red('DIFFERENT')} ${report}`)
     console.log(`\nagain: npm run test:differential -- --from ${seed} --seeds 1\n`)
   }
   if (values.tally)
     for (const [name, count] of [...tally.outcomes, ...tally.rules].sort())
       console.log(`${String(count).padStart(8)}  ${name}`)
   if (differences.length > 0) {
-    console.log(paint(31, `${differences.length} of ${sequences} sequences differ`))
+    console.log(paint.red(`${differences.length} of ${sequences} sequences differ`))
     return 1
   }
   const seconds = Math.round((performance.now() - startedMs) / 1000)
-  console.log(`${paint(32, 'same')}: ${sequences} sequences, ${tally.steps} steps, ${seconds} s`)
+  console.log(`${paint.green('same')}: ${sequences} sequences, ${tally.steps} steps, ${seconds} s`)
   return 0
 }
 
@@ -71,9 +74,4 @@ function printProgress(done: number, seeds: number, steps: number): void {
   const line = `${done} of ${seeds} sequences, ${steps} steps`
   if (process.stdout.isTTY) process.stdout.write(`\r${line}`)
   else if (done % Math.ceil(seeds / 10) === 0) console.log(line)
-}
-
-function paint(code: number, text: string): string {
-  const isColorful = process.stdout.isTTY && process.env['NO_COLOR'] === undefined
-  return isColorful ? `\x1b[${code}m${text}\x1b[0m` : text
 }

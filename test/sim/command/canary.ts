@@ -6,12 +6,12 @@
 
 import { UsageError } from '../../support/command-line.js'
 import { Interruption } from '../../support/interruption.js'
+import { paintFor } from '../../support/paint.js'
 import { CANARIES, getCanary } from '../canaries/canaries.js'
 import { createCanaryPlan } from '../canaries/canary.js'
 import type { SimulationResult } from '../runs/run-plan.js'
 import { canaryOptions } from './canary-process.js'
 import type { ExecutionLimits } from './options.js'
-import { paintFor } from './paint.js'
 import { formatFailure } from './report.js'
 import { SeedProcess, type SeedProcessOptions, StartError } from './seed-process.js'
 

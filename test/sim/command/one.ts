@@ -1,11 +1,11 @@
 /** Runs a single seed or plan and prints its result. */
 
 import { Interruption } from '../../support/interruption.js'
+import { paintFor } from '../../support/paint.js'
 import { getCanary } from '../canaries/canaries.js'
 import { createCanaryPlan } from '../canaries/canary.js'
 import { canaryOptions } from './canary-process.js'
 import type { OneCommand } from './options.js'
-import { paintFor } from './paint.js'
 import { resolveSubject } from './plan-file.js'
 import { formatFailure, formatReport } from './report.js'
 import { SeedProcess, type SeedProcessOptions } from './seed-process.js'

@@ -1,8 +1,8 @@
 /** Tests for the totals, reports and progress of batches. */
 
 import { describe, expect, test } from '@jest/globals'
+import { paintFor } from '../../support/paint.js'
 import { createFailedResult, type JobOutcome } from './job.js'
-import { paintFor } from './paint.js'
 import { formatDuration, Progress } from './progress.js'
 import {
   formatBrokenRules,

@@ -1,7 +1,7 @@
 /** Formats the report of a batch. */
 
+import type { Paint } from '../../support/paint.js'
 import { BRANCH_DEFINITION, type FolderCoverage } from './coverage.js'
-import type { Paint } from './paint.js'
 import { countFaults, type Failure, type MaterialTotal, type Totals } from './tally.js'
 
 const HOUR_MS = 3_600_000
