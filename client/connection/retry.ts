@@ -44,7 +44,8 @@ export function isPermanentFailure(error: RpcError): boolean {
     status === Status.PERMISSION_DENIED ||
     status === Status.UNAUTHENTICATED ||
     name === 'authFailed' ||
-    name === 'userEmpty'
+    // A client with credentials changes the status to UNAVAILABLE: its next stream has a token.
+    (name === 'userEmpty' && status !== Status.UNAVAILABLE)
   )
 }
 
