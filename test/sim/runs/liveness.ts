@@ -37,6 +37,8 @@ const LEASE_BOUND_MS = 3_000
 const STEP_MS = 50
 /** Timeout for one attempt at an operator's request, in milliseconds. */
 const REQUEST_MS = 5_000
+/** Flow control window with which a distant member must keep up with small values. */
+const AMPLE_WINDOW_BYTES = 16_000
 /** Key that is written and read to test the recovery. */
 const MARKER = 'operator/calm'
 
@@ -85,12 +87,7 @@ export class LivenessCheck {
       endMs,
     )
     await this.#readFromVoters(endMs).catch((error) => {
-      // If a single value exceeds the log's size limit or the flow control window, a distant member
-      // stays behind for as long as the load lasts.
-      const { logBytesMax, inflightBytesMax } = { ...DEFAULT_TUNING, ...this.#plan.tuning }
-      const { work, links } = this.#plan
-      const fits = work.valueBytes <= Math.min(logBytesMax, inflightBytesMax)
-      if (!(error instanceof LivenessError) || fits || links.farShare === 0) throw error
+      if (!(error instanceof LivenessError && mayOverloadDistantMembers(this.#plan))) throw error
       this.#workloads.stop()
       return this.#readFromVoters(simulation.clock.now() + settlingMs + this.#estimateCatchUpMs())
     })
@@ -317,4 +314,13 @@ function hex(id: bigint): string {
 
 function utf8(text: string): Uint8Array {
   return Buffer.from(text)
+}
+
+/** Whether the plan's limits can keep a distant member behind for as long as the load lasts. */
+function mayOverloadDistantMembers({ links, tuning, work }: Plan): boolean {
+  if (links.farShare === 0) return false
+  const limits = { ...DEFAULT_TUNING, ...tuning }
+  const { logBytesMax, inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
+  if (work.valueBytes > Math.min(logBytesMax, inflightBytesMax)) return true
+  return Math.min(inflightBytesMax, inflightMessagesMax * appendBytesMax) < AMPLE_WINDOW_BYTES
 }
