@@ -87,7 +87,7 @@ export class LivenessCheck {
       endMs,
     )
     await this.#readFromVoters(endMs).catch((error) => {
-      if (!(error instanceof LivenessError && mayOverloadDistantMembers(this.#plan))) throw error
+      if (!(error instanceof LivenessError && mayOverloadFollowers(this.#plan))) throw error
       this.#workloads.stop()
       return this.#readFromVoters(simulation.clock.now() + settlingMs + this.#estimateCatchUpMs())
     })
@@ -316,11 +316,12 @@ function utf8(text: string): Uint8Array {
   return Buffer.from(text)
 }
 
-/** Whether the plan's limits can keep a distant member behind for as long as the load lasts. */
-function mayOverloadDistantMembers({ links, tuning, work }: Plan): boolean {
-  if (links.farShare === 0) return false
+/** Whether the plan's limits can keep a follower behind for as long as the load lasts. */
+function mayOverloadFollowers({ links, tuning, work }: Plan): boolean {
   const limits = { ...DEFAULT_TUNING, ...tuning }
   const { logBytesMax, inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
+  // With one message in flight, each append waits for the follower's disk.
+  if (links.farShare === 0) return inflightMessagesMax === 1
   if (work.valueBytes > Math.min(logBytesMax, inflightBytesMax)) return true
   return Math.min(inflightBytesMax, inflightMessagesMax * appendBytesMax) < AMPLE_WINDOW_BYTES
 }
