@@ -25,6 +25,7 @@ export class LeaseDeadlines {
   /** Granted leases whose deadline has not been set yet. */
   readonly #notStarted = new Set<Lease>()
   #renewals = 0
+  #checkpointCount = 0
 
   constructor(clock: Clock, checkpointIntervalMs: number) {
     this.#clock = clock
@@ -48,7 +49,7 @@ export class LeaseDeadlines {
     this.#notStarted.clear()
     for (const lease of leases.values()) {
       lease.deadlineMs = Number.POSITIVE_INFINITY
-      lease.checkpointing = false
+      lease.proposedCheckpoint = 0
       lease.revoking = false
     }
   }
@@ -118,7 +119,7 @@ export class LeaseDeadlines {
         this.#checkpoints.remove(node)
         continue
       }
-      lease.checkpointing = true
+      lease.proposedCheckpoint = ++this.#checkpointCount
       // A new leader may have extended the lease beyond its TTL. Checkpoints must not exceed it.
       const seconds = Math.min(lease.ttlSeconds, Math.ceil(remainingMs / 1000))
       checkpoints.push({ ID: lease.id, remaining_TTL: seconds })

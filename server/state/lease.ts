@@ -33,8 +33,8 @@ export interface Lease {
   deadlineMs: number
   /** Leader only: counter that orders leases with equal deadlines by their last renewal. */
   renewal: number
-  /** Leader only: whether a checkpoint has been proposed but not applied yet. */
-  checkpointing: boolean
+  /** Leader only: number of the last proposed checkpoint; 0 once it has been cleared. */
+  proposedCheckpoint: number
   /** Leader only: whether the lease has expired and is being revoked. It then cannot be renewed. */
   revoking: boolean
   /** Leader only: its node in the heap of deadlines. */
@@ -61,7 +61,7 @@ export function newLease(
     writer: undefined,
     deadlineMs: Number.POSITIVE_INFINITY,
     renewal: 0,
-    checkpointing: false,
+    proposedCheckpoint: 0,
     revoking: false,
   } as Lease
   return Object.assign(lease, { expiry: createHeapNode(lease), checkpoint: createHeapNode(lease) })

@@ -29,6 +29,15 @@ function applyCheckpoints(bed: MachineBed): number {
   return checkpoints.length
 }
 
+/** Proposes to clear the checkpoint of lease 1. Returns a function that applies the proposal. */
+function proposeClear(bed: MachineBed): () => void {
+  const endClear = bed.machine.lessor.beginClear(1n)
+  return () => {
+    bed.ok({ leaseCheckpoint: { checkpoints: [{ ID: 1n, remaining_TTL: 0 }] } })
+    endClear()
+  }
+}
+
 describe('grant', () => {
   test('returns the id, the TTL and the revision, and rejects an id that is in use', async () => {
     const bed = await leaderBed()
@@ -243,7 +252,6 @@ describe('leader change', () => {
   test('a renewal is rejected while a checkpoint could shorten the lease', async () => {
     const bed = await leaderBed()
     const { lessor } = bed.machine
-    const clear = () => bed.ok({ leaseCheckpoint: { checkpoints: [{ ID: 1n, remaining_TTL: 0 }] } })
     grant(bed, 1n, 3600)
     lessor.checkpoints()
     bed.clock.advance(300 * SECOND)
@@ -253,13 +261,33 @@ describe('leader change', () => {
     expect(() => lessor.renew(1n)).toThrow('its checkpoint must be cleared')
     bed.ok({ leaseCheckpoint: { checkpoints: late } })
     expect(lessor.mustClear(1n)).toBe(true)
-    clear()
+    proposeClear(bed)()
     expect(lessor.mustClear(1n)).toBe(false)
     expect(lessor.renew(1n)).toBe(3600)
     lessor.demote()
     lessor.promote(0)
     expect(lessor.timeToLive(1n)?.remainingSeconds).toBe(3600)
   })
+
+  test.each(['applied', 'dropped'])(
+    'a checkpoint that is proposed during a clear, and then %s, needs another clear',
+    async (outcome) => {
+      const bed = await leaderBed()
+      const { lessor } = bed.machine
+      grant(bed, 1n, 3600)
+      lessor.checkpoints()
+      bed.clock.advance(300 * SECOND)
+      applyCheckpoints(bed)
+      const applyClear = proposeClear(bed)
+      bed.clock.advance(300 * SECOND)
+      const checkpoints = lessor.checkpoints()
+      applyClear()
+      expect(() => lessor.renew(1n)).toThrow('its checkpoint must be cleared')
+      if (outcome === 'applied') bed.ok({ leaseCheckpoint: { checkpoints } })
+      proposeClear(bed)()
+      expect(lessor.renew(1n)).toBe(3600)
+    },
+  )
 
   test('a renewal does not shorten a lease that a new leader has extended', async () => {
     const bed = await leaderBed()
@@ -286,8 +314,7 @@ describe('leader change', () => {
       bed.clock.advance(((round * 7919) % 290) * SECOND)
       applyCheckpoints(bed)
       if (round % 4 === 0) {
-        if (lessor.mustClear(1n))
-          bed.ok({ leaseCheckpoint: { checkpoints: [{ ID: 1n, remaining_TTL: 0 }] } })
+        if (lessor.mustClear(1n)) proposeClear(bed)()
         lessor.renew(1n)
       }
       const before = lessor.timeToLive(1n)!.remainingSeconds

@@ -195,7 +195,6 @@ export class Lessor {
   checkpoint({ ID, remaining_TTL: remainingSeconds }: LeaseCheckpoint): void {
     const lease = this.#leases.get(ID)
     if (lease === undefined) return
-    lease.checkpointing = false
     const remaining = Math.min(lease.ttlSeconds, Math.max(0, remainingSeconds))
     if (remaining === lease.remainingSeconds) return
     lease.remainingSeconds = remaining
@@ -261,7 +260,20 @@ export class Lessor {
    */
   mustClear(id: bigint): boolean {
     const lease = this.#leases.get(id)
-    return lease !== undefined && (lease.remainingSeconds > 0 || lease.checkpointing)
+    return lease !== undefined && (lease.remainingSeconds > 0 || lease.proposedCheckpoint > 0)
+  }
+
+  /**
+   * Called before a checkpoint with remaining TTL 0 is proposed. Returns a function to call once it
+   * has been applied. A checkpoint that is proposed in between follows it in the log, and so still
+   * has to be cleared.
+   */
+  beginClear(id: bigint): () => void {
+    const lease = this.#leases.get(id)
+    const cleared = lease?.proposedCheckpoint
+    return () => {
+      if (lease !== undefined && lease.proposedCheckpoint === cleared) lease.proposedCheckpoint = 0
+    }
   }
 
   /**

@@ -38,6 +38,7 @@ class Harness {
       ({
         leading: this.leading,
         mustClear: () => this.mustClear,
+        beginClear: () => () => {},
         renew: () => this.renew(),
         timeToLive: () => ({ id: 5n, ttlSeconds: 10, remainingSeconds: 7 }),
       }) as unknown as Lessor,

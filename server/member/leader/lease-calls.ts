@@ -59,8 +59,11 @@ export class LeaseCalls {
   async renewAsLeader(ID: bigint): Promise<number> {
     const { lessor, readBarrier, propose } = this.#options
     this.#assertLeading()
-    if (lessor().mustClear(ID))
+    if (lessor().mustClear(ID)) {
+      const endClear = lessor().beginClear(ID)
       await propose({ leaseCheckpoint: { checkpoints: [{ ID, remaining_TTL: 0 }] } })
+      endClear()
+    }
     await readBarrier()
     this.#assertLeading()
     const ttlSeconds = lessor().renew(ID)

@@ -55,7 +55,7 @@ export const LEASE_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'server/state/lessor.js',
-        find: 'return lease !== undefined && (lease.remainingSeconds > 0 || lease.checkpointing);',
+        find: 'return lease !== undefined && (lease.remainingSeconds > 0 || lease.proposedCheckpoint > 0);',
         replace: 'return false;',
       },
     ],
