@@ -1,6 +1,7 @@
 /** Locks that are lost, deleted, released twice, or resumed by another process. */
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
+import { ConclaveError } from '../../client/index.js'
 import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import { Mutex, NotHeldError, Semaphore, Session } from '../index.js'
 
@@ -131,4 +132,18 @@ test('the first argument must be a client, a session source or a session', async
   expect(
     () => new Mutex({ keyUnder() {}, owner: 'a' } as unknown as Session, 5 as unknown as string),
   ).toThrow('A name must be a string, not 5.')
+})
+
+test('a deletion is noticed after a compaction, even if the first read is rejected', async () => {
+  const [a] = await sim.createContestants(1)
+  const { kv } = a!.worker.client
+  const lock = await sim.acquire(a!.mutex)
+  await sim.settle(kv.delete(lock.key))
+  const { revision } = await sim.settle(kv.put('other', '1'))
+  await sim.settle(kv.compact(revision))
+  const rejection = new ConclaveError('unauthenticated', 'users have changed')
+  const read = jest.spyOn(kv, 'getAll').mockRejectedValueOnce(rejection)
+  await sim.run(3_000)
+  expect(read).toHaveBeenCalledTimes(2)
+  expect(lock.signal.reason).toMatchObject({ code: 'lost', reason: 'deleted' })
 })

@@ -173,10 +173,12 @@ export class KeyOwnership {
         for await (const _deletion of this.#watcher) this.lose('deleted')
       } catch (error) {
         if (!(error instanceof ConclaveError) || error.code !== 'compacted') return
-        const found = await readKey(this.session, this.key)
-        if (found === undefined) return
-        if (found.kv?.createRevision !== this.fencingToken) this.lose('deleted')
-        startRevision = found.revision + 1
+        // No caller awaits this. After a failed read, the next watch leads to another one.
+        const found = await readKey(this.session, this.key).catch(() => undefined)
+        if (found !== undefined) {
+          if (found.kv?.createRevision !== this.fencingToken) this.lose('deleted')
+          startRevision = found.revision + 1
+        }
         await sleep(this.session.client.clock, WATCH_AFTER_MS, this.signal)
       }
     }
