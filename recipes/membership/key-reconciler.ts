@@ -204,7 +204,7 @@ export class KeyReconciler {
     this.#reportPresence()
     try {
       await this.#reconcile(session, localLock, controller.signal)
-      if (this.#signal.aborted) await this.#remove()
+      if (this.#signal.aborted) await this.#removeNowOrLater(localLock)
     } finally {
       controller.abort()
       removeLossListener()
@@ -355,6 +355,20 @@ export class KeyReconciler {
     this.#keyState.update(kv, revision)
     this.#reportPresence()
     this.wake()
+  }
+
+  /** Deletes the key. If that fails, the local lock retries, since the lease may never expire. */
+  async #removeNowOrLater(localLock: LocalLock): Promise<void> {
+    try {
+      await this.#remove()
+    } catch (error) {
+      if (!this.#options.isPersistent) {
+        // The next run must not assume that the key still exists.
+        this.#keyState.reset()
+        localLock.deleteKeyLater()
+      }
+      throw error
+    }
   }
 
   /** Deletes the key, once. */

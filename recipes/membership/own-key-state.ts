@@ -97,7 +97,7 @@ export class OwnKeyState {
     this.clearUnconfirmedPuts()
   }
 
-  /** Forgets everything, because the store was replaced. */
+  /** Forgets the state of the key, for example because the store was replaced. */
   reset(): void {
     this.#kv = undefined
     this.#revision = 0

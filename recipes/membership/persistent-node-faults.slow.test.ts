@@ -131,6 +131,36 @@ describe('a persistent node', () => {
     expect(await sim.keys()).toEqual([])
   })
 
+  describe.each(['arrivesLate', 'refused'] as const)('if deletions keep failing (%s)', (fault) => {
+    /** Stops a node while its session stays alive, and no transaction succeeds for two TTLs. */
+    async function stopDuringFault(method: 'pause' | 'close') {
+      const n = node()
+      await sim.settle(n.start())
+      for (let i = 0; i < 1_000; i++) void worker.injectFault('Txn', fault)
+      await sim.settle(n[method]().catch(() => {}))
+      await sim.run(2_000 * sessions.current!.ttlSeconds)
+      expect(await sim.keys()).toEqual(['n'])
+      worker.clearFaults()
+      return n
+    }
+
+    test.each(['pause', 'close'] as const)('%s() deletes the key later', async (method) => {
+      await stopDuringFault(method)
+      await sim.run(3_000)
+      expect(await sim.keys()).toEqual([])
+      expect(sessions.current?.alive).toBe(true)
+    })
+
+    test.each([0, 3_000])('resume() after %i ms holds a key that stays', async (delayMs) => {
+      const n = await stopDuringFault('pause')
+      await sim.run(delayMs)
+      await sim.settle(n.resume())
+      const token = n.fencingToken
+      await sim.run(3_000)
+      expect((await found())!.createRevision).toBe(token)
+    })
+  })
+
   test('can be closed without a connection; the key then expires', async () => {
     const n = node()
     await sim.settle(n.start())
