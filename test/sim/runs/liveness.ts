@@ -17,6 +17,7 @@ import { DEFAULT_TUNING } from '../../../server/config/tuning.js'
 import type { CalmPeriod } from '../../support/checkers/lease-rules.js'
 import type { Answer } from '../../support/checkers/operation.js'
 import type { Call } from '../../support/model/call.js'
+import { UNREAD_MESSAGES_MAX } from '../../support/simulator/stream-end.js'
 import type { Workloads } from '../../support/workloads/workloads.js'
 import { clockRates } from '../faults/clocks.js'
 import { listClientEndpoints } from '../plans/client-endpoints.js'
@@ -222,7 +223,8 @@ export class LivenessCheck {
     // With a tiny budget for uncommitted entries, the leader drops most forwarded writes, as under
     // overload. A client's backlog then drains slowly, and the reads of its caches wait behind it.
     const backlogMs = this.#plan.tuning.uncommittedBytesMax === undefined ? 0 : SETTLING_MS
-    if (await this.#runUntil(level, simulation.clock.now() + WATCHERS_MS + backlogMs)) return
+    const timeoutMs = WATCHERS_MS + backlogMs + estimateWatchDrainMs(this.#plan)
+    if (await this.#runUntil(level, simulation.clock.now() + timeoutMs)) return
     const endpoints = listClientEndpoints(this.#plan)
     if (!this.#voters().some(({ machine }) => endpoints.includes(machine.clientUrl)))
       return simulation.log.add('simulation', 'the clients know no voter: no watch has to recover')
@@ -314,6 +316,13 @@ function hex(id: bigint): string {
 
 function utf8(text: string): Uint8Array {
   return Buffer.from(text)
+}
+
+/** Returns the time in which a distant client reads a full queue of watch responses. */
+function estimateWatchDrainMs({ links, tuning }: Plan): number {
+  if (links.farShare === 0) return 0
+  const { watchQueueResponses } = { ...DEFAULT_TUNING, ...tuning }
+  return (watchQueueResponses / UNREAD_MESSAGES_MAX) * 2 * links.far.meanMs
 }
 
 /** Whether the plan's limits can keep a follower behind for as long as the load lasts. */

@@ -15,7 +15,7 @@ import { RpcError, Status } from '../../../client/wire/status.js'
 import type { ProcessScheduler } from '../../../server/testing/member-clock.js'
 
 /** Numbers of unread messages and bytes at which the sender has to wait. */
-const UNREAD_MESSAGES_MAX = 64
+export const UNREAD_MESSAGES_MAX = 64
 const UNREAD_BYTES_MAX = 256 * 1024
 
 const NOW = Promise.resolve()
