@@ -258,7 +258,10 @@ describe('a change of the rate', () => {
     await sim.settle(
       new RateLimiter(worker.client, 'r', PER_SECOND).setLimit({ limit: 2, intervalMs: 1_000 }),
     )
-    expect((await sim.failure(limiter.take({ permits: 5 }))).code).toBe('invalid-argument')
+    expect(await sim.failure(limiter.take({ permits: 5 }))).toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringMatching(/from 1 to 2, not 5\..* raise burst/),
+    })
   })
 })
 

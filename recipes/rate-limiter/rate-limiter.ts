@@ -6,6 +6,7 @@ import {
   checkInteger,
   checkObject,
   checkOptionNames,
+  invalidArgument,
   type Known,
   sleep,
 } from '../../client/internal.js'
@@ -216,7 +217,14 @@ export class RateLimiter {
   /** Refuses more permits than the burst, unless the bucket shows that it has been raised. */
   async #checkBurst(permits: number, { signal }: WaitOptions): Promise<void> {
     await this.#bucket.count({ signal }).catch(() => {})
-    checkInteger(permits, 'permits', 1, this.burst)
+    this.#assertWithinBurst(permits)
+  }
+
+  #assertWithinBurst(permits: number): void {
+    if (permits <= this.burst) return
+    throw invalidArgument(
+      `permits must be an integer from 1 to ${this.burst}, not ${permits}. Ask for fewer, or raise burst.`,
+    )
   }
 
   async #take(permits: number, waiting: WaitContext): Promise<RateLimitResult> {
@@ -232,7 +240,7 @@ export class RateLimiter {
     else if (!(await this.#takeMissing(permits, mayTakeBlock, waiting))) {
       waiting.throwIfEnded()
       // The bucket may have shown a lower burst.
-      checkInteger(permits, 'permits', 1, this.burst)
+      this.#assertWithinBurst(permits)
       return this.#createRefusal(permits)
     }
     return { granted: true, remaining: Math.floor(this.#knownTokens), retryAfterMs: 0 }
