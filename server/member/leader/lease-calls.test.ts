@@ -38,7 +38,7 @@ class Harness {
       ({
         leading: this.leading,
         mustClear: () => this.mustClear,
-        beginClear: () => () => {},
+        beginClear: () => () => this.steps.push('cleared'),
         renew: () => this.renew(),
         timeToLive: () => ({ id: 5n, ttlSeconds: 10, remainingSeconds: 7 }),
       }) as unknown as Lessor,
@@ -79,7 +79,7 @@ describe('on the leader', () => {
       throw mustClearFirst()
     }
     expect(await harness.settle(harness.calls.renew(5n))).toBe(10)
-    expect(harness.steps).toEqual(['clear', 'barrier', 'clear', 'barrier'])
+    expect(harness.steps).toEqual(['clear', 'cleared', 'barrier', 'clear', 'cleared', 'barrier'])
   })
 
   test('a leader that is deposed during the call refuses it', async () => {
