@@ -214,9 +214,13 @@ export class LockAttempt {
     return acquisitions.tryCommit(this.#session.client, { prefix, condition, write })
   }
 
-  /** Whether a key that exists after an unknown outcome can only have been created for this attempt. */
-  #isOwnKey({ createRevision }: KeyValue): boolean {
-    return !this.#session.isResumed && createRevision !== this.#localLock.lastToken
+  /**
+   * Whether this attempt may use a key that exists after an unknown outcome. The late request of an
+   * earlier attempt may have created it with another value, such as another number of permits.
+   */
+  #isOwnKey({ createRevision, value }: KeyValue): boolean {
+    if (this.#session.isResumed || createRevision === this.#localLock.lastToken) return false
+    return Buffer.from(this.#request.value).equals(value)
   }
 
   #recordJoin({ responses, revision }: TxnResult): QueuePosition {

@@ -26,7 +26,8 @@ export interface RequestedMutex {
  * Creates a key in the queue of every mutex if all queues are empty.
  *
  * All keys get the same create revision, which is the fencing token for each mutex. If the outcome
- * of the transaction is unknown, the attempt reads the first key. If the transaction is applied
+ * of the transaction is unknown, the attempt deletes the keys that it finds and starts again: they
+ * may be those of an earlier caller, and not first in their queues. If the transaction is applied
  * later, the local locks delete the keys that it creates.
  */
 export class MultiLockAttempt {
@@ -89,12 +90,6 @@ export class MultiLockAttempt {
         }
         const own = responses.flatMap((one) => (one.type === 'get' ? one.kvs : []))
         if (own.length === 0) return undefined
-        // An attempt creates all its keys at the same revision. Keys with different create
-        // revisions are leftovers from earlier attempts.
-        const isOwnAttempt =
-          own.length === keys.length && this.#mayHoldKeys && !this.#session.isResumed
-        if (isOwnAttempt && new Set(own.map((kv) => kv.createRevision)).size === 1)
-          return own[0]!.createRevision
         for (const { keyString } of own) await deleteLeftoverKey(this.#session, keyString)
       } catch (error) {
         await this.#afterFailure(error)
@@ -112,7 +107,6 @@ export class MultiLockAttempt {
     if (error.outcomeUnknown) {
       this.#mayHoldKeys = true
       const found = await readKey(this.#session, this.#mutexes[0]!.localLock.key)
-      if (found?.kv !== undefined) return
       for (const { localLock } of this.#mutexes) localLock.watchForStrayKey(found?.revision ?? 0)
     }
     if (!isTransient(error)) throw error
@@ -127,7 +121,8 @@ export class MultiLockAttempt {
           this.#mutexes.map(({ localLock }) => deleteLeftoverKey(this.#session, localLock.key)),
         )
     } catch {
-      // The caller gets the error that ended the attempt. The keys expire with the session.
+      // The caller gets the error that ended the attempt.
+      for (const { localLock } of this.#mutexes) localLock.deleteKeyLater()
     } finally {
       for (const { localLock } of this.#mutexes) localLock.release()
     }
