@@ -5,7 +5,10 @@
 
 import { spawn } from 'node:child_process'
 import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { expect, test } from '@jest/globals'
+import { SeedProcess } from './command/seed-process.js'
+import { drawPlan } from './plans/plan.js'
 
 const SECONDS = Number(process.env['SIM_SECONDS'] ?? 20)
 /** Timeout for a test. It leaves time for a seed that starts just before `SIM_SECONDS` are over. */
@@ -41,6 +44,24 @@ test(
     const { output, code } = await sim('--seeds', '2', '--from', '10', '--jobs', '2')
     if (code !== 0) throw new Error(output)
     expect(output).toMatch(/2 passed, 0 failed, 1 run twice/)
+  },
+  LIMIT_MS,
+)
+
+test(
+  'the event log does not depend on the stack traces of failed handlers',
+  async () => {
+    const drawn = drawPlan(108)
+    const work = { ...drawn.work, weights: { ...drawn.work.weights, deploys: 100 } }
+    const program = pathToFileURL('dist/test/sim/command/worker.js')
+    const hashWithFrames = async (frames: number) => {
+      const worker = new SeedProcess({ program, execArgv: [`--stack-trace-limit=${frames}`] })
+      const outcome = await worker.run({ subject: { plan: { ...drawn, work } } })
+      worker.kill()
+      expect(outcome!.result.violation).toBeUndefined()
+      return outcome!.result.logHash
+    }
+    expect(await hashWithFrames(1)).toBe(await hashWithFrames(10))
   },
   LIMIT_MS,
 )

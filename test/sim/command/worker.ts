@@ -1,7 +1,9 @@
 /** Worker process of `npm run sim`. */
 
+import { keepStackTracesOutOfStore } from '../../support/simulator/stack-traces.js'
 import { serve } from './serve.js'
 
+keepStackTracesOutOfStore()
 await serve(async () => {
   const [{ drawPlan }, { runPlan }, { banGlobals }] = await Promise.all([
     import('../plans/plan.js'),
