@@ -45,27 +45,6 @@ export interface Insert {
   readonly nonce: string
 }
 
-/** Returns how many calls, from this index on, fit into one transaction: at least one. */
-export function countFittingCalls(
-  calls: readonly { readonly items: readonly NewItem[] }[],
-  from: number,
-): number {
-  const chosenIds = new Set<string>()
-  let [itemCount, bytes, to] = [0, 0, from]
-  for (; to < calls.length; to++) {
-    const { items } = calls[to]!
-    itemCount += items.length
-    for (const { id, isIdRandom, record } of items) {
-      // A transaction must not write a key twice.
-      if (chosenIds.has(id)) return to - from
-      if (!isIdRandom) chosenIds.add(id)
-      bytes += record.bytes
-    }
-    if (to > from && (itemCount > ITEMS_PER_TXN || bytes > MERGED_BYTES_MAX)) break
-  }
-  return to - from
-}
-
 /** @param place position of the item in its transaction. */
 export function createInsertOp(keys: QueueKeys, insert: Insert, place: number, lease: Lease): Op {
   const { id, isIdRandom } = insert.item

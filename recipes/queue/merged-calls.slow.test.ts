@@ -1,12 +1,17 @@
 /** Concurrent enqueues, claims and acknowledgements share transactions, but not their outcomes. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { op } from '../../client/index.js'
+import { json, op } from '../../client/index.js'
 import {
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { LostError, Queue, type QueueItem } from '../index.js'
+import { WaitContext } from '../waiting/wait-context.js'
+import { QueueKeys } from './keys.js'
+import { MarkerLease } from './marker-lease.js'
+import { insertItems } from './merged-inserts.js'
+import { createNewItem, type ItemOptions } from './new-item.js'
 
 let sim: QueueSimulation
 let user: QueueUser
@@ -26,6 +31,24 @@ async function countTxns(run: () => Promise<unknown>): Promise<number> {
   const before = user.worker.calls.get('Txn') ?? 0
   await sim.settle(run())
   return user.worker.calls.get('Txn')! - before
+}
+
+/** Enqueues x, y and z in one transaction. `timeOut` ends only the call for x. */
+function enqueueWithEarlyTimeout(toOptions: (value: string) => ItemOptions) {
+  const { client } = user.worker
+  const target = { client, keys: new QueueKeys('q'), markers: MarkerLease.forClient(client, 300) }
+  const enqueue = (value: string, waiting = new WaitContext(client, {}, value)) =>
+    insertItems(target, [createNewItem(client, json(), value, toOptions(value))], waiting)
+  const waiting = new WaitContext(client, {}, 'x')
+  const first = enqueue('x', waiting)
+  const others = Promise.all([enqueue('y'), enqueue('z')])
+  return { first, others, timeOut: () => waiting.timeOut(1) }
+}
+
+function createSignalThatAbortsSoon(): AbortSignal {
+  const controller = new AbortController()
+  user.worker.clock.after(100, () => controller.abort())
+  return controller.signal
 }
 
 /** Consumes the queue with one handler. Returns the values in the order of their delivery. */
@@ -80,14 +103,12 @@ describe.each([
   })
 
   test('are applied once if the first caller gives up while a request is delayed', async () => {
-    const controller = new AbortController()
     const sent = user.worker.injectFault('Txn', 'arrivesLate')
     void user.worker.injectFault('Txn', 'held').then((retry) => {
-      controller.abort()
+      timeOut()
       return retry()
     })
-    const first = user.queue.enqueue('x', { ...toOptions('x'), signal: controller.signal })
-    const others = enqueueAll(['y', 'z'])
+    const { first, others, timeOut } = enqueueWithEarlyTimeout(toOptions)
     expect(await sim.failure(first)).toMatchObject({ code: 'outcome-unknown' })
     await sim.settle(others)
     expect(await drain()).toEqual(['x', 'y', 'z'])
@@ -96,14 +117,28 @@ describe.each([
   })
 
   test('leave out the item of a caller that gives up before the request is sent', async () => {
-    const controller = new AbortController()
-    const first = user.queue.enqueue('x', { ...toOptions('x'), signal: controller.signal })
-    const others = enqueueAll(['y', 'z'])
+    const { first, others, timeOut } = enqueueWithEarlyTimeout(toOptions)
     // The client has yet to get the lease for its markers.
-    user.worker.clock.soon(() => controller.abort())
-    expect(await sim.failure(first)).toMatchObject({ code: 'cancelled', outcomeUnknown: false })
+    user.worker.clock.soon(timeOut)
+    const error = await sim.failure(first)
+    expect(error).toMatchObject({ code: 'deadline-exceeded', outcomeUnknown: false })
     await sim.settle(others)
     expect(await drain()).toEqual(['y', 'z'])
+  })
+
+  test.each([
+    ['is aborted', () => ({ signal: createSignalThatAbortsSoon() })],
+    ['times out', () => ({ timeoutMs: 100 })],
+  ])('keep their order if one %s while the client cannot send', async (_how, createLimit) => {
+    sim.cut(user.worker)
+    const values = createValues(100)
+    const first = user.queue.enqueue('x', { ...toOptions('x'), ...createLimit() })
+    const others = enqueueAll(values)
+    expect(await sim.failure(first)).toMatchObject({ outcomeUnknown: false })
+    await sim.run(100)
+    sim.heal()
+    await sim.settle(others)
+    expect(await drain()).toEqual(values)
   })
 })
 

@@ -1,9 +1,9 @@
 /**
  * Enqueues items into a queue without `lengthMax`.
  *
- * Concurrent calls of one client share a transaction, even if they come from several `Queue`
- * objects. If its outcome is unknown, the same request is retried; see insert-op.ts. If the server
- * rejects it, each call gets a transaction of its own, and so its own error.
+ * Consecutive calls of one client with the same `signal` and `timeoutMs` share a transaction, even
+ * if they come from several `Queue` objects. If its outcome is unknown, the same request is retried;
+ * see insert-op.ts. If the server rejects it, each call gets a transaction, and so its own error.
  */
 
 import type { Keyspace, Lease } from '../../client/index.js'
@@ -14,12 +14,13 @@ import { CallMerger } from '../waiting/call-merger.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { createDoubtError } from './guarded.js'
 import {
-  countFittingCalls,
   createInsertOp,
   createJointInsertTxn,
   DOUBT_TEXT,
   type Enqueued,
+  ITEMS_PER_TXN,
   isInserted,
+  MERGED_BYTES_MAX,
 } from './insert-op.js'
 import type { QueueKeys } from './keys.js'
 import type { MarkerLease } from './marker-lease.js'
@@ -73,6 +74,26 @@ function createMerger(target: InsertTarget): CallMerger<Call> {
   })
   busyMergers.set(markers, busy.set(keys.name, merger))
   return merger
+}
+
+/** Returns how many calls, from this index on, can share one transaction: at least one. */
+function countFittingCalls(calls: readonly Call[], from: number): number {
+  const chosenIds = new Set<string>()
+  let [itemCount, bytes, to] = [0, 0, from]
+  for (; to < calls.length; to++) {
+    const { items, waiting } = calls[to]!
+    // If one call ended before the request is sent, the others would move behind later calls.
+    if (!waiting.hasSameOptions(calls[from]!.waiting)) break
+    itemCount += items.length
+    for (const { id, isIdRandom, record } of items) {
+      // A transaction must not write a key twice.
+      if (chosenIds.has(id)) return to - from
+      if (!isIdRandom) chosenIds.add(id)
+      bytes += record.bytes
+    }
+    if (to > from && (itemCount > ITEMS_PER_TXN || bytes > MERGED_BYTES_MAX)) break
+  }
+  return to - from
 }
 
 /** The transaction for a batch of calls, with its retries. */

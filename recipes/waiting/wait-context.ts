@@ -76,6 +76,8 @@ export class WaitContext {
   readonly #label: string
   readonly #startedAtMs: number
   readonly #outer: WaitContext | undefined
+  readonly #callerSignal: AbortSignal | undefined
+  readonly #timeoutMs: number | undefined
   #getObstacle: () => Obstacle | undefined = () => undefined
   #readHolder: HolderReader | undefined
   #confirmedError: Promise<Error> | undefined
@@ -99,6 +101,8 @@ export class WaitContext {
     checkSignal(signal)
     this.#checkAlive()
     this.#startedAtMs = this.client.clock.now()
+    this.#callerSignal = signal
+    this.#timeoutMs = timeoutMs
     this.#outer = outer ?? (signal && contexts.get(signal))
     const onAbort = () => this.#end(this.#createAbortError(signal?.reason))
     if (signal?.aborted) onAbort()
@@ -144,6 +148,11 @@ export class WaitContext {
   /** Whether the caller has stopped waiting. If so, release whatever has been acquired. */
   get isClosed(): boolean {
     return this.#isClosed
+  }
+
+  /** Whether both waits were created with the same `signal` and `timeoutMs`. */
+  hasSameOptions(other: WaitContext): boolean {
+    return this.#callerSignal === other.#callerSignal && this.#timeoutMs === other.#timeoutMs
   }
 
   /**
