@@ -52,7 +52,8 @@ export class Barrier implements AsyncDisposable {
    */
   constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
     checkOptionNames(options, RELEASE_NAMES)
-    const holder = withRelease(base, options, false)
+    const leased = withRelease(base, options, false)
+    const holder = options.releaseOn === undefined ? base : leased
     checkName(name)
     this.name = name
     this.#sessionRunner = holder instanceof SessionSource ? new SessionRunner(holder) : undefined

@@ -99,6 +99,12 @@ describe('on a direct connection', () => {
     await simulation.run(61_000)
     expect(await simulation.runUntilSettled(barrier.isHeld())).toBe(true)
   })
+
+  test('releaseDelayMs alone does not attach a barrier to a lease', async () => {
+    const { client } = await start({ members: 1 })
+    await simulation.runUntilSettled(new Barrier(client, 'barrier', { releaseDelayMs: 0 }).hold())
+    expect((await simulation.runUntilSettled(client.kv.get('barrier')))?.lease).toBe(0n)
+  })
 })
 
 describe('through a proxy', () => {
