@@ -21,7 +21,7 @@ export function parseFlags<const F extends Flags>(argv: readonly string[], flags
   try {
     return parseArgs({ args: [...argv], options: flags, allowPositionals: false }).values
   } catch (error) {
-    const [sentence] = (error as Error).message.split('\n')
+    const sentence = (error as Error).message.split('\n')[0]!.replace(/\.$/, '')
     throw new UsageError(`${sentence}; see --help`)
   }
 }

@@ -29,6 +29,7 @@ const FLAGS = {
   help: { type: 'boolean', short: 'h', default: false },
 } as const
 
+const HEADER = ['Lock', 'Kills', 'Median, ms', 'p99, ms', 'Maximum, ms']
 const HOLDER_PROGRAM = 'dist/test/bench/handover/holder-program.js'
 /** Time for the waiter to get in line, and for the holder to finish starting, in milliseconds. */
 const SETTLE_MS = 200
@@ -42,6 +43,7 @@ export async function benchHandover(argv: readonly string[]): Promise<void> {
   const ttlKills = wholeNumber('ttl-kills', values['ttl-kills'], 3, 1)
   const memberKills = wholeNumber('member-kills', values['member-kills'], 200, 1)
   process.stderr.write(`${cpus().length} cores, Node ${process.version}\n`)
+  process.stderr.write(`  ${HEADER.join('  ')}\n`)
   const lines: string[][] = []
   let memberReport = ''
   for (const part of parts) {
@@ -56,21 +58,28 @@ export async function benchHandover(argv: readonly string[]): Promise<void> {
         lines.push(await measure('PostgreSQL, advisory lock', { kind: part, server }, kills))
       } else if (part === 'redlock') {
         const redis = [keep(await startRedis()), keep(await startRedis()), keep(await startRedis())]
-        lines.push(await measure('redlock, three Redis', { kind: part, servers: redis }, ttlKills))
+        lines.push(
+          await measure(
+            'redlock, three Redis, TTL of 10 s',
+            { kind: part, servers: redis },
+            ttlKills,
+          ),
+        )
       } else {
         const cluster = keep(await ProcessCluster.start(3, { flags: ['--log-level=error'] }))
         if (part === 'members') memberReport = await endMembers(cluster, memberKills)
         else {
           const spec = { kind: 'conclave', endpoints: cluster.endpoints, releaseOn: part } as const
           const count = part === 'exit' ? kills : ttlKills
-          lines.push(await measure(`conclave, three members, '${part}'`, spec, count))
+          const setting = part === 'exit' ? "`releaseOn: 'exit'`" : 'TTL of 10 s'
+          lines.push(await measure(`conclave, three members, ${setting}`, spec, count))
         }
       }
     } finally {
       for (const server of servers) await server.stop()
     }
   }
-  process.stdout.write(markdown(['Lock', 'kills', 'p50 ms', 'p99 ms', 'max ms'], lines))
+  process.stdout.write(markdown(HEADER, lines))
   process.stdout.write(memberReport)
 }
 

@@ -32,6 +32,10 @@ const FLAGS = {
 } as const
 
 const HEADER = ['Workload', 'Members', 'Peer', 'conclave, per s', 'peer, per s', 'ratio', 'range']
+const LEGEND = `
+The ratio is the median of the rounds' ratios, and the range has the lowest and the highest.
+Above 1, conclave is faster. Redis syncs every write. Advisory locks write nothing to disk.
+`
 
 type Rates = ReadonlyMap<Measure, number>
 
@@ -44,10 +48,11 @@ export async function benchPeers(argv: readonly string[]): Promise<void> {
   const seconds = positiveNumber('seconds', values.seconds)
   const rows = ROWS.filter(({ group }) => groups.includes(group))
   process.stderr.write(`${cpus().length} cores, Node ${process.version}\n`)
+  process.stderr.write(`  ${HEADER.slice(0, -1).join('  ')}\n`)
   const rounds: Rates[] = []
   while (rounds.length < roundCount) rounds.push(await measureRound(rows, seconds))
   const lines = rows.map((row) => formatRow(row, rounds))
-  process.stdout.write(markdown(HEADER, lines))
+  process.stdout.write(markdown(HEADER, lines) + LEGEND)
 }
 
 async function measureRound(rows: readonly PeerRow[], seconds: number): Promise<Rates> {
