@@ -292,8 +292,10 @@ export class RaftDriver {
     if (this.#isApplyScheduled || this.#isInstalling || this.#queue.length === 0) return
     // Wait, because too many applied writes are not committed to the database yet. An entry that
     // has been started waits only for a running commit: some of its writes are committed at its end.
-    const { hasRoom, isCommitting } = this.#options.booted.state
-    if (!hasRoom && (isCommitting || !this.#queue.hasPartialEntry)) {
+    const { state } = this.#options.booted
+    if (!state.hasRoom && (state.isCommitting || !this.#queue.hasPartialEntry)) {
+      // The backend reports a failed commit itself, which stops the member.
+      if (!state.isCommitting) state.commit().catch(() => {})
       this.#continueLater(APPLY_RETRY_MS)
       return
     }
