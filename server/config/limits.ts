@@ -51,7 +51,10 @@ export const INFLIGHT_MESSAGES_MAX = 256
 /** Maximum size in bytes of the entries in flight to one follower. */
 export const INFLIGHT_BYTES_MAX = 16 * MiB
 
-/** Size in bytes of the uncommitted entries beyond which the leader rejects proposals. */
+/**
+ * Size in bytes of the uncommitted entries beyond which the leader rejects proposals, except its
+ * own revocations and checkpoints of leases.
+ */
 export const UNCOMMITTED_BYTES_MAX = 64 * MiB
 
 /** Maximum size in bytes of the committed entries applied in one batch. */

@@ -196,7 +196,7 @@ export class MemberComponents {
       timeoutMs,
       requestBytesMax: config.maxRequestBytes,
       parkedBytesMax: tuning.parkedBytesMax,
-      propose: (data) => this.raft.propose(data),
+      propose: (data, ignoresLimit) => this.raft.propose(data, ignoresLimit),
       term: () => this.raft.status.term,
       timeoutError,
     })

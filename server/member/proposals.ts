@@ -42,7 +42,7 @@ export interface ProposalsOptions {
    */
   readonly parkedBytesMax: number
   /** Proposes an entry to Raft. @throws {ProposalDropped} */
-  readonly propose: (data: Uint8Array) => void
+  readonly propose: (data: Uint8Array, ignoresLimit?: boolean) => void
   /** The current term of Raft. */
   readonly term: () => number
   /** Creates the error for a request that was started at this time and has timed out. */
@@ -161,11 +161,12 @@ export class Proposals {
 
   /**
    * Proposes a command for the member itself without waiting, for periodic work that is repeated
-   * anyway.
+   * anyway. The leader accepts it beyond its limit for uncommitted entries, so that writers cannot
+   * keep leases from expiring.
    */
   submitAndForget(command: Init<Command>): void {
     try {
-      this.#options.propose(Command.encode({ ...command, isInternal: true }).finish())
+      this.#options.propose(Command.encode({ ...command, isInternal: true }).finish(), true)
     } catch (error) {
       if (!(error instanceof ProposalDropped)) throw error
     }

@@ -131,8 +131,8 @@ export class RaftDriver {
   }
 
   /** Proposes an entry. @throws {ProposalDropped} if there is no leader or a limit is reached. */
-  propose(data: Uint8Array): void {
-    this.#raft.propose(data)
+  propose(data: Uint8Array, ignoresLimit?: boolean): void {
+    this.#raft.propose(data, ignoresLimit)
     this.#schedulePass()
   }
 

@@ -21,8 +21,8 @@ import { appendOwnEntries, completeTransferIfReady } from './replication.js'
 type ProposedEntry = Pick<Entry, 'type' | 'data'>
 
 /** Proposes data. @throws {ProposalDropped} */
-export function propose(core: Core, data: Uint8Array): void {
-  submit(core, { type: EntryType.NORMAL, data })
+export function propose(core: Core, data: Uint8Array, ignoresLimit: boolean): void {
+  submit(core, { type: EntryType.NORMAL, data }, ignoresLimit)
 }
 
 /** Proposes a configuration change. @throws {ProposalDropped} */
@@ -30,9 +30,9 @@ export function proposeConfigChange(core: Core, change: ConfigChange): void {
   submit(core, { type: EntryType.CONFIG_CHANGE, data: encodeBytes(ConfigChange, change) })
 }
 
-function submit(core: Core, proposed: ProposedEntry): void {
+function submit(core: Core, proposed: ProposedEntry, ignoresLimit = false): void {
   if (core.role === 'leader') {
-    appendProposal(core, proposed)
+    appendProposal(core, proposed, ignoresLimit)
     return
   }
   const { leader, config } = core
@@ -59,13 +59,13 @@ export function receiveProposals(core: Core, { from, entries }: Message): void {
 }
 
 /** Appends a proposal to the leader's log. @throws {ProposalDropped} */
-function appendProposal(core: Core, proposed: ProposedEntry): void {
+function appendProposal(core: Core, proposed: ProposedEntry, ignoresLimit = false): void {
   if (!core.tracker.isMember(core.id))
     throw new ProposalDropped('removed', 'this member has been removed from the cluster')
   if (core.transferee !== 0n)
     throw new ProposalDropped('transferring', 'leadership is being transferred; retry shortly')
   const { uncommittedBytes, config } = core
-  const bytes = proposed.data.length
+  const bytes = ignoresLimit ? 0 : proposed.data.length
   if (bytes > 0 && uncommittedBytes > 0 && uncommittedBytes + bytes > config.uncommittedBytesMax)
     throw new ProposalDropped('overloaded', 'too many uncommitted entries; retry later')
   const isChange = proposed.type === EntryType.CONFIG_CHANGE

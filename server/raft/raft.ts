@@ -170,9 +170,15 @@ export class Raft {
     }
   }
 
-  /** Proposes data, or forwards it to the leader. @throws {ProposalDropped} */
-  propose(data: Uint8Array): void {
-    propose(this.#core, data)
+  /**
+   * Proposes data, or forwards it to the leader.
+   *
+   * @param ignoresLimit whether this member, if it leads, accepts the data beyond
+   *   `uncommittedBytesMax`. The caller must limit such proposals.
+   * @throws {ProposalDropped}
+   */
+  propose(data: Uint8Array, ignoresLimit = false): void {
+    propose(this.#core, data, ignoresLimit)
   }
 
   /** Proposes a configuration change, or forwards it to the leader. @throws {ProposalDropped} */
