@@ -14,6 +14,7 @@ import {
   type WatchBatch,
   type WatchOptions,
 } from '../index.js'
+import { etcdErrors } from '../wire/etcd-errors.js'
 
 const resetOf = (client: Client) =>
   new Promise<StoreReset>((resolve) => client.on('store-reset', resolve))
@@ -296,4 +297,25 @@ test('a lower revision in a linearizable response is reported before the call re
   }
   expect(reported).toEqual(['put 10', '7/10 7/2', 'put 2', 'put 3', 'put 4'])
   expect(() => client.on('store-rest' as 'store-reset', () => {})).toThrow(ConclaveError)
+})
+
+test('a store that lacks a known revision is reported, even if it passes that revision at once', async () => {
+  const { client, first } = createFakeMembers(1)
+  const header = (revision: number) => ({ header: { clusterId: 7n, revision } })
+  const resets: StoreReset[] = []
+  client.on('store-reset', (reset) => resets.push(reset))
+  first.onPut = () => header(10)
+  await client.kv.put('k', 'old')
+  const read = new Promise<void>((resolve) => {
+    first.onRange = ({ key, revision }) => {
+      if (revision === 10) throw etcdErrors.futureRev.error()
+      resolve()
+      return { ...header(11), kvs: [{ key, value: Buffer.from('new'), modRevision: 11 }] }
+    }
+  })
+  first.onWatch = ({ createRequest }, stream) =>
+    void stream.send({ watchId: createRequest!.watchId, created: true, ...header(9) })
+  await Promise.all([client.watch('k', { onCompacted: 'relist' }).created, read])
+  await flushPromises()
+  expect(resets).toMatchObject([{ current: { revision: 11 } }])
 })

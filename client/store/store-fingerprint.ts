@@ -145,6 +145,7 @@ export class StoreFingerprint {
    */
   async check(): Promise<FingerprintResult | undefined> {
     let seen = this.#seen
+    let lacksRevision = false
     if (seen !== undefined)
       try {
         const { key, modRevision: revision } = seen
@@ -154,10 +155,12 @@ export class StoreFingerprint {
         const { code } = error as ConclaveError
         // The user may have permission only to write this key.
         if (code === 'permission-denied') seen = undefined
-        // An error has no header with the store's revision, so the latest state is read as well.
-        else if (code !== 'compacted' && code !== 'future-revision') throw error
+        else if (code === 'future-revision') lacksRevision = true
+        else if (code !== 'compacted') throw error
       }
+    // An error has no header with the store's revision, so the latest state is read as well.
     const { header, kvs } = await this.#read({ key: seen?.key ?? this.#readableKey })
+    if (lacksRevision) return header && { header, isSame: false }
     // If the key has been changed or deleted since then, the read proves nothing.
     const isOlder = seen !== undefined && kvs[0] && kvs[0].modRevision <= seen.modRevision
     return header && { header, isSame: seen && isOlder ? isSame(seen, kvs[0]) : undefined }
