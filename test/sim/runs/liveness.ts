@@ -69,14 +69,23 @@ export class LivenessCheck {
    * @throws {LivenessError}
    */
   async run(): Promise<CalmPeriod | undefined> {
+    try {
+      return await this.#checkRecovery()
+    } catch (error) {
+      // The core can also lose its majority during the check, if an earlier removal commits late.
+      if (!(error instanceof LivenessError) || this.#hasCoreQuorum()) throw error
+      const { log } = this.#fleet.simulation
+      log.add('simulation', 'too many voters lost their data: nothing has to recover')
+      return undefined
+    }
+  }
+
+  async #checkRecovery(): Promise<CalmPeriod> {
     const { simulation } = this.#fleet
     const settlingMs = ELECTIONS_MAX * this.#plan.member.electionTimeoutMs + SETTLING_MS
     const untilMs = simulation.clock.now() + settlingMs
-    if (!(await this.#runUntil(() => this.#coreIsUp(), untilMs))) {
-      if (this.#hasCoreQuorum()) throw this.#createError('all members to start')
-      simulation.log.add('simulation', 'too many voters lost their data: nothing has to recover')
-      return undefined
-    }
+    if (!(await this.#runUntil(() => this.#coreIsUp(), untilMs)))
+      throw this.#createError('all members to start')
     const fromMs = simulation.clock.now()
     const leases = this.#leaseCount
     const endMs = fromMs + settlingMs
