@@ -57,6 +57,11 @@ export class LongLivedClient {
     ]
   }
 
+  /** Whether the watch has one of these values as the latest of a key. */
+  hasWatched(values: ReadonlySet<string>): boolean {
+    return [...this.#watched.values()].some((value) => values.has(value))
+  }
+
   stop(): Promise<void> {
     return this.#cron.stop({ drainMs: 0 })
   }

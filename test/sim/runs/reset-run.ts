@@ -48,6 +48,7 @@ export class ResetRun {
   readonly #random: SeededRandom
   readonly #firstViolation: FirstViolation
   readonly #clients: LongLivedClient[] = []
+  readonly #valuesSinceBackup = new Set<string>()
   /** Checkers for the current store; undefined if it was restored from a backup. */
   #checkers: LiveCheckers | undefined
   #isWriting = true
@@ -114,7 +115,9 @@ export class ResetRun {
     const random = this.#simulation.fork(`writes of ${name}`)
     while (this.#isWriting && !client.closed) {
       const key = `${APP_PREFIX}${random.between(1, 9)}`
-      await client.kv.put(key, `${name} ${++this.#writes}`, { timeoutMs: 1_000 }).catch(() => {})
+      const value = `${name} ${++this.#writes}`
+      this.#valuesSinceBackup.add(value)
+      await client.kv.put(key, value, { timeoutMs: 1_000 }).catch(() => {})
       await new Promise<void>((resolve) =>
         client.clock.after(random.between(0, 2 * WRITE_MS), resolve),
       )
@@ -130,12 +133,17 @@ export class ResetRun {
       backups = []
       for (const machine of this.#simulation.machines)
         backups.push(await this.#simulation.runUntilSettled(backUp(machine)))
+      this.#valuesSinceBackup.clear()
       await this.#boot()
       await work()
     }
     await this.#checkStore()
     await this.#stopMembers()
     this.#checkCronCalls()
+    // A client that has seen nothing since the backup cannot tell the stores apart.
+    const affected = this.#clients
+      .filter((one) => backups === undefined || one.hasWatched(this.#valuesSinceBackup))
+      .map((one) => ({ one, resetsBefore: one.resets }))
     this.#checkers = backups === undefined ? this.#createCheckers() : undefined
     for (const [i, machine] of this.#simulation.machines.entries()) {
       if (backups === undefined) machine.wipe()
@@ -144,7 +152,7 @@ export class ResetRun {
     this.#resets++
     this.#simulation.log.add('simulation', `the store was ${this.#reset.kind}`)
     await this.#boot(backups === undefined)
-    await this.#recover()
+    await this.#recover(affected)
   }
 
   async #stopMembers(): Promise<void> {
@@ -171,8 +179,8 @@ export class ResetRun {
     )
   }
 
-  /** Checks that every client emits `store-reset`, sees a new write, and runs its job. */
-  async #recover(): Promise<void> {
+  /** Checks that every client sees a new write and runs its job, and that these emit `store-reset`. */
+  async #recover(affected: { one: LongLivedClient; resetsBefore: number }[]): Promise<void> {
     const operator = this.#simulation.process(`operator-${this.#resets}`).connect()
     const value = `after reset ${this.#resets}`
     // The first attempt may time out if it goes to a follower that is not connected to the leader
@@ -184,9 +192,9 @@ export class ResetRun {
     operator.close()
     const missing = () => [
       ...this.#clients.flatMap((one) => one.findMissing(MARKER, value)),
-      ...this.#clients
-        .filter(({ resets }) => resets < this.#resets)
-        .map(({ name }) => `the event store-reset of ${name}`),
+      ...affected
+        .filter(({ one, resetsBefore }) => one.resets === resetsBefore)
+        .map(({ one }) => `the event store-reset of ${one.name}`),
     ]
     const endMs = this.#simulation.clock.now() + RECOVERY_MS
     while (missing().length > 0 && this.#simulation.clock.now() < endMs)
