@@ -175,18 +175,18 @@ test.each([
   expect(await failure).toBeInstanceOf(StoreResetError)
 })
 
-describe('no reset is reported', () => {
-  const header = (revision: number, clusterId = 7n) => ({ header: { clusterId, revision } })
-  /** Returns a client that has seen revision 10, and records its resets. */
-  const createClient = async (count = 1) => {
-    const sim = createFakeMembers(count)
-    for (const member of sim.members) member.onPut = () => header(10)
-    const resets: StoreReset[] = []
-    sim.client.on('store-reset', (reset) => resets.push(reset))
-    await sim.client.kv.put('k', 'v')
-    return { ...sim, resets }
-  }
+const header = (revision: number, clusterId = 7n) => ({ header: { clusterId, revision } })
+/** Returns a client that has seen revision 10, and records its resets. */
+const createClient = async (count = 1) => {
+  const sim = createFakeMembers(count)
+  for (const member of sim.members) member.onPut = () => header(10)
+  const resets: StoreReset[] = []
+  sim.client.on('store-reset', (reset) => resets.push(reset))
+  await sim.client.kv.put('k', 'v')
+  return { ...sim, resets }
+}
 
+describe('no reset is reported', () => {
   test('for responses that arrive out of order, or from slow members', async () => {
     const { client, first, resets } = await createClient()
     let release = () => {}
@@ -300,12 +300,7 @@ test('a lower revision in a linearizable response is reported before the call re
 })
 
 test('a store that lacks a known revision is reported, even if it passes that revision at once', async () => {
-  const { client, first } = createFakeMembers(1)
-  const header = (revision: number) => ({ header: { clusterId: 7n, revision } })
-  const resets: StoreReset[] = []
-  client.on('store-reset', (reset) => resets.push(reset))
-  first.onPut = () => header(10)
-  await client.kv.put('k', 'old')
+  const { client, first, resets } = await createClient()
   const read = new Promise<void>((resolve) => {
     first.onRange = ({ key, revision }) => {
       if (revision === 10) throw etcdErrors.futureRev.error()
