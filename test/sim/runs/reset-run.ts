@@ -2,8 +2,8 @@
  * A run in which the store is replaced: all members restart empty, like servers that keep their
  * data in memory, or from an older backup.
  *
- *     start the cluster and its clients -> replace the store -> every client must emit store-reset,
- *           see the new store and run its jobs -> repeat -> compare the members
+ *     start the cluster and its clients -> replace the store -> every client must see the new store
+ *           and run its jobs, and emit store-reset if it saw lost writes -> repeat -> compare the members
  *
  * Each store is checked as a separate history. The checkers for Raft and for the log skip stores
  * that were restored from a backup, because they have not seen how those stores began.
