@@ -16,7 +16,7 @@ import { TABLES } from '../storage/tables.js'
 
 /** Takes a snapshot that is being received. Its methods never reject. */
 export interface SnapshotPreparation {
-  /** Await the result before the next chunk, to limit buffered data. */
+  /** Takes a chunk whose CRCs have been verified. Await the result before the next chunk. */
   write(chunk: Uint8Array): Promise<void>
   /** Frees the memory and disk space of a snapshot that will not be installed. */
   discard(): Promise<void>
@@ -55,7 +55,7 @@ export class SnapshotInstaller {
         if (own !== undefined && own === this.#next) await operation(own)
       })
     return {
-      write: (chunk) => ifCurrent(({ database }) => database.write(chunk)),
+      write: (chunk) => ifCurrent(({ database }) => database.writeVerified(chunk)),
       discard: () => ifCurrent(() => this.#discard()),
     }
   }

@@ -29,7 +29,7 @@ async function setup({ isAccepted = false } = {}) {
   const database = await new MemoryDatabases().open('db', TABLES)
   const value = new Uint8Array(30_000)
   await database.write(
-    Array.from({ length: 40 }, (_, i) => ({ table: 'kv', key: `k${10 + i}`, value })),
+    Array.from({ length: 80 }, (_, i) => ({ table: 'kv', key: `k${10 + i}`, value })),
   )
   const harness = {
     clock,
@@ -39,6 +39,7 @@ async function setup({ isAccepted = false } = {}) {
     openSnapshots: 0,
     isInstalling: false,
     preparedBytes: 0,
+    preparedChunks: [] as Buffer[],
     /** Delays the writes of the receiver. */
     writeGate: Promise.resolve() as Promise<void>,
     list: () => disk.list('snap'),
@@ -78,6 +79,7 @@ async function setup({ isAccepted = false } = {}) {
       prepareInstall: () => ({
         write: async (chunk) => {
           harness.preparedBytes += chunk.length
+          harness.preparedChunks.push(Buffer.from(chunk))
         },
         discard: async () => {
           harness.preparedBytes = 0
@@ -231,6 +233,21 @@ describe('receiving', () => {
     const now = await offer(channel)
     await harness.settle(10)
     expect(now.outcome).toBeNull()
+  })
+
+  test('does not load a frame with an incorrect checksum', async () => {
+    const { harness, channel } = await setup()
+    const encoder = new SnapshotEncoder()
+    const [first, damaged] = [
+      encoder.encodeMetadata(METADATA),
+      encoder.encodeRecords('kv', [['a', Buffer.from('1')]]),
+    ]
+    damaged[damaged.length - 1]! ^= 1
+    const offered = await offer(channel)
+    for (const data of [first, damaged]) offered.stream.send({ data })
+    await harness.settle(10)
+    expect(offered.outcome?.details).toContain('incorrect checksum')
+    expect(harness.preparedChunks).toEqual([first])
   })
 
   test('fails if the stream is invalid, but works again for the next one', async () => {

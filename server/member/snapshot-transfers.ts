@@ -159,7 +159,8 @@ export class SnapshotTransfers {
     const preparation = this.#options.prepareInstall()
     return {
       write: async (data) => {
-        await Promise.all([receiver.write(data), preparation?.write(data)])
+        await receiver.write(data)
+        await preparation?.write(data)
       },
       finish: async () => {
         this.#received.set(metadata.index, await receiver.finish())

@@ -5,6 +5,7 @@
  * half-open interval, which all other code uses.
  */
 
+import { readKey, writeKey } from '../host/database/key.js'
 import { allocate } from './allocate.js'
 
 /** A half-open interval `[from, to)` of latin1 keys. */
@@ -28,23 +29,9 @@ export function toPointInterval(key: string): Interval {
   return new PointInterval(key)
 }
 
-/** The methods behind `toString` and `write` for latin1. They accept any Uint8Array. */
-const { latin1Slice, latin1Write } = Buffer.prototype as {
-  latin1Slice(start: number, end: number): string
-  latin1Write(text: string, start: number, length: number): number
-}
-
-/** Up to this length, copying a key in a loop is faster than a native call. */
-const SHORT_KEY_LENGTH = 24
-
 /** Converts a key to a latin1 string: one character per byte, in the same order. */
 export function decodeKey(bytes: Uint8Array): string {
   return readKey(bytes, 0, bytes.length)
-}
-
-/** Like {@link decodeKey}, for the key between two offsets. */
-export function readKey(bytes: Uint8Array, from: number, end: number): string {
-  return latin1Slice.call(bytes, from, end)
 }
 
 /** Converts a latin1 key to bytes. */
@@ -52,14 +39,6 @@ export function encodeKey(key: string): Uint8Array {
   const bytes = allocate(key.length)
   writeKey(bytes, 0, key)
   return bytes
-}
-
-/** Writes the bytes of a latin1 key, and returns the next position. */
-export function writeKey(bytes: Buffer, at: number, key: string): number {
-  const { length } = key
-  if (length > SHORT_KEY_LENGTH) latin1Write.call(bytes, key, at, length)
-  else for (let i = 0; i < length; i++) bytes[at + i] = key.charCodeAt(i)
-  return at + length
 }
 
 /**

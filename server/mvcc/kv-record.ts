@@ -18,9 +18,10 @@ import {
   writeVarint,
 } from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
+import { readKey, writeKey } from '../host/database/key.js'
 import type { Table } from '../storage/tables.js'
 import { allocate } from './allocate.js'
-import { decodeKey, readKey, writeKey } from './interval.js'
+import { decodeKey } from './interval.js'
 import type { StoredKv } from './stored-kv.js'
 
 /** Table that holds all versions, by revision key. */

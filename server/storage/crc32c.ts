@@ -61,24 +61,35 @@ export function crc32c(bytes: Uint8Array, seed = 0, from = 0, to = bytes.length)
   return ~crc >>> 0
 }
 
-/** Processes sixteen bytes per step. The length of the view must be a multiple of that. */
+/**
+ * Processes sixteen bytes per step. The length of the view must be a multiple of that. A function for
+ * the four lookups of a word would halve the speed: a server limits how much V8 inlines.
+ */
 function updateByWords(view: DataView, before: number): number {
+  const tables = TABLES
   let crc = before
-  for (let at = 0, end = view.byteLength; at < end; at += 16)
+  for (let at = 0, end = view.byteLength; at < end; at += 16) {
+    const a = crc ^ view.getInt32(at, true)
+    const b = view.getInt32(at + 4, true)
+    const c = view.getInt32(at + 8, true)
+    const d = view.getInt32(at + 12, true)
     crc =
-      lookUpWord(crc ^ view.getInt32(at, true), 3072) ^
-      lookUpWord(view.getInt32(at + 4, true), 2048) ^
-      lookUpWord(view.getInt32(at + 8, true), 1024) ^
-      lookUpWord(view.getInt32(at + 12, true), 0)
+      tables[3840 + (a & 0xff)]! ^
+      tables[3584 + ((a >>> 8) & 0xff)]! ^
+      tables[3328 + ((a >>> 16) & 0xff)]! ^
+      tables[3072 + (a >>> 24)]! ^
+      tables[2816 + (b & 0xff)]! ^
+      tables[2560 + ((b >>> 8) & 0xff)]! ^
+      tables[2304 + ((b >>> 16) & 0xff)]! ^
+      tables[2048 + (b >>> 24)]! ^
+      tables[1792 + (c & 0xff)]! ^
+      tables[1536 + ((c >>> 8) & 0xff)]! ^
+      tables[1280 + ((c >>> 16) & 0xff)]! ^
+      tables[1024 + (c >>> 24)]! ^
+      tables[768 + (d & 0xff)]! ^
+      tables[512 + ((d >>> 8) & 0xff)]! ^
+      tables[256 + ((d >>> 16) & 0xff)]! ^
+      tables[d >>> 24]!
+  }
   return crc
-}
-
-/** @param table offset of the table for the last of the four bytes. */
-function lookUpWord(word: number, table: number): number {
-  return (
-    TABLES[table + 768 + (word & 0xff)]! ^
-    TABLES[table + 512 + ((word >>> 8) & 0xff)]! ^
-    TABLES[table + 256 + ((word >>> 16) & 0xff)]! ^
-    TABLES[table + (word >>> 24)]!
-  )
 }

@@ -2,6 +2,7 @@
 
 import { InvalidMessage } from '../../client/wire/codec.js'
 import { SnapshotMetadata } from '../../client/wire/generated/raft.js'
+import { readKey } from '../host/database/key.js'
 import { crc32c } from './crc32c.js'
 import type { SnapshotEntry } from './snapshot-format.js'
 import {
@@ -59,9 +60,11 @@ export class SnapshotDecoder {
    * Decodes a chunk.
    *
    * @param chunk must not be changed afterwards.
+   * @param options `isVerified`: another decoder has accepted all chunks up to and including this
+   *   one, so no CRC is computed.
    * @throws {SnapshotDamaged} if the snapshot is damaged. The decoder must not be used afterwards.
    */
-  feed(chunk: Uint8Array): void {
+  feed(chunk: Uint8Array, { isVerified = false } = {}): void {
     if (chunk.length === 0) return
     if (this.#state === 'end') throw new SnapshotDamaged('The snapshot has data after its end')
     this.#pending.push(chunk)
@@ -71,7 +74,7 @@ export class SnapshotDecoder {
       if (needed === 0 || this.#pendingBytes < needed) return
       const bytes = this.#take(needed)
       if (this.#state === 'magic') this.#checkMagic(bytes)
-      else this.#decodeFrame(bytes)
+      else this.#decodeFrame(bytes, isVerified)
     }
   }
 
@@ -123,10 +126,10 @@ export class SnapshotDecoder {
     this.#state = 'metadata'
   }
 
-  #decodeFrame(frame: Uint8Array): void {
+  #decodeFrame(frame: Uint8Array, isVerified: boolean): void {
     const view = toDataView(frame)
     const before = this.#crc
-    this.#crc = frameCrc(frame, before)
+    this.#crc = isVerified ? view.getUint32(4, true) : frameCrc(frame, before)
     if (view.getUint32(4, true) !== this.#crc)
       throw this.#createDamagedError('an incorrect checksum')
     const kind = frame[FRAME_HEADER_BYTES]
@@ -147,10 +150,11 @@ export class SnapshotDecoder {
   }
 
   #decodeRecords(frame: Uint8Array, view: DataView): void {
-    const bytes = Buffer.from(frame.buffer, frame.byteOffset, frame.length)
+    const { buffer, byteOffset } = frame
     let at = FRAME_HEADER_BYTES + 2
     const nameLength = frame[FRAME_HEADER_BYTES + 1] ?? 0
-    const table = bytes.toString('latin1', at, at + nameLength)
+    if (at + nameLength > frame.length) throw this.#createDamagedError('an incomplete table name')
+    const table = readKey(frame, at, at + nameLength)
     at += nameLength
     const entries: SnapshotEntry[] = []
     const isDecoded = this.#sink.onRecords !== undefined
@@ -161,8 +165,8 @@ export class SnapshotDecoder {
       const end = keyEnd + view.getUint32(at + 2, true)
       if (end > frame.length) throw this.#createDamagedError('an incomplete record')
       if (isDecoded) {
-        const key = bytes.toString('latin1', at + RECORD_HEADER_BYTES, keyEnd)
-        entries.push([key, frame.subarray(keyEnd, end)])
+        const value = new Uint8Array(buffer, byteOffset + keyEnd, end - keyEnd)
+        entries.push([readKey(frame, at + RECORD_HEADER_BYTES, keyEnd), value])
       }
       this.#records++
       at = end

@@ -19,6 +19,7 @@
 import { ConclaveError } from '../../client/errors.js'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { SnapshotMetadata } from '../../client/wire/generated/raft.js'
+import { writeKey } from '../host/database/key.js'
 import { crc32c } from './crc32c.js'
 
 /** First bytes of a snapshot, with the format version. */
@@ -73,13 +74,14 @@ export class SnapshotEncoder {
     let length = 1 + table.length
     for (const [key, value] of entries) length += RECORD_HEADER_BYTES + key.length + value.length
     const frame = newFrame(FrameKind.RECORDS, length)
+    const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
     let at = FRAME_HEADER_BYTES + 1
     at = frame.writeUInt8(table.length, at)
     at += frame.write(table, at, 'latin1')
     for (const [key, value] of entries) {
-      at = frame.writeUInt16LE(key.length, at)
-      at = frame.writeUInt32LE(value.length, at)
-      at += frame.write(key, at, 'latin1')
+      view.setUint16(at, key.length, true)
+      view.setUint32(at + 2, value.length, true)
+      at = writeKey(frame, at + RECORD_HEADER_BYTES, key)
       frame.set(value, at)
       at += value.length
     }

@@ -89,9 +89,13 @@ export class NextDatabase {
     return this.#decoder.isFinished ? this.#metadata : undefined
   }
 
-  /** Adds a chunk, which must not change afterwards. @throws {SnapshotDamaged} or a disk error. */
-  async write(chunk: Uint8Array): Promise<void> {
-    this.#decoder.feed(chunk)
+  /**
+   * Adds a chunk that a `SnapshotReceiver` has verified. It must not change afterwards.
+   *
+   * @throws {SnapshotDamaged} or a disk error.
+   */
+  async writeVerified(chunk: Uint8Array): Promise<void> {
+    this.#decoder.feed(chunk, { isVerified: true })
     await this.#writeBatchIfDue()
   }
 

@@ -46,6 +46,8 @@ export class SnapshotReceiver {
   #unwritten: Uint8Array[] = []
   #unwrittenBytes = 0
   #syncedBytes = 0
+  /** The last write. */
+  #writing: Promise<void> | undefined
   /** The last sync before the end of the file. */
   #syncing: Promise<void> | undefined
 
@@ -62,25 +64,31 @@ export class SnapshotReceiver {
    * Appends a chunk. Await the result before receiving the next chunk, to limit buffered data.
    *
    * @param chunk must not be changed afterwards.
-   * @throws {SnapshotDamaged} or a disk error. The receiver cannot be used afterwards.
+   * @throws {SnapshotDamaged} or a disk error, possibly of an earlier chunk. The receiver cannot be
+   *   used afterwards.
    */
   write(chunk: Uint8Array): Promise<void> {
     return this.#run(async () => {
       this.#decoder.feed(chunk)
       this.#part ??= await this.#openPart()
-      const { file } = this.#part
       this.#unwritten.push(chunk)
       this.#unwrittenBytes += chunk.length
       if (this.#unwrittenBytes < WRITE_BYTES_MIN && !this.#decoder.isFinished) return
       this.#unwrittenBytes = 0
-      await file.writeAt(file.size, this.#unwritten.splice(0))
-      if (file.size - this.#syncedBytes < SYNC_INTERVAL_BYTES) return
-      this.#syncedBytes = file.size
+      await this.#writing
       // The next chunks are received meanwhile. The next `await` throws the error.
-      await this.#syncing
-      this.#syncing = file.sync()
-      this.#syncing.catch(() => {})
+      this.#writing = this.#append(this.#part.file, this.#unwritten.splice(0))
+      this.#writing.catch(() => {})
     })
+  }
+
+  async #append(file: File, chunks: Uint8Array[]): Promise<void> {
+    await file.writeAt(file.size, chunks)
+    if (file.size - this.#syncedBytes < SYNC_INTERVAL_BYTES) return
+    this.#syncedBytes = file.size
+    await this.#syncing
+    this.#syncing = file.sync()
+    this.#syncing.catch(() => {})
   }
 
   /** Completes the file and returns its path. The file is durable when the promise resolves. */
@@ -89,6 +97,7 @@ export class SnapshotReceiver {
       this.#decoder.end()
       const part = this.#part!
       const path = `${this.#directory}/${snapshotName(this.#metadata)}`
+      await this.#writing
       await this.#syncing
       await part.file.sync()
       await part.file.close()
@@ -129,6 +138,7 @@ export class SnapshotReceiver {
     const part = this.#part
     this.#part = undefined
     if (!part) return
+    await this.#writing?.catch(() => {})
     await this.#syncing?.catch(() => {})
     await part.file.close().catch(() => {})
     await this.#disk.remove(part.path).catch(() => {})

@@ -10,7 +10,7 @@ import type {
   DatabaseWrite,
   KeyRange,
 } from './database.js'
-import { assertKey, KEY_BYTES_MAX } from './key.js'
+import { assertKey, KEY_BYTES_MAX, readKey, writeKey } from './key.js'
 import { readCommitError, toDamageError, toSystemError } from './lmdb-errors.js'
 import { createAddressSpaceError, estimateGrowth, type MemoryMap } from './lmdb-map.js'
 
@@ -294,23 +294,13 @@ interface Stats {
   readonly lastPageNumber: number
 }
 
-/** The method of `Buffer` that decodes latin1 fastest. */
-interface KeySource {
-  latin1Slice(start: number, end: number): string
-}
-
 /** Encodes each character of a key as one byte. */
 const keyEncoder = {
   writeKey(key: string, target: Buffer, start: number): number {
-    const length = key.length
-    if (length > KEY_BYTES_MAX) assertKey(key)
-    // For short keys a loop is faster than a native call.
-    for (let i = 0; i < length; i++) target[start + i] = key.charCodeAt(i)
-    return start + length
+    if (key.length > KEY_BYTES_MAX) assertKey(key)
+    return writeKey(target, start, key)
   },
-  readKey(source: KeySource, start: number, end: number): string {
-    return source.latin1Slice(start, end)
-  },
+  readKey,
 }
 
 /**
