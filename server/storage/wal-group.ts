@@ -14,7 +14,7 @@ import {
   SnapshotMetadata,
 } from '../../client/wire/generated/raft.js'
 import type { RecordWriter } from './wal-record.js'
-import { RecordType, readUint53, recordBytes, writeUint53 } from './wal-record.js'
+import { RecordType, readUint53, recordBytes, writeUint32, writeUint53 } from './wal-record.js'
 
 const NO_PAYLOAD = new Uint8Array(0)
 const ENTRY_PREFIX_BYTES = 20
@@ -71,11 +71,13 @@ export function decodeSnapshot(payload: Buffer): { snapshot: SnapshotMetadata; r
   return { snapshot: SnapshotMetadata.decode(payload.subarray(1)), replaces: payload[0] === 1 }
 }
 
+/** Reused for all entries: `RecordWriter` copies it. */
+const prefix = Buffer.alloc(ENTRY_PREFIX_BYTES)
+
 function encodeEntryPrefix(entry: Entry): Uint8Array {
-  const prefix = Buffer.allocUnsafe(ENTRY_PREFIX_BYTES)
   writeUint53(prefix, entry.index, 0)
   writeUint53(prefix, entry.term, 8)
-  prefix.writeUInt32LE(entry.type, 16)
+  writeUint32(prefix, entry.type, 16)
   return prefix
 }
 

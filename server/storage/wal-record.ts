@@ -79,8 +79,17 @@ function align(length: number): number {
 
 /** Writes an integer below 2^53 as eight bytes. */
 export function writeUint53(bytes: Buffer, value: number, at: number): void {
-  bytes.writeUInt32LE(value % TWO_32, at)
-  bytes.writeUInt32LE(Math.floor(value / TWO_32), at + 4)
+  writeUint32(bytes, value, at)
+  writeUint32(bytes, value / TWO_32, at + 4)
+}
+
+/** Writes the low 32 bits of a number. Faster than `writeUInt32LE`, which checks its arguments. */
+export function writeUint32(bytes: Buffer, value: number, at: number): void {
+  const bits = value >>> 0
+  bytes[at] = bits
+  bytes[at + 1] = bits >>> 8
+  bytes[at + 2] = bits >>> 16
+  bytes[at + 3] = bits >>> 24
 }
 
 /** Reads an integer written by {@link writeUint53}. */
@@ -178,8 +187,7 @@ export class RecordWriter {
       } else this.#copy(data)
     }
     const padding = end - RECORD_HEADER_BYTES - length
-    this.#block.fill(0, this.#at, this.#at + padding)
-    this.#at += padding
+    for (let i = 0; i < padding; i++) this.#block[this.#at++] = 0
     this.#offset += end
     this.#previous = crc
   }
@@ -193,15 +201,13 @@ export class RecordWriter {
   #header(type: RecordType, more: boolean, length: number, crc: number): void {
     const block = this.#block
     const at = this.#at
-    block.writeUInt16LE(MAGIC, at)
-    block[at + 2] = type
-    block[at + 3] = more ? 1 : 0
-    block.writeUInt32LE(length, at + 4)
-    block.writeUInt32LE(this.#previous, at + 8)
-    block.writeUInt32LE(crc, at + 12)
+    writeUint32(block, MAGIC | (type << 16) | (more ? 1 << 24 : 0), at)
+    writeUint32(block, length, at + 4)
+    writeUint32(block, this.#previous, at + 8)
+    writeUint32(block, crc, at + 12)
     writeUint53(block, this.#synced, at + 16)
-    block.writeUInt32LE(this.#offset % TWO_32, at + 24)
-    block.writeUInt32LE(crc32c(block, this.#segmentCrc, at, at + 28), at + 28)
+    writeUint32(block, this.#offset, at + 24)
+    writeUint32(block, crc32c(block, this.#segmentCrc, at, at + 28), at + 28)
     this.#at += RECORD_HEADER_BYTES
   }
 
