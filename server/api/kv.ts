@@ -107,17 +107,25 @@ function put(
 }
 
 /** Runs a transaction. A read-only transaction needs no log entry. */
-async function txn(
+function txn(
   member: Member,
   request: TxnRequest,
   context: CallContext,
 ): Promise<Init<TxnResponse>> {
   validateRequest.txn(member, request)
-  if (!isReadOnly(request))
-    return toResponse(
-      KV.txn.response,
-      await proposeCommand<TxnResponse>(member, { txn: request }, context),
-    )
+  if (isReadOnly(request)) return readOnlyTxn(member, request, context)
+  return proposeCommand<TxnResponse>(member, { txn: request }, context).then(toTxnResponse)
+}
+
+function toTxnResponse(response: Init<TxnResponse>): Init<TxnResponse> {
+  return toResponse(KV.txn.response, response)
+}
+
+async function readOnlyTxn(
+  member: Member,
+  request: TxnRequest,
+  context: CallContext,
+): Promise<Init<TxnResponse>> {
   if (!isSerializable(request)) await member.readBarrier()
   member.assertReadable()
   const { store } = member.machine

@@ -15,17 +15,21 @@ import { identifyUser } from './authorize-read.js'
  * @throws invalidAuthToken, userEmpty (no token), and the errors of the command
  * @typeParam Response type of the response to the command, such as PutResponse.
  */
-export async function proposeCommand<Response extends { header: ResponseHeader | undefined }>(
+export function proposeCommand<Response extends { header: ResponseHeader | undefined }>(
   member: Member,
   command: Init<Command>,
   credentials: Credentials,
 ): Promise<Init<Response>> {
-  const caller = member.authentication.isEnabled
-    ? await identifyUser(member, credentials)
-    : ANONYMOUS
-  const response = (await member.propose(command, caller)) as { header?: Init<ResponseHeader> }
+  // Without `await`: each garbage collection would copy the frames of all calls in progress.
+  const applied = member.authentication.isEnabled
+    ? identifyUser(member, credentials).then((caller) => member.propose(command, caller))
+    : member.propose(command, ANONYMOUS)
+  return applied.then((response) => withHeader(member, response) as Init<Response>)
+}
+
+function withHeader(member: Member, response: object): object {
   // A spread is slow if other properties follow it.
-  const complete = { ...response }
-  complete.header = member.header(response.header?.revision)
-  return complete as Init<Response>
+  const complete: { header?: Init<ResponseHeader> } = { ...response }
+  complete.header = member.header(complete.header?.revision)
+  return complete
 }

@@ -7,10 +7,11 @@ import {
   Compare,
   RangeRequest,
   RangeResponse,
+  RequestOp,
   type TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import { bytesOf, del, op, put, txn } from '../../test/support/model/requests.js'
-import { MachineBed } from '../../test/support/state/machine-bed.js'
+import { type BedOptions, MachineBed } from '../../test/support/state/machine-bed.js'
 import { executeRangeSteps, executeSmallRange } from '../mvcc/range-query.js'
 import { runAtOnce } from '../mvcc/steps.js'
 import { type StoredKv, toWire } from '../mvcc/store.js'
@@ -71,8 +72,11 @@ const compares = fc
 
 const many = <T>(item: fc.Arbitrary<T>) => fc.array(item, { minLength: 60, maxLength: 60 })
 
-async function fill(commands: readonly Parameters<MachineBed['ok']>[0][]): Promise<MachineBed> {
-  const bed = await MachineBed.open()
+async function fill(
+  commands: readonly Parameters<MachineBed['ok']>[0][],
+  options?: BedOptions,
+): Promise<MachineBed> {
+  const bed = await MachineBed.open(options)
   bed.ok({ leaseGrant: { ID: LEASE, TTL: 60 } })
   for (const command of commands) bed.ok(command)
   return bed
@@ -128,6 +132,31 @@ test('deletions of one key', async () => {
           ),
         })
       expect(deleteAll(small, () => '')).toEqual(deleteAll(general, (at) => `${at}\0`))
+      expect(await small.machine.fingerprint()).toBe(await general.machine.fingerprint())
+    }),
+    RUNS,
+  )
+})
+
+test.each([1, 3, 1000])('transactions, with %i keys in a step', async (sliceRecords) => {
+  const operations = fc.array(
+    fc.oneof(
+      fc.tuple(name, value).map(([at, text]) => op.put(at, text)),
+      fc.tuple(name, fc.oneof(fc.constant(''), name)).map(([at, end]) => op.del(at, end)),
+      ranges.map((requestRange) => RequestOp.create({ requestRange })),
+    ),
+    { maxLength: 6 },
+  )
+  const txns = fc.array(fc.tuple(fc.array(compares, { maxLength: 2 }), operations, operations))
+  await fc.assert(
+    fc.asyncProperty(writes, txns, async (commands, requests) => {
+      const [small, general] = [await fill(commands, { sliceRecords }), await fill(commands)]
+      for (const parts of requests) {
+        const { succeeded, responses } = small.ok<TxnResponse>({ txn: txn(...parts) })
+        // A nested transaction takes the general path.
+        const outer = general.ok<TxnResponse>({ txn: txn([], [op.txn(...parts)]) })
+        expect({ header: {}, succeeded, responses }).toEqual(outer.responses[0]!.responseTxn)
+      }
       expect(await small.machine.fingerprint()).toBe(await general.machine.fingerprint())
     }),
     RUNS,

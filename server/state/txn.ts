@@ -43,6 +43,9 @@ import type { Lessor } from './lessor.js'
 import { ResponseBudget } from './response-budget.js'
 import { StepBudget } from './step-budget.js'
 
+/** Number of compares that are evaluated without a pause. */
+const SMALL_COMPARES_MAX = 8
+
 /** A transaction whose compares have been evaluated. */
 interface ExecutionPath {
   readonly succeeded: boolean
@@ -80,7 +83,9 @@ export function* applyTxn(
   step = new StepBudget(state.store),
 ): Steps<Init<TxnResponse>> {
   const stepKeys = state.store.sliceRecords
-  const path = yield* resolvePath(state.store, request, stepKeys, step)
+  const path =
+    (step.isSpent ? undefined : resolveSmallPath(state.store, request)) ??
+    (yield* resolvePath(state.store, request, stepKeys, step))
   checkPath(state, path)
   const transaction = state.store.begin()
   const running: TxnExecution = {
@@ -92,7 +97,8 @@ export function* applyTxn(
     response: new ResponseBudget(state.heapQuota?.bytesMax),
     isIncomplete: false,
   }
-  const responses = yield* runAll(path, running)
+  const responses = runWhileSmall(path, running)
+  if (responses.length < path.steps.length) yield* runRest(path, running, responses)
   transaction.end()
   const response = {
     header: { revision: revisionIn(transaction) },
@@ -142,6 +148,23 @@ export function* selectRanges(
   return { succeeded, ranges }
 }
 
+/** Like {@link resolvePath} for a few small compares and no nested transaction; else undefined. */
+function resolveSmallPath(reader: RangeSource, request: TxnRequest): ExecutionPath | undefined {
+  const { compare: compares, success, failure } = request
+  if (compares.length > SMALL_COMPARES_MAX || success.some(isNested) || failure.some(isNested))
+    return undefined
+  for (const compare of compares) {
+    const holds = smallCompareHolds(reader, compare)
+    if (holds === undefined) return undefined
+    if (!holds) return { succeeded: false, steps: failure }
+  }
+  return { succeeded: true, steps: success }
+}
+
+function isNested(op: RequestOp): boolean {
+  return op.requestTxn !== undefined
+}
+
 function* resolvePath(
   reader: RangeSource,
   request: TxnRequest,
@@ -162,12 +185,20 @@ function* resolvePath(
 }
 
 /** All operations in a path in order, including nested ones. */
-function listOperations(path: ExecutionPath, into: RequestOp[] = []): RequestOp[] {
-  for (const step of path.steps) {
-    if ('steps' in step) listOperations(step, into)
-    else into.push(step)
+function listOperations({ steps }: ExecutionPath): readonly RequestOp[] {
+  return steps.every(isOperation) ? steps : addOperations(steps, [])
+}
+
+function addOperations(steps: ExecutionPath['steps'], into: RequestOp[]): RequestOp[] {
+  for (const step of steps) {
+    if (isOperation(step)) into.push(step)
+    else addOperations(step.steps, into)
   }
   return into
+}
+
+function isOperation(step: RequestOp | ExecutionPath): step is RequestOp {
+  return !('steps' in step)
 }
 
 function checkPath(state: KvState, path: ExecutionPath): void {
@@ -226,11 +257,28 @@ interface TxnExecution extends ReadBudget {
   readonly step: StepBudget
 }
 
-function* runAll(path: ExecutionPath, running: TxnExecution): Steps<Init<ResponseOp>[]> {
-  const responses: Init<ResponseOp>[] = []
-  for (const step of path.steps) {
+type Responses = Init<ResponseOp>[]
+
+/** Runs the operations of a path that have no response yet. */
+function* runRest(
+  path: ExecutionPath,
+  running: TxnExecution,
+  responses: Responses,
+): Steps<Responses> {
+  for (const step of path.steps.slice(responses.length)) {
     if (running.step.isSpent) yield* running.step.pause()
     responses.push(runSmall(step, running) ?? (yield* run(step, running)))
+  }
+  return responses
+}
+
+/** Runs the operations of a path until one needs steps. Most paths then need no generator. */
+function runWhileSmall(path: ExecutionPath, running: TxnExecution): Responses {
+  const responses: Responses = []
+  for (const step of path.steps) {
+    const response = running.step.isSpent ? undefined : runSmall(step, running)
+    if (response === undefined) break
+    responses.push(response)
   }
   return responses
 }
@@ -253,7 +301,7 @@ function runSmall(
 function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Init<ResponseOp>> {
   const { transaction, lessor } = running
   if ('steps' in step) {
-    const responses = yield* runAll(step, running)
+    const responses = yield* runRest(step, running, [])
     return { responseTxn: { header: {}, succeeded: step.succeeded, responses } }
   }
   const { requestRange, requestDeleteRange } = step
