@@ -23,17 +23,9 @@ export const STATE_CANARIES: readonly Canary[] = [
       },
       {
         file: 'server/state/txn.js',
-        find: 'const responses = yield* runAll(path, running);\n    transaction.end',
+        find: 'const responses = runWhileSmall(path, running);\n    if (responses.length < path.steps.length)\n        yield* runRest(path, running, responses);',
         replace:
-          'const responses = yield* endsWith(transaction, path, running);\n    transaction.end',
-      },
-      {
-        file: 'server/state/txn.js',
-        find: 'function* runAll(path, running) {',
-        replace: `function* endsWith(transaction, path, running) {
-    try { return yield* runAll(path, running); } catch (error) { transaction.end(); throw error; }
-}
-function* runAll(path, running) {`,
+          'const responses = []; try { yield* runRest(path, running, responses); } catch (error) { transaction.end(); throw error; }',
       },
       {
         file: 'server/state/machine.js',
