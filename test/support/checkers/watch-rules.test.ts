@@ -78,6 +78,32 @@ describe('correct traces are accepted', () => {
   })
 })
 
+describe('a transaction that puts and deletes a key', () => {
+  const [putA, deleteAll] = [op.put('a', '2'), op.del('a', '\0')]
+
+  /** The rules that a watcher breaks if it gets the events of revision 3, with or without the put. */
+  function check(ops: (typeof putA)[], compactRevision: number, hasPut = false): string[] {
+    const store = new Model()
+    store.put(put('a', '1'))
+    store.txn(txn([], ops))
+    const events = store.events(1, 99, '\0', '\0')
+    const sent = events.filter(({ revision, kv }) => revision === 3 && (hasPut || kv.version === 0))
+    const responses = [response(sent.map((event) => toWireEvent(event, false))), progress(3)]
+    const each = trace(responses, { startRevision: 3, prevKv: false })
+    return broken(each, { events, revision: 3, compactRevision })
+  }
+
+  test('may lose the put in a compaction at its revision', () => {
+    expect(check([putA, deleteAll], 3)).toEqual([])
+    expect(check([putA, deleteAll], 3, true)).toEqual([])
+  })
+
+  test('must not lose it before, or if the put comes last', () => {
+    expect(check([putA, deleteAll], 2)).toContain('reliable')
+    expect(check([deleteAll, putA], 3)).toContain('reliable')
+  })
+})
+
 describe('wrong traces are detected', () => {
   test('form: no created response, two of them, or a response after canceled', () => {
     expect(broken({ ...trace([]), responses: [response(received())] })).toContain('form')

@@ -238,13 +238,28 @@ function isProgress({ created, canceled, fragment, events }: WatchResponse): boo
 }
 
 /** Requested events from `from` to `to`. */
-function selectWanted(
+function* selectWanted(
   trace: WatchTrace,
-  { events }: WatchHistory,
+  storeHistory: WatchHistory,
   from: number,
   to: number,
 ): Iterable<ModelEvent> {
-  return new WatchFilter(trace).selectEvents(WatchIndex.of(events), from, to)
+  const index = WatchIndex.of(storeHistory.events)
+  const isDelivered = (stored: ModelEvent) =>
+    collectDeliveredEvents(trace).some((received) => isSameEvent(received, stored))
+  for (const stored of new WatchFilter(trace).selectEvents(index, from, to))
+    if (!mayBeCompacted(stored, storeHistory) || isDelivered(stored)) yield stored
+}
+
+/**
+ * Whether this is a put that its own transaction deletes again, with an open-ended range. As in etcd,
+ * a compaction at that revision removes the put, but cancels no watcher that starts there.
+ */
+function mayBeCompacted(stored: ModelEvent, { events, compactRevision }: WatchHistory): boolean {
+  const { revision, kv } = stored
+  if (revision > compactRevision || kv.version === 0) return false
+  const deletions = WatchIndex.of(events).find(kv.key, revision, EventType.DELETE)
+  return deletions.some((deletion) => events.indexOf(deletion) > events.indexOf(stored))
 }
 
 function findAll({ events }: WatchHistory, { event, key, revision }: DeliveredEvent) {
