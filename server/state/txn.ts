@@ -140,7 +140,7 @@ export function* selectRanges(
 ): Steps<{ succeeded: boolean; ranges: RangeRequest[] }> {
   const { succeeded, steps } = yield* resolvePath(store, request, stepKeys)
   const ranges = steps.map((step) => {
-    const range = 'steps' in step ? undefined : step.requestRange
+    const range = isOperation(step) ? step.requestRange : undefined
     if (range === undefined) throw new Error('The transaction is not read-only')
     checkRangeState(store, range)
     return range
@@ -288,7 +288,7 @@ function runSmall(
   step: RequestOp | ExecutionPath,
   running: TxnExecution,
 ): Init<ResponseOp> | undefined {
-  if ('steps' in step) return undefined
+  if (!isOperation(step)) return undefined
   const { transaction, lessor } = running
   const { requestRange, requestPut, requestDeleteRange: deletion } = step
   if (requestPut) return { responsePut: executePut(transaction, lessor, requestPut) }
@@ -300,7 +300,7 @@ function runSmall(
 
 function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Init<ResponseOp>> {
   const { transaction, lessor } = running
-  if ('steps' in step) {
+  if (!isOperation(step)) {
     const responses = yield* runRest(step, running, [])
     return { responseTxn: { header: {}, succeeded: step.succeeded, responses } }
   }
