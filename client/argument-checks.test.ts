@@ -219,6 +219,13 @@ describe('the error message names the wrong argument and its value', () => {
   })
 })
 
+test('the message for a bigint says how to convert it, if a number is expected', async () => {
+  const wrong = 20_000n as never
+  for (const call of [() => kv.compact(wrong), () => kv.get('k', { timeoutMs: wrong })])
+    expect((await expectFailure(call)).message).toMatch(/not 20000n\. .*Number\(\)/)
+  expect((await expectFailure(() => kv.get('k', { serializable: wrong }))).message).toMatch(/n\.$/)
+})
+
 test('the message for a wrong password does not contain it', async () => {
   const { message } = await expectFailure(auth.users.add('u', 7_777 as never))
   expect(message).not.toContain('7')

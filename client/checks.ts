@@ -6,8 +6,13 @@
 import { describeValue } from './describe-value.js'
 import { invalidArgument } from './errors.js'
 
-function reject(name: string, expected: string, value: unknown): never {
-  throw invalidArgument(`${name} must be ${expected}, not ${describeValue(value)}.`)
+function reject(name: string, expected: string, value: unknown, advice = ''): never {
+  throw invalidArgument(`${name} must be ${expected}, not ${describeValue(value)}.${advice}`)
+}
+
+function rejectNumber(name: string, expected: string, value: unknown): never {
+  const advice = typeof value === 'bigint' ? ' Convert the bigint with Number().' : ''
+  reject(name, expected, value, advice)
 }
 
 /** Requires a function. */
@@ -61,22 +66,24 @@ export function checkInteger(
 ): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
-  reject(name, `an integer ${range}`, value)
+  rejectNumber(name, `an integer ${range}`, value)
 }
 
 /** Requires a number greater than 0, or infinity. */
 export function checkPositive(value: number, name: string): void {
-  if (!(typeof value === 'number' && value > 0)) reject(name, 'greater than 0', value)
+  if (!(typeof value === 'number' && value > 0)) rejectNumber(name, 'greater than 0', value)
 }
 
 /** Requires a number of at least 0, or infinity. */
 export function checkNotNegative(value: number, name: string): void {
-  if (!(typeof value === 'number' && value >= 0)) reject(name, '0 or greater', value)
+  if (!(typeof value === 'number' && value >= 0)) rejectNumber(name, '0 or greater', value)
 }
 
 /** Requires a finite, positive number of milliseconds, and returns it. */
 export function checkPositiveMs(ms: number, name: string): number {
-  return Number.isFinite(ms) && ms > 0 ? ms : reject(name, 'a positive number of milliseconds', ms)
+  return Number.isFinite(ms) && ms > 0
+    ? ms
+    : rejectNumber(name, 'a positive number of milliseconds', ms)
 }
 
 /** Requires a positive number of milliseconds or infinity, and returns it. */
@@ -88,7 +95,7 @@ export function checkTimeoutMs(ms: number, name: string): number {
 export function toCount(value: number | undefined, name: string): number {
   if (value === undefined) return 0
   if (Number.isSafeInteger(value) && value >= 0) return value
-  return reject(`The ${name}`, 'a non-negative integer', value)
+  return rejectNumber(`The ${name}`, 'a non-negative integer', value)
 }
 
 /** Requires an integer of at least 1, and returns it. */

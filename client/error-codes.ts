@@ -40,7 +40,8 @@ export const ADVICE = {
   'not-leader': 'The member is not the leader. Send the request to the leader.',
   learner: 'A learner cannot serve the request. Use a voting member.',
   'too-many-requests': 'Too many requests are in progress. Send requests more slowly.',
-  unauthenticated: 'The credentials are missing or wrong. Check auth.username and auth.password.',
+  unauthenticated:
+    'The credentials are missing or wrong. Check auth.username and auth.password, or auth.token.',
   'permission-denied':
     "The user has no permission for the request. Grant it to one of the user's roles.",
   'auth-state': 'The current state of the users or roles does not allow the request.',
