@@ -51,8 +51,8 @@ export class Barrier implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
-    checkOptionNames(options, RELEASE_NAMES)
     const leased = withRelease(base, options, false)
+    checkOptionNames(options, RELEASE_NAMES)
     const holder = options.releaseOn === undefined ? base : leased
     checkName(name)
     this.name = name

@@ -62,8 +62,8 @@ export class DoubleBarrier {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, count: number, options: ReleaseOptions = {}) {
-    checkOptionNames(options, RELEASE_NAMES)
     const sessionRunner = new SessionRunner(withRelease(base, options))
+    checkOptionNames(options, RELEASE_NAMES)
     checkInteger(count, 'count', 1, COUNT_MAX)
     this.#barrierKeys = new DoubleBarrierKeys(name, count)
     this.#sessionRunner = sessionRunner

@@ -283,6 +283,22 @@ test('the error suggests the closest known option', async () => {
   expect((await rejection({ Signal: undefined })).message).toMatch(/Signal.*signal/)
 })
 
+test.each([
+  'Barrier',
+  'DoubleBarrier',
+  'Election',
+  'lock',
+  'MultiLock',
+  'Mutex',
+  'RWLock',
+  'Semaphore',
+  'WorkerIds',
+])('%s says where to set a TTL', async (place) => {
+  const error = await sim.failure((async () => calls[place]!({ ttlSeconds: 5 } as Wrong))())
+  expect(error.code).toBe('invalid-argument')
+  expect(error.message).toContain('new SessionSource(client, { ttlSeconds })')
+})
+
 test('unknown names in nested options, instances and queue items are rejected too', async () => {
   const { client } = sim.worker('b')
   const registry = new recipes.Registry(client, 'r')

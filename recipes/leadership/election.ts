@@ -46,8 +46,8 @@ export class Election extends ElectionObserver {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
-    checkOptionNames(options, RELEASE_NAMES)
     const sessionRunner = new SessionRunner(withRelease(base, options))
+    checkOptionNames(options, RELEASE_NAMES)
     super(sessionRunner.client, name)
     this.#sessionRunner = sessionRunner
     const label = `The leadership of '${name}'`

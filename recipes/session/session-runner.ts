@@ -155,6 +155,10 @@ export function withRelease(
   closesWhenIdle = true,
 ): SessionBase {
   checkSessionBase(base)
+  if ('ttlSeconds' in Object(options))
+    throw invalidArgument(
+      "Unknown option 'ttlSeconds': the TTL belongs to the session. Pass new SessionSource(client, { ttlSeconds }) as the first argument.",
+    )
   // The recipe reports options that are not an object.
   const release = pickReleaseOptions(options ?? {})
   if (Object.keys(release).length === 0) return base
