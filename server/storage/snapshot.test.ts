@@ -14,7 +14,15 @@ import { MemoryDatabases } from '../host/database/memory.js'
 import type { Disk, File, OpenMode } from '../host/disk/disk.js'
 import { SnapshotDecoder } from './snapshot-decoder.js'
 import { findSnapshots, snapshotName } from './snapshot-file.js'
-import { FRAME_BYTES_MAX, FrameKind, SnapshotDamaged, SnapshotEncoder } from './snapshot-format.js'
+import {
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  FrameKind,
+  frameCrc,
+  MAGIC,
+  SnapshotDamaged,
+  SnapshotEncoder,
+} from './snapshot-format.js'
 import { installSnapshot } from './snapshot-install.js'
 import { SnapshotReceiver } from './snapshot-receiver.js'
 import { CHUNK_BYTES_MAX, streamSnapshot } from './snapshot-stream.js'
@@ -283,6 +291,24 @@ describe('snapshot', () => {
       const disk = new FragileDisk()
       await expect(receive(disk, bytes.subarray(0, length))).rejects.toThrow(SnapshotDamaged)
       expect(disk.paths()).toEqual([])
+    }
+  })
+
+  test('is rejected if a frame with a correct checksum ends inside its table name or a record', () => {
+    const encoder = new SnapshotEncoder()
+    const start = Buffer.from(encoder.encodeMetadata(metadataOf(9)))
+    const whole = encoder.encodeRecords('lease', [['key', Buffer.from('value')]])
+    const nameEnd = FRAME_HEADER_BYTES + 2 + 'lease'.length
+    for (let length = FRAME_HEADER_BYTES + 1; length < whole.length; length++) {
+      // A frame without records is valid.
+      if (length === nameEnd) continue
+      const frame = Buffer.from(whole.subarray(0, length))
+      frame.writeUInt32LE(length - FRAME_HEADER_BYTES, 0)
+      frame.writeUInt32LE(frameCrc(frame, start.readUInt32LE(MAGIC.length + 4)), 4)
+      const decoder = new SnapshotDecoder({ onMetadata: () => {}, onRecords: () => {} })
+      expect(() => decoder.feed(Buffer.concat([start, frame]))).toThrow(
+        length < nameEnd ? 'an incomplete table name' : 'an incomplete record',
+      )
     }
   })
 
