@@ -33,6 +33,7 @@ const HEADER = ['Lock', 'Kills', 'Median, ms', 'p99, ms', 'Maximum, ms']
 const HOLDER_PROGRAM = 'dist/test/bench/handover/holder-program.js'
 /** Time for the waiter to get in line, and for the holder to finish starting, in milliseconds. */
 const SETTLE_MS = 200
+const P99_KILLS_MIN = 100
 
 /** Runs the benchmark. @throws UsageError */
 export async function benchHandover(argv: readonly string[]): Promise<void> {
@@ -80,6 +81,8 @@ export async function benchHandover(argv: readonly string[]): Promise<void> {
     }
   }
   process.stdout.write(markdown(HEADER, lines))
+  if (lines.some((line) => line.includes('')))
+    process.stdout.write(`\nA p99 needs at least ${P99_KILLS_MIN} kills.\n`)
   process.stdout.write(memberReport)
 }
 
@@ -102,7 +105,7 @@ async function measure(name: string, spec: LockSpec, kills: number): Promise<str
     await waiter.close()
   }
   const [median, p99, max] = [0.5, 0.99, 1].map((q) => formatQuantile(timesMs, q))
-  const line = [name, String(kills), median!, kills >= 100 ? p99! : '', max!]
+  const line = [name, String(kills), median!, kills >= P99_KILLS_MIN ? p99! : '', max!]
   process.stderr.write(`  ${line.join('  ')}\n`)
   return line
 }

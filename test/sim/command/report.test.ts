@@ -81,9 +81,9 @@ describe('a report', () => {
     tally.add(outcome(2, { material: { reads: 5, 'mutex grants': 3 } }), false)
     tally.add(outcome(2), true)
     const text = formatReport(tally.totals(), 30_000, plain)
-    expect(text).toMatch(/reads +705 +none in 0 runs/)
-    expect(text).toMatch(/mutex grants +3 +none in 1 runs/)
-    expect(text).toMatch(/watch events +0 +none in 2 runs/)
+    expect(text).toMatch(/reads +705$/m)
+    expect(text).toMatch(/mutex grants +3 +runs without any: 1/)
+    expect(text).toMatch(/watch events +0 +runs without any: 2/)
     expect(text).toMatch(/locks held by two +2 times, 2.5 s at most/)
   })
 

@@ -128,7 +128,8 @@ function overlapText({ lockOverlaps, lockOverlapMsMax }: Totals): string {
 }
 
 function formatMaterial({ kind, sum, runsWithout }: MaterialTotal): [string, string] {
-  return [kind, `${formatCount(sum).padStart(11)}   none in ${formatCount(runsWithout)} runs`]
+  const without = runsWithout === 0 ? '' : `   runs without any: ${formatCount(runsWithout)}`
+  return [kind, formatCount(sum).padStart(11) + without]
 }
 
 function faultTable(faults: Totals['faults']): string {
