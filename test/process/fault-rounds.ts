@@ -112,7 +112,7 @@ function formatResult({ seed, faults, violations }: RoundResult, lines: readonly
   return [
     `seed ${seed}`,
     ...lines.map((line) => `  ${line}`),
-    `  faults: ${formatCounts(faults)}`,
+    `  faults: ${formatCounts(faults) || 'none were injected'}`,
     `  violations: ${violations.length}`,
     ...violations
       .slice(0, PRINTED_VIOLATIONS_MAX)

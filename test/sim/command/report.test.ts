@@ -84,7 +84,7 @@ describe('a report', () => {
     expect(text).toMatch(/reads +705$/m)
     expect(text).toMatch(/mutex grants +3 +runs without any: 1/)
     expect(text).toMatch(/watch events +0 +runs without any: 2/)
-    expect(text).toMatch(/locks held by two +2 times, 2.5 s at most/)
+    expect(text).toMatch(/locks held by two +2, for 2.5 s at most; no violation/)
   })
 
   test('prints a failure with its last events and the command that reruns it', () => {

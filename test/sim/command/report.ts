@@ -124,7 +124,7 @@ function unavailability({ longestUnavailableMs, longestUnavailableSeed }: Totals
  */
 function overlapText({ lockOverlaps, lockOverlapMsMax }: Totals): string {
   const longest = `${(lockOverlapMsMax / 1000).toFixed(1)} s at most`
-  return `${formatCount(lockOverlaps)} times, ${longest}; possible without fencing`
+  return `${formatCount(lockOverlaps)}, for ${longest}; no violation: fencing tokens cover this`
 }
 
 function formatMaterial({ kind, sum, runsWithout }: MaterialTotal): [string, string] {
