@@ -217,7 +217,7 @@ describe('the message names the type of a wrong value', () => {
   test.each<[unknown, string]>([
     ['1', "the string '1'"],
     [Symbol('one'), 'Symbol(one)'],
-    [1n, '1n'],
+    [1n, '1n. Convert the bigint with Number()'],
     [null, 'null'],
     [{}, 'an object'],
     [Object.create(null), 'an object'],
