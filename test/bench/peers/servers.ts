@@ -1,6 +1,6 @@
 /** Starts Redis and PostgreSQL on loopback, each with a temporary directory. */
 
-import { execFileSync, type SpawnOptions, spawn } from 'node:child_process'
+import { execFileSync, type SpawnOptions, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, existsSync, mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -34,6 +34,7 @@ export async function startRedis(): Promise<PeerServer> {
   const program = findTool('redis-server', 'REDIS_BIN')
   if (program === undefined)
     throw new UsageError('redis-server is not on the PATH: install Redis, or set REDIS_BIN')
+  assertRunnable(program, 'REDIS_BIN')
   const flags = ['--save', '', '--appendonly', 'yes', '--appendfsync', 'always']
   return start(program, createDirectory(), {
     args: (host, port) => ['--bind', host, '--port', port, ...flags],
@@ -49,6 +50,7 @@ export async function startRedis(): Promise<PeerServer> {
  */
 export async function startPostgres(): Promise<PeerServer> {
   const program = findPostgres()
+  assertRunnable(program, 'POSTGRES_BIN')
   const directory = createDirectory()
   const user = process.getuid?.() === 0 ? UNPRIVILEGED_USER : {}
   if (user === UNPRIVILEGED_USER) chmodSync(directory, 0o777)
@@ -76,6 +78,14 @@ function findPostgres(): string {
     findTool('postgres', 'POSTGRES_BIN')
   if (program !== undefined) return program
   throw new UsageError('postgres is not on the PATH: install PostgreSQL, or set POSTGRES_BIN')
+}
+
+function assertRunnable(program: string, variable: string): void {
+  const { error } = spawnSync(program, ['--version'])
+  if (error !== undefined)
+    throw new UsageError(
+      `Could not run ${program} (${error.message}): set ${variable} to the program's path`,
+    )
 }
 
 function createDirectory(): string {
