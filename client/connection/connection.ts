@@ -376,8 +376,11 @@ export class Connection {
    */
   #updateEndpointHealth(endpoint: Endpoint, error: RpcError, timeoutMs: number): void {
     if (this.#isClosed || error.code === Status.CANCELLED) return
-    if (error.code === Status.DEADLINE_EXCEEDED && timeoutMs < STATUS_CHECK_INTERVAL_MS) return
-    if (isEndpointFailure(error) || error.neverSent || isLearnerRefusal(error)) {
+    if (error.code === Status.DEADLINE_EXCEEDED && timeoutMs < STATUS_CHECK_INTERVAL_MS) {
+      // So short a time limit proves nothing, and has ended the call before the usual check. A
+      // connection that is still being established has its own time limit.
+      if (!error.neverSent) endpoint.checkNow()
+    } else if (isEndpointFailure(error) || error.neverSent || isLearnerRefusal(error)) {
       this.log.debug('endpoint failed', { endpoint: endpoint.address, error: error.details })
       endpoint.recordFailure(error)
     } else endpoint.recordSuccess()

@@ -155,6 +155,37 @@ describe('an endpoint', () => {
   })
 })
 
+describe.each([100, 900, 2_000])('calls with a timeout of %i ms', (timeoutMs) => {
+  /** Makes one call after another for five seconds, while the first of three members is silent. */
+  async function callSilentMember(intent: string, leader: bigint | undefined) {
+    const { client, clock, a, b } = createMembers(3, { timeoutMs })
+    await client.kv.get('k')
+    Object.assign(a, { silent: true, leader })
+    for (let ms = 0; ms < 5_000; ms += timeoutMs) {
+      const call = intent === 'read' ? client.kv.get('k') : client.kv.put('k', 'v')
+      call.catch(() => {})
+      await clock.run(timeoutMs + 1)
+    }
+    client.close()
+    await flushPromises()
+    expect(clock.timerCount).toBe(0)
+    return b.reads + b.writes
+  }
+
+  test.each([
+    ['read', 'does not respond', undefined],
+    ['write', 'does not respond', undefined],
+    ['read', 'has no leader', 0n],
+    ['write', 'has no leader', 0n],
+  ])('%s on another member if the first %s', async (intent, _, leader) => {
+    expect(await callSilentMember(intent, leader)).toBeGreaterThan(0)
+  })
+
+  test('stay on a member that is slow but healthy', async () => {
+    expect(await callSilentMember('read', 1n)).toBe(0)
+  })
+})
+
 describe('a missing leader', () => {
   test('makes a read fail with no-leader', async () => {
     const { client, clock, members } = createMembers(3, { timeoutMs: 5_000 })

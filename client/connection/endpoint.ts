@@ -185,7 +185,13 @@ export class Endpoint {
   suspect(): void {
     if (this.#isClosed) return
     this.#avoidedUntilMs = this.#options.clock.now() + STATUS_TIMEOUT_MS
-    if (!this.#isCheckingStatus) void this.#checkStatus(this.#responseCount, true)
+    this.checkNow()
+  }
+
+  /** Checks the member's status, even if no call is pending. */
+  checkNow(): void {
+    if (this.#isClosed || this.#isCheckingStatus) return
+    void this.#checkStatus(this.#responseCount, true)
   }
 
   /**
