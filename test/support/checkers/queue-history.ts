@@ -79,12 +79,14 @@ interface Change {
   readonly id: string
   readonly isPut: boolean
   readonly text: string
+  readonly lease: bigint
 }
 
 function toChange({ type, kv }: ModelEvent, prefix: string): Change {
   const [, live, liveId, dead, deadId] = KEY.exec(kv.key.slice(prefix.length)) ?? []
   const text = Buffer.from(kv.value ?? []).toString()
-  return { kind: live ?? dead, id: liveId ?? deadId ?? '', isPut: type === EventType.PUT, text }
+  const isPut = type === EventType.PUT
+  return { kind: live ?? dead, id: liveId ?? deadId ?? '', isPut, text, lease: kv.lease }
 }
 
 class QueueReplayer {
@@ -109,7 +111,10 @@ class QueueReplayer {
       if (id !== (this.#lastConsumer ?? id)) this.#aloneSince = revision
       this.#lastConsumer = id
     }
-    if (this.#consumers.size > 1) this.#aloneSince = revision
+    // A consumer claims without waiting for its own key, whose write may be delayed or lost.
+    const claimers = [...of('claim', true).values()].map(({ lease }) => lease.toString(16))
+    const isNewClaimer = claimers.some((id) => id !== (this.#lastConsumer ?? id))
+    if (this.#consumers.size > 1 || isNewClaimer) this.#aloneSince = revision
     for (const id of of('consumer', false).keys()) this.#consumers.delete(id)
     const parts = {
       itemPut: of('item', true),

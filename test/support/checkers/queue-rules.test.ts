@@ -15,6 +15,13 @@ const ATTEMPTS_MAX = 2
 class Log {
   readonly events: ModelEvent[] = []
   #revision = 1
+  #lease = 0n
+
+  /** Sets the lease of the keys in the following steps. */
+  useLease(lease: bigint): this {
+    this.#lease = lease
+    return this
+  }
 
   create(id: string, more: { priority?: number; delayMs?: number } = {}): this {
     return this.#step({ [`live/item/${id}`]: item(0, more) })
@@ -59,8 +66,8 @@ class Log {
   #step(puts: Record<string, string>, ...deletes: string[]): this {
     const revision = ++this.#revision
     const event = (type: EventType, key: string, value = '') => {
-      const kv = { key: `q/${key}`, value: Buffer.from(value) } as unknown as ModelEvent['kv']
-      this.events.push({ revision, type, kv, prev: undefined })
+      const kv = { key: `q/${key}`, value: Buffer.from(value), lease: this.#lease }
+      this.events.push({ revision, type, kv: kv as unknown as ModelEvent['kv'], prev: undefined })
     }
     for (const [key, value] of Object.entries(puts)) event(EventType.PUT, key, value)
     for (const key of deletes) event(EventType.DELETE, key)
@@ -172,5 +179,13 @@ describe('the queue checker', () => {
     expect(checked(others, [], [given('b', 6)])).toEqual([])
     const successor = new Log().consumer('1').create('a').create('b').leave('1').consumer('2')
     expect(checked(successor.claim(1, 'b'), [], [given('b', 7)])).toEqual([])
+  })
+
+  test.each([
+    [0xan, ['queue Q6']],
+    [0xbn, []],
+  ])('counts a claim as a consumer even before its key exists: lease %s', (lease, rules) => {
+    const log = new Log().consumer('a').create('x').create('y').useLease(lease).claim(1, 'y')
+    expect(checked(log, [], [given('y', 5)])).toEqual(rules)
   })
 })
