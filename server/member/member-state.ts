@@ -87,6 +87,7 @@ export class MemberState {
     const { backendUncommittedBytesMax, backendCommitWritesMax } = this.#deps.tuning
     const heapWritesMax = (WRITES_SHARE * this.#machine.heapQuota.bytesMax) / WRITE_HEAP_BYTES
     return (
+      !this.#backend.isBehind &&
       uncommittedBytes <= backendUncommittedBytesMax &&
       uncommittedWrites <= Math.max(heapWritesMax, backendCommitWritesMax)
     )

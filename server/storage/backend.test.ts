@@ -120,6 +120,37 @@ describe('commits in parts', () => {
     expect(sizes).toEqual([2, 2, 8])
     expect(versions(database.held[2]!.batch)).toContain('metarevision')
   })
+
+  /** Commits 200 writes. During each part, more follow unless the backend is behind. */
+  async function commitUnderLoad(writesPerPart: number) {
+    const { clock, database, backend } = await setup({ commitWritesMax: 10 })
+    let count = 0
+    const write = (writes: number) => {
+      for (let i = 0; i < writes; i++) backend.put('kv', `${1e6 + count++}`, bytes('x'))
+    }
+    write(200)
+    const outcome = { isDurable: false, waits: 0 }
+    void backend.commit().then(() => {
+      outcome.isDurable = true
+    })
+    for (let part = 0; part < 100 && !outcome.isDurable; part++) {
+      await clock.turn()
+      if (backend.isBehind) outcome.waits++
+      else write(writesPerPart)
+      database.held[part]!.pass()
+      await clock.turn()
+    }
+    expect(backend.isBehind).toBe(false)
+    return outcome
+  }
+
+  test.each([10, 11, 35, 100])('end although %i writes arrive during each part', async (writes) => {
+    expect((await commitUnderLoad(writes)).isDurable).toBe(true)
+  })
+
+  test('do not delay a few writes', async () => {
+    expect(await commitUnderLoad(4)).toEqual({ isDurable: true, waits: 0 })
+  })
 })
 
 describe('backend', () => {

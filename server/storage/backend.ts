@@ -71,6 +71,8 @@ export class Backend implements DatabaseReader {
   #isCommitScheduled = false
   /** Whether {@link hold} is in effect: the pending writes must be committed with later ones. */
   #held = false
+  /** While a large batch is written in parts, the number of pending writes to stay within. */
+  #pendingWritesMax = Number.POSITIVE_INFINITY
   #failure: Error | undefined
   #closed = false
 
@@ -134,6 +136,14 @@ export class Backend implements DatabaseReader {
   /** Number of uncommitted writes. */
   get uncommittedWrites(): number {
     return this.#pending.writes + (this.#committing?.writes ?? 0)
+  }
+
+  /**
+   * Whether callers must wait before they write more. New writes join a batch that is being written
+   * in parts, and its commit would never end if they arrived as fast as the parts are written.
+   */
+  get isBehind(): boolean {
+    return this.#pending.writes > this.#pendingWritesMax
   }
 
   /** Whether the database is writing a batch. */
@@ -224,6 +234,10 @@ export class Backend implements DatabaseReader {
       return
     }
     if (this.#held || batch.writes > LARGE_BATCH_COMMITS * this.#commitWritesMax) {
+      // New writes may replace half of each part.
+      if (!this.#held)
+        this.#pendingWritesMax =
+          Math.min(this.#pendingWritesMax, batch.writes) - this.#commitWritesMax / 2
       const early = batch.split(EARLY_COMMIT_TABLE, this.#commitWritesMax)
       // The next commit writes the rest.
       this.#isCommitDue = early !== undefined || this.#held
@@ -231,6 +245,7 @@ export class Backend implements DatabaseReader {
       if (this.#isCommitDue) return
     }
     this.#pending = new Overlay()
+    this.#pendingWritesMax = Number.POSITIVE_INFINITY
     this.#write(batch)
   }
 
