@@ -1,4 +1,4 @@
-/** Tests which writes in a pipeline are classified as multi-key, and which are kept decoded. */
+/** Tests which writes in a pipeline are multi-key or kept decoded, and which reads are local. */
 
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -24,6 +24,20 @@ function isMultiKey(call: Init<PipelineCall>): boolean {
 
 const nested = (inner: ReturnType<typeof txn>) =>
   txn([], [{ ...op.put('', ''), requestPut: undefined, requestTxn: inner }])
+
+describe('a transaction that only reads', () => {
+  const serializable = op.range('a', '', { serializable: true })
+
+  test.each([
+    ['only compares', [], [], false],
+    ['has a linearizable range', [serializable], [op.range('a')], false],
+    ['has only a serializable range if it succeeds', [serializable], [], true],
+    ['has only a serializable range if it fails', [], [serializable], true],
+  ])('and %s', (_, success, failure, isLocal) => {
+    const bytes = encodeBytes(PipelineCall, { txn: txn([compare('a', {})], success, failure) })
+    expect(validatePipelineCall(member, bytes)).toMatchObject({ isLocal, answer: undefined })
+  })
+})
 
 describe('isMultiKey', () => {
   test.each<[string, Init<PipelineCall>]>([

@@ -87,7 +87,8 @@ function checkRead(member: ValidationContext, call: PipelineCall): boolean {
   }
   if (!isReadOnly(txn)) throw errors.noNumber.error()
   validateRequest.txn(member, txn)
-  return isSerializable(txn)
+  // As in etcd, a transaction without operations counts as serializable. Here it must keep its order.
+  return txn.success.length + txn.failure.length > 0 && isSerializable(txn)
 }
 
 function toQueuedWrite(

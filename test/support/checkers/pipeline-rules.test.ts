@@ -238,6 +238,16 @@ describe('violations are detected:', () => {
     expect(history.broken).toEqual(['visible'])
   })
 
+  test.each([
+    ['no range', [], ['visible']],
+    ['a linearizable range', [op.range('k')], ['visible']],
+    ['only serializable ranges', [op.range('k', '', { serializable: true })], []],
+  ])('an outdated transaction with %s', (_, ranges, rules) => {
+    const read: Call = { kind: 'txn', request: txn([], ranges) }
+    const history = new History().ask(read).ask(write('1'))
+    expect(history.note(read, history.operations[0]!.answer).broken).toEqual(rules)
+  })
+
   test('a call that was rejected as invalid without an etcd error', () => {
     const history = new History().note(write('1'), { kind: 'failed', reason: 'invalid-argument' })
     expect(history.broken).toEqual(['protocol'])

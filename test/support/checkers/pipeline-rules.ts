@@ -23,7 +23,7 @@ import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import type { Call } from '../model/call.js'
 import { latin1 } from '../model/history.js'
 import { isReadOnlyCall } from '../model/sessions.js'
-import { isSerializable } from './call-parts.js'
+import { collectRanges, isSerializable } from './call-parts.js'
 import type { CommittedEntry } from './committed.js'
 import { describeOperation } from './describe-value.js'
 import { findDifference } from './difference.js'
@@ -261,7 +261,7 @@ function isSharedRequest(call: Call): boolean {
 
 /** Whether the pipeline guarantees the order of the call. */
 function isOrdered({ call, streamed }: Operation): boolean {
-  return streamed !== true && !(call.kind === 'range' && isSerializable(call))
+  return streamed !== true && !(isSerializable(call) && collectRanges(call).length > 0)
 }
 
 function findWrongAnswer({ answer }: Operation, { result }: CommittedEntry): string | undefined {
