@@ -337,9 +337,10 @@ function estimateWatchDrainMs({ links, tuning }: Plan): number {
 /** Whether the plan's limits can keep a follower behind for as long as the load lasts. */
 function mayOverloadFollowers({ links, tuning, work }: Plan): boolean {
   const limits = { ...DEFAULT_TUNING, ...tuning }
-  const { logBytesMax, inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
+  const { inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
   // With one message in flight, each append waits for the follower's disk.
   if (links.farShare === 0) return inflightMessagesMax === 1
-  if (work.valueBytes > Math.min(logBytesMax, inflightBytesMax)) return true
+  // A snapshot takes seconds, and a reduced log cannot hold the entries that are written meanwhile.
+  if (tuning.logBytesMax !== undefined || work.valueBytes > inflightBytesMax) return true
   return Math.min(inflightBytesMax, inflightMessagesMax * appendBytesMax) < AMPLE_WINDOW_BYTES
 }
