@@ -20,7 +20,7 @@ export interface SeedProcessOptions {
   readonly execArgv?: readonly string[]
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>
-  /** Timeout for a run in real time. Default 180 s. */
+  /** Timeout for a run in real time. Default 10 minutes. */
   readonly runTimeoutMs?: number
   /** Whether to measure branch coverage. */
   readonly coverage?: boolean
@@ -30,7 +30,8 @@ export interface SeedProcessOptions {
   readonly printsTrace?: boolean
 }
 
-const RUN_TIMEOUT_MS = 180_000
+/** The heaviest plans need about three minutes on a shared core. */
+const RUN_TIMEOUT_MS = 600_000
 const MEMORY_BYTES_MAX = 1.5 * 2 ** 30
 /** Timeout for the start of a process. */
 const START_TIMEOUT_MS = 60_000
