@@ -4,6 +4,7 @@ import { describe, expect, test } from '@jest/globals'
 import { type Message, MessageType } from '../../client/wire/generated/raft.js'
 import {
   acknowledge,
+  elect,
   member,
   type Output,
   sent,
@@ -86,10 +87,11 @@ describe('6.4 ReadIndex', () => {
   })
 
   test('a leader responds to the follower that forwarded a read', () => {
-    const raft = settledLeader()
+    const raft = settledLeader({ voters: [1n, 2n, 3n, 4n, 5n] })
     const output = step(raft, MessageType.READ_INDEX, { from: 3n, term: 1, context: 77 })
-    const [beat] = sent(output, MessageType.HEARTBEAT)
-    const responses = sent(confirm(raft, beat!), MessageType.READ_INDEX_RESPONSE)
+    const [first, second] = sent(output, MessageType.HEARTBEAT)
+    confirm(raft, first!)
+    const responses = sent(confirm(raft, second!), MessageType.READ_INDEX_RESPONSE)
     expect(responses).toMatchObject([{ to: 3n, context: 77, index: 1 }])
   })
 
@@ -97,5 +99,55 @@ describe('6.4 ReadIndex', () => {
     expect(() => member().readIndex(5)).toThrow(
       expect.objectContaining({ name: 'ProposalDropped', reason: 'noLeader' }),
     )
+  })
+})
+
+describe('a forwarded read', () => {
+  function forward(raft: Raft, from: bigint, term = raft.state.term): Output {
+    return step(raft, MessageType.READ_INDEX, { from, term, context: 77 })
+  }
+
+  test.each([
+    { voters: [1n], learners: [2n] },
+    { voters: [1n, 2n], learners: [] },
+    { voters: [1n, 2n, 3n], learners: [] },
+    { voters: [1n, 2n, 3n], learners: [4n, 5n] },
+  ])('needs no heartbeats if its sender and the leader are a majority of $voters', (members) => {
+    const output = forward(settledLeader(members), 2n)
+    expect(output.messages).toMatchObject([
+      { type: MessageType.READ_INDEX_RESPONSE, to: 2n, context: 77, index: 1 },
+    ])
+  })
+
+  test.each([
+    { sender: 'one of four voters', from: 2n, voters: [1n, 2n, 3n, 4n], learners: [] },
+    { sender: 'one of five voters', from: 2n, voters: [1n, 2n, 3n, 4n, 5n], learners: [] },
+    { sender: 'a learner', from: 4n, voters: [1n, 2n, 3n], learners: [4n] },
+    { sender: 'a removed member', from: 9n, voters: [1n, 2n, 3n], learners: [] },
+    { sender: 'the leader itself', from: 1n, voters: [1n, 2n, 3n], learners: [] },
+  ])('waits for heartbeats if it comes from $sender', ({ from, voters, learners }) => {
+    const output = forward(settledLeader({ voters, learners }), from)
+    expect(sent(output, MessageType.READ_INDEX_RESPONSE)).toEqual([])
+    expect(output.reads).toEqual([])
+    expect(sent(output, MessageType.HEARTBEAT)).not.toEqual([])
+  })
+
+  test('waits until the leader has committed an entry of its own term', () => {
+    const raft = member({ log: [1, 1], commit: 1 })
+    elect(raft)
+    const output = forward(raft, 2n)
+    const [beat] = sent(output, MessageType.HEARTBEAT)
+    expect(sent(output, MessageType.READ_INDEX_RESPONSE)).toEqual([])
+    confirm(raft, beat!)
+    expect(sent(acknowledge(raft, 2n), MessageType.READ_INDEX_RESPONSE)).toMatchObject([
+      { to: 2n, context: 77, index: 3 },
+    ])
+  })
+
+  test.each([1, 3])('from term %d gets no response from the leader of term 2', (term) => {
+    const raft = member({ log: [1, 1], commit: 1 })
+    elect(raft)
+    acknowledge(raft, 2n)
+    expect(sent(forward(raft, 2n, term), MessageType.READ_INDEX_RESPONSE)).toEqual([])
   })
 })

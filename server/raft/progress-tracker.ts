@@ -64,6 +64,11 @@ export class ProgressTracker {
     return this.progress.has(id)
   }
 
+  /** Whether these members include a majority of the voters. */
+  isMajority(members: readonly bigint[]): boolean {
+    return majorityVote(this.#voters.map(({ id }) => members.includes(id))) === 'won'
+  }
+
   /** The last index that a majority has on disk. */
   committedIndex(): number {
     return majorityIndex(this.#voters.map(({ match }) => match))

@@ -5,6 +5,9 @@
  * leader, and returns the index. The commit index of a new leader may be outdated until an entry
  * from its own term is committed. It confirms its leadership in the meantime, and then returns the
  * index of that entry.
+ *
+ * A follower's request proves what its response to a heartbeat would prove: it was in the leader's
+ * term after the read began. If the two are a majority, the leader responds without heartbeats.
  */
 
 import { type Message, MessageType } from '../../client/wire/generated/raft.js'
@@ -24,6 +27,10 @@ export function readIndex(core: Core, context: number): void {
 /** Handles a follower's request. The follower retries if it gets no response. */
 export function receiveReadIndex(core: Core, { from, context }: Message): void {
   if (core.role !== 'leader') return
+  if (core.committedInTerm && core.tracker.isMajority([core.id, from])) {
+    answerReadRequest(core, { from, context }, core.commit)
+    return
+  }
   try {
     core.reads.add({ from, context })
   } catch (error) {
