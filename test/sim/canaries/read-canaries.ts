@@ -27,6 +27,26 @@ export const READ_CANARIES: readonly Canary[] = [
     seedsMax: 200,
   },
   {
+    name: 'forwarded-read-without-quorum',
+    description:
+      "The leader responds to a follower's read without heartbeats, although the two are not a majority.",
+    patches: [
+      {
+        file: 'server/raft/read-index.js',
+        find: ' && core.tracker.isMajority([core.id, from])',
+        replace: '',
+      },
+    ],
+    focus: {
+      members: 5,
+      member: { heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 },
+      work: BUSY_WORK,
+      weights: { registers: 1 },
+      faults: { partition: faultEvery(3_000, 2_500) },
+    },
+    seedsMax: 200,
+  },
+  {
     name: 'read-before-own-commit',
     description:
       'etcd #7331: a new leader served reads before an entry of its own term was committed, with an older commit index than its predecessor.',
