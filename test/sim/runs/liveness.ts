@@ -232,7 +232,9 @@ export class LivenessCheck {
     // With a tiny budget for uncommitted entries, the leader drops most forwarded writes, as under
     // overload. A client's backlog then drains slowly, and the reads of its caches wait behind it.
     const backlogMs = this.#plan.tuning.uncommittedBytesMax === undefined ? 0 : SETTLING_MS
-    const timeoutMs = WATCHERS_MS + backlogMs + estimateWatchDrainMs(this.#plan)
+    // A watcher cannot be ahead of its member, which may have fallen behind under the load.
+    const catchUpMs = mayOverloadFollowers(this.#plan) ? this.#estimateCatchUpMs() : 0
+    const timeoutMs = WATCHERS_MS + backlogMs + catchUpMs + estimateWatchDrainMs(this.#plan)
     if (await this.#runUntil(level, simulation.clock.now() + timeoutMs)) return
     const endpoints = listClientEndpoints(this.#plan)
     if (!this.#voters().some(({ machine }) => endpoints.includes(machine.clientUrl)))
