@@ -96,13 +96,14 @@ export class PipelineBatcher {
   }
 
   /**
-   * Sends a call that has been queued. A large transaction that is the first call of its turn
+   * Sends a call that has been queued. A large transaction that has no call waiting before it
    * leaves at once, so that the member works on it while the program prepares the next one.
    */
   onQueued({ kind, sizeBytes, options }: PendingCall): void {
     const isLarge = sizeBytes >= LARGE_TXN_BYTES && kind.method.path === KV.txn.path
     // A call that is aborted in the same turn must not be sent.
-    if (isLarge && options.signal === undefined && !this.#isFlushScheduled) this.flush()
+    if (isLarge && options.signal === undefined && this.#options.queue.waitingCount === 1)
+      this.flush()
     this.scheduleFlush()
   }
 

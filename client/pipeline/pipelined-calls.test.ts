@@ -56,7 +56,7 @@ describe('pipelined calls', () => {
   })
 
   test.each([
-    ['leaves at once', {}, [1, 1, 2]],
+    ['leaves at once', {}, [1, 1, 1, 1]],
     ['waits if it can be aborted', { signal: new AbortController().signal }, [1, 3]],
   ])('that start with a large transaction: it %s', async (_, options, batches) => {
     const { client, first } = createFakePipeline()

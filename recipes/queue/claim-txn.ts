@@ -165,7 +165,9 @@ export class ClaimTxn {
     parts: readonly ClaimParts[],
   ): Promise<ClaimResult | undefined> {
     const txn = this.#session.client.txn().if(...conditions)
-    for (const one of parts) txn.if(...one.compare).then(...one.success)
+    // The server finds a key faster right after its neighbour.
+    for (const i of parts[0]!.compare.keys()) txn.if(...parts.map((one) => one.compare[i]!))
+    for (const i of parts[0]!.success.keys()) txn.then(...parts.map((one) => one.success[i]!))
     try {
       const { succeeded, responses, revision } = await txn.commit(limitToSession(this.#session))
       if (!succeeded) return undefined

@@ -32,7 +32,7 @@ import {
 } from '../failure-reporter.js'
 import { waitWithCloseTimeout } from '../session/closing.js'
 import type { DeadLetter } from './dead-letters.js'
-import { HandlerAttempt } from './handler-attempt.js'
+import { HandlerAttempt, mayReadSignal } from './handler-attempt.js'
 import { HandlerGate, ISOLATION_MS } from './handler-gate.js'
 import type { ItemHandler, QueueItem } from './item.js'
 import type { ItemClaim } from './item-claim.js'
@@ -128,6 +128,7 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #name: string
   readonly #claimer: ItemClaimer<T>
   readonly #handler: ItemHandler<T>
+  readonly #needsSignal: boolean
   readonly #concurrency: number
   readonly #claimedMax: number
   readonly #timeoutMs: number
@@ -193,6 +194,7 @@ export class Consumer<T> implements AsyncDisposable {
     this.#name = name
     this.#claimer = claimer
     this.#handler = handler
+    this.#needsSignal = mayReadSignal(handler)
     const listener = createEmittingListener(this.#events)
     this.#failureReporter = new FailureReporter(client, `The consumer of '${name}'`, listener)
     const hasListener = () => this.#events.has('failed')
@@ -395,6 +397,12 @@ export class Consumer<T> implements AsyncDisposable {
     if (this.#concurrency === 1) return
     this.#acking.add(delivery)
     this.#claimer.onAcking(delivery.claim)
+    // No other handler can return. The server works on this while the next response is processed.
+    if (this.#attempts.size === 0 && this.#prefetched.length === 0) {
+      this.#claimer.flushAcks()
+      this.#onCapacity()
+      return
+    }
     if (this.#isClaimScheduled) return
     this.#isClaimScheduled = true
     // The handlers that return in this turn share a transaction.
@@ -425,7 +433,7 @@ export class Consumer<T> implements AsyncDisposable {
     // Any of these may have happened while the item waited. It is delivered again.
     if (!item.held || this.#closing.signal.aborted || this.#claimer.isPaused)
       return this.#claimer.release(claim)
-    const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs)
+    const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs, this.#needsSignal)
     this.#attempts.add(attempt)
     const activity = recipeTelemetry.observer?.start(this.#client.clock, {
       type: 'queue.handler',

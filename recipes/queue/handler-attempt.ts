@@ -10,6 +10,17 @@ import { ConclaveError, type Keyspace } from '../../client/index.js'
 import type { ItemHandler } from './item.js'
 import type { Delivery } from './item-claimer.js'
 
+/** The start of an arrow function without parameters, or with one plain or destructured parameter. */
+const UNARY_ARROW = /^(async\s*)?(\w+|\(\s*(\w*|\{[\w\s,:]*\})\s*\))\s*=>/
+
+/**
+ * Whether a handler may read its second argument. Creating a signal takes a tenth of a consumer's
+ * time. `length` would not tell: it leaves out defaults, rest parameters and `arguments`.
+ */
+export function mayReadSignal(handler: ItemHandler<never>): boolean {
+  return !UNARY_ARROW.test(Function.prototype.toString.call(handler))
+}
+
 /** One call to a handler. */
 export class HandlerAttempt<T> {
   /** Resolves when the attempt has ended, with what the handler threw if it failed. */
@@ -17,14 +28,20 @@ export class HandlerAttempt<T> {
   readonly delivery: Delivery<T>
   /** Whether the attempt has failed because an async codec rejected the value. */
   isValueRejected = false
-  readonly #controller = new AbortController()
+  readonly #controller: AbortController | undefined
   #end: (outcome: { readonly error: unknown } | undefined) => void = () => {}
 
-  /** @param timeoutMs time limit of the attempt, in milliseconds; may be infinite. */
-  constructor(client: Keyspace, delivery: Delivery<T>, timeoutMs: number) {
+  /**
+   * @param timeoutMs time limit of the attempt, in milliseconds; may be infinite.
+   * @param needsSignal see {@link mayReadSignal}.
+   */
+  constructor(client: Keyspace, delivery: Delivery<T>, timeoutMs: number, needsSignal: boolean) {
     this.delivery = delivery
-    // The handler may pass the signal to any number of calls.
-    setMaxListeners(0, this.#controller.signal)
+    if (needsSignal || types.isPromise(delivery.item.value)) {
+      this.#controller = new AbortController()
+      // The handler may pass the signal to any number of calls.
+      setMaxListeners(0, this.#controller.signal)
+    }
     const onTimeout = () =>
       this.#abort(
         new ConclaveError(
@@ -33,7 +50,7 @@ export class HandlerAttempt<T> {
         ),
       )
     const timer = Number.isFinite(timeoutMs) ? client.clock.after(timeoutMs, onTimeout) : undefined
-    delivery.claim.onLost = (error) => this.#controller.abort(error)
+    delivery.claim.onLost = (error) => this.#controller?.abort(error)
     this.outcome = new Promise((resolve) => {
       this.#end = (outcome) => {
         timer?.cancel()
@@ -46,7 +63,7 @@ export class HandlerAttempt<T> {
   /** Calls the handler, after an async codec has decoded the value. Never rejects. */
   async start(handler: ItemHandler<T>): Promise<void> {
     const { item } = this.delivery
-    const { signal } = this.#controller
+    const signal = this.#controller?.signal as AbortSignal
     try {
       if (types.isPromise(item.value)) {
         await item.value.catch((error) => {
@@ -72,6 +89,6 @@ export class HandlerAttempt<T> {
 
   #abort(error: ConclaveError): void {
     this.#end({ error })
-    this.#controller.abort(error)
+    this.#controller?.abort(error)
   }
 }

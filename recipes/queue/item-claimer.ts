@@ -195,6 +195,11 @@ export class ItemClaimer<T> {
     this.#acking.add(claim)
   }
 
+  /** Sends acknowledgements without waiting for more of them. */
+  flushAcks(): void {
+    this.#acks?.flush()
+  }
+
   /** Returns an item without counting the attempt, in the background. */
   release(claim: ItemClaim, delayMs = 0): void {
     this.#claims.settleInBackground(claim, () => claim.release(delayMs))

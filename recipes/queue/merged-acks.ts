@@ -45,6 +45,11 @@ export class MergedAcks {
     return new Promise((resolve, reject) => this.#merger.add({ id, token, resolve, reject }))
   }
 
+  /** Sends the waiting acknowledgements now. */
+  flush(): void {
+    this.#merger.flush()
+  }
+
   async #send(acks: readonly Ack[]): Promise<void> {
     const { session } = this
     const keys = this.#keys
@@ -52,12 +57,13 @@ export class MergedAcks {
     const commit = async () => {
       requestCount++
       const txn = session.client.txn()
+      // The server finds a key faster right after its neighbour.
       for (const { id, token } of acks) {
         const claim = Buffer.from(keys.claim(id))
-        txn
-          .if(compare(claim).modRevision('=', token))
-          .then(op.delete(claim), op.delete(keys.item(id)), op.delete(keys.value(id)))
+        txn.if(compare(claim).modRevision('=', token)).then(op.delete(claim))
       }
+      txn.then(...acks.map(({ id }) => op.delete(keys.item(id))))
+      txn.then(...acks.map(({ id }) => op.delete(keys.value(id))))
       return (await txn.commit(limitToSession(session))).succeeded
     }
     try {

@@ -337,6 +337,18 @@ describe('a consumer whose acknowledgement is in flight', () => {
     expect((await inspect()).ready.map(({ attempts }) => attempts)).toEqual(Array(5).fill(0))
   })
 
+  test('has sent it and the next claim in the turn in which its last handler returned', async () => {
+    await fill(values)
+    const finishes: (() => void)[] = []
+    user.queue.consume(() => new Promise<void>((end) => finishes.push(end)), { concurrency: 2 })
+    await sim.run(2_000)
+    const before = user.worker.calls.get('Txn')!
+    for (const finish of finishes) finish()
+    // The virtual clock stands still.
+    await new Promise(setImmediate)
+    expect(user.worker.calls.get('Txn')).toBe(before + 2)
+  })
+
   test('claims nothing if it runs one handler at a time', async () => {
     await delayFirstAck(1)
     expect((await inspect()).inflight).toHaveLength(1)

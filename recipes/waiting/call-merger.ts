@@ -31,13 +31,14 @@ export class CallMerger<Call> {
 
   add(call: Call): void {
     const count = this.#waiting.push(call)
-    if (count === this.#options.waitingMax) this.#flush()
+    if (count === this.#options.waitingMax) this.flush()
     if (count > 1) return
-    if (this.#inFlightCount > 0) this.#clock.soon(this.#flush)
-    else void Promise.resolve().then(this.#flush)
+    if (this.#inFlightCount > 0) this.#clock.soon(this.flush)
+    else void Promise.resolve().then(this.flush)
   }
 
-  readonly #flush = (): void => {
+  /** Sends the waiting calls now. */
+  readonly flush = (): void => {
     const { countFitting, send } = this.#options
     const calls = this.#waiting
     this.#waiting = []
