@@ -19,7 +19,7 @@ import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/
 import type { PutResponse, TxnResponse } from '../../client/wire/generated/rpc.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
 import { SESSION_ANSWERS_BYTES_MAX } from '../config/limits.js'
-import { type AnyResponse, estimateMinBytes, isLargeResponse } from './response-budget.js'
+import { type AnyResponse, estimateMinBytes, LARGE_RESPONSE_BYTES } from './response-budget.js'
 
 /** Errors for calls in a session. etcd has no such errors. */
 export const sessionErrors = {
@@ -59,12 +59,18 @@ export function encodePutAnswer(response: Init<PutResponse>): Uint8Array {
 /**
  * Encodes the answer to a successful call. An answer that is too large to keep is replaced with an
  * error.
+ *
+ * @param minBytes the estimate of its size, if the caller has it already.
  */
-export function encodeAnswer(kind: AnswerKind, response: AnyResponse): Uint8Array {
+export function encodeAnswer(
+  kind: AnswerKind,
+  response: AnyResponse,
+  minBytes = estimateMinBytes(response, SESSION_ANSWERS_BYTES_MAX),
+): Uint8Array {
   const revision = response.header!.revision!
   // Estimated first: encoding a much larger answer could exhaust the memory of every member.
-  if (estimateMinBytes(response, SESSION_ANSWERS_BYTES_MAX) <= SESSION_ANSWERS_BYTES_MAX) {
-    const encode = isLargeResponse(response) ? encodeFlat : encodeBytes
+  if (minBytes <= SESSION_ANSWERS_BYTES_MAX) {
+    const encode = minBytes > LARGE_RESPONSE_BYTES ? encodeFlat : encodeBytes
     const bytes = encode(PipelineAnswer, { revision, [kind]: { ...response, header: undefined } })
     if (bytes.length <= SESSION_ANSWERS_BYTES_MAX) return copyFromPool(bytes)
   }
@@ -85,8 +91,8 @@ export class TxnAnswerEncoder {
 
   /** @param callsLeft number of calls in the batch without an answer, including this one. */
   encode(response: Init<TxnResponse>, callsLeft: number): Uint8Array {
-    if (estimateMinBytes(response, SHARED_ANSWER_BYTES_MAX) > SHARED_ANSWER_BYTES_MAX)
-      return encodeAnswer('txn', response)
+    const minBytes = estimateMinBytes(response, SESSION_ANSWERS_BYTES_MAX)
+    if (minBytes > SHARED_ANSWER_BYTES_MAX) return encodeAnswer('txn', response, minBytes)
     const { header, succeeded, responses } = response
     this.#callsLeft = callsLeft
     const answer = { revision: header!.revision, txn: { succeeded, responses } }

@@ -16,7 +16,7 @@ const LISTED_KV_BYTES = 128
 /** Number of key-value pairs in one response that stay ordinary objects. */
 const PLAIN_KVS = 4096
 /** A response of this size is encoded with `encodeFlat`. */
-const LARGE_RESPONSE_BYTES = 64 * 1024
+export const LARGE_RESPONSE_BYTES = 64 * 1024
 
 /**
  * Fields of the responses to applied commands. The revision in the header becomes the revision of
