@@ -5,21 +5,19 @@ interface Flushable {
   flush(): void
 }
 
-/** Maximum delay of {@link FlushScheduler.delay}. */
-const DELAY_MS = 10
-
 /** Flushes the output of all connections of a listener together. */
 export class FlushScheduler {
   #pending: Flushable[] = []
-  #delayed: (() => void)[] = []
+  /** Functions by their maximum delay. */
+  readonly #delayed = new Map<number, (() => void)[]>()
   readonly #flushAll = (): void => {
     const pending = this.#pending
     this.#pending = []
     for (const item of pending) item.flush()
   }
-  readonly #runDelayed = (): void => {
-    const delayed = this.#delayed
-    this.#delayed = []
+  readonly #runDelayed = (delayMs: number): void => {
+    const delayed = this.#delayed.get(delayMs)!
+    this.#delayed.delete(delayMs)
     for (const run of delayed) run()
   }
 
@@ -30,9 +28,10 @@ export class FlushScheduler {
     this.#pending.push(item)
   }
 
-  /** Calls `run` within 10 ms, together with other delayed functions. */
-  delay(run: () => void): void {
-    if (this.#delayed.length === 0) setTimeout(this.#runDelayed, DELAY_MS)
-    this.#delayed.push(run)
+  /** Calls `run` within `delayMs`, together with other functions that have this delay. */
+  delay(run: () => void, delayMs: number): void {
+    if (this.#delayed.get(delayMs)?.push(run)) return
+    this.#delayed.set(delayMs, [run])
+    setTimeout(this.#runDelayed, delayMs, delayMs)
   }
 }

@@ -91,12 +91,13 @@ export class FrameWriter {
   }
 
   /**
-   * Acknowledges a PING together with the next output, within 10 ms. grpc-go pings after almost
+   * Acknowledges a PING together with the next output, within `delayMs`. grpc-go pings after almost
    * every response; separate acknowledgements would double its reads and this server's writes.
    */
-  acknowledgePing(payload: Buffer): void {
-    this.#pingPayloads.push(payload)
-    if (this.#pingPayloads.length === 1) this.#scheduler.delay(() => this.#writePings())
+  acknowledgePing(payload: Buffer, delayMs: number): void {
+    // One timer for the first ping, and one for a second ping that may be more urgent.
+    if (this.#pingPayloads.push(payload) <= 2)
+      this.#scheduler.delay(() => this.#writePings(), delayMs)
   }
 
   #writePings(): void {

@@ -1,7 +1,7 @@
 /** HTTP/2 connections of well-behaved and abusive clients, over real sockets. */
 
 import { gzipSync } from 'node:zlib'
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { streaming, unary } from '../../../../client/host/service.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { PutRequest, PutResponse } from '../../../../client/wire/generated/rpc.js'
@@ -135,6 +135,32 @@ test('sends only as much of a large response as the flow-control windows allow',
   expect(received()).toBe(65_535)
   client.send(frame(FrameType.WINDOW_UPDATE, 0, 1, uint32(10_000_000)))
   expect((await client.response(1)).length).toBeGreaterThan(300_000)
+})
+
+describe('acknowledges', () => {
+  const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7)
+  const OTHER_PING = Buffer.alloc(8)
+  const listAcknowledged = () =>
+    client.frames.filter(({ type }) => type === FrameType.PING).map(({ payload }) => payload)
+
+  afterEach(() => void jest.useRealTimers())
+
+  test.each([
+    ['a ping', 10, [OTHER_PING]],
+    ["grpc-go's bandwidth ping", 100, [BANDWIDTH_PING]],
+    ['a ping after a bandwidth ping', 10, [BANDWIDTH_PING, OTHER_PING]],
+  ])('%s after %i ms without other output', async (_, delayMs, payloads) => {
+    await client.receive(({ type, flags }) => type === FrameType.SETTINGS && flags === 1)
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'performance', 'hrtime'] })
+    const pings = payloads.map((payload) => frame(FrameType.PING, 0, 0, payload))
+    client.send(Buffer.concat(pings))
+    while (jest.getTimerCount() < payloads.length) await new Promise(setImmediate)
+    jest.advanceTimersByTime(delayMs - 1)
+    expect(jest.getTimerCount()).toBe(payloads.length)
+    jest.advanceTimersByTime(1)
+    await client.receive(() => listAcknowledged().length === payloads.length)
+    expect(listAcknowledged()).toEqual(payloads)
+  })
 })
 
 describe('responds with', () => {
