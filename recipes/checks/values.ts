@@ -1,7 +1,8 @@
 /** Validates clients, codecs and other objects that callers pass in. */
 
+import { types } from 'node:util'
 import type { Keyspace } from '../../client/index.js'
-import { describeValue, invalidArgument } from '../../client/internal.js'
+import { checkFunction, describeValue, invalidArgument } from '../../client/internal.js'
 
 /** Checks that a value is a client or a namespace. @throws {ConclaveError} `invalid-argument`. */
 export function checkClient(client: Keyspace): void {
@@ -9,6 +10,15 @@ export function checkClient(client: Keyspace): void {
   throw invalidArgument(
     `client must be a client from connect() or a namespace, not ${describeValue(client)}.`,
   )
+}
+
+/** Checks the handler of a queue or a cron job. @throws {ConclaveError} `invalid-argument`. */
+export function checkHandler(handler: unknown): void {
+  checkFunction(handler, 'handler')
+  if (types.isGeneratorFunction(handler))
+    throw invalidArgument(
+      'handler must not be a generator function: its work would count as done without having run. Remove the * after `function`.',
+    )
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   messageOf,
   recognizeCopies,
 } from '../../client/internal.js'
+import { checkHandler } from '../checks/values.js'
 import { Cron } from '../cron/cron.js'
 import { type CronJob, DEFAULTS } from '../cron/store/job.js'
 import type { JobHandler } from '../cron/worker/run-context.js'
@@ -261,7 +262,7 @@ export class Coordinator implements AsyncDisposable {
     options: JobOptions = {},
   ): Promise<Cron> {
     return this.#start(async () => {
-      checkFunction(handler, 'handler')
+      checkHandler(handler)
       checkOptionNames(options, JOB_NAMES)
       const job = createJob(encodeName(name), when, options)
       const cron = this.#getCron(chooseScope(this.service, options))

@@ -1,7 +1,7 @@
 /** A queue that belongs to a coordinator. */
 
 import type { Keyspace } from '../../client/index.js'
-import { checkFunction } from '../../client/internal.js'
+import { checkHandler } from '../checks/values.js'
 import type { ConsumeOptions, Consumer } from '../queue/consumer.js'
 import type { ItemHandler } from '../queue/item.js'
 import { Queue, type QueueOptions } from '../queue/queue.js'
@@ -28,7 +28,7 @@ export class OwnedQueue<Out, In = Out> extends Queue<Out, In> {
   }
 
   override consume(handler: ItemHandler<Out>, options: ConsumeOptions = {}): Consumer<Out> {
-    checkFunction(handler, 'handler')
+    checkHandler(handler)
     const { handlers } = this.#owner
     const label = `the queue '${this.name}'`
     const consumer = super.consume(

@@ -12,7 +12,6 @@
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
 import {
-  checkFunction,
   checkInteger,
   checkNotNegative,
   checkObject,
@@ -23,7 +22,7 @@ import {
   TypedEvents,
 } from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
+import { checkClient, checkHandler } from '../checks/values.js'
 import { hasCode } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { rejectOnAbort } from '../retry/abort.js'
@@ -207,7 +206,7 @@ export class Cron implements AsyncDisposable {
    */
   handle(name: string, handler: JobHandler): this {
     checkSegment(name, 'name')
-    checkFunction(handler, 'handler')
+    checkHandler(handler)
     if (this.#handlers.has(name))
       throw new ConclaveError('already-exists', `This node already has a handler '${name}'.`)
     if (this.#handlers.size >= HANDLERS_MAX)

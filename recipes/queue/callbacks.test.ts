@@ -6,7 +6,7 @@ import {
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
-import type { ItemHandler } from '../index.js'
+import { Cron, type ItemHandler } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: QueueSimulation
@@ -140,6 +140,17 @@ test.each([
   expect(await sim.settle(user.queue.dead.list())).toMatchObject([{ error: reason }])
   expect(sim.warnings).toContain(`A handler for 'q' failed: ${reason}`)
 })
+
+test.each([function* () {}, async function* () {}])(
+  'a generator function is rejected as a handler, because it would never run',
+  (handler) => {
+    const { queue, worker } = sim.createUser('a')
+    expect(() => queue.consume(handler)).toThrow(/must not be a generator/)
+    expect(() => new Cron(worker.client, 'group').handle('task', handler)).toThrow(
+      /must not be a generator/,
+    )
+  },
+)
 
 test('the error for a codec names the method that it lacks', () => {
   expect(() => sim.createUser('a', { codec: JSON as never })).toThrow(/without encode\(\)/)

@@ -9,7 +9,6 @@
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type ErrorCode, type Keyspace } from '../../client/index.js'
 import {
-  checkFunction,
   checkInteger,
   checkNotNegative,
   checkOptionNames,
@@ -21,7 +20,7 @@ import {
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
+import { checkHandler, checkInternalCall } from '../checks/values.js'
 import { LostError, NotHeldError } from '../errors.js'
 import {
   createEmittingListener,
@@ -182,7 +181,7 @@ export class Consumer<T> implements AsyncDisposable {
     checkOptionNames(options, OPTION_NAMES)
     const { concurrency = 1, prefetch = 0, signal } = options
     const { handlerTimeoutMs = Number.POSITIVE_INFINITY } = options
-    checkFunction(handler, 'handler')
+    checkHandler(handler)
     checkInteger(concurrency, 'concurrency', 1)
     checkInteger(prefetch, 'prefetch', 0)
     checkPositive(handlerTimeoutMs, 'handlerTimeoutMs')
@@ -239,7 +238,8 @@ export class Consumer<T> implements AsyncDisposable {
   /**
    * Stops claiming, returns prefetched items and waits for running handlers. If handlers exceed
    * `drainMs`, their signals abort and their items are returned without counting the attempt. If
-   * the cluster does not respond, it resolves 3 s after the last handler has ended. Idempotent.
+   * the cluster does not respond, it resolves 3 s after the last handler has ended. Later calls,
+   * also after `signal` has aborted, return the same promise and ignore their options.
    *
    * A handler must not await this call: they would wait for each other, and the item would run again.
    *
