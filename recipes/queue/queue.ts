@@ -423,7 +423,8 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   /**
    * Closes this object's consumers and session. Running handlers can use the queue until they have
    * ended. Items that are still claimed then become ready again, and their attempts do not count.
-   * A handler must not await this call, which waits for the handler. Idempotent.
+   * A handler must not await this call, which waits for the handler. Later calls return the same
+   * promise, and ignore their options.
    *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
    * @throws {ConclaveError} `invalid-argument`.
