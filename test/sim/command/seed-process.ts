@@ -30,8 +30,8 @@ export interface SeedProcessOptions {
   readonly printsTrace?: boolean
 }
 
-/** The heaviest plans need about three minutes on a shared core. */
-const RUN_TIMEOUT_MS = 600_000
+/** The heaviest plans can take more than ten minutes on a shared core. */
+const RUN_TIMEOUT_MS = 1_800_000
 const MEMORY_BYTES_MAX = 1.5 * 2 ** 30
 /** Timeout for the start of a process. */
 const START_TIMEOUT_MS = 60_000
