@@ -14,7 +14,7 @@ import type { Delivery } from './item-claimer.js'
 const UNARY_ARROW = /^(async\s*)?(\w+|\(\s*(\w*|\{[\w\s,:]*\})\s*\))\s*=>/
 
 /**
- * Whether a handler may read its second argument. Creating a signal takes a tenth of a consumer's
+ * Whether a handler may read its second argument. Creating a signal takes 7 % of a consumer's
  * time. `length` would not tell: it leaves out defaults, rest parameters and `arguments`.
  */
 export function mayReadSignal(handler: ItemHandler<never>): boolean {

@@ -344,7 +344,7 @@ describe('a consumer whose acknowledgement is in flight', () => {
     await sim.run(2_000)
     const before = user.worker.calls.get('Txn')!
     for (const finish of finishes) finish()
-    // The virtual clock stands still.
+    // Runs the microtasks, without advancing the virtual clock.
     await new Promise(setImmediate)
     expect(user.worker.calls.get('Txn')).toBe(before + 2)
   })

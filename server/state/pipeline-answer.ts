@@ -97,7 +97,9 @@ export class TxnAnswerEncoder {
     this.#callsLeft = callsLeft
     const answer = { revision: header!.revision, txn: { succeeded, responses } }
     const bytes = encodeBytes(PipelineAnswer, answer as Init<PipelineAnswer>, this.#allocate)
-    return bytes.length <= SESSION_ANSWERS_BYTES_MAX ? bytes : encodeAnswer('txn', response)
+    return bytes.length <= SESSION_ANSWERS_BYTES_MAX
+      ? bytes
+      : encodeAnswer('txn', response, minBytes)
   }
 
   readonly #allocate = (length: number): Uint8Array => {
