@@ -117,6 +117,12 @@ export class Link {
 
 function closeConnection({ near, far, pipes }: Connection): void {
   for (const pipe of pipes) pipe.end()
-  if (!near.destroyed) near.resetAndDestroy()
-  if (far !== undefined && !far.destroyed) far.resetAndDestroy()
+  resetSocket(near)
+  if (far !== undefined) resetSocket(far)
+}
+
+/** Resets a connection. While Node sends a FIN, a reset fails and leaves the socket open. */
+export function resetSocket(socket: Socket): void {
+  if (socket.writableEnded && !socket.writableFinished) socket.destroy()
+  else if (!socket.destroyed) socket.resetAndDestroy()
 }

@@ -1,7 +1,7 @@
 /** A TCP proxy on loopback that assigns each connection to a {@link Link}. */
 
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import type { Link } from './link.js'
+import { type Link, resetSocket } from './link.js'
 
 /**
  * Finds the link for a connection by its remote port. If it returns undefined, the connection is
@@ -46,7 +46,7 @@ export class TcpProxy {
 
   /** Resets all connections and stops listening. */
   async close(): Promise<void> {
-    for (const socket of this.#sockets) socket.resetAndDestroy()
+    for (const socket of this.#sockets) resetSocket(socket)
     await new Promise((resolve) => this.#server.close(resolve))
   }
 
