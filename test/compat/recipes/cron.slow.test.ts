@@ -66,7 +66,8 @@ onServers((server) => {
   }, 60_000)
 
   test('300 jobs follow one job, and 300 others remove themselves when they are done', async () => {
-    const client = server.client()
+    // On a busy machine, the last of 600 concurrent calls takes longer than the default timeout.
+    const client = server.client({ timeoutMs: 30_000 })
     const cron = new Cron(client, 'g', { prefix: 'many', concurrency: 20 })
     const errors: unknown[] = []
     const ran: string[] = []

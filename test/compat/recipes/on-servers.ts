@@ -18,7 +18,7 @@ import { findEtcd } from '../../support/tools/find-tool.js'
 export interface OnServer {
   readonly endpoints: readonly string[]
   /** Creates a client, which is closed after the test. */
-  client(): Client
+  client(options?: { timeoutMs: number }): Client
 }
 
 async function startOurs(): Promise<RunningCluster> {
@@ -59,8 +59,8 @@ function suite(
       get endpoints() {
         return cluster.endpoints
       },
-      client() {
-        const client = connect({ endpoints: cluster.endpoints, pipeline })
+      client(options) {
+        const client = connect({ endpoints: cluster.endpoints, pipeline, ...options })
         clients.push(client)
         return client
       },
