@@ -20,7 +20,7 @@ export interface SeedProcessOptions {
   readonly execArgv?: readonly string[]
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>
-  /** Timeout for a run in real time. Default 10 minutes. */
+  /** Timeout for a run in real time. Default 30 minutes. */
   readonly runTimeoutMs?: number
   /** Whether to measure branch coverage. */
   readonly coverage?: boolean
