@@ -10,6 +10,7 @@ export default {
     '<rootDir>/test',
   ],
   testRunner: '<rootDir>/test/support/jest/runner.mjs',
+  testSequencer: '<rootDir>/test/support/jest/sequencer.mjs',
   testMatch: ['**/*.test.ts'],
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },

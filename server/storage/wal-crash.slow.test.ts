@@ -1,6 +1,8 @@
 /**
  * The log keeps everything it has acknowledged, despite crashes and disk errors. A log with a
  * flipped bit may be rejected, or lose its last append.
+ *
+ * @no-sandbox
  */
 
 import { describe, expect, test } from '@jest/globals'

@@ -2,6 +2,8 @@
  * Sends a thousand random sequences to our server and to etcd. No response may differ, except as
  * described in known-differences.ts. For more sequences: `npm run test:differential -- --seeds N
  * --from S`.
+ *
+ * @no-sandbox
  */
 
 import { describe, expect } from '@jest/globals'

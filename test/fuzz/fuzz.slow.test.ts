@@ -1,4 +1,8 @@
-/** A short run of every fuzz target: the corpus and some random cases. */
+/**
+ * A short run of every fuzz target: the corpus and some random cases.
+ *
+ * @no-sandbox
+ */
 
 import { afterAll, expect, test } from '@jest/globals'
 import { fuzz } from './fuzz.js'

@@ -1,4 +1,8 @@
-/** Automatic compaction in a cluster that runs for a long time. */
+/**
+ * Automatic compaction in a cluster that runs for a long time.
+ *
+ * @no-sandbox
+ */
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,8 @@
 /**
  * Checks that the Raft simulation finds known bugs within a limited number of seeds. Each bug is
  * inserted from outside, by altering the core's inputs, outputs or internal state.
+ *
+ * @no-sandbox
  */
 
 import { describe, expect, test } from '@jest/globals'

@@ -3,6 +3,8 @@
  *
  * `RAFT_SEEDS=5000` runs 5,000 seeds, `RAFT_SEED=123` runs only seed 123, and `RAFT_FIRST=40000`
  * starts with seed 40,000.
+ *
+ * @no-sandbox
  */
 
 import { describe, expect, test } from '@jest/globals'

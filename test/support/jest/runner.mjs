@@ -2,6 +2,9 @@
  * Runs quick test files in their worker's own context. Jest's sandbox would load and compile the
  * product again for each file, which takes longer than most of them. A quick file also fails if it
  * leaves a timer, socket or process behind.
+ *
+ * A slow file runs in the same way if it has `@no-sandbox` in a comment. The sandbox's globals make
+ * some computations several times slower. Other slow files gain nothing, and would fill the heap.
  */
 
 import { readFileSync } from 'node:fs'
@@ -20,10 +23,12 @@ let filesRun = 0
 export default async function runFile(globalConfig, config, environment, runtime, path, report) {
   const run = ([environment, runtime]) =>
     runCircus(globalConfig, config, environment, runtime, path, report)
-  if (path.endsWith('.slow.test.ts')) return run([environment, runtime])
+  const source = readFileSync(path, 'utf8')
+  if (path.endsWith('.slow.test.ts') && !source.includes('@no-sandbox'))
+    return run([environment, runtime])
 
   const { collectCoverage, watch, watchAll } = globalConfig
-  const usesJestObject = /\bjest\.[a-z]/.test(readFileSync(path, 'utf8'))
+  const usesJestObject = /\bjest\.[a-z]/.test(source)
   const needsSandbox = collectCoverage || watch || watchAll || usesJestObject
   const context = needsSandbox ? [environment, runtime] : prepareOwnContext(path)
   const before = process.getActiveResourcesInfo()
