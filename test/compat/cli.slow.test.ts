@@ -7,7 +7,7 @@
  */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals'
-import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import {
   type CommandResult,
@@ -16,9 +16,9 @@ import {
   type Tool,
 } from '../support/tools/command-run.js'
 import { findTool } from '../support/tools/find-tool.js'
+import { conclave } from '../support/tools/own-command.js'
 import { type ComparedCluster, ComparedClusters, endpointsFlag } from './compared-clusters.js'
 
-const conclave: Tool = { program: process.execPath, first: [COMMAND] }
 const program = findTool('etcdctl', 'ETCDCTL_BIN')
 const etcdctl: Tool = { program: program ?? '', first: [] }
 

@@ -11,9 +11,9 @@ import {
   normalizeOutput,
   RunningCommand,
   type RunOptions,
-  run,
   type Tool,
 } from '../support/tools/command-run.js'
+import { conclave, runQuickly } from '../support/tools/own-command.js'
 
 /** A cluster and the tool that talks to it. */
 export interface ComparedCluster {
@@ -31,15 +31,9 @@ const MARKER_INTERVAL_MS = 200
 export class ComparedClusters {
   readonly all: readonly ComparedCluster[]
   readonly #baseRevisions: number[]
-  /**
-   * The tool for writes that are not tested: that of the last cluster, which is etcdctl if
-   * installed, because it starts faster.
-   */
-  readonly #writeTool: Tool
 
   constructor(sides: readonly ComparedCluster[]) {
     this.all = sides
-    this.#writeTool = sides.at(-1)!.tool
     this.#baseRevisions = sides.map(() => 0)
   }
 
@@ -51,7 +45,7 @@ export class ComparedClusters {
   /** Deletes every key, and takes the revision of each store as its base. */
   async reset(): Promise<void> {
     for (const [i, { urls }] of this.all.entries()) {
-      const side = { tool: this.#writeTool, urls }
+      const side = { tool: conclave, urls }
       await this.#run(side, ['del', '', '--prefix'])
       const { stdout, stderr } = await this.#run(side, ['get', 'no-such-key', '-w', 'json'])
       const revision = /"revision":(\d+)/.exec(stdout)?.[1]
@@ -202,7 +196,7 @@ export class ComparedClusters {
     { urls }: ComparedCluster,
     marker: string,
   ): Promise<number> {
-    const side = { tool: this.#writeTool, urls }
+    const side = { tool: conclave, urls }
     const ended = one.ended.then(({ stderr }) => {
       throw new Error(`the command exited: ${stderr}`)
     })
@@ -238,7 +232,7 @@ export class ComparedClusters {
     words: readonly string[],
     options: RunOptions = {},
   ): Promise<CommandResult> {
-    return run(side.tool, [endpointsFlag(side.urls), ...words], options)
+    return runQuickly(side.tool, [endpointsFlag(side.urls), ...words], options)
   }
 
   #fillInRevisions(words: readonly string[], i: number): string[] {

@@ -6,8 +6,8 @@ import { COMMAND } from '../support/processes/process-cluster.js'
 import { startMember } from '../support/processes/tool-commands.js'
 import { testWithTools } from '../support/skip.js'
 import { RunningCommand, run } from '../support/tools/command-run.js'
+import { conclave } from '../support/tools/own-command.js'
 
-const conclave = { program: process.execPath, first: [COMMAND] }
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 /** The key that a lossy conversion makes of any invalid byte. */
 const REPLACEMENT = '\xef\xbf\xbd'

@@ -1,13 +1,12 @@
 /** Every name that programs and scripts could use in a released version still exists. */
 
 import { readFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { type PublicApi, readPublicApi } from './api.js'
 
 test('every released export, method and flag still exists', async () => {
   const released = JSON.parse(await readFile('test/released/api.json', 'utf8')) as PublicApi
-  const current = await readPublicApi(resolve('.'))
+  const current = await readPublicApi()
   const missing: string[] = []
   for (const part of ['exports', 'members', 'flags'] as const)
     for (const [owner, names] of Object.entries(released[part]))

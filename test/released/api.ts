@@ -1,10 +1,9 @@
 /** Lists the public API as plain data: exports, class members, commands and their flags. */
 
-import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { ENTRY_POINTS, exportsOf } from '../support/docs/entry-points.js'
+import { conclave, runQuickly } from '../support/tools/own-command.js'
 
 /** All names that programs and shell scripts can use. Every list is sorted. */
 export interface PublicApi {
@@ -16,8 +15,9 @@ export interface PublicApi {
   readonly flags: Readonly<Record<string, readonly string[]>>
 }
 
-/** Reads the API of the repository at `root`, which must be compiled. */
-export async function readPublicApi(root: string): Promise<PublicApi> {
+/** Reads the API of this repository, which must be compiled. */
+export async function readPublicApi(): Promise<PublicApi> {
+  const root = resolve('.')
   const exports: Record<string, string[]> = {}
   const members: Record<string, string[]> = {}
   for (const [name, file] of Object.entries(ENTRY_POINTS)) {
@@ -30,7 +30,7 @@ export async function readPublicApi(root: string): Promise<PublicApi> {
       if (typeof value === 'function' && value.prototype !== undefined)
         members[`${name} ${exported}`] = membersOf(value as ClassLike)
   }
-  return { exports, members, flags: commandFlags(root) }
+  return { exports, members, flags: await commandFlags() }
 }
 
 interface ClassLike {
@@ -52,18 +52,16 @@ function membersOf(type: ClassLike): string[] {
 }
 
 /** Returns the flags of every command, read from its help text. */
-function commandFlags(root: string): Record<string, string[]> {
-  const program = join(root, 'dist/server/cli/main.js')
-  if (!existsSync(program)) throw new Error(`${program} is missing: run npm run build first`)
+async function commandFlags(): Promise<Record<string, string[]>> {
   const flags: Record<string, string[]> = {}
-  const visit = (path: readonly string[], parentHelp = ''): void => {
-    const help = execFileSync(process.execPath, [program, ...path, '--help'], { encoding: 'utf8' })
+  const visit = async (path: readonly string[], parentHelp = ''): Promise<void> => {
+    const help = (await runQuickly(conclave, [...path, '--help'])).stdout
     flags[path.join(' ')] = [...new Set(help.match(/--[a-z][a-z0-9-]+/g))].sort()
     // The commands of `proc` share one help text.
     if (help === parentHelp) return
     for (const [, name] of help.matchAll(/^ {2}([a-z][\w-]*) +[[<]/gm))
-      if (name !== 'help') visit([...path, name!], help)
+      if (name !== 'help') await visit([...path, name!], help)
   }
-  visit([])
+  await visit([])
   return flags
 }

@@ -1,6 +1,5 @@
 /** The commands for recipes answer the questions of whoever is on call, and ask before they delete. */
 
-import { PassThrough } from 'node:stream'
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
 import { Coordinator, UnrecoverableError } from '../../../recipes/index.js'
@@ -8,8 +7,8 @@ import { COMMAND, waitFor } from '../../../test/support/processes/process-cluste
 import { testWithTools } from '../../../test/support/skip.js'
 import { RunningCommand } from '../../../test/support/tools/command-run.js'
 import { findTool } from '../../../test/support/tools/find-tool.js'
+import { runInProcess } from '../../../test/support/tools/own-command.js'
 import { type Cluster, startCluster } from '../../index.js'
-import { runCommand } from '../run-command.js'
 
 jest.setTimeout(30_000)
 
@@ -40,12 +39,8 @@ function createApp(instance = 'web-1', prefix = 'conclave'): Coordinator {
   return apps.at(-1)!
 }
 
-async function conclave(line: string | string[], input = '') {
-  const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
-  stdin.end(input)
-  const args = typeof line === 'string' ? line.split(' ') : line
-  const code = await runCommand(args, { stdin, stdout, stderr, env })
-  return { code, stdout: String(stdout.read() ?? ''), stderr: String(stderr.read() ?? '') }
+function conclave(line: string | string[], stdin = '') {
+  return runInProcess(typeof line === 'string' ? line.split(' ') : line, { stdin, env })
 }
 
 async function print(line: string | string[]): Promise<string> {

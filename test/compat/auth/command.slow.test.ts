@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { describeWithTools } from '../../support/skip.js'
+import { conclave } from '../../support/tools/own-command.js'
 import {
   compareSteps,
-  conclave,
   findEtcdctl,
   isVersion34,
   type Step,

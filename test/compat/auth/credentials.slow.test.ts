@@ -13,8 +13,9 @@ import { describeWithTools } from '../../support/skip.js'
 import { type Certificates, makeCertificates } from '../../support/tools/certificates.js'
 import { RunningCommand, type RunOptions, run } from '../../support/tools/command-run.js'
 import { findEtcd, findTool } from '../../support/tools/find-tool.js'
+import { conclave } from '../../support/tools/own-command.js'
 import { endpointsFlag } from '../compared-clusters.js'
-import { conclave, findEtcdctl, startMember } from './steps.js'
+import { findEtcdctl, startMember } from './steps.js'
 
 const script = process.platform === 'linux' ? findTool('script', 'SCRIPT_BIN') : undefined
 const openssl = findTool('openssl', 'OPENSSL_BIN')

@@ -1,13 +1,11 @@
 /** Runs a list of commands on two servers, and compares the output and exit code of each. */
 
 import { expect } from '@jest/globals'
-import { COMMAND, OUR_COMMAND, ProcessCluster } from '../../support/processes/process-cluster.js'
+import { OUR_COMMAND, ProcessCluster } from '../../support/processes/process-cluster.js'
 import { normalizeOutput, RunningCommand, run, type Tool } from '../../support/tools/command-run.js'
 import { findTool } from '../../support/tools/find-tool.js'
+import { runQuickly } from '../../support/tools/own-command.js'
 import { endpointsFlag } from '../compared-clusters.js'
-
-/** Our command. */
-export const conclave: Tool = { program: process.execPath, first: [COMMAND] }
 
 /** Returns etcdctl, or undefined if it is not installed. */
 export function findEtcdctl(): Tool | undefined {
@@ -54,19 +52,22 @@ export class ToolOnCluster {
     const words = line
       .split(' ')
       .map((word) => word.replace('""', '').replace('$lease', this.#lease))
-    const command = new RunningCommand(
-      this.tool,
-      [endpointsFlag(this.cluster.endpoints), ...words],
-      env,
-    )
-    command.write(stdin)
-    command.endInput()
-    if (lines !== undefined) await command.waitForLines(lines).then(() => command.signal('SIGKILL'))
-    const { stdout, stderr, code } = await command.ended
+    const args = [endpointsFlag(this.cluster.endpoints), ...words]
+    const { stdout, stderr, code } = await (lines === undefined
+      ? runQuickly(this.tool, args, { stdin, ...(env && { env }) })
+      : this.#runUntilLines(args, lines, env))
     this.#lease = /^lease (\w+) granted/.exec(stdout)?.[1] ?? this.#lease
     // etcdctl runs stty to hide a password, even if its input is a pipe.
     const errors = stderr.replace(/^\S*stty: .*\n/gm, '')
     return normalizeOutput(`${stdout}${errors}exit ${code}`)
+  }
+
+  async #runUntilLines(args: readonly string[], lines: number, env?: NodeJS.ProcessEnv) {
+    const command = new RunningCommand(this.tool, args, env)
+    command.endInput()
+    await command.waitForLines(lines)
+    command.signal('SIGKILL')
+    return command.ended
   }
 }
 

@@ -3,14 +3,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { PassThrough } from 'node:stream'
 import { expect } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
-import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { startServer } from '../../../server/start-server.js'
 import { etcdServer, ProcessMember, waitFor } from '../../support/processes/process-cluster.js'
 import type { CommandResult } from '../../support/tools/command-run.js'
+import { runInProcess } from '../../support/tools/own-command.js'
 
 /** The directory and the URLs of a member. */
 export interface MemberSetup {
@@ -22,11 +21,7 @@ export interface MemberSetup {
 }
 
 /** Runs the `conclave` command in this process. */
-export async function conclave(...args: string[]): Promise<CommandResult> {
-  const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
-  const code = await runCommand(args, { stdin, stdout, stderr, env: {} })
-  return { code, stdout: String(stdout.read() ?? ''), stderr: String(stderr.read() ?? '') }
-}
+export const conclave = (...args: string[]): Promise<CommandResult> => runInProcess(args)
 
 /** Asserts that a command succeeds, and returns its standard output. */
 export async function succeed(command: Promise<CommandResult>): Promise<string> {

@@ -1,8 +1,5 @@
 /** Runs the commands of a transcript against a member, and collects the outputs that differ. */
 
-import { PassThrough, Readable } from 'node:stream'
-import { text } from 'node:stream/consumers'
-import { runCommand } from '../../../server/cli/run-command.js'
 import {
   OUR_COMMAND,
   type ProcessMember,
@@ -14,6 +11,7 @@ import {
   run,
   type Tool,
 } from '../../support/tools/command-run.js'
+import { runInProcess } from '../../support/tools/own-command.js'
 import { cleanOutput, matchesOutput, type Step, splitCommand } from './transcript.js'
 
 /** The `conclave` command. Only background commands get their own process. */
@@ -73,7 +71,8 @@ export class Replay {
       const running = new RunningCommand(tool, args, env)
       running.write(step.stdin)
       this.#background.set(step, running)
-    } else if (tool === CONCLAVE) this.#compare(step, await runInProcess(args, step.stdin, env))
+    } else if (tool === CONCLAVE)
+      this.#compare(step, await runInProcess(args, { stdin: step.stdin, env }))
     else this.#compare(step, await run(tool, args, { stdin: step.stdin, env }))
   }
 
@@ -117,15 +116,4 @@ export class Replay {
   #fill(template: string): string {
     return template.replace(/<([\w-]+)>/g, (all, name) => this.#values[name] ?? all)
   }
-}
-
-async function runInProcess(
-  args: string[],
-  input: string,
-  env: NodeJS.ProcessEnv,
-): Promise<CommandResult> {
-  const [stdout, stderr] = [new PassThrough(), new PassThrough()]
-  const stdin = Readable.from([Buffer.from(input)])
-  const code = await runCommand(args, { stdin, stdout, stderr, env })
-  return { code, stdout: await text(stdout.end()), stderr: await text(stderr.end()) }
 }

@@ -17,6 +17,7 @@ import type { StatusResponse } from '../../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../../client/wire/methods.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { endWithParent } from './end-with-parent.js'
+import { getChildEnvironment } from './environment.js'
 import { pauseProcess } from './pause-process.js'
 
 /** The compiled command. */
@@ -123,6 +124,7 @@ export class ProcessMember {
       throw new Error(`${COMMAND} does not exist: run npm run build first`)
     const child = spawn(program, [...first, ...this.#args, ...flags], {
       stdio: ['ignore', 'ignore', 'pipe'],
+      env: getChildEnvironment(),
     })
     endWithParent(child)
     this.#child = child

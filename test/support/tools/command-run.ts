@@ -7,6 +7,7 @@
  */
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { getChildEnvironment } from '../processes/environment.js'
 
 /** The result of a tool that has exited. */
 export interface CommandResult {
@@ -57,7 +58,7 @@ export class RunningCommand {
   constructor(tool: Tool, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
     this.#commandLine = [tool.program, ...args].join(' ')
     this.#child = spawn(tool.program, [...tool.first, ...args], {
-      env: { ...process.env, ETCDCTL_API: '3', ...env },
+      env: { ...getChildEnvironment(), ETCDCTL_API: '3', ...env },
     })
     this.#child.stdin.on('error', () => {})
     this.#child.stdout.setEncoding('latin1').on('data', (text: string) => {

@@ -1,0 +1,36 @@
+/** Runs the `conclave` command in the test's process, which saves half a second per command. */
+
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { runCommand } from '../../../server/cli/run-command.js'
+import { COMMAND } from '../processes/process-cluster.js'
+import { type CommandResult, type RunOptions, run, type Tool } from './command-run.js'
+
+/** The `conclave` command as a process. */
+export const conclave: Tool = { program: process.execPath, first: [COMMAND] }
+
+/** Words of the commands that use signals, child processes or the output of their process. */
+const NEED_PROCESS = ['server', 'proc', 'up', 'watch', 'lock', 'elect', '--debug']
+
+/** Runs the `conclave` command in this process. It sees only the variables in `env`. */
+export async function runInProcess(
+  args: readonly string[],
+  { stdin = '', env = {} }: RunOptions = {},
+): Promise<CommandResult> {
+  const [stdout, stderr] = [new PassThrough(), new PassThrough()]
+  const [out, errors] = [text(stdout), text(stderr)]
+  const code = await runCommand(args, { stdin: new PassThrough().end(stdin), stdout, stderr, env })
+  stdout.end()
+  stderr.end()
+  return { stdout: await out, stderr: await errors, code }
+}
+
+/** Same as `run`, but starts no process for a command of `conclave` that needs none. */
+export function runQuickly(
+  tool: Tool,
+  args: readonly string[],
+  options?: RunOptions,
+): Promise<CommandResult> {
+  const needsProcess = tool !== conclave || args.some((word) => NEED_PROCESS.includes(word))
+  return needsProcess ? run(tool, args, options) : runInProcess(args, options)
+}
