@@ -9,6 +9,7 @@
  * own proxy for every member.
  */
 
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
 import type { Violation } from '../../support/checkers/operation.js'
 import { Link } from '../../support/processes/link.js'
@@ -128,7 +129,17 @@ export class ChaosCluster {
 
   /** Waits until all running members agree on a leader. */
   async leader(): Promise<ProcessMember> {
-    return this.#cluster.leader()
+    const delay = monitorEventLoopDelay()
+    delay.enable()
+    try {
+      return await this.#cluster.leader()
+    } catch (error) {
+      // The proxies run on this event loop. If it lags by an election timeout, no member can win.
+      const lag = `the proxies lagged by a median of ${Math.round(delay.percentile(50) / 1e6)} ms`
+      throw new Error(`${(error as Error).message}; ${lag}`, { cause: error })
+    } finally {
+      delay.disable()
+    }
   }
 
   /** Whether all members respond and have the same applied index. */
