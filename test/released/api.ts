@@ -55,7 +55,9 @@ function membersOf(type: ClassLike): string[] {
 async function commandFlags(): Promise<Record<string, string[]>> {
   const flags: Record<string, string[]> = {}
   const visit = async (path: readonly string[], parentHelp = ''): Promise<void> => {
-    const help = (await runQuickly(conclave, [...path, '--help'])).stdout
+    const { stdout: help, stderr, code } = await runQuickly(conclave, [...path, '--help'])
+    if (code !== 0)
+      throw new Error(`conclave ${path.join(' ')} --help exited with ${code}: ${stderr}`)
     flags[path.join(' ')] = [...new Set(help.match(/--[a-z][a-z0-9-]+/g))].sort()
     // The commands of `proc` share one help text.
     if (help === parentHelp) return
