@@ -6,7 +6,8 @@ import { checkPerf } from '../../server/cli/check/perf.js'
 import { CliContext } from '../../server/cli/cli-context.js'
 import type { ServerOptions } from '../../server/start-server.js'
 import { waitFor } from '../support/processes/process-cluster.js'
-import { createTerminal, run, start, startMember } from '../support/processes/tool-commands.js'
+import { run, start, startMember } from '../support/processes/tool-commands.js'
+import { createTerminal } from '../support/tools/own-command.js'
 
 /** Runs `check perf` on a clock by which one write takes `writeMs`. */
 async function runPerf(writeMs: number, server: ServerOptions = {}) {

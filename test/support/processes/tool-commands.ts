@@ -1,12 +1,12 @@
 /** Runs members and commands in the test's process, on loopback ports. */
 
-import { Readable, Writable } from 'node:stream'
 import { silentLog } from '../../../client/host/log.js'
 import { type ConnectOptions, connect } from '../../../client/index.js'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type ServerOptions, startServer } from '../../../server/start-server.js'
 import { cleanups } from '../cleanups.js'
+import { createTerminal } from '../tools/own-command.js'
 
 /** Creates a client that closes after the test. */
 export function connectTo(url: string, options: ConnectOptions = {}) {
@@ -30,27 +30,6 @@ export async function startMember(options: ServerOptions = {}) {
   cleanups.push(() => server.stop())
   await server.ready()
   return { server, url, client: connectTo(url) }
-}
-
-/** Creates a terminal that records its output. */
-export function createTerminal() {
-  const output = { stdout: '', stderr: '' }
-  const record = (name: keyof typeof output) =>
-    new Writable({
-      write(part, _, done) {
-        output[name] += part
-        done()
-      },
-    })
-  return {
-    output,
-    terminal: {
-      stdin: Readable.from([]),
-      stdout: record('stdout'),
-      stderr: record('stderr'),
-      env: {},
-    },
-  }
 }
 
 /** Starts a command, whose words are separated by spaces. It is interrupted after the test. */
