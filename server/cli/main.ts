@@ -1,10 +1,7 @@
 #!/usr/bin/env node
 /**
- * The path of the `conclave` command, the same in the repository and in the package. The package
- * has the rest of the command only as a bundle.
+ * The path of the `conclave` command, the same in the repository and in the package. It runs the
+ * bundle of start.ts, which starts a third faster than its modules.
  */
 
-import { existsSync } from 'node:fs'
-
-const isCompiled = existsSync(new URL('start.js', import.meta.url))
-await import(isCompiled ? './start.js' : '../../package/esm/main.js')
+await import(new URL('../../package/esm/main.js', import.meta.url).href)
