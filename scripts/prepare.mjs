@@ -18,7 +18,7 @@ const isUsable = existsSync('dist/package') && existsSync('node_modules')
 // An unpacked package has nothing to build.
 if (!existsSync('tsconfig.json')) process.exit(0)
 if (['typescript', 'rolldown', 'vite'].every((tool) => existsSync(`node_modules/${tool}`)))
-  npm('run build')
+  npm('run build:package')
 else if (isPacking || !(isOwnInstall || isUsable)) npm('ci --include=dev')
 else if (!isUsable)
   console.error(

@@ -7,7 +7,7 @@ COPY package.json package-lock.json ./
 # All native modules come with binaries, so no install script has to run.
 RUN npm ci --ignore-scripts --no-audit
 COPY . ./
-RUN npm run build
+RUN npm run build:package
 RUN npm ci --ignore-scripts --no-audit --omit=dev \
  && find node_modules -type f \( -name '*.map' -o -name '*.ts' -o -name '*.bare' -o -name '*.musl.node' \) -delete \
  && rm -rf node_modules/*/prebuilds/android-* node_modules/*/prebuilds/darwin-* \
