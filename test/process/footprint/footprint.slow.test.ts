@@ -1,6 +1,7 @@
 /**
  * No recipe leaves keys or memory behind, and none gets more expensive per call with more callers.
  * The member has its own process, so the heap and the processor time are those of the client.
+ * `NAMES=100000` uses more names.
  */
 
 import { setFlagsFromString } from 'node:v8'
@@ -10,8 +11,10 @@ import { type Client, connect, type Keyspace } from '../../../client/index.js'
 import { ProcessCluster } from '../../support/processes/process-cluster.js'
 import { type RecipeUse, USES } from './uses.js'
 
-const NAMES = 300
+const NAMES = Number(process.env['NAMES'] ?? 300)
 const CONCURRENCY = 50
+/** A name that stays in memory then takes more than the limit, even if nothing else does. */
+const NAME_LENGTH = 400
 /** Less than any recipe object takes, and more than compiled code and resized tables add. */
 const BYTES_PER_NAME_MAX = 150
 const [FEW_CALLERS, MANY_CALLERS] = [40, 400]
@@ -26,6 +29,8 @@ let serial = 0
 beforeAll(async () => {
   // Optimized code is on the heap too, and keeps growing for thousands of names.
   setFlagsFromString('--no-opt')
+  // A round in which V8 drops unused bytecode would hide a leak.
+  setFlagsFromString('--no-flush-bytecode')
   cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
 })
 beforeEach(() => {
@@ -34,6 +39,7 @@ beforeEach(() => {
 afterEach(() => client.close())
 afterAll(() => {
   setFlagsFromString('--opt')
+  setFlagsFromString('--flush-bytecode')
   return cluster.stop()
 })
 
@@ -47,7 +53,7 @@ async function useNames(keys: Keyspace, use: RecipeUse): Promise<number> {
   const before = await measure()
   const last = serial + NAMES
   const work = async () => {
-    while (serial < last) await use.once(keys, `name-${serial++}`)
+    while (serial < last) await use.once(keys, Buffer.alloc(NAME_LENGTH, `${serial++}-`).toString())
   }
   await Promise.all(Array.from({ length: CONCURRENCY }, work))
   return ((await measure()) - before) / NAMES
@@ -64,18 +70,22 @@ async function measureCallers(call: () => Promise<unknown>, callers: number) {
 }
 
 describe.each(Object.entries(USES))('%s', (recipe, use) => {
-  test('leaves no key and no memory for names that are gone', async () => {
-    const keys = client.namespace(`${recipe}/`)
-    // A leak grows in every round; compiled code and tables grow in some.
-    let leastBytes = Number.POSITIVE_INFINITY
-    for (let round = 0; round < 8 && leastBytes >= BYTES_PER_NAME_MAX; round++)
-      leastBytes = Math.min(leastBytes, await useNames(keys, use))
-    expect(leastBytes).toBeLessThan(BYTES_PER_NAME_MAX)
-    const left = (await keys.kv.getAll({ prefix: '' })).kvs
-      .filter(({ keyString, lease }) => !(lease !== 0n && use.expiring?.test(keyString)))
-      .filter(({ keyString }) => !use.stored?.test(keyString))
-    expect(left.slice(0, 5).map(({ keyString }) => keyString)).toEqual([])
-  })
+  test(
+    'leaves no key and no memory for names that are gone',
+    async () => {
+      const keys = client.namespace(`${recipe}/`)
+      // A leak grows in every round; compiled code and tables grow in some.
+      let leastBytes = Number.POSITIVE_INFINITY
+      for (let round = 0; round < 8 && leastBytes >= BYTES_PER_NAME_MAX; round++)
+        leastBytes = Math.min(leastBytes, await useNames(keys, use))
+      expect(leastBytes).toBeLessThan(BYTES_PER_NAME_MAX)
+      const left = (await keys.kv.getAll({ prefix: '' })).kvs
+        .filter(({ keyString, lease }) => !(lease !== 0n && use.expiring?.test(keyString)))
+        .filter(({ keyString }) => !use.stored?.test(keyString))
+      expect(left.slice(0, 5).map(({ keyString }) => keyString)).toEqual([])
+    },
+    120_000 + 10 * NAMES,
+  )
 
   if (use.share === undefined) return
   test('costs no more per call with ten times the callers', async () => {

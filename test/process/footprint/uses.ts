@@ -17,6 +17,7 @@ export interface RecipeUse {
 
 const nothing = () => {}
 const RATE = { limit: 100_000, intervalMs: 60_000 }
+const registries = new WeakMap<Keyspace, recipes.Registry>()
 
 /** A recipe whose whole use is one call. */
 function oneCall(share: NonNullable<RecipeUse['share']>, keys: Partial<RecipeUse> = {}): RecipeUse {
@@ -35,9 +36,17 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
     (client, name) => () => new recipes.Semaphore(client, name, { limit: 5 }).using(nothing),
     { expiring: /\/limit$/ },
   ),
-  Election: oneCall((client, name) => async () => {
-    await (await new recipes.Election(client, name).campaign('me')).resign()
-  }),
+  Election: {
+    async once(client, name) {
+      const election = new recipes.Election(client, name)
+      const leadership = await election.campaign('me')
+      for await (const _ of election.observe()) break
+      await leadership.resign()
+    },
+    share: (client, name) => async () => {
+      await (await new recipes.Election(client, name).campaign('me')).resign()
+    },
+  },
   LeaderSelector: {
     once: (client, name) =>
       new recipes.LeaderSelector(client, name, { autoRequeue: false }).run(nothing),
@@ -50,19 +59,26 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
     { expiring: /\/bucket$/ },
   ),
   Counter: oneCall((client, name) => () => new recipes.Counter(client, name).add(), {
-    stored: /./,
+    stored: /\/value$/,
   }),
   Sequence: oneCall((client, name) => () => new recipes.Sequence(client, name).next(), {
-    stored: /./,
+    stored: /\/next$/,
   }),
   stm: oneCall(
     (client, name) => () =>
       recipes.stm(client, async (tx) => tx.put(name, `${(await tx.get(name)) === null}`)),
-    { stored: /./ },
+    { stored: /^[\d-]+$/ },
   ),
-  Topic: oneCall((client, name) => () => new recipes.Topic(client, name).publish(1), {
-    stored: /./,
-  }),
+  Topic: {
+    async once(client, name) {
+      const topic = new recipes.Topic(client, name)
+      for await (const message of topic.subscribe({ from: await topic.publish(1) })) {
+        await client.kv.delete(message.key)
+        break
+      }
+    },
+    share: (client, name) => () => new recipes.Topic(client, name).publish(1),
+  },
   Barrier: {
     async once(client, name) {
       const barrier = new recipes.Barrier(client, name)
@@ -76,6 +92,7 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
       const barrier = new recipes.DoubleBarrier(client, name, 1)
       await barrier.enter()
       await barrier.leave()
+      await new recipes.DoubleBarrier(client, name, 2).enter({ timeoutMs: 1 }).catch(nothing)
     },
   },
   Latch: {
@@ -84,13 +101,16 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
       await Promise.all([latch.wait(), latch.countDown()])
       await latch.reset()
     },
-    stored: /./,
   },
-  Config: {
+  'Config and ConfigTree': {
     async once(client, name) {
       const config = new recipes.Config(client, name, { default: 1 })
-      await config.ready()
-      await config.close()
+      const tree = new recipes.ConfigTree(client, name)
+      await Promise.all([config.ready(), tree.ready()])
+      await config.update((n) => n + 1)
+      config.close()
+      tree.close()
+      await client.kv.delete(name)
     },
   },
   PersistentNode: {
@@ -116,6 +136,18 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
       await registry.register({ name: 'api', address: '127.0.0.1', port: 1 })
       await registry.service('api').ready()
       await registry.close()
+    },
+  },
+  'a service in a registry that stays open': {
+    async once(client, name) {
+      if (!registries.has(client)) registries.set(client, new recipes.Registry(client, 'services'))
+      const registry = registries.get(client)!
+      const registration = await registry.register({ name, address: '127.0.0.1', port: 1 })
+      const service = registry.service(name)
+      recipes.checkAll(service, () => true)
+      await service.using(nothing)
+      await registration.close()
+      service.close()
     },
   },
   Queue: {
