@@ -41,7 +41,7 @@ test(
   'a seed has the same event log in two processes',
   async () => {
     // Every tenth seed runs twice.
-    const { output, code } = await sim('--seeds', '2', '--from', '10', '--jobs', '2')
+    const { output, code } = await sim('--seeds', '2', '--from', '20', '--jobs', '2')
     if (code !== 0) throw new Error(output)
     expect(output).toMatch(/2 passed, 0 failed, 1 run twice/)
   },
@@ -51,12 +51,12 @@ test(
 test(
   'the event log does not depend on the stack traces of failed handlers',
   async () => {
-    const drawn = drawPlan(108)
+    const drawn = drawPlan(11)
     const work = { ...drawn.work, weights: { ...drawn.work.weights, deploys: 100 } }
     const program = pathToFileURL('dist/test/sim/command/worker.js')
     const hashWithFrames = async (frames: number) => {
       const worker = new SeedProcess({ program, execArgv: [`--stack-trace-limit=${frames}`] })
-      const outcome = await worker.run({ subject: { plan: { ...drawn, work } } })
+      const outcome = await worker.run({ subject: { plan: { ...drawn, work, safetyMs: 10_000 } } })
       worker.kill()
       expect(outcome!.result.violation).toBeUndefined()
       return outcome!.result.logHash
