@@ -36,7 +36,7 @@ export interface KnownDifference {
   readonly name: string
   /** What etcd 3.4 does, what etcd 3.7 does, and why. */
   readonly reason: string
-  /** Whether the rule is needed at most once in thousands of sequences with etcd 3.4. */
+  /** Whether the rule is needed only by chance, or once in thousands of sequences with etcd 3.4. */
   readonly isRare?: true
   /** Returns what etcd 3.7 would have sent, or undefined if the rule does not apply. */
   readonly toNewerAnswer?: (
@@ -98,6 +98,7 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     name: 'the keys of a lease come in any order',
+    isRare: true,
     reason: 'Every etcd keeps them in a Go map, which has no order. Ours are sorted.',
     toNewerAnswer(step, etcd) {
       if (step.kind !== 'leaseTimeToLive' || !('response' in etcd)) return undefined

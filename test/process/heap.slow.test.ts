@@ -19,7 +19,7 @@ import {
   waitFor,
 } from '../support/processes/process-cluster.js'
 
-const HEAP_MIB = Number(process.env['HEAP_MIB'] ?? 96)
+const HEAP_MIB = Number(process.env['HEAP_MIB'] ?? 64)
 const LOCKS = Number(process.env['HEAP_LOCKS'] ?? 20_000)
 const TIMEOUT_MS = Math.max(300_000, 2 * LOCKS)
 /** A smaller heap holds less than the seconds of history that are always kept. */
@@ -168,7 +168,7 @@ test(
     } finally {
       client.close()
     }
-    await restart()
+    await restart(LONG_REQUESTS)
     const written = { key: Buffer.from('a'), rangeEnd: Buffer.from('e'), countOnly: true }
     expect((await channel.call(KV.range, written)).count).toBe(4)
   },

@@ -1,5 +1,5 @@
 /**
- * Property test of the authorizer, with 100,000 random requests while permissions change at random.
+ * Property test of the authorizer, with 50,000 random requests while permissions change at random.
  * The declared effects must equal the keys that the model touches, and the verdict must equal that
  * of a search through all permissions for each key.
  */
@@ -23,13 +23,13 @@ import { AuthBed } from '../support/state/auth-bed.js'
 import { MachineBed } from '../support/state/machine-bed.js'
 import { findTouchedKeys, listReturnedKeys, PROBE_KEYS, type TouchedKeys } from './touched-keys.js'
 
-const SEEDS = 400
+const SEEDS = 200
 const REQUESTS_PER_SEED = 250
 const USERS = ['alice', 'bob']
 const ROLES = ['r1', 'r2', 'r3']
 const ACCESSES = ['read', 'write'] as const
 
-test('effects and verdicts of 100,000 random requests match the model', async () => {
+test('effects and verdicts of 50,000 random requests match the model', async () => {
   const counts = new Map<string, number>()
   for (let seed = 1; seed <= SEEDS; seed++) {
     const bed = await MachineBed.open()

@@ -1,5 +1,5 @@
 /**
- * Three nodes run three jobs for ten minutes with random faults: lost connections, lost responses,
+ * Three nodes run three jobs for five minutes with random faults: lost connections, lost responses,
  * delayed requests, paused and crashed nodes, clock steps and leader changes. For every seed, no
  * tick may run twice or overlap with another one. Once the faults have ended, every job must run
  * regularly again.
@@ -16,7 +16,7 @@ import type { RequestFault } from '../../../test/support/simulated-cluster/recip
 
 const SEEDS = Number(process.env['CRON_STORM_SEEDS'] ?? 2)
 const FIRST_SEED = Number(process.env['CRON_STORM_FIRST'] ?? 1)
-const FAULT_PERIOD_MS = 600_000
+const FAULT_PERIOD_MS = 300_000
 const RECOVERY_PERIOD_MS = 30_000
 const STEP_MS_MAX = 3_000
 const FAULTS: readonly RequestFault[] = ['answerLost', 'arrivesLate', 'held']

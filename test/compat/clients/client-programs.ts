@@ -7,6 +7,7 @@
 
 import { execFile } from 'node:child_process'
 import { cp, readFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
@@ -82,9 +83,11 @@ export const clientPrograms: readonly ClientProgram[] = [
     language: 'rust',
     tools: ['cargo', 'protoc'],
     async build(directory) {
-      // Without debug information, the build takes half the time.
-      await runCommand(['cargo', 'build', '--quiet'], directory, { CARGO_PROFILE_DEV_DEBUG: '0' })
-      return [join(directory, 'target/debug/client')]
+      // Cargo has no cache of compiled packages, as Go has. Debug information doubles the time.
+      const target = join(homedir(), '.cache/conclave/cargo')
+      const env = { CARGO_TARGET_DIR: target, CARGO_PROFILE_DEV_DEBUG: '0' }
+      await runCommand(['cargo', 'build', '--quiet'], directory, env)
+      return [join(target, 'debug/client')]
     },
   },
   {

@@ -404,7 +404,10 @@ export class ProcessCluster implements RunningCluster {
 export async function findAgreedLeader(
   members: readonly ProcessMember[],
 ): Promise<ProcessMember | undefined> {
-  const answers = await Promise.all(members.map((member) => member.status()))
+  // Each request opens a connection, and callers poll while the members need the processor.
+  const first = await members[0]?.status()
+  if (!first?.leader) return undefined
+  const answers = [first, ...(await Promise.all(members.slice(1).map((member) => member.status())))]
   const leaders = new Set(answers.map((answer) => answer?.leader ?? 0n))
   const at = answers.findIndex((answer) => answer?.header?.memberId === answer?.leader)
   return leaders.size === 1 && !leaders.has(0n) ? members[at] : undefined
