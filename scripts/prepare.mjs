@@ -17,9 +17,11 @@ const isUsable = existsSync('dist/package') && existsSync('node_modules')
 
 // An unpacked package has nothing to build.
 if (!existsSync('tsconfig.json')) process.exit(0)
+// npm 10 runs this script even for `npm pack --ignore-scripts`.
+if (isPacking && process.env.npm_config_ignore_scripts === 'true') process.exit(0)
 if (['typescript', 'rolldown', 'vite'].every((tool) => existsSync(`node_modules/${tool}`)))
   npm('run build:package')
-else if (isPacking || !(isOwnInstall || isUsable)) npm('ci --include=dev')
+else if (isPacking || !(isOwnInstall || isUsable)) npm('ci --include=dev --no-audit --no-fund')
 else if (!isUsable)
   console.error(
     `conclave is not built, because its compiler is missing. Run \`npm ci\` in ${root}.`,

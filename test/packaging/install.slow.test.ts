@@ -148,6 +148,13 @@ describeWithTools(REGISTRY, 'installing', () => {
       expect(await readdir(out)).toEqual([])
     })
 
+    test('npm 10 builds nothing for npm pack --ignore-scripts', async () => {
+      const clone = join(directory, 'conclave')
+      const variables = ['npm_command=pack', 'npm_config_ignore_scripts=true']
+      await run(clone, 'env', ...variables, process.execPath, 'scripts/prepare.mjs')
+      expect(await readdir(clone)).not.toContain('dist')
+    })
+
     test('npm ci --omit=dev installs no compiler', async () => {
       const clone = join(directory, 'conclave')
       await run(clone, 'npm', 'ci', '--omit=dev')
