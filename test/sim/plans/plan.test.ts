@@ -82,3 +82,19 @@ test('the limit on uncommitted bytes leaves room for several values, so that sma
     expect(uncommittedBytesMax).toBeGreaterThan(3 * work.valueBytes)
   }
 })
+
+describe('plans that replace the store', () => {
+  const resets = Array.from({ length: 3_000 }, (_, seed) => drawPlan(seed + 1)).filter(
+    (plan) => plan.resets !== undefined,
+  )
+
+  test('have the default quota, because their clients never free space', () => {
+    expect([...new Set(resets.map(({ member }) => member.quotaBackendBytes))]).toEqual([0])
+  })
+
+  test('leave room for several uncommitted cron transactions of 1 kB', () => {
+    const limits = resets.flatMap(({ tuning }) => tuning.uncommittedBytesMax ?? [])
+    expect(Math.min(...limits)).toBeGreaterThan(3 * 1_024)
+    expect(Math.min(...limits)).toBeLessThan(DEFAULT_TUNING.uncommittedBytesMax)
+  })
+})

@@ -109,11 +109,14 @@ const FLIPPED_SEGMENT_BYTES = 4_000
  * operator's write nor the recovery of a full backend completes in time.
  */
 const UNCOMMITTED_VALUES_MIN = 4
+/** Size of the largest cron transactions in runs that replace the store. */
+const CRON_TRANSACTION_BYTES = 1_100
 
 /** Draws the plan for a seed. */
 export function drawPlan(seed: number): Plan {
   const plan = drawBasePlan(seed)
-  if (plan.resets !== undefined || plan.beyondPromise !== null) return plan
+  if (plan.resets !== undefined) return withRoomForCron(plan)
+  if (plan.beyondPromise !== null) return plan
   const auth = forkRandom(seed, 'auth plan')
   const tls = forkRandom(seed, 'peer TLS plan')
   const maintenance = forkRandom(seed, 'maintenance plan')
@@ -140,7 +143,7 @@ export function drawBasePlan(seed: number): Plan {
   const disks = drawDisks(fork())
   const work = drawWorkFor(fork(), member, links)
   const faults = drawFaults(fork())
-  const tuning = withRoomForValues(withSegmentsToFlip(drawnTuning, faults), work)
+  const tuning = withRoomForValues(withSegmentsToFlip(drawnTuning, faults), work.valueBytes)
   const rest = fork()
   const resets = drawResets(fork())
   return {
@@ -174,7 +177,16 @@ function withSegmentsToFlip(tuning: Partial<Tuning>, { flip }: Faults): Partial<
   return flip === null ? tuning : { walSegmentBytes: FLIPPED_SEGMENT_BYTES, ...tuning }
 }
 
-function withRoomForValues(tuning: Partial<Tuning>, { valueBytes }: WorkPlan): Partial<Tuning> {
+/** Adapts the limits to the clients of a run that replaces the store, which never free space. */
+function withRoomForCron(plan: Plan): Plan {
+  return {
+    ...plan,
+    member: { ...plan.member, quotaBackendBytes: 0 },
+    tuning: withRoomForValues(plan.tuning, CRON_TRANSACTION_BYTES),
+  }
+}
+
+function withRoomForValues(tuning: Partial<Tuning>, valueBytes: number): Partial<Tuning> {
   const { uncommittedBytesMax: drawn } = tuning
   if (drawn === undefined) return tuning
   return { ...tuning, uncommittedBytesMax: Math.max(drawn, UNCOMMITTED_VALUES_MIN * valueBytes) }
