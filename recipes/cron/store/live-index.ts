@@ -76,12 +76,17 @@ export class LiveIndex {
     this.#wall = getWallMs
   }
 
-  /** Adds or updates a key. Returns the parsed key. */
-  put(kv: KeyValue): KeyParts | undefined {
+  /**
+   * Adds or updates a key. Returns the parsed key.
+   *
+   * @param isEvent whether the key comes from a watch. The run of a new marker then starts now at
+   *   the earliest: the marker has the time at which its claim was sent, perhaps before an outage.
+   */
+  put(kv: KeyValue, isEvent = false): KeyParts | undefined {
     const parts = this.#keys.parse(kv.keyString)
     if (parts === undefined) return undefined
     try {
-      this.#put(parts, kv)
+      this.#put(parts, kv, isEvent)
     } catch (error) {
       this.#delete(parts)
       this.#onInvalidRecord(error)
@@ -127,7 +132,7 @@ export class LiveIndex {
     for (const name of this.#followers.get(job) ?? []) yield this.jobs.get(name)!
   }
 
-  #put({ kind, name, run }: KeyParts, kv: KeyValue): void {
+  #put({ kind, name, run }: KeyParts, kv: KeyValue, isEvent: boolean): void {
     if (kind === 'jobs') this.#putJob(name, kv)
     else if (kind === 'members') {
       const member = toStoredRecord(kv, memberCodec)
@@ -149,8 +154,15 @@ export class LiveIndex {
       if (kind === 'states') lane.state = toStoredRecord(kv, stateCodec)
       else if (kind === 'open')
         lane.openRuns = setRun(lane.openRuns, run, toStoredRecord(kv, openRunCodec))
-      else lane.markers = setRun(lane.markers, run, toStoredRecord(kv, markerCodec))
+      else lane.markers = setRun(lane.markers, run, this.#toMarker(kv, isEvent))
     }
+  }
+
+  #toMarker(kv: KeyValue, isEvent: boolean): StoredRecord<MarkerRecord> {
+    const marker = toStoredRecord(kv, markerCodec)
+    if (!isEvent || kv.version > 1) return marker
+    const startedMs = Math.max(marker.value.startedMs, this.#wall())
+    return { ...marker, value: { ...marker.value, startedMs } }
   }
 
   #putJob(name: string, kv: KeyValue): void {

@@ -119,7 +119,7 @@ export class LiveView {
   }
 
   #apply({ type, kv }: WatchEvent): void {
-    const parts = type === 'put' ? this.index.put(kv) : this.index.delete(kv.keyString)
+    const parts = type === 'put' ? this.index.put(kv, true) : this.index.delete(kv.keyString)
     if (parts !== undefined) this.#listener.changed(parts, type === 'delete')
   }
 }
