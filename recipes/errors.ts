@@ -59,8 +59,12 @@ export class NotHeldError extends ConclaveError {
   override readonly name = 'NotHeldError'
   declare readonly code: 'not-held'
 
-  constructor(label: string) {
-    super('not-held', `${label} is not held by this handle. Acquire it again.`)
+  /**
+   * @param label subject of the message, such as "The lock 'a'".
+   * @param advice last sentence of the message.
+   */
+  constructor(label: string, advice = 'Acquire it again.') {
+    super('not-held', `${label} is not held by this handle. ${advice}`)
   }
 }
 

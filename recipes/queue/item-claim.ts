@@ -168,7 +168,11 @@ export class ItemClaim {
   #checkHeld(): void {
     const { state } = this
     if (state === 'lost') throw this.#lostError
-    if (state === 'settled') throw new NotHeldError(this.#description)
+    if (state === 'settled')
+      throw new NotHeldError(
+        this.#description,
+        'It has already been acknowledged or returned. Call only one of ack(), nack() and release().',
+      )
   }
 
   #settle(commit: () => Promise<GuardedOutcome>, hasFailed = false): Promise<void> {

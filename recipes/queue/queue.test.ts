@@ -132,7 +132,10 @@ describe('items', () => {
     const item = await sim.receive(user)
     await sim.settle(item.ack())
     expect(await sim.failure(item.ack())).toBeInstanceOf(NotHeldError)
-    expect(await sim.failure(item.nack())).toBeInstanceOf(NotHeldError)
+    const error = await sim.failure(item.nack())
+    expect(error).toBeInstanceOf(NotHeldError)
+    expect(String(error)).toMatch(/already been acknowledged or returned/)
+    expect(String(error)).not.toMatch(/Acquire/)
   })
 
   test('are lost and delivered again if an operator deletes their claim', async () => {
