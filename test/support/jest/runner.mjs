@@ -3,18 +3,23 @@
  * product again for each file, which takes longer than most of them. A quick file also fails if it
  * leaves a timer, socket or process behind.
  *
- * A slow file runs in the same way if it has `@no-sandbox` in a comment. The sandbox's globals make
- * some computations several times slower. Other slow files gain nothing, and would fill the heap.
+ * A slow file runs in the same way if it has `@no-sandbox` in a comment, which speeds up long
+ * computations. Other slow files gain little, and would fill the heap.
  */
 
 import { readFileSync } from 'node:fs'
 import { createRequire, register } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { runInContext } from 'node:vm'
 
 const require = createRequire(import.meta.url)
 const runCircus = require('jest-circus/runner').default
 
+/** A test in the sandbox cannot replace these globals, so `Date` and the timers must stay out. */
+const CONSTANT_GLOBALS = `Array, ArrayBuffer, BigInt, Boolean, Buffer, DataView, Error, Float64Array,
+  Int32Array, JSON, Map, Math, Number, Object, Promise, Reflect, RegExp, Set, String, Symbol,
+  Uint8Array, Uint16Array, Uint32Array, WeakMap, WeakSet`
 const CLOSE_MS_MAX = 2000
 const CLOSE_POLL_MS = 10
 
@@ -25,16 +30,22 @@ export default async function runFile(globalConfig, config, environment, runtime
     runCircus(globalConfig, config, environment, runtime, path, report)
   const source = readFileSync(path, 'utf8')
   if (path.endsWith('.slow.test.ts') && !source.includes('@no-sandbox'))
-    return run([environment, runtime])
+    return run(prepareSandbox(environment, runtime))
 
   const { collectCoverage, watch, watchAll } = globalConfig
   const usesJestObject = /\bjest\.[a-z]/.test(source)
   const needsSandbox = collectCoverage || watch || watchAll || usesJestObject
-  const context = needsSandbox ? [environment, runtime] : prepareOwnContext(path)
+  const context = needsSandbox ? prepareSandbox(environment, runtime) : prepareOwnContext(path)
   const before = process.getActiveResourcesInfo()
   const result = await run(context)
   if (!result.failureMessage) await checkNothingIsLeft(before)
   return result
+}
+
+/** Declares globals as constants, since each read of a sandbox's global is a slow call into Node. */
+function prepareSandbox(environment, runtime) {
+  runInContext(`const { ${CONSTANT_GLOBALS} } = globalThis`, environment.getVmContext())
+  return [environment, runtime]
 }
 
 /** Returns the parts of an environment and of a runtime that jest-circus uses. */
