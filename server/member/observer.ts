@@ -11,6 +11,8 @@ import type { AppliedEntry } from '../state/machine.js'
 export interface MemberObserver {
   /** Raft has output. */
   ready?(ready: Ready, status: RaftStatus): void
+  /** The member starts to apply an entry, which can take several turns of the event loop. */
+  applying?(entry: Entry): void
   /** An entry was applied. `applied` is undefined if it had no effect, as with a repeated entry. */
   applied?(entry: Entry, applied: AppliedEntry | undefined): void
   /** A snapshot was installed. The state then corresponds to this log index. */

@@ -54,6 +54,7 @@ export class MemberRaftEvents implements RaftEvents {
   *apply(entry: Entry): Steps<void> {
     const { machine, raft, deps, reconfiguration, logCompactor } = this.#components
     const { leaderTracker, proposals, monitor } = this.#components
+    deps.observer?.applying?.(entry)
     const startedAtMs = monitor.now()
     const isChange = entry.type === EntryType.CONFIG_CHANGE
     const { learners } = machine.confState

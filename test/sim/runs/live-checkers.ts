@@ -38,6 +38,7 @@ export class LiveCheckers {
     const agreement = this.#agreement.createObserver(name)
     return {
       ready: (ready: Ready, status: RaftStatus) => raft.ready!(ready, status),
+      applying: (entry: Entry) => raft.applying!(entry),
       applied: (entry: Entry, applied: AppliedEntry | undefined) => {
         raft.applied!(entry, applied)
         agreement.applied!(entry, applied)

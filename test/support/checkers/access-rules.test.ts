@@ -22,6 +22,7 @@ function change(auth: Init<AuthCommand>, atMs = 0, revision = 1): CommittedEntry
     change: undefined,
     result,
     overQuota: false,
+    startedAtMs: atMs,
     atMs,
     member: 'm1',
   }

@@ -25,7 +25,12 @@ export interface CommittedEntry {
    * command, but `result` is an error.
    */
   readonly overQuota: boolean
-  /** True time of the first application, in milliseconds. */
+  /**
+   * True time at which a member first started to apply it, in milliseconds. The calls of a batch
+   * take effect one by one between this time and `atMs`.
+   */
+  readonly startedAtMs: number
+  /** True time at which the first application ended, in milliseconds. */
   readonly atMs: number
   /** Name of the member that applied it first. */
   readonly member: string

@@ -59,7 +59,8 @@ export class HistoryBuilder {
     const index = this.log.length + 1
     const command = Command.create({ [call.kind]: call.request })
     const result: ApplyResult = { ok: true, response: outcome.response }
-    const rest = { change: undefined, overQuota: false, atMs: this.#position, member: 'm1' }
+    const times = { startedAtMs: this.#position, atMs: this.#position }
+    const rest = { change: undefined, overQuota: false, ...times, member: 'm1' }
     this.log.push({ index, term: 1, command, result, ...rest })
     return outcome
   }

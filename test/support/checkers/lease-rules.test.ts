@@ -52,6 +52,12 @@ class Log {
     return this.#add(atMs)
   }
 
+  /** Lets the last entry be applied in steps, the last of which ends at `atMs`. */
+  lastUntil(atMs: number): this {
+    this.committed.push({ ...this.committed.pop()!, atMs })
+    return this
+  }
+
   #event(type: EventType, key: string, lease: bigint): void {
     const { revision } = this
     const kv = { key, lease, modRevision: revision } as ModelEvent['kv']
@@ -66,6 +72,7 @@ class Log {
       change: undefined,
       result: command && { ok: true, response },
       overQuota: false,
+      startedAtMs: atMs,
       atMs,
       member: 'm1',
     })
@@ -148,6 +155,15 @@ describe('correct leases', () => {
     )
   })
 
+  test('a grant and a revocation take effect before their batch has been applied in full', () => {
+    const slow = () => granted().lastUntil(1_400)
+    expect(checked(slow().revoke(6_000, []))).toEqual([])
+    expect(checked(slow(), [renewed(1_100, 1_110), gone(900, 1_050)])).toEqual([])
+    expect(checked(slow(), [gone(1_100, 1_110)])).toEqual([])
+    const revoked = granted().revoke(1_500, [], 0).lastUntil(1_900)
+    expect(checked(revoked, [gone(1_600, 1_610)])).toEqual([])
+  })
+
   test('a lease that is kept alive does not have to expire', () => {
     const records = [asked(), renewed(10_000, 10_010), renewed(14_000, 14_010)]
     expect(
@@ -159,6 +175,7 @@ describe('correct leases', () => {
 describe('violations', () => {
   test('L1: expired before the TTL of its grant', () => {
     expect(checked(granted().revoke(5_900, []))).toEqual(['lease L1'])
+    expect(checked(granted().lastUntil(1_400).revoke(5_900, []))).toEqual(['lease L1'])
   })
 
   test('L1: expired before the TTL of an acknowledged keep-alive', () => {

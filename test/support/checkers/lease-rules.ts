@@ -79,7 +79,8 @@ class LeaseChecker {
   constructor(material: LeaseMaterial) {
     this.#material = material
     const terms = new Map<number, number>()
-    for (const { term, atMs } of material.committed) if (!terms.has(term)) terms.set(term, atMs)
+    for (const { term, startedAtMs } of material.committed)
+      if (!terms.has(term)) terms.set(term, startedAtMs)
     this.#terms = [...terms].map(([term, atMs]) => ({ term, atMs }))
   }
 
@@ -115,7 +116,7 @@ class LeaseChecker {
   /** Returns the guarantees in order of the responses. */
   #collectGuarantees(life: LeaseLifetime, records: readonly LeaseRecord[]): GuaranteedExpiry[] {
     const guarantees = [
-      this.#createGuarantee(life.grantedAtMs, life.ttlSeconds, Number.NEGATIVE_INFINITY),
+      this.#createGuarantee(life.startedAtMs, life.ttlSeconds, Number.NEGATIVE_INFINITY),
     ]
     for (const record of records) {
       const { kind, answer, beganMs, ended } = record
@@ -187,7 +188,7 @@ class LeaseChecker {
     if (answer === undefined || endedMs === undefined) return
     const leftMs = guaranteed.untilMs - endedMs
     const description = `${describeRecord(record)}; lease ${id} was guaranteed until ${guaranteed.untilMs.toFixed(1)} ms: ${guaranteed.source}`
-    const asked = end !== undefined && end.leaderTerm === 0 && end.atMs <= endedMs
+    const asked = end !== undefined && end.leaderTerm === 0 && end.startedAtMs <= endedMs
     if (answer.kind === 'gone' && !asked && beganMs > grantedAtMs && leftMs > 0.5)
       this.#addViolation('L1', description)
     if (kind !== 'timeToLive' || answer.kind !== 'ok') return
@@ -237,8 +238,8 @@ function groupByLease(records: readonly LeaseRecord[]): Map<bigint, LeaseRecord[
 }
 
 /** Whether the record can be about this lease: they overlap in time. */
-function overlaps({ grantedAtMs, end }: LeaseLifetime, { beganMs, endedMs }: LeaseRecord): boolean {
-  const began = grantedAtMs <= (endedMs ?? Number.POSITIVE_INFINITY)
+function overlaps({ startedAtMs, end }: LeaseLifetime, { beganMs, endedMs }: LeaseRecord): boolean {
+  const began = startedAtMs <= (endedMs ?? Number.POSITIVE_INFINITY)
   return began && beganMs <= (end?.atMs ?? Number.POSITIVE_INFINITY)
 }
 

@@ -29,7 +29,7 @@ function apply({ bed, log }: RecordedMachine, ...commands: Init<Command>[]): App
   for (const init of commands) {
     const { index, result, raiseNoSpace: overQuota } = bed.apply(init)
     const command = Command.create(init)
-    const rest = { change: undefined, atMs: index, member: 'm1' }
+    const rest = { change: undefined, startedAtMs: index, atMs: index, member: 'm1' }
     log.push({ index, term: bed.term, command, result, overQuota, ...rest })
   }
   return log.at(-1)!.result!

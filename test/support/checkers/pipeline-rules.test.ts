@@ -65,6 +65,7 @@ class History {
       change: undefined,
       result,
       overQuota: false,
+      startedAtMs: 0,
       atMs: 0,
       member: 'm1',
       ...(id !== 0n && { session: { id, grantedIndex: GRANTED_INDEX, sequence } }),

@@ -32,6 +32,28 @@ describe('correct runs', () => {
     expect(check.committed).toMatchObject([{ index: 1, term: 1, atMs: 7, member: 'a' }])
   })
 
+  test('an entry that one member starts to apply and another finishes', () => {
+    let nowMs = 0
+    check = new RaftChecker(() => nowMs)
+    const [slow, quick] = [check.createObserver('slow'), check.createObserver('quick')]
+    const [first, second] = [createEntry(1, 1), createEntry(2, 1)]
+    for (const step of [
+      () => slow.applying!(first),
+      () => quick.applying!(first),
+      () => quick.applied!(first, undefined),
+      () => check.createObserver('late').applying!(first),
+      () => quick.applying!(second),
+      () => quick.applied!(second, undefined),
+    ]) {
+      nowMs++
+      step()
+    }
+    expect(check.committed).toMatchObject([
+      { startedAtMs: 1, atMs: 3 },
+      { startedAtMs: 5, atMs: 6 },
+    ])
+  })
+
   test('an overwritten entry that was not committed', () => {
     a.emitReady({ term: 1, role: 'leader', log: [1], entries: [createEntry(1, 1)] })
     b.emitReady({ term: 2, role: 'leader', log: [2], entries: [createEntry(1, 2)] })

@@ -52,6 +52,8 @@ export class RaftChecker {
   readonly #runs = new Map<string, MemberRun>()
   /** Raw entries of `committed`, for comparisons. */
   readonly #entries: Entry[] = []
+  /** When a member first started to apply the entry that follows `committed`. */
+  #nextStartedAtMs: number | undefined
   #violation: Violation | undefined
 
   /** @param nowMs returns true time, for {@link CommittedEntry.atMs}. */
@@ -78,6 +80,7 @@ export class RaftChecker {
     const guarded = (work: () => void) => this.#guarded(member, work)
     return {
       ready: (ready, status) => guarded(() => this.#ready(member, ready, status)),
+      applying: (entry) => this.#applying(entry),
       applied: (entry, applied) => guarded(() => this.#applied(member, entry, applied)),
       installed: (index) => guarded(() => this.#installed(member, index)),
     }
@@ -114,6 +117,10 @@ export class RaftChecker {
       this.#logs.checkWritten(status.id, status.log, persist.entries)
     this.#promises.recordSent(status, ready.messages)
     this.#choices.observe(status)
+  }
+
+  #applying({ index }: Entry): void {
+    if (index > (this.committed.at(-1)?.index ?? 0)) this.#nextStartedAtMs ??= this.#nowMs()
   }
 
   #applied(member: string, entry: Entry, applied: AppliedEntry | undefined): void {
@@ -161,9 +168,11 @@ export class RaftChecker {
       change: type === EntryType.CONFIG_CHANGE ? ConfigChange.decode(data) : undefined,
       result: applied?.result,
       overQuota: applied?.raiseNoSpace ?? false,
+      startedAtMs: this.#nextStartedAtMs ?? this.#nowMs(),
       atMs: this.#nowMs(),
       member,
     })
+    this.#nextStartedAtMs = undefined
   }
 
   #installed(member: string, index: number): void {

@@ -19,6 +19,8 @@ export interface LeaseEnd {
   readonly index: number
   /** Term of the log entry. */
   readonly term: number
+  /** The lease ended between these two times. */
+  readonly startedAtMs: number
   readonly atMs: number
   /** Term of the leader that noticed the expiry, or 0 if a client revoked the lease. */
   readonly leaderTerm: number
@@ -28,6 +30,8 @@ export interface LeaseEnd {
 export interface LeaseLifetime {
   readonly id: bigint
   readonly ttlSeconds: number
+  /** The lease was granted between these two times. */
+  readonly startedAtMs: number
   readonly grantedAtMs: number
   readonly grantedInTerm: number
   /** Undefined if it existed at the end of the run. */
@@ -98,8 +102,8 @@ class LeaseReplayer {
   }
 
   #begin(entry: CommittedEntry, id: bigint, ttlSeconds: number): void {
-    const { atMs: grantedAtMs, term: grantedInTerm } = entry
-    const life = { id, ttlSeconds, grantedAtMs, grantedInTerm, end: undefined }
+    const { startedAtMs, atMs: grantedAtMs, term: grantedInTerm } = entry
+    const life = { id, ttlSeconds, startedAtMs, grantedAtMs, grantedInTerm, end: undefined }
     const lives = this.lives.get(id) ?? []
     lives.push(life)
     this.lives.set(id, lives)
@@ -111,7 +115,7 @@ class LeaseReplayer {
    *   They also belong to this command, so it did not delete all keys in one revision.
    */
   #end(
-    { index, term, atMs, command }: CommittedEntry,
+    { index, term, startedAtMs, atMs, command }: CommittedEntry,
     id: bigint,
     revision: number,
     before: number,
@@ -121,7 +125,7 @@ class LeaseReplayer {
     const life = lives?.at(-1)
     if (lives === undefined || life === undefined || life.end !== undefined)
       this.#addViolation('L4', `lease ${id} ended at index ${index}, but did not exist`)
-    else lives[lives.length - 1] = { ...life, end: { index, term, atMs, leaderTerm } }
+    else lives[lives.length - 1] = { ...life, end: { index, term, startedAtMs, atMs, leaderTerm } }
     this.#alive.delete(id)
     const keys = [...(this.#keysOf.get(id) ?? [])]
     const from = this.#next

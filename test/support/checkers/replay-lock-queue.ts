@@ -77,26 +77,21 @@ function toHoldPeriod({ key, token, lease, value }: QueuedKey, from: number): Ho
 export class RevisionTimes {
   readonly #revisions: number[] = []
   readonly #atMs: number[] = []
-  /**
-   * Lower bounds. The log has the time at which a whole batch was applied, but the changes of its
-   * first calls are visible earlier.
-   */
+  /** Lower bounds. The changes of a batch's first calls are visible before its end. */
   readonly #earliestMs: number[] = []
 
   /** @param committed undefined if the log is not known, in which case there are no bounds. */
   constructor(committed: readonly CommittedEntry[] | undefined) {
-    let [entry, previousMs, entryMs] = [0, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
     // A write over the quota creates a revision that only a later entry reports.
     let unreportedMs: number | undefined
-    for (const { index, result, atMs, session, overQuota } of committed ?? []) {
-      if (index !== entry) [entry, previousMs, entryMs] = [index, entryMs, atMs]
+    for (const { result, startedAtMs, atMs, session, overQuota } of committed ?? []) {
       if (overQuota) unreportedMs ??= atMs
       if (!result?.ok) continue
       const revision = (result.response as { header?: { revision?: number } }).header?.revision
       if (revision === undefined || revision <= (this.#revisions.at(-1) ?? 0)) continue
       this.#revisions.push(revision)
       this.#atMs.push(atMs)
-      this.#earliestMs.push(unreportedMs ?? (session === undefined ? atMs : previousMs))
+      this.#earliestMs.push(unreportedMs ?? (session === undefined ? atMs : startedAtMs))
       unreportedMs = undefined
     }
   }

@@ -23,7 +23,7 @@ async function checked() {
   const apply = (init: Init<Command>, replaced: Partial<ComparedSessions> = {}) => {
     const { index, result, raiseNoSpace: overQuota } = bed.apply(init)
     const command = Command.create(init)
-    const rest = { term: 1, change: undefined, atMs: 0, member: 'm1' }
+    const rest = { term: 1, change: undefined, startedAtMs: 0, atMs: 0, member: 'm1' }
     check.addCommitted({ index, command, result, overQuota, ...rest })
     const { sessions } = bed.machine
     const get = (id: bigint) => sessions.get(id)

@@ -213,13 +213,11 @@ export class Machine {
       const { role, term, leader } = leadership
       this.#simulation.log.add(this.name, `${role} in term ${term}, leader ${leader.toString(16)}`)
     }
-    const applied = callerObserver.applied?.bind(callerObserver)
-    const installed = callerObserver.installed?.bind(callerObserver)
     return {
       tuning,
       // Its disk calls would draw random numbers, and so change the runs of the stored plans.
       savesRevisionTimes: false,
-      observer: { ready, ...(applied && { applied }), ...(installed && { installed }) },
+      observer: { ...callerObserver, ready },
     }
   }
 

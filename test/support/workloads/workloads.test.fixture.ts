@@ -1,23 +1,19 @@
 /** Fixture: workloads on a simulated cluster of three machines, with all checkers. */
 
-import { Command } from '../../../client/wire/generated/command.js'
-import { ConfigChange, type Entry, EntryType } from '../../../client/wire/generated/raft.js'
-import type { MemberObserver } from '../../../server/member/observer.js'
-import type { AppliedEntry } from '../../../server/state/applied.js'
 import { checkApplications } from '../checkers/application-rules.js'
 import { checkDoubleBarriers } from '../checkers/check-double-barriers.js'
 import { checkRevisions } from '../checkers/check-revisions.js'
 import { checkClientWatch, toWatchTrace } from '../checkers/client-watch.js'
-import type { CommittedEntry } from '../checkers/committed.js'
 import { checkGroups } from '../checkers/group-rules.js'
 import { checkLeases } from '../checkers/lease-rules.js'
 import { checkLocks } from '../checkers/lock-rules.js'
 import { type LogReplay, replayLog } from '../checkers/log-replay.js'
 import type { Violation } from '../checkers/operation.js'
 import { checkPipeline, type PipelineResult } from '../checkers/pipeline-rules.js'
+import { RaftChecker } from '../checkers/raft-rules.js'
 import type { StoreHistory } from '../checkers/store-history.js'
 import { checkWatch, watchRules } from '../checkers/watch-rules.js'
-import { type Machine, Simulation } from '../simulator/simulation.js'
+import { Simulation } from '../simulator/simulation.js'
 import type { WorkPlan } from './work-plan.js'
 import { startWorkloads, type Workloads } from './workloads.js'
 
@@ -25,7 +21,7 @@ import { startWorkloads, type Workloads } from './workloads.js'
 export class WorkBed {
   readonly simulation: Simulation
   readonly workloads: Workloads
-  readonly #log = new Map<number, CommittedEntry>()
+  readonly #raft = new RaftChecker(() => this.simulation.clock.now())
 
   private constructor(seed: number, plan: WorkPlan) {
     this.simulation = new Simulation({
@@ -33,7 +29,7 @@ export class WorkBed {
       members: 3,
       memberOptions: {},
       tuning: {},
-      observer: (machine) => this.#observer(machine),
+      observer: ({ name }) => this.#raft.createObserver(name),
     })
     const { clock, log } = this.simulation
     this.workloads = startWorkloads(
@@ -91,6 +87,7 @@ export class WorkBed {
     const committed = storeHistory.log!
     const { watchTraces, clientWatches, leases, locks } = material
     return [
+      ...(this.#raft.violation ? [this.#raft.violation] : []),
       ...material.violations,
       ...violations,
       ...checkRevisions(operations, storeHistory),
@@ -121,30 +118,6 @@ export class WorkBed {
   }
 
   #replayed(): LogReplay {
-    return replayLog([...this.#log.values()].sort((a, b) => a.index - b.index))
-  }
-
-  #observer({ name }: Machine): MemberObserver {
-    return {
-      applied: (entry, applied) => {
-        if (!this.#log.has(entry.index))
-          this.#log.set(entry.index, this.#record(entry, applied, name))
-      },
-    }
-  }
-
-  #record(entry: Entry, applied: AppliedEntry | undefined, member: string): CommittedEntry {
-    const { index, term, type, data } = entry
-    const isCommand = type === EntryType.NORMAL && data.length > 0
-    return {
-      index,
-      term,
-      command: isCommand ? Command.decode(data, undefined, -1) : undefined,
-      change: type === EntryType.CONFIG_CHANGE ? ConfigChange.decode(data) : undefined,
-      result: applied?.result,
-      overQuota: applied?.raiseNoSpace ?? false,
-      atMs: this.simulation.clock.now(),
-      member,
-    }
+    return replayLog(this.#raft.committed)
   }
 }
