@@ -75,7 +75,9 @@ export class SessionSource implements AsyncDisposable {
     for (;;) {
       this.#checkOpen()
       if (signal?.aborted) throw createCancelledError(signal)
-      if (this.current !== undefined) return this.current
+      // Read once: the session's deadline may pass between two reads.
+      const session = this.current
+      if (session !== undefined) return session
       this.#pendingSession ??= this.#createSession().finally(() => {
         this.#pendingSession = undefined
       })
