@@ -71,7 +71,9 @@ export function isTombstone(key: string): boolean {
 
 /** Reads `main` from a backend key. */
 export function mainOf(key: string): number {
-  return readUint32(key, 0) * TWO_32 + readUint32(key, 4)
+  const high = readUint32(key, 0)
+  // V8 boxes the product even if it is small, and from then on every field that it is stored in.
+  return high === 0 ? readUint32(key, 4) : high * TWO_32 + readUint32(key, 4)
 }
 
 /** Reads `sub` from a backend key. */

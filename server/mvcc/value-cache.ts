@@ -37,7 +37,9 @@ export class ValueCache {
     const bytes = sizeOf(read)
     // A few large values would evict all others.
     if (bytes > this.bytesMax / 64) return read
-    const kv = { ...read, value: this.#copy(read.value) }
+    // A spread would give the copy another shape than all other versions.
+    const { key, createRevision, modRevision, version, lease } = read
+    const kv = { key, createRevision, modRevision, version, value: this.#copy(read.value), lease }
     entry.cached = kv
     this.#entries.push(entry)
     this.#kvs.push(kv)
