@@ -19,7 +19,7 @@ import {
   root,
   toComparable,
 } from '../../test/support/bytes/reflection.js'
-import { DEPTH_MAX, encodeBytes, InvalidMessage } from './codec.js'
+import { DEPTH_MAX, encodeBytes, encodeLarge, InvalidMessage } from './codec.js'
 import * as kv from './generated/kv.js'
 import { ConfState } from './generated/raft.js'
 import * as rpc from './generated/rpc.js'
@@ -148,6 +148,13 @@ describe('edge cases:', () => {
     const { revision, limit } = rpc.RangeRequest.decode(huge)
     expect(revision).toBe(Number.MAX_SAFE_INTEGER)
     expect(limit).toBe(-Number.MAX_SAFE_INTEGER)
+  })
+
+  test('a lease id is complete wherever the buffer of a new writer ends', () => {
+    for (let length = 0; length < 300; length++) {
+      const bytes = encodeLarge(rpc.PutRequest, { key: new Uint8Array(length), lease: -2n })
+      expect(rpc.PutRequest.decode(bytes).lease).toBe(-2n)
+    }
   })
 
   test('a number that is not a safe integer is rejected', () => {

@@ -5,6 +5,7 @@
 
 import protobuf from 'protobufjs/minimal.js'
 import { messageOf } from '../thrown-value.js'
+import { allocate as allocatePooled, copyBytes } from './allocate.js'
 import { BufferView } from './buffer-view.js'
 
 /** Reads protobuf wire data from a byte array; see protobufjs. */
@@ -84,19 +85,24 @@ const REUSED_BYTES_MAX = 64 * 1024
 /** Kept because a new writer starts with 128 bytes, and copies them each time it grows. */
 let idleWriter: Writer | undefined
 
-/** Encodes a message. @param allocate returns the memory for the result. Default: Node's pool. */
+/** Encodes a message. @param allocate returns the memory for the result. Default: a shared chunk. */
 export function encodeBytes<T>(
   codec: Pick<Codec<T>, 'encode'>,
   message: Init<T>,
-  allocate: (length: number) => Uint8Array = Buffer.allocUnsafe,
+  allocate: (length: number) => Uint8Array = allocatePooled,
 ): Uint8Array {
   const writer = idleWriter ?? Writer.create()
   // A nested call gets another writer, and one that has failed is dropped.
   idleWriter = undefined
-  const written = codec.encode(message, writer)
-  const bytes = written.finishInto(allocate(written.len), 0)
-  if (writer.len <= REUSED_BYTES_MAX) idleWriter = writer.reset()
+  const { buf, pos: length } = codec.encode(message, writer)
+  const bytes = copyBytes(buf, allocate(length))
+  if (writer.pos <= REUSED_BYTES_MAX) idleWriter = writer.reset()
   return bytes
+}
+
+/** Encodes a large message without copying the result, whose memory may be twice its size. */
+export function encodeLarge<T>(codec: Codec<T>, message: Init<T>): Uint8Array {
+  return codec.encode(message).finish(true)
 }
 
 const TWO_32 = 0x1_0000_0000
@@ -142,12 +148,14 @@ function readVarint(reader: Reader): void {
 }
 
 /** Reads bytes, as a view of the same type as the message. */
-export function readBytes(reader: Reader): Uint8Array {
+export function readBytes(reader: Reader & { memory?: ArrayBufferLike }): Uint8Array {
   const { buf } = reader
   if (!(buf instanceof BufferView)) return reader.bytes()
   const length = reader.size()
   const end = reader.skip(length).pos
-  return new BufferView(buf.buffer, buf.byteOffset + end - length, length)
+  // Reading `buffer` is a native call, which takes as long as creating the view.
+  reader.memory ??= buf.buffer
+  return new BufferView(reader.memory, buf.byteOffset + end - length, length)
 }
 
 const UTF_8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -209,10 +217,15 @@ export function writeBigVarint(into: Uint8Array, from: number, value: bigint): n
   return at
 }
 
+/** Placeholder that makes a writer's buffer grow. */
+const LONGEST_VARINT = new Uint8Array(10)
+
 /** Writes a bigint as a 64-bit integer, in two's complement if negative. */
 export function writeBigint(writer: Writer, value: bigint): void {
-  UNSIGNED[0] = value
-  writer.uint64({ low: HALVES[LOW]!, high: HALVES[1 - LOW]!, unsigned: true } as never)
+  // `writer.uint64` would create two objects and four boxed numbers.
+  const from = writer.pos
+  if (from + LONGEST_VARINT.length > writer.buf.length) writer.raw(LONGEST_VARINT)
+  writer.pos = writeBigVarint(writer.buf, from, value)
 }
 
 /** Writes a safe integer as a 64-bit integer. */

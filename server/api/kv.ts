@@ -3,9 +3,9 @@
 import type { Clock } from '../../client/host/clock.js'
 import type { CallContext, ServiceTable } from '../../client/host/service.js'
 import type { Codec, Init } from '../../client/wire/codec.js'
+import { encodeLarge } from '../../client/wire/codec.js'
 import { EncodedMessage } from '../../client/wire/encoded-message.js'
 import { answerTooLarge } from '../../client/wire/etcd-errors.js'
-import { encodeFlat } from '../../client/wire/flat-writer.js'
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -146,7 +146,7 @@ async function readOnlyTxn(
 /** Encodes the response to a write if it is large. @throws answerTooLarge */
 function toResponse<T>(codec: Codec<T>, response: Init<T> & AnyResponse): Init<T> {
   if (response.isIncomplete) throw answerTooLarge.error()
-  return isLargeResponse(response) ? EncodedMessage.of([encodeFlat(codec, response)]) : response
+  return isLargeResponse(response) ? EncodedMessage.of([encodeLarge(codec, response)]) : response
 }
 
 /** Compacts the history. With `physical`, resolves only once the database has been cleaned up. */

@@ -5,8 +5,8 @@
  * half-open interval, which all other code uses.
  */
 
+import { allocate } from '../../client/wire/allocate.js'
 import { readKey, writeKey } from '../host/database/key.js'
-import { allocate } from './allocate.js'
 
 /** A half-open interval `[from, to)` of latin1 keys. */
 export interface Interval {

@@ -6,6 +6,7 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
+import { allocate } from '../../client/wire/allocate.js'
 import {
   bigVarintSize,
   InvalidMessage,
@@ -20,7 +21,6 @@ import {
 import { KeyValue } from '../../client/wire/generated/kv.js'
 import { readKey, writeKey } from '../host/database/key.js'
 import type { Table } from '../storage/tables.js'
-import { allocate } from './allocate.js'
 import { decodeKey } from './interval.js'
 import type { StoredKv } from './stored-kv.js'
 

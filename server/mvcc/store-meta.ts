@@ -6,9 +6,9 @@
  */
 
 import { ConclaveError } from '../../client/errors.js'
+import { allocate } from '../../client/wire/allocate.js'
 import type { DatabaseReader } from '../host/database/database.js'
 import type { Table } from '../storage/tables.js'
-import { allocate } from './allocate.js'
 
 const META_TABLE: Table = 'meta'
 

@@ -6,10 +6,10 @@
  * which are the last field of WatchResponse.
  */
 
+import { allocate } from '../../client/wire/allocate.js'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { type Event, EventType } from '../../client/wire/generated/kv.js'
 import { type ResponseHeader, WatchResponse } from '../../client/wire/generated/rpc.js'
-import { allocate } from './allocate.js'
 import { measureField, measureRecord, writeField, writeRecord } from './kv-record.js'
 import { EVENTS_KEPT_MAX } from './store-backend.js'
 import type { StoredKv, StoreEvent } from './stored-kv.js'

@@ -7,6 +7,7 @@
 
 import {
   encodeBytes,
+  encodeLarge,
   type Init,
   NO_BYTES,
   varintSize,
@@ -14,7 +15,6 @@ import {
 } from '../../client/wire/codec.js'
 import { toField } from '../../client/wire/encoded-message.js'
 import { answerTooLarge, EtcdStatus } from '../../client/wire/etcd-errors.js'
-import { encodeFlat } from '../../client/wire/flat-writer.js'
 import { PipelineAnswer, type PipelineError } from '../../client/wire/generated/pipeline.js'
 import type { PutResponse, TxnResponse } from '../../client/wire/generated/rpc.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
@@ -70,7 +70,7 @@ export function encodeAnswer(
   const revision = response.header!.revision!
   // Estimated first: encoding a much larger answer could exhaust the memory of every member.
   if (minBytes <= SESSION_ANSWERS_BYTES_MAX) {
-    const encode = minBytes > LARGE_RESPONSE_BYTES ? encodeFlat : encodeBytes
+    const encode = minBytes > LARGE_RESPONSE_BYTES ? encodeLarge : encodeBytes
     const bytes = encode(PipelineAnswer, { revision, [kind]: { ...response, header: undefined } })
     if (bytes.length <= SESSION_ANSWERS_BYTES_MAX) return copyFromPool(bytes)
   }

@@ -15,7 +15,7 @@ const KV_OVERHEAD_BYTES = 10
 const LISTED_KV_BYTES = 128
 /** Number of key-value pairs in one response that stay ordinary objects. */
 const PLAIN_KVS = 4096
-/** A response of this size is encoded with `encodeFlat`. */
+/** A response of this size is encoded with `encodeLarge`. */
 export const LARGE_RESPONSE_BYTES = 64 * 1024
 
 /**

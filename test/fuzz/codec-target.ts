@@ -8,8 +8,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { type Codec, encodeBytes, InvalidMessage } from '../../client/wire/codec.js'
-import { encodeFlat } from '../../client/wire/flat-writer.js'
+import { type Codec, encodeBytes, encodeLarge, InvalidMessage } from '../../client/wire/codec.js'
 import { fromHex, mutate, toHex } from '../support/bytes/mutate.js'
 import {
   codecs,
@@ -73,8 +72,8 @@ function checkRoundTrip(codec: Codec<Message>, message: Message): void {
     )
   const twice = encodeBytes(codec, again as never)
   if (Buffer.compare(encoded, twice) !== 0) throw new Error('the second encoding differs')
-  if (Buffer.compare(encoded, encodeFlat(codec, again as never)) !== 0)
-    throw new Error('the flat encoding differs')
+  if (Buffer.compare(encoded, encodeLarge(codec, again as never)) !== 0)
+    throw new Error('the encoding for large messages differs')
 }
 
 function tryRun(work: () => unknown): unknown {

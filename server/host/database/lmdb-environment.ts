@@ -3,6 +3,7 @@
 import { truncate } from 'node:fs/promises'
 import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
 import { ConclaveError } from '../../../client/errors.js'
+import { allocate, copyBytes } from '../../../client/wire/allocate.js'
 import type {
   Database,
   DatabaseReader,
@@ -131,8 +132,8 @@ class LmdbDatabase implements Database {
     this.#assertOpen()
     try {
       const reused = getTable(this.#tables, table).getBinaryFast(key)
-      // Copies a small value into Node's buffer pool; `get` would allocate memory for each.
-      return reused && Buffer.from(new Uint8Array(reused.buffer, reused.byteOffset, reused.length))
+      // `get` would allocate memory for each value.
+      return reused && copyBytes(reused, allocate(reused.length))
     } catch (error) {
       throw toDamageError(this.#file.path, error) ?? error
     }
