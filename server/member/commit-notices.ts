@@ -53,6 +53,8 @@ export class CommitNotices {
   /** Learns from a peer's message whether its clients wait for commits. */
   onReceived({ type, from, hasNoClients }: Message): void {
     if (hasNoClients) this.#idlePeers.add(from)
+    // The append of a proposal carries the commit index.
+    else if (type === MessageType.PROPOSE) this.#idlePeers.delete(from)
     else if (type !== MessageType.HEARTBEAT_RESPONSE && this.#idlePeers.delete(from)) this.flush()
   }
 
