@@ -22,6 +22,7 @@
  */
 
 import type { Clock } from '../../../client/host/clock.js'
+import { queueMicrotask } from '../../../client/host/real-timers.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { PipelineCall } from '../../../client/wire/generated/pipeline.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
@@ -246,7 +247,10 @@ export class ServerPipelineStream implements SessionObserver {
       throw new Error(`write ${sequence} was applied before write ${open?.sequence}`)
     this.#calls.answerWrite(answer)
     this.#options.session?.writes.onApplied(sequence)
-    this.#scheduleFlush()
+    if (this.#isFlushScheduled) return
+    this.#isFlushScheduled = true
+    // Runs when the member has applied its slice of entries, a turn earlier than `soon`.
+    queueMicrotask(this.#runScheduledFlush)
   }
 
   /** Called when the session refuses a write because it keeps too many unacknowledged responses. */
@@ -363,10 +367,12 @@ export class ServerPipelineStream implements SessionObserver {
   #scheduleFlush(): void {
     if (this.#isFlushScheduled) return
     this.#isFlushScheduled = true
-    this.#options.clock.soon(() => {
-      this.#isFlushScheduled = false
-      this.#flush()
-    })
+    this.#options.clock.soon(this.#runScheduledFlush)
+  }
+
+  readonly #runScheduledFlush = (): void => {
+    this.#isFlushScheduled = false
+    this.#flush()
   }
 
   /** @param untilMs time at which the remaining reads are left to the next turn. */
