@@ -26,3 +26,22 @@ test.each([1, 2, 3])('stays sorted while it grows and shrinks (seed %i)', (seed)
     expect(next).toEqual(sorted.map((_, i) => sorted[i + 1]))
   }
 })
+
+test.each([1, 2, 3])('stays sorted if items arrive and leave in runs (seed %i)', (seed) => {
+  const random = new SeededRandom(seed)
+  const list = new SortedList<number>((a, b) => a - b)
+  const model = new Set<number>()
+  for (let run = 0; run < 300; run++) {
+    const [from, step] = [random.between(0, 3_000), random.between(1, 4)]
+    const isAdded = random.chance(0.6)
+    for (let value = from; value < from + 700; value += step)
+      if (!isAdded) {
+        list.delete(value)
+        model.delete(value)
+      } else if (!model.has(value)) {
+        list.add(value)
+        model.add(value)
+      }
+    expect(list.toArray().join()).toBe([...model].sort((a, b) => a - b).join())
+  }
+})

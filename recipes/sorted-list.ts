@@ -8,6 +8,9 @@ export class SortedList<T> {
   /** In order; none is empty. */
   #chunks: T[][] = []
   #size = 0
+  /** The position after the last added item, which may be outdated. Items often arrive in runs. */
+  #cursorChunk = 0
+  #cursorIndex = 0
   readonly #compare: (a: T, b: T) => number
 
   /**
@@ -51,16 +54,29 @@ export class SortedList<T> {
 
   add(item: T): void {
     this.#size++
-    const isLater = (other: T) => this.#compare(other, item) >= 0
-    const last = this.#chunks.at(-1)
-    if (last !== undefined && last.length < CHUNK_ITEMS_MAX && !isLater(last.at(-1)!))
-      return void last.push(item)
-    const chunkIndex = this.#findChunk(isLater)
-    const chunk = this.#chunks[chunkIndex]
-    if (chunk === undefined) return void this.#chunks.push([item])
-    chunk.splice(findFirst(chunk, isLater), 0, item)
+    if (this.#chunks.length === 0) return void this.#chunks.push([item])
+    if (!this.#belongsAtCursor(item)) this.#moveCursor(item)
+    const chunk = this.#chunks[this.#cursorChunk]!
+    const index = this.#cursorIndex++
+    if (index === chunk.length) chunk.push(item)
+    else chunk.splice(index, 0, item)
     if (chunk.length > CHUNK_ITEMS_MAX)
-      this.#chunks.splice(chunkIndex + 1, 0, chunk.splice(CHUNK_ITEMS_MAX / 2))
+      this.#chunks.splice(this.#cursorChunk + 1, 0, chunk.splice(CHUNK_ITEMS_MAX / 2))
+  }
+
+  #belongsAtCursor(item: T): boolean {
+    const chunk = this.#chunks[this.#cursorChunk]
+    const index = this.#cursorIndex
+    if (chunk === undefined || index === 0 || index > chunk.length) return false
+    if (this.#compare(chunk[index - 1]!, item) >= 0) return false
+    if (index < chunk.length) return this.#compare(chunk[index]!, item) >= 0
+    return this.#cursorChunk === this.#chunks.length - 1
+  }
+
+  #moveCursor(item: T): void {
+    const isLater = (other: T) => this.#compare(other, item) >= 0
+    this.#cursorChunk = this.#findChunk(isLater)
+    this.#cursorIndex = findFirst(this.#chunks[this.#cursorChunk]!, isLater)
   }
 
   /**

@@ -60,10 +60,10 @@ export function toLeaseId(lease: Lease | bigint): bigint {
   )
 }
 
-/** Decodes a key or value as UTF-8. Invalid bytes become U+FFFD. */
-export function toText(bytes: Uint8Array): string {
-  if (Buffer.isBuffer(bytes)) return bytes.toString()
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')
+/** Decodes a key or value as UTF-8, from a byte offset on. Invalid bytes become U+FFFD. */
+export function toText(bytes: Uint8Array, from = 0): string {
+  if (Buffer.isBuffer(bytes)) return bytes.toString(undefined, from)
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8', from)
 }
 
 /** In error messages, longer keys are truncated to this number of bytes. */

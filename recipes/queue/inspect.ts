@@ -100,7 +100,7 @@ export async function inspectQueue(
   for await (const page of client.kv.pages(keys.live, options)) {
     revision = page.revision
     for (const kv of page.kvs) {
-      const key = keys.parse(kv.keyString)
+      const key = keys.parse(kv)
       const record = key?.kind === 'item' ? parseItemRecord(kv) : undefined
       if (key === undefined || record === undefined) {
         paused ||= kv.keyString === keys.paused
@@ -175,7 +175,7 @@ class Workers {
 
   /** Adds a key under `live/`, if it is a claim or a consumer. */
   add(kv: KeyValue): void {
-    const kind = this.#keys.parse(kv.keyString)?.kind
+    const kind = this.#keys.parse(kv)?.kind
     if (kind === 'consumer') this.#consumers.push(kv)
     if (kind !== 'claim') return
     const id = parseId(this.#keys.claims, kv)

@@ -16,6 +16,7 @@
  */
 
 import type { KeyValue } from '../../client/index.js'
+import { toText } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
 
 /** A parsed key under `live/`. */
@@ -26,6 +27,7 @@ export interface LiveKey {
 }
 
 const LIVE_KINDS = ['item', 'claim', 'consumer'] as const
+const SLASH = 0x2f
 
 /** Names and parses the keys of one queue. */
 export class QueueKeys {
@@ -38,6 +40,8 @@ export class QueueKeys {
   readonly dead: { readonly prefix: string }
   readonly paused: string
   readonly tail: string
+  /** Size of the prefix of {@link live} in bytes. */
+  readonly #liveBytes: number
 
   /** @throws {ConclaveError} `invalid-argument`: the name is empty or ends in `/`. */
   constructor(name: string) {
@@ -50,6 +54,7 @@ export class QueueKeys {
     this.dead = { prefix: `${name}/dead/` }
     this.paused = `${name}/live/paused`
     this.tail = `${name}/tail`
+    this.#liveBytes = Buffer.byteLength(this.live.prefix)
   }
 
   item(id: string): string {
@@ -81,15 +86,21 @@ export class QueueKeys {
   }
 
   /** Parses a key under `live/`. Returns undefined for a key in any other format. */
-  parse(key: string): LiveKey | undefined {
-    const from = this.live.prefix.length
-    const slash = key.indexOf('/', from)
-    if (slash < 0 || slash === key.length - 1 || key.includes('/', slash + 1)) return undefined
-    for (const kind of LIVE_KINDS)
-      if (kind.length === slash - from && key.startsWith(kind, from))
-        return { kind, id: key.slice(slash + 1) }
+  parse({ key }: KeyValue): LiveKey | undefined {
+    for (const kind of LIVE_KINDS) {
+      if (!hasSegment(key, this.#liveBytes, kind)) continue
+      // A slice of the key's text would keep all of it in memory, and is slow to look up in a map.
+      const id = toText(key, this.#liveBytes + kind.length + 1)
+      return id === '' || id.includes('/') ? undefined : { kind, id }
+    }
     return undefined
   }
+}
+
+/** Whether a key has an ASCII word and a slash at an offset. */
+function hasSegment(key: Uint8Array, from: number, word: string): boolean {
+  for (let i = 0; i < word.length; i++) if (key[from + i] !== word.charCodeAt(i)) return false
+  return key[from + word.length] === SLASH
 }
 
 /** Returns the id at the end of the key of an item or a dead letter. */

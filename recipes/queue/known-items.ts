@@ -159,7 +159,7 @@ export class KnownItems {
     if (this.revision === 0) this.setPaused(false, revision)
     this.revision = revision
     for (const kv of kvs) {
-      const entry = this.#applyKey(kv, this.#keys.parse(kv.keyString), true)
+      const entry = this.#applyKey(kv, this.#keys.parse(kv), true)
       if (entry !== undefined) this.#updateList(entry, this.#remainingDelayMs(entry))
     }
   }
@@ -172,7 +172,7 @@ export class KnownItems {
     const all = new Set<KnownItem>()
     let changes = new Map<KnownItem, ItemChange>()
     for (const [i, { type, kv }] of events.entries()) {
-      const key = this.#keys.parse(kv.keyString)
+      const key = this.#keys.parse(kv)
       const entry = this.#applyKey(kv, key, type === 'put')
       if (entry !== undefined) {
         const isItem = key?.kind === 'item'
@@ -220,7 +220,7 @@ export class KnownItems {
     return delayMs === 0 ? 0 : Math.max(0, Math.min(delayMs, dueMs - this.#clock.wall()))
   }
 
-  /** Applies one key. Returns the item that it belongs to. */
+  /** Applies one key, unless {@link recordClaim} is ahead. Returns the item that it changed. */
   #applyKey(kv: KeyValue, key: LiveKey | undefined, exists: boolean): KnownItem | undefined {
     const { modRevision: revision } = kv
     if (key === undefined) {
@@ -239,10 +239,11 @@ export class KnownItems {
       entry = new KnownItem(key.id)
       this.#entries.set(key.id, entry)
     }
+    if (revision <= (key.kind === 'item' ? entry.itemRevision : entry.claimRevision))
+      return undefined
     this.#removeFromList(entry)
     if (key.kind === 'item') {
-      if (revision > entry.itemRevision)
-        entry.updateRecord(exists ? this.#parseRecord(kv) : undefined, kv.createRevision, revision)
+      entry.updateRecord(exists ? this.#parseRecord(kv) : undefined, kv.createRevision, revision)
       return entry
     }
     this.#countClaim(entry.claim, -1)
