@@ -77,7 +77,9 @@ export function formatQuantile(latenciesMs: readonly number[], fraction: number)
   return (sorted[Math.floor((sorted.length - 1) * fraction)] ?? Number.NaN).toFixed(1)
 }
 
-/** Returns the middle value; of an even number of values, the higher of the two. */
+/** Returns the middle value; of an even number of values, the mean of the middle two. */
 export function median(values: readonly number[]): number {
-  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN
+  if (values.length === 0) return Number.NaN
+  const sorted = [...values].sort((a, b) => a - b)
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2
 }
