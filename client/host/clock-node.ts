@@ -6,10 +6,13 @@ import { clearTimeout, performance, setImmediate, setTimeout } from './real-time
 
 /** Longest delay that setTimeout supports, in milliseconds. Longer waits use several timers. */
 const TIMEOUT_MS_MAX = 2_147_483_647
+/** Upper bound on the delays, in milliseconds, and so on the number of lists that Node keeps empty. */
+const SHORT_MS_MAX = 3_000
 
 /** Timer that never fires early. `setTimeout` may, since libuv rounds to whole milliseconds. */
 class NodeTimer implements Timer {
   readonly #dueMs: number
+  readonly #isShort: boolean
   readonly #run: () => void
   readonly #link: Link<NodeTimer> | undefined
   #handle: NodeJS.Timeout | undefined
@@ -18,12 +21,16 @@ class NodeTimer implements Timer {
   /** @param pending holds the timer until it has fired or been cancelled. */
   constructor(ms: number, run: () => void, pending?: LinkedList<NodeTimer>) {
     this.#dueMs = performance.now() + ms
+    this.#isShort = ms <= SHORT_MS_MAX
     this.#run = run
     this.#link = pending?.add(this)
     this.#arm(ms)
   }
 
   cancel(): void {
+    // Node deletes its list of the timers with one delay when the last of them is cleared, and
+    // builds it again for the next. After `unref`, the list stays until the delay has passed.
+    if (this.#isShort) this.#handle?.unref()
     clearTimeout(this.#handle)
     this.#handle = undefined
     this.#link?.remove()

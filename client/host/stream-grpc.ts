@@ -107,7 +107,7 @@ export abstract class GrpcStream<In, Out> implements MessageStream<In, Init<Out>
   protected onMessage(message: In): void {
     this.#isReading = false
     if (this.#isClosed) return
-    if (this.#isFlowing) this.#receiver!.message(message)
+    if (this.#isFlowing()) this.#receiver!.message(message)
     else this.#heldMessage = { message }
     this.#deliver()
   }
@@ -130,7 +130,7 @@ export abstract class GrpcStream<In, Out> implements MessageStream<In, Init<Out>
     this.#deliver()
   }
 
-  get #isFlowing(): boolean {
+  #isFlowing(): boolean {
     return this.#receiver !== undefined && !this.#isPaused && !this.#isClosed
   }
 
@@ -153,7 +153,7 @@ export abstract class GrpcStream<In, Out> implements MessageStream<In, Init<Out>
     }
     // Not recursive: one data frame may contain thousands of messages.
     while (
-      this.#isFlowing &&
+      this.#isFlowing() &&
       !this.#isReading &&
       !this.#hasPeerEnded &&
       this.#outcome === undefined

@@ -127,7 +127,7 @@ export class PipelineBatcher {
       if (batch.length === 0) break
       this.#send(batch)
     }
-    if (this.#shouldAcknowledge && !this.#isFull) this.#send([])
+    if (this.#shouldAcknowledge() && !this.#isFull) this.#send([])
     if (session === undefined && queue.needsSession) onSessionNeeded()
   }
 
@@ -161,7 +161,7 @@ export class PipelineBatcher {
         call.fail(call.createDecodeError(error))
       }
     }
-    if (queue.waitingCount > 0 || this.#shouldAcknowledge) this.scheduleFlush()
+    if (queue.waitingCount > 0 || this.#shouldAcknowledge()) this.scheduleFlush()
     this.#notifyIfIdle()
     return true
   }
@@ -187,7 +187,7 @@ export class PipelineBatcher {
     if (batch.length > 0 && queue.sentCount === batch.length) onFirstSent()
   }
 
-  get #shouldAcknowledge(): boolean {
+  #shouldAcknowledge(): boolean {
     const { session } = this.#options
     if (session === undefined) return false
     const calls = session.answeredSequence - session.acknowledgedSequence

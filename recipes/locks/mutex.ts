@@ -110,7 +110,7 @@ export class Mutex {
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
   async acquire(options: WaitOptions = {}): Promise<Lock> {
-    const held = await this.#acquirer.acquire(this.#queue, this.#request, options)
+    const held = await this.#acquirer.acquire(this.#queue, this.#createRequest(), options)
     return new Lock(held, this.owner)
   }
 
@@ -123,7 +123,7 @@ export class Mutex {
     const held = await this.#acquirer.tryAcquire(
       this.#queue,
       freeConditions,
-      this.#request,
+      this.#createRequest(),
       options,
     )
     return held && new Lock(held, this.owner)
@@ -158,7 +158,7 @@ export class Mutex {
     )
   }
 
-  get #request() {
+  #createRequest() {
     return { value: this.owner, shareAs: this.#shareAs }
   }
 }

@@ -147,11 +147,11 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #attempts = new Set<HandlerAttempt<T>>()
   readonly #gate: HandlerGate
   readonly #hooks: ClaimingConsumer<T> = {
-    getCapacity: () => this.#capacity,
+    getCapacity: () => this.#getCapacity(),
     getMode: (position) => {
-      const freeCount = this.#concurrency - this.#placesTaken
+      const freeCount = this.#concurrency - this.#getPlacesTaken()
       if (position >= freeCount || !this.#gate.isOpen) return 'prefetched'
-      return this.#sharingMode
+      return this.#getSharingMode()
     },
     onDead: (letter) => {
       this.#events.emit('dead', letter)
@@ -287,15 +287,15 @@ export class Consumer<T> implements AsyncDisposable {
         )
   }
 
-  get #capacity(): number {
-    return this.#claimedMax - this.#placesTaken
+  #getCapacity(): number {
+    return this.#claimedMax - this.#getPlacesTaken()
   }
 
-  get #placesTaken(): number {
+  #getPlacesTaken(): number {
     return this.#running.size - this.#acking.size + this.#prefetched.length
   }
 
-  get #sharingMode(): 'shared' | 'alone' {
+  #getSharingMode(): 'shared' | 'alone' {
     return this.#gate.slots > 1 ? 'shared' : 'alone'
   }
 
@@ -305,7 +305,7 @@ export class Consumer<T> implements AsyncDisposable {
     let rejections = 0
     try {
       while (!signal.aborted) {
-        const capacity = this.#capacity
+        const capacity = this.#getCapacity()
         if (capacity === 0) await this.#waitForFreePlace()
         else if (await this.#claim(capacity)) rejections = 0
         else await this.#backOff(rejections++, signal)
@@ -427,7 +427,7 @@ export class Consumer<T> implements AsyncDisposable {
     const { item, claim } = delivery
     const { preparation } = claim.attempt
     if (preparation !== 'none') {
-      const mode = preparation === 'isolate' ? 'alone' : this.#sharingMode
+      const mode = preparation === 'isolate' ? 'alone' : this.#getSharingMode()
       await this.#retryWhileHeld(claim, () => claim.recordStart(mode))
     }
     // Any of these may have happened while the item waited. It is delivered again.

@@ -245,7 +245,7 @@ export class ItemClaimer<T> {
   /** Claims ready items for waiting callers. Called whenever that may have become possible. */
   #claimIfNeeded(): void {
     if (this.#requests.size === 0 || this.#controller.signal.aborted) return
-    if (this.#claiming !== undefined && !this.#mayClaimAhead) return
+    if (this.#claiming !== undefined && !this.#mayClaimAhead()) return
     this.#watching ??= this.#watch()
     if (!this.#session?.alive) return void this.#openSession()
     this.#updateDemand()
@@ -269,13 +269,13 @@ export class ItemClaimer<T> {
   }
 
   /** Whether the only caller is a consumer with room for the items of one more transaction. */
-  get #mayClaimAhead(): boolean {
-    const countMax = Math.min(this.#soleCapacity ?? 0, CLAIMING_MAX)
+  #mayClaimAhead(): boolean {
+    const countMax = Math.min(this.#getSoleCapacity() ?? 0, CLAIMING_MAX)
     return this.#lastClaim !== undefined && this.#claimingCount + this.#txnItemsMax <= countMax
   }
 
   /** If the only caller is a consumer, its capacity, which may have grown since its request. */
-  get #soleCapacity(): number | undefined {
+  #getSoleCapacity(): number | undefined {
     if (this.#requests.size !== 1) return undefined
     return this.#requests.first!.request.consumer?.getCapacity()
   }
@@ -418,7 +418,7 @@ export class ItemClaimer<T> {
     const candidates: ClaimCandidate[] = []
     let bytes = 0
     for (const { request } of this.#requests) {
-      const max = this.#soleCapacity ?? request.max
+      const max = this.#getSoleCapacity() ?? request.max
       for (let position = 0; position < max; position++) {
         const entry = take[candidates.length]
         if (entry?.record === undefined) return candidates
@@ -500,7 +500,7 @@ export class ItemClaimer<T> {
       const { first } = this.#requests
       if (first === undefined) break
       const { max, consumer } = first.request
-      const granted = deliveries.splice(0, this.#soleCapacity ?? max)
+      const granted = deliveries.splice(0, this.#getSoleCapacity() ?? max)
       for (const delivery of granted) delivery.consumer = consumer
       this.#requestedCount -= max
       first.grant(granted)

@@ -206,7 +206,7 @@ export class Session implements AsyncDisposable {
 
   /** Whether the session is alive. False as soon as the clock has reached {@link aliveUntilMs}. */
   get alive(): boolean {
-    if (this.#lost === undefined && this.#remainingMs <= 0)
+    if (this.#lost === undefined && this.#getRemainingMs() <= 0)
       this.lose('expired', this.#createExpiredError())
     return this.#lost === undefined
   }
@@ -292,7 +292,7 @@ export class Session implements AsyncDisposable {
     return name + this.#keySuffix
   }
 
-  get #remainingMs(): number {
+  #getRemainingMs(): number {
     return this.aliveUntilMs - this.client.clock.now()
   }
 
@@ -310,7 +310,7 @@ export class Session implements AsyncDisposable {
 
   #scheduleExpiry(): void {
     this.#timer?.cancel()
-    this.#timer = this.client.clock.after(Math.max(0, this.#remainingMs), () => {
+    this.#timer = this.client.clock.after(Math.max(0, this.#getRemainingMs()), () => {
       if (this.alive) this.#scheduleExpiry()
     })
   }

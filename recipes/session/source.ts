@@ -103,7 +103,7 @@ export class SessionSource implements AsyncDisposable {
     await this.#backOff.wait(0)
     const session = await retryUntilSettled(
       this.client,
-      () => this.#isClosed,
+      () => this.#isClosed(),
       create,
       signal,
       BACKOFF,
@@ -114,12 +114,12 @@ export class SessionSource implements AsyncDisposable {
     return session
   }
 
-  get #isClosed(): boolean {
+  #isClosed(): boolean {
     return this.#controller.signal.aborted || this.client.closed
   }
 
   #checkOpen(): void {
-    if (this.#isClosed) throw createClosedError()
+    if (this.#isClosed()) throw createClosedError()
   }
 }
 recognizeCopies({ SessionSource })

@@ -233,10 +233,10 @@ export class Member {
    */
   assertReadable(): void {
     this.assertRunning()
-    if (!this.#hasState) throw etcdErrors.timeout.error()
+    if (!this.#hasState()) throw etcdErrors.timeout.error()
   }
 
-  get #hasState(): boolean {
+  #hasState(): boolean {
     return this.machine.appliedIndex > 0 && !this.#components.raft.isInstalling
   }
 
@@ -244,7 +244,7 @@ export class Member {
   async ready(): Promise<void> {
     const { clock } = this.#components.deps.host
     await this.#components.leaderTracker.waitForLeader()
-    while (this.isRunning && !this.#hasState) await sleep(clock, limits.STATE_POLL_INTERVAL_MS)
+    while (this.isRunning && !this.#hasState()) await sleep(clock, limits.STATE_POLL_INTERVAL_MS)
   }
 
   /** Resolves when the member list has this member's name and client URLs; never after a stop. */
