@@ -23,7 +23,7 @@ export { formatDate } from './host/format-date.js'
 export { loadHttp } from './host/http-module.js'
 export { LinkedList } from './host/linked-list.js'
 export { randomId } from './host/random.js'
-export { toText } from './kv/bytes.js'
+export { checkWellFormed, toText } from './kv/bytes.js'
 export { withToJson } from './kv/json-form.js'
 export {
   checkOptions as checkOptionNames,

@@ -18,14 +18,23 @@ export function toBytes(bytes: Bytes, name: string): Uint8Array {
   if (typeof bytes === 'string') {
     const ascii = bytes.length <= SHORT_TEXT_LENGTH ? encodeAscii(bytes) : undefined
     if (ascii !== undefined) return ascii
-    // Lone surrogates would all become U+FFFD, so different keys could have the same bytes.
-    if ((bytes as unknown as Wellformedness).isWellFormed()) return Buffer.from(bytes, 'utf8')
-    throw invalidArgument(`The ${name} contains a lone surrogate, which UTF-8 cannot encode.`)
+    checkWellFormed(bytes, name)
+    return Buffer.from(bytes, 'utf8')
   }
   if (bytes instanceof Uint8Array) return bytes
   throw invalidArgument(
     `The ${name} must be a string or a Uint8Array, not ${describeValue(bytes)}.`,
   )
+}
+
+/**
+ * Rejects lone surrogates. They would all become U+FFFD, so different keys could have the same bytes.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function checkWellFormed(text: string, name: string): void {
+  if (!(text as unknown as Wellformedness).isWellFormed())
+    throw invalidArgument(`The ${name} contains a lone surrogate, which UTF-8 cannot encode.`)
 }
 
 /** Returns undefined if the text is not ASCII. */

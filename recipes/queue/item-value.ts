@@ -2,7 +2,12 @@
 
 import { types } from 'node:util'
 import { ConclaveError, type KeyValue, type ValueCodec } from '../../client/index.js'
-import { describeValue, encodeValue, invalidArgument } from '../../client/internal.js'
+import {
+  checkWellFormed,
+  describeValue,
+  encodeValue,
+  invalidArgument,
+} from '../../client/internal.js'
 
 /** Upper bound on the size of a value, in bytes. etcd accepts requests of up to 1.5 MiB. */
 export const VALUE_BYTES_MAX = 1024 * 1024
@@ -19,6 +24,7 @@ export function encodeItemValue<In>(codec: Pick<ValueCodec<unknown, In>, 'encode
       `The codec must encode a value as a string or a Uint8Array, not ${describeValue(encoded)}.`,
     )
   }
+  if (typeof encoded === 'string') checkWellFormed(encoded, 'value')
   const bytes = Buffer.byteLength(encoded)
   if (bytes <= VALUE_BYTES_MAX) return { encoded, bytes }
   const text = `The value has ${bytes} bytes; the limit is ${VALUE_BYTES_MAX}. Store the data elsewhere and enqueue its location.`

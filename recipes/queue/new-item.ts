@@ -1,7 +1,12 @@
 /** Checks and encodes items before they are enqueued. */
 
 import type { Keyspace, ValueCodec } from '../../client/index.js'
-import { checkInteger, invalidArgument, type Known } from '../../client/internal.js'
+import {
+  checkInteger,
+  checkWellFormed,
+  invalidArgument,
+  type Known,
+} from '../../client/internal.js'
 import { checkSegment } from '../checks/names.js'
 import { createItemId } from './item-id.js'
 import { encodeItemValue, VALUE_BYTES_MAX } from './item-value.js'
@@ -51,6 +56,7 @@ export function createNewItem<In>(
 ): NewItem {
   if (id !== undefined) {
     checkSegment(id, 'id')
+    checkWellFormed(id, 'id')
     if (Buffer.byteLength(id) > ID_BYTES_MAX)
       throw invalidArgument(
         `id must have at most ${ID_BYTES_MAX} bytes, not ${Buffer.byteLength(id)}.`,

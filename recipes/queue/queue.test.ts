@@ -1,7 +1,7 @@
 /** Queues: order, round trips, exclusive claims, dead letters, bounds, ids and input validation. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { bytes, op } from '../../client/index.js'
+import { bytes, op, text } from '../../client/index.js'
 import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { LostError, NotHeldError, Queue, QueueFullError, type QueueItem } from '../index.js'
 
@@ -390,6 +390,14 @@ describe('input validation', () => {
       code: 'invalid-argument',
     })
     expect(worker.calls.size).toBe(0)
+  })
+
+  test.each(['id', 'value'])('enqueues no item if a late %s has half an emoji', async (field) => {
+    const { queue, worker } = sim.createUser('a', { codec: text })
+    const items = [...Array(80).fill({ value: 'x' }), { value: 'x', [field]: 'a\ud83d' }]
+    const error = await sim.failure(queue.enqueueMany(items))
+    expect([error.code, worker.calls.size]).toEqual(['invalid-argument', 0])
+    expect(error.message).toContain(`The ${field} contains a lone surrogate`)
   })
 
   test('rejects a value over 1 MiB and an invalid one before anything is sent', async () => {
