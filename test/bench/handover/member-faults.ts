@@ -26,7 +26,7 @@ export async function endMembers(cluster: ProcessCluster, count: number): Promis
     }
     const { kvs } = await clients[0]!.kv.getAll({ prefix: 'held/' })
     const aborted = locks.filter(({ signal }) => signal.aborted).length
-    return `Kills and restarts of members: ${count}. Locks released: ${HOLDERS - kvs.length} of ${HOLDERS}. Aborted: ${aborted}.\n`
+    return `Kills and restarts of members: ${count}. Locks released: ${HOLDERS - kvs.length} of ${HOLDERS}. Holders whose signal aborted: ${aborted}.\n`
   } finally {
     for (const client of clients) client.close()
   }
