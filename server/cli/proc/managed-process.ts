@@ -38,7 +38,6 @@ export class ManagedProcess {
   /** Undefined while the process runs, and before its first start. */
   exit: ProcessExit | undefined
   #group: ProcessGroup | undefined
-  #startedAtMs = 0
   #restartTimer: NodeJS.Timeout | undefined
 
   constructor(
@@ -60,7 +59,7 @@ export class ManagedProcess {
     const { name, port, readyUrl } = this.spec
     let state: ProcessStatus['state'] = this.#group ? 'running' : 'stopped'
     if (this.exit?.wasRequested === false) state = this.exit.status === 0 ? 'exited' : 'failed'
-    const uptimeSeconds = this.#group && Math.floor((performance.now() - this.#startedAtMs) / 1000)
+    const uptimeSeconds = this.#group && Math.floor(this.#group.uptimeMs / 1000)
     const lastExit = this.exit && describeExit(this.exit)
     return { name, state, pid: this.#group?.id, port, uptimeSeconds, lastExit, readyUrl }
   }
@@ -73,7 +72,6 @@ export class ManagedProcess {
     const onLine = (line: string) => log.onLine(this.spec.name, line)
     log.onStart(this.spec)
     this.exit = undefined
-    this.#startedAtMs = performance.now()
     this.#group = new ProcessGroup(this.spec, { stopTimeoutMs, output: log.output, onLine })
     void this.#group.ended.then((exit) => {
       this.#group = undefined

@@ -31,7 +31,7 @@ export interface ProcessExit {
 
 /** Options for {@link ProcessGroup}. */
 export interface ProcessGroupOptions {
-  /** Time from the request to stop until SIGKILL. */
+  /** Time from the signal to stop until SIGKILL. */
   readonly stopTimeoutMs: number
   /** The stream that `onLine` writes to. */
   readonly output: Writable
@@ -40,6 +40,11 @@ export interface ProcessGroupOptions {
 
 const HAS_GROUPS = process.platform !== 'win32'
 const POLL_INTERVAL_MS = 20
+/**
+ * Time from the start until the earliest signal. A shell loses a signal that arrives just before it
+ * starts its command, and a second signal would make many servers exit without cleaning up.
+ */
+const START_MS = 250
 /** The shell's exit code for a program that cannot be started. */
 const CANNOT_START = 127
 /** Starts the program only once its watchdog exists. One pipe keeps stdout and stderr in order. */
@@ -63,7 +68,8 @@ export class ProcessGroup {
   readonly #child: ChildProcess
   readonly #watchdog: Watchdog | undefined
   readonly #stopTimeoutMs: number
-  #killTimer: NodeJS.Timeout | undefined
+  readonly #startedAtMs: number
+  #stopTimer: NodeJS.Timeout | undefined
   #wasKilled = false
 
   constructor({ argv, env, cwd }: Program, { stopTimeoutMs, output, onLine }: ProcessGroupOptions) {
@@ -86,6 +92,7 @@ export class ProcessGroup {
     if (usesShell) this.#child.stdin?.end('\n')
     for (const stream of [this.#child.stdout, this.#child.stderr])
       if (stream) forwardLines(stream, output, onLine)
+    this.#startedAtMs = performance.now()
     this.ended = this.#waitForEnd()
   }
 
@@ -94,13 +101,23 @@ export class ProcessGroup {
     return this.#child.pid
   }
 
+  /** Time since the start. */
+  get uptimeMs(): number {
+    return performance.now() - this.#startedAtMs
+  }
+
   /** Sends a signal to the group, and SIGKILL after the timeout. Later calls do nothing. */
   stop(signal: NodeJS.Signals): void {
-    if (this.#killTimer !== undefined) return
-    if (HAS_GROUPS) this.#signal(signal)
-    else this.#child.stdin?.end()
-    this.#watchdog?.skipSignal()
-    this.#killTimer = setTimeout(() => this.kill(), this.#stopTimeoutMs)
+    if (this.#stopTimer !== undefined) return
+    const send = () => {
+      if (HAS_GROUPS) this.#signal(signal)
+      else this.#child.stdin?.end()
+      this.#watchdog?.skipSignal()
+      this.#stopTimer = setTimeout(() => this.kill(), this.#stopTimeoutMs)
+    }
+    const delayMs = START_MS - this.uptimeMs
+    if (delayMs > 0) this.#stopTimer = setTimeout(send, delayMs)
+    else send()
   }
 
   /** Kills the group. */
@@ -117,11 +134,11 @@ export class ProcessGroup {
         resolve(signal ?? (code! < 0 ? CANNOT_START : code!)),
       ),
     )
-    const exit = { status, wasRequested: this.#killTimer !== undefined, wasKilled: this.#wasKilled }
+    const exit = { status, wasRequested: this.#stopTimer !== undefined, wasKilled: this.#wasKilled }
     // The program may have left processes in the background.
     this.stop('SIGTERM')
     while (!this.#wasKilled && this.#signal(0)) await sleep(nodeClock, POLL_INTERVAL_MS)
-    clearTimeout(this.#killTimer)
+    clearTimeout(this.#stopTimer)
     this.#watchdog?.cancel()
     return exit
   }

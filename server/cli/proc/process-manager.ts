@@ -16,7 +16,7 @@ export const EXIT_POLICIES = ['keep', 'stop', 'restart'] as const
 export const ACTIONS = ['start', 'stop', 'restart', 'status'] as const
 /** One of {@link ACTIONS}. */
 export type Action = (typeof ACTIONS)[number]
-/** Default time from the request to stop until SIGKILL. */
+/** Default time from the signal to stop until SIGKILL. */
 export const STOP_TIMEOUT_MS = 10_000
 
 /** Options for {@link ProcessManager}. */
