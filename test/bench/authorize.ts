@@ -11,7 +11,7 @@ import { parseFlags, printUsage, wholeNumber, wholeNumbers } from '../support/co
 import { SeededRandom } from '../support/random.js'
 import { AuthBed } from '../support/state/auth-bed.js'
 import { MachineBed } from '../support/state/machine-bed.js'
-import { markdown } from './report.js'
+import { markdown, median } from './report.js'
 
 const USAGE = `npm run bench -- authorize [options]
 
@@ -91,6 +91,5 @@ function measurePutMicros(auth: AuthBed, keys: Buffer[], lease: bigint, puts: nu
 }
 
 function medianOfRounds(measure: (round: number) => number): number {
-  const results = Array.from({ length: ROUNDS }, (_, round) => measure(round))
-  return results.sort((a, b) => a - b)[ROUNDS >> 1]!
+  return median(Array.from({ length: ROUNDS }, (_, round) => measure(round)))
 }

@@ -358,14 +358,11 @@ let usedBytes = POOL_BYTES
 
 /** Copies a value out of the buffer that `lmdb` reuses for each read. */
 function copy(source: Uint8Array, size: number): Uint8Array {
-  const value = new Uint8Array(source.buffer, source.byteOffset, size)
-  if (size > POOL_BYTES / 4) return value.slice()
+  if (size > POOL_BYTES / 4) return new Uint8Array(source.buffer, source.byteOffset, size).slice()
   if (usedBytes + size >= POOL_BYTES) {
     pool = new ArrayBuffer(POOL_BYTES)
     usedBytes = 0
   }
-  const copied = new Uint8Array(pool, usedBytes, size)
-  copied.set(value)
   usedBytes += size
-  return copied
+  return copyBytes(source, new Uint8Array(pool, usedBytes - size, size))
 }
