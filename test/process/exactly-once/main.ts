@@ -9,7 +9,7 @@ import { runMarkerRound } from './run-marker-round.js'
 
 const USAGE = roundUsage(
   'exactly-once',
-  '  --pipeline LIST  require, off, or both in turn (require,off)\n',
+  '  --pipeline LIST  require, off, or both in turn, each for the whole time (require,off)\n',
 )
 
 process.exitCode = await command(
