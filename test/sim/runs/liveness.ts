@@ -340,9 +340,10 @@ function estimateWatchDrainMs({ links, tuning }: Plan): number {
 function mayOverloadFollowers({ links, tuning, work }: Plan): boolean {
   const limits = { ...DEFAULT_TUNING, ...tuning }
   const { inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
-  // With one message in flight, each append waits for the follower's disk.
+  // If one message fills the window, the next append waits for the follower's disk.
+  if (work.valueBytes > inflightBytesMax) return true
   if (links.farShare === 0) return inflightMessagesMax === 1
   // A snapshot takes seconds, and a reduced log cannot hold the entries that are written meanwhile.
-  if (tuning.logBytesMax !== undefined || work.valueBytes > inflightBytesMax) return true
+  if (tuning.logBytesMax !== undefined) return true
   return Math.min(inflightBytesMax, inflightMessagesMax * appendBytesMax) < AMPLE_WINDOW_BYTES
 }
