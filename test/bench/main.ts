@@ -1,6 +1,7 @@
 /** `npm run bench -- NAME [options]`: runs a benchmark. The default is `unary`. */
 
 import { orUsage, printUsage, UsageError } from '../support/command-line.js'
+import { useOwnTemporaryDirectory } from '../support/processes/end-with-parent.js'
 import { benchAbuse } from './abuse/bench.js'
 import { benchAuthorize } from './authorize.js'
 import { benchClient } from './client-bench.js'
@@ -39,6 +40,7 @@ const USAGE = `npm run bench -- ${NAMES.join('|')} [options]
 
 To list the options of a benchmark: npm run bench -- NAME --help`
 
+useOwnTemporaryDirectory()
 process.exitCode = await orUsage(async () => {
   const [name, ...rest] = process.argv.slice(2)
   if (name === '--help' || name === '-h') printUsage(USAGE)

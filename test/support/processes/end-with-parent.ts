@@ -1,5 +1,5 @@
 /**
- * Kills child processes when this process ends, for whatever reason.
+ * Kills child processes and removes temporary files when this process ends, for whatever reason.
  *
  * A shell in its own session reads the ids of the running children from a pipe. The pipe closes
  * when this process ends, even after SIGKILL, and the shell kills the children that are left. This
@@ -8,10 +8,15 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
+import { chmodSync, mkdtempSync } from 'node:fs'
 import type { Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 
 /** Each line contains the ids of all running children; only the last line counts. */
-const SHELL_SCRIPT = 'while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -KILL $pids'
+const KILL_SCRIPT = 'while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -KILL $pids'
+/** Runs twice, because children can create files until they have been killed. */
+const REMOVE_SCRIPT = 'read -r line; rm -rf -- "$1"; sleep 1; rm -rf -- "$1"'
 
 const running = new Set<number>()
 let shell: ChildProcess | undefined
@@ -29,16 +34,26 @@ export function endWithParent(child: ChildProcess): void {
   })
 }
 
+/** Sets `TMPDIR`, also for children, to a new directory that is removed when this process ends. */
+export function useOwnTemporaryDirectory(): void {
+  if (process.platform === 'win32') return
+  const directory = mkdtempSync(join(tmpdir(), 'conclave-'))
+  // A child may run as another user, as PostgreSQL does.
+  chmodSync(directory, 0o755)
+  startShell(REMOVE_SCRIPT, directory)
+  process.env['TMPDIR'] = directory
+}
+
 function reportChildren(): void {
-  shell ??= startShell()
+  shell ??= startShell(KILL_SCRIPT)
   shell.stdin?.write(`${[...running].join(' ')}\n`)
   if (running.size > 0) return
   shell.stdin?.end()
   shell = undefined
 }
 
-function startShell(): ChildProcess {
-  const started = spawn('sh', ['-c', SHELL_SCRIPT], {
+function startShell(script: string, ...args: string[]): ChildProcess {
+  const started = spawn('sh', ['-c', script, 'sh', ...args], {
     stdio: ['pipe', 'ignore', 'ignore'],
     // Ctrl-C signals the whole process group; the shell has to outlive this process.
     detached: true,
