@@ -87,6 +87,10 @@ describe('a report', () => {
     expect(text).toMatch(/locks held by two +2, for 2.5 s at most; no violation/)
   })
 
+  test('gives no duration if no lock had two holders', () => {
+    expect(formatReport(new Tally().totals(), 30_000, plain)).toMatch(/locks held by two +never$/m)
+  })
+
   test('prints a failure with its last events and the command that reruns it', () => {
     const failure = {
       seed: 17,

@@ -123,6 +123,7 @@ function unavailability({ longestUnavailableMs, longestUnavailableSeed }: Totals
  * Locks cannot prevent this, which is why they have fencing tokens.
  */
 function overlapText({ lockOverlaps, lockOverlapMsMax }: Totals): string {
+  if (lockOverlaps === 0) return 'never'
   const longest = `${(lockOverlapMsMax / 1000).toFixed(1)} s at most`
   return `${formatCount(lockOverlaps)}, for ${longest}; no violation: fencing tokens cover this`
 }

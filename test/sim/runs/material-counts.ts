@@ -28,14 +28,14 @@ export const MATERIAL_KINDS = [
   'semaphore grants',
   'election wins',
   'proclamations',
-  'election sightings',
+  'leader observations',
   'items enqueued',
-  'items given out',
-  'items acked',
+  'items delivered',
+  'items acknowledged',
   'cron runs',
   'rate limiters used',
-  'names finished',
-  'untroubled handler calls',
+  'names checked for leftover keys',
+  'handler calls checked for attempts',
   'accesses by users',
   'calls denied',
   'TLS handshakes',
@@ -45,11 +45,11 @@ export const MATERIAL_KINDS = [
   'session writes answered',
   'session reads',
   'session batches',
-  'session calls passed over',
+  'session calls skipped',
   'batches of ended sessions',
-  'sessions looked at',
-  'snapshots among sessions',
-  'members changed among sessions',
+  'session checks against the log',
+  'snapshots during sessions',
+  'membership changes during sessions',
 ] as const
 
 /** A kind of input. */
@@ -98,14 +98,16 @@ export function countMaterial(
     'semaphore grants': grants('semaphore'),
     'election wins': grants('election'),
     proclamations: locks.proclamations.filter(({ outcome }) => outcome === 'done').length,
-    'election sightings': sum(locks.observations, ({ sightings }) => sightings.length),
+    'leader observations': sum(locks.observations, ({ sightings }) => sightings.length),
     'items enqueued': queues.enqueues.filter(({ outcome }) => outcome === 'done').length,
-    'items given out': queues.deliveries.length,
-    'items acked': queues.deliveries.filter(({ ack }) => ack === 'done').length,
+    'items delivered': queues.deliveries.length,
+    'items acknowledged': queues.deliveries.filter(({ ack }) => ack === 'done').length,
     'cron runs': material.cronCalls.length,
     'rate limiters used': applications.permits.size,
-    'names finished': applications.finishedNames.length,
-    'untroubled handler calls': applications.hadTrouble ? 0 : applications.handlerCalls.length,
+    'names checked for leftover keys': applications.finishedNames.length,
+    'handler calls checked for attempts': applications.hadTrouble
+      ? 0
+      : applications.handlerCalls.length,
   }
 }
 
@@ -133,14 +135,14 @@ export function countSessionMaterial(
     'session writes answered': pipeline?.answered ?? 0,
     'session reads': pipeline?.reads ?? 0,
     'session batches': batches.length,
-    'session calls passed over': sum(batches, ({ command, result }) => {
+    'session calls skipped': sum(batches, ({ command, result }) => {
       if (!result?.ok) return 0
       return command!.pipeline!.calls.length - (result.response as BatchResponse).answers.length
     }),
     'batches of ended sessions': batches.filter(({ result }) => result?.ok === false).length,
-    'sessions looked at': sessionChecks,
-    'snapshots among sessions': installed.length,
-    'members changed among sessions': changes.length,
+    'session checks against the log': sessionChecks,
+    'snapshots during sessions': installed.length,
+    'membership changes during sessions': changes.length,
   }
 }
 
