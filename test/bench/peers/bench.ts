@@ -22,7 +22,7 @@ Needs redis-server and postgres, on the PATH or in REDIS_BIN and POSTGRES_BIN.
 
   --only LIST   some of ${GROUPS.join(',')}
   --rounds N    rounds, of which the median counts (3)
-  --seconds N   duration of each load, and of its warm-up (3)`
+  --seconds N   duration of each load, and of its warm-up (3); fewer lower conclave's rates`
 
 const FLAGS = {
   only: { type: 'string' },
