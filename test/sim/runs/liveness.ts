@@ -337,9 +337,12 @@ function estimateWatchDrainMs({ links, tuning }: Plan): number {
 }
 
 /** Whether the plan's limits can keep a follower behind for as long as the load lasts. */
-function mayOverloadFollowers({ links, tuning, work }: Plan): boolean {
+function mayOverloadFollowers({ disks, links, tuning, work }: Plan): boolean {
   const limits = { ...DEFAULT_TUNING, ...tuning }
   const { inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
+  // Applying waits for the database, which needs a sync for each batch.
+  const recordsPerSecond = (limits.backendCommitWritesMax * 1_000) / disks.syncMsMean
+  if (recordsPerSecond < work.stepsPerSecond) return true
   // If one message fills the window, the next append waits for the follower's disk.
   if (work.valueBytes > inflightBytesMax) return true
   if (links.farShare === 0) return inflightMessagesMax === 1
