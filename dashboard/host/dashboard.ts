@@ -39,7 +39,8 @@ export interface DashboardOptions {
   /**
    * Host names under which browsers reach the dashboard, such as `ops.example.com`. `localhost` and
    * IP addresses are always allowed. Other names are refused, because any site can point its own
-   * name at this machine.
+   * name at this machine. For a proxy on a port other than 80 or 443, add that port to its name or
+   * address: `ops.example.com:8080`.
    */
   readonly hosts?: readonly string[] | undefined
   /** The option `prefix` of the Coordinators. Default: `conclave`. */
@@ -124,9 +125,9 @@ function checkOptions(options: DashboardOptions): void {
   checkList(hosts, 'hosts')
   for (const host of hosts) {
     checkString(host, 'each of hosts')
-    if (!/^[\w.-]+$/.test(host))
+    if (!/^([\w.-]+|\[[\da-f:.]+\])(:\d{1,5})?$/i.test(host))
       throw invalidArgument(
-        `hosts must have names such as 'ops.example.com', without a scheme or port, not ${describeValue(host)}.`,
+        `hosts must have names such as 'ops.example.com' or 'ops.example.com:8080', without a scheme or path, not ${describeValue(host)}.`,
       )
   }
 }

@@ -8,8 +8,9 @@ import { Refusal } from './responses.js'
 /** Refuses a host name that another site could have pointed at this machine (DNS rebinding). */
 export function checkHost(request: IncomingMessage, hosts: readonly string[]): void {
   const host = readHost(request)
-  const name = /^(?:\[(.*)\]|([^:]*))(?::\d*)?$/.exec(host)?.slice(1).join('') ?? ''
-  if (isIP(name) !== 0 || /^([\w-]+\.)*localhost$/.test(name) || hosts.includes(name)) return
+  const name = toName(host)
+  if (isIP(name) !== 0 || /^([\w-]+\.)*localhost$/.test(name)) return
+  if (hosts.some((listed) => toName(listed) === name)) return
   throw new Refusal(
     403,
     `The host ${JSON.stringify(host)} is not allowed. Add its name to the option hosts, or to --allow-host.`,
@@ -25,15 +26,26 @@ export function checkOrigin(request: IncomingMessage, hosts: readonly string[]):
   const { origin, 'sec-fetch-site': site } = request.headers
   const url = origin !== undefined && URL.canParse(origin) ? new URL(origin) : undefined
   // A proxy may have replaced the header Host.
-  const isOwn = url?.host === readHost(request) || hosts.includes(url?.host ?? '')
+  const isOwn = url !== undefined && (url.host === readHost(request) || isListed(url, hosts))
   // Browsers send Sec-Fetch-Site only over TLS and to loopback.
   if (site === undefined ? origin !== undefined && !isOwn : site !== 'same-origin')
     throw new Refusal(
       403,
-      `Requests from ${JSON.stringify(origin ?? site)} are not allowed. Behind a proxy, add its public name to the option hosts, or to --allow-host.`,
+      `Requests from ${JSON.stringify(origin ?? site)} are not allowed. If that is your proxy, add ${url ? JSON.stringify(url.host) : 'its public name and port'} to the option hosts, or to --allow-host.`,
     )
   if (request.headers[SESSION_HEADER] === undefined)
     throw new Refusal(403, `The header ${SESSION_HEADER} is missing. Use the dashboard's page.`)
+}
+
+/** The port must match too, because another port of the same machine may serve another site. */
+function isListed({ host, hostname, port, protocol }: URL, hosts: readonly string[]): boolean {
+  const defaultPort = protocol === 'https:' ? 443 : 80
+  return hosts.includes(host) || hosts.includes(`${hostname}:${port || defaultPort}`)
+}
+
+/** Removes the port, and the brackets of an IPv6 address. */
+function toName(host: string): string {
+  return /^(?:\[(.*)\]|([^:]*))(?::\d*)?$/.exec(host)?.slice(1).join('') ?? ''
 }
 
 function readHost({ headers }: IncomingMessage): string {

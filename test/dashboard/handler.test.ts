@@ -105,6 +105,19 @@ describe('guards', () => {
       ])
   })
 
+  test('accept the page behind a proxy that leaves its port out of Host', async () => {
+    const { url } = await start({ hosts: ['ops.test:8080', '[::1]:8080', 'plain.test:80'] })
+    const from = (origin: string) =>
+      call(`${url}api/locks`, { headers: { host: 'ops.test', origin } })
+    for (const origin of ['http://ops.test:8080', 'http://[::1]:8080', 'http://plain.test'])
+      expect([origin, (await from(origin)).status]).toEqual([origin, 200])
+    expect((await from('http://other.test:8080')).status).toBe(403)
+    expect(await from('http://ops.test:9090')).toMatchObject({
+      status: 403,
+      message: expect.stringContaining('add "ops.test:9090" to the option hosts'),
+    })
+  })
+
   test('readOnly refuses every action', async () => {
     const { url } = await start({ readOnly: true })
     for (const name of Object.keys(ACTIONS)) {
