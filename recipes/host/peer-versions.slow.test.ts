@@ -1,12 +1,15 @@
 /**
  * Runs the tests of the adapters with the oldest and the newest version of their peers, which are
- * installed under aliases. The tests of the gRPC resolver load several versions themselves.
+ * installed under aliases or in `NESTJS_DIR`. The tests of the gRPC resolver load several versions
+ * themselves.
  */
 
 import { execFile } from 'node:child_process'
 import { expect, test } from '@jest/globals'
 import { testWithNode } from '../../test/support/node-versions.js'
+import { testWithTools } from '../../test/support/skip.js'
 
+const { NESTJS_DIR } = process.env
 const UNDICI_TESTS = 'recipes/host/undici-dispatcher.slow.test.ts'
 
 /** Runs a test file in which imports of `peer` load `alias`. */
@@ -36,5 +39,14 @@ test.each(['oldest', 'newest'])('instrument() works with the %s OpenTelemetry AP
     'client/opentelemetry.test.ts',
     '@opentelemetry/api',
     `opentelemetry-api-${age}`,
+  ),
+)
+
+testWithTools({ NESTJS_DIR }, 'the decorators work with NestJS 12', () =>
+  expectToPass(
+    process.execPath,
+    'recipes/host/nestjs/decorators.slow.test.ts',
+    '@nestjs/(common|core|testing)',
+    `${NESTJS_DIR}/12/node_modules/@nestjs/$1/index.js`,
   ),
 )

@@ -136,6 +136,7 @@ describe('a program', () => {
       'undici',
       '@nestjs/common',
       '@nestjs/core',
+      'rxjs',
     ]
     at = await packed.program('program', installed, {
       'client.mjs': USES_CLIENT,

@@ -72,10 +72,13 @@ export class Declarations {
   add(job: CronJob): Promise<void> {
     const text = JSON.stringify(job, Object.keys(job).sort()) + JSON.stringify(listParts(job))
     const digest = createHash('sha256').update(text).digest('base64url').slice(0, DIGEST_LENGTH)
-    return new Promise((resolve, reject) => {
+    const earlier = this.#declarations.get(job.name)
+    const stored = new Promise<void>((resolve, reject) => {
       const state = { isNew: true, isWriting: false, waitsUntilMs: undefined }
       this.#declarations.set(job.name, { job, digest, resolve, reject, ...state })
     })
+    if (earlier !== undefined) stored.then(earlier.resolve, earlier.reject)
+    return stored
   }
 
   /** Rejects the calls to {@link add} that have not resolved. */

@@ -2,6 +2,9 @@
 
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import type { JobOptions } from '../../coordinator/options.js'
+import { toPlainJob } from '../../cron/store/check-job.js'
+import { createJobRecord } from '../../cron/store/job-record.js'
+import { createTicks, type Ticks } from '../../cron/store/ticks.js'
 import { translateNestExpression, translateNestZone } from './cron-dialect.js'
 
 /** A cron expression, or the time of a single run as a `Date` or as a `DateTime` of Luxon. */
@@ -15,7 +18,7 @@ export interface CronOptions extends JobOptions {
   readonly timeZone?: string
   /** Offset from UTC in minutes, instead of `timeZone`. */
   readonly utcOffset?: number
-  /** Whether this instance leaves the job out. Default: false. */
+  /** Whether this instance leaves the job out until its `start()` is called. Default: false. */
   readonly disabled?: boolean
   /** Whether to skip ticks while a run is active on any instance. Default: false. */
   readonly waitForCompletion?: boolean
@@ -25,6 +28,12 @@ export interface CronOptions extends JobOptions {
   readonly unrefTimeout?: boolean
   /** Has no effect: a tick may be a minute late. */
   readonly threshold?: number
+}
+
+/** Returns the ticks of a job. @throws {ConclaveError} `invalid-argument`. */
+export function toTicks(name: string, time: CronTime, given: CronOptions): Ticks {
+  const [schedule, { shared: _, ...options }] = toSchedule(time, given)
+  return createTicks(createJobRecord(toPlainJob({ name, schedule, ...options }).job, 0, undefined))
 }
 
 /**

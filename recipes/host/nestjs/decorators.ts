@@ -1,7 +1,7 @@
 /** The decorators for methods of providers and controllers. */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { Inject, Optional, SetMetadata } from '@nestjs/common'
+import { Inject, Optional } from '@nestjs/common'
 import { ConclaveError } from '../../../client/index.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
 import type { Name } from '../../coordinator/keys.js'
@@ -9,6 +9,8 @@ import type { LeadOptions } from '../../coordinator/options.js'
 import type { JobHandler } from '../../cron/worker/run-context.js'
 import type { Lock as HeldLock } from '../../locks/mutex.js'
 import type { CronOptions, CronTime } from './cron-job.js'
+import { lockMethod } from './locked-method.js'
+import { ProvidedObjects } from './providers.js'
 
 type Run = Parameters<JobHandler>[0]
 
@@ -20,10 +22,17 @@ export interface LockMethodOptions {
   readonly shared?: boolean
 }
 
-/** What `@Cron()` and `@Leader()` store on a method, by metadata key. */
+/** What each `@Cron()` and `@Leader()` stores. */
+export interface Declaration {
+  readonly name: Name | ((provider: never) => Name) | undefined
+  /** Name of the class when it was defined. */
+  readonly className: string
+}
+
+/** The declarations by metadata key. */
 export interface Declarations {
-  readonly 'conclave:cron': { readonly time: CronTime; readonly options: CronOptions }
-  readonly 'conclave:leader': { readonly name: Name | undefined; readonly options: LeadOptions }
+  readonly 'conclave:cron': Declaration & { readonly time: CronTime; readonly options: CronOptions }
+  readonly 'conclave:leader': Declaration & { readonly options: LeadOptions }
 }
 
 /** Property into which Nest injects the coordinator for `@Lock()`, whatever the class's scope. */
@@ -35,24 +44,34 @@ export const callContext = new AsyncLocalStorage<{ readonly run?: Run; readonly 
 /**
  * Runs the method on a schedule, on one instance of the service for each tick. Takes the arguments
  * of `@Cron()` in `@nestjs/schedule`. An invalid argument fails the start of the application.
+ *
+ * @param options `name` can also be a function of the provider, for a class with several objects.
  */
-export function Cron(time: CronTime, options: CronOptions = {}): MethodDecorator {
-  return SetMetadata('conclave:cron', { time, options })
+export function Cron(
+  time: CronTime,
+  options: CronOptions | (Omit<CronOptions, 'name'> & { name(provider: never): string }) = {},
+): MethodDecorator {
+  const { name, ...others } = options
+  return addDeclaration('conclave:cron', { name: name || undefined, time, options: others })
 }
 
 /**
  * Calls the method with the term when this instance becomes the leader. The method must stop its
  * work when `term.signal` aborts.
  *
- * @param name default: `<class>.<method>`.
+ * @param name the name, or a function of the provider that returns it. Default: `<class>.<method>`.
  */
-export function Leader(name?: Name, options: LeadOptions = {}): MethodDecorator {
-  return SetMetadata('conclave:leader', { name, options })
+export function Leader(
+  name?: Name | ((provider: never) => Name),
+  options: LeadOptions = {},
+): MethodDecorator {
+  return addDeclaration('conclave:leader', { name, options })
 }
 
 /**
- * Holds a lock during each call of the method, which must be `async`. A call rejects with the
- * errors of `Coordinator.lock`, such as `busy` and `unavailable`. The lock is not reentrant.
+ * Holds a lock during each call of the method, which must return a promise, an Observable or an
+ * async generator. The last two keep the lock until they end or their consumer stops. A call fails
+ * with the errors of `Coordinator.lock`, such as `busy` and `unavailable`. It is not reentrant.
  *
  * @param name the name, or a function of the method's arguments that returns it. Default:
  *   `<class>.<method>`.
@@ -64,19 +83,24 @@ export function Lock(
   return (prototype, key, descriptor: PropertyDescriptor) => {
     const method = descriptor.value as (...args: unknown[]) => unknown
     const label = `${prototype.constructor.name}.${String(key)}`
-    async function locked(this: { [COORDINATOR]?: Coordinator }, ...args: never[]) {
-      const app = this?.[COORDINATOR]
+    const locked = lockMethod(method, (self: { [COORDINATOR]?: Coordinator }, args) => {
+      const app = self?.[COORDINATOR] ?? ProvidedObjects.findCoordinator(self)
       if (app === undefined)
         throw new ConclaveError(
           'failed-precondition',
-          `${label} has @Lock(), but no Coordinator. Let Nest create the object, and import ConclaveModule.forRoot() or, in a test, provide a Coordinator.`,
+          `${label} has @Lock(), but no Coordinator. Make the object a provider, and import ConclaveModule.forRoot() or, in a test, provide a Coordinator.`,
         )
       const lockName = typeof name === 'function' ? name(...args) : (name ?? label)
       const outer = callContext.getStore()
-      const call = (lock: HeldLock) =>
-        callContext.run({ ...outer, lock }, () => method.apply(this, args))
-      return app.lock(lockName, call, options)
-    }
+      return {
+        label,
+        app,
+        withLock(work, signal) {
+          const call = (lock: HeldLock) => callContext.run({ ...outer, lock }, work, lock)
+          return app.lock(lockName, call, signal ? { ...options, signal } : options)
+        },
+      }
+    })
     Object.defineProperty(locked, 'name', { value: method.name })
     // Routes, guards and schedules that other decorators have stored on the method.
     for (const one of Reflect.getOwnMetadataKeys(method))
@@ -95,4 +119,33 @@ export function currentRun(): Run | undefined {
 /** Returns the innermost lock that `@Lock()` holds, with its `signal` and `fencingToken`. */
 export function currentLock(): HeldLock | undefined {
   return callContext.getStore()?.lock
+}
+
+/** Returns what the decorators of a method have stored, from the top one down. */
+export function readDeclarations<Key extends keyof Declarations>(
+  instance: object,
+  method: string,
+  key: Key,
+): Declarations[Key][] {
+  let prototype = Object.getPrototypeOf(instance)
+  while (!Object.hasOwn(prototype, method)) prototype = Object.getPrototypeOf(prototype)
+  return (
+    Reflect.getOwnMetadata(key, prototype, method) ??
+    Reflect.getMetadata(key, Object(Reflect.get(instance, method))) ??
+    []
+  )
+}
+
+function addDeclaration<Key extends keyof Declarations>(
+  key: Key,
+  declaration: Omit<Declarations[Key], 'className'>,
+): MethodDecorator {
+  return (prototype, method, descriptor: PropertyDescriptor) => {
+    const lower = Reflect.getOwnMetadata(key, prototype, method) ?? []
+    const all = [{ ...declaration, className: prototype.constructor.name }, ...lower]
+    // Another decorator may replace the function, and a mixin may copy it to another class.
+    Reflect.defineMetadata(key, all, prototype, method)
+    Reflect.defineMetadata(key, all, descriptor.value)
+    return descriptor
+  }
 }

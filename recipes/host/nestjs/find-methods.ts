@@ -1,45 +1,112 @@
-/** Finds the methods of an application that have one of our decorators. */
+/** Finds the methods of an application that have one of our decorators, and names their work. */
 
 import type { LoggerService } from '@nestjs/common'
 import { MetadataScanner, type ModulesContainer } from '@nestjs/core'
-import type { Declarations } from './decorators.js'
+import type { Name } from '../../coordinator/keys.js'
+import { type Declaration, type Declarations, readDeclarations } from './decorators.js'
+import { createSuffixes, haveSameInputs } from './provider-inputs.js'
+import { listInstances, listProviders, type Provider } from './providers.js'
 
-/** A decorated method of a provider or controller. */
-export interface FoundMethod<Declaration> {
-  /** `<class>.<method>`, after the module's name if several modules have such a method. */
+/** One decorator on a method of a provider or controller. */
+export interface FoundMethod<D> {
+  /** `<class>.<method>`, with what tells it from other such methods. */
   readonly label: string
-  readonly declaration: Declaration
+  /** The name from the decorator, or else the label. */
+  readonly name: Name
+  readonly declaration: D
   call(...args: unknown[]): unknown
 }
 
-/** Warns about methods of request-scoped providers, which have no instance to call. */
+interface Candidate<D = Declaration> extends Pick<FoundMethod<D>, 'declaration' | 'call'> {
+  label: string
+  readonly givenName: Name | undefined
+  readonly provider: Provider
+}
+
+/** The name that Nest's `mixin()` gives a class. It differs in each process. */
+const RANDOM_NAME = /^[0-9a-f]{21}$/
+
+/** Warns about methods that never run, and about default names that need the user's attention. */
 export function findMethods<Key extends keyof Declarations>(
   modules: ModulesContainer,
   key: Key,
   logger: LoggerService,
 ): FoundMethod<Declarations[Key]>[] {
+  const candidates = listCandidates(modules, key, logger)
+  const found = groupByLabel(candidates).flatMap((group) => dropRepeated(group, logger))
+  for (const group of groupByLabel(found)) if (group.length > 1) extendLabels(group, logger)
+  return found.map((one) => ({ ...one, name: one.givenName ?? one.label }))
+}
+
+function listCandidates<Key extends keyof Declarations>(
+  modules: ModulesContainer,
+  key: Key,
+  logger: LoggerService,
+): Candidate<Declarations[Key]>[] {
   const scanner = new MetadataScanner()
   const seen = new Set<unknown>()
-  const found: (FoundMethod<Declarations[Key]> & { readonly module: string })[] = []
-  for (const { name: module, controllers, providers } of modules.values())
-    for (const wrapper of [...controllers.values(), ...providers.values()]) {
-      const instance = wrapper.instance as Record<string, () => unknown> | null
-      if (typeof instance !== 'object' || instance === null) continue
-      if (wrapper.isAlias || seen.has(instance)) continue
-      seen.add(instance)
-      for (const name of scanner.getAllMethodNames(Object.getPrototypeOf(instance))) {
-        const method = instance[name]
-        const declaration = typeof method === 'function' && Reflect.getMetadata(key, method)
-        if (!declaration) continue
-        const label = `${String(wrapper.name)}.${name}`
-        const call = (...args: unknown[]) => Reflect.apply(instance[name]!, instance, args)
-        if (wrapper.isDependencyTreeStatic()) found.push({ module, label, declaration, call })
-        else logger.warn(`${label} never runs: it is request-scoped. Move it to another provider.`)
-      }
-    }
-  return found.map((one) =>
-    found.some((other) => other !== one && other.label === one.label)
-      ? { ...one, label: `${one.module}.${one.label}` }
-      : one,
-  )
+  return listProviders(modules).flatMap((provider) => {
+    const [instance] = listInstances(provider)
+    if (instance === undefined || seen.has(instance)) return []
+    seen.add(instance)
+    return scanner.getAllMethodNames(Object.getPrototypeOf(instance)).flatMap((method) =>
+      readDeclarations(instance, method, key).flatMap((declaration, i) => {
+        const { name, className } = declaration
+        const owner = String(provider.name).replace(RANDOM_NAME, className)
+        const label = `${owner}.${method}${i === 0 ? '' : `#${i + 1}`}`
+        if (!provider.isDependencyTreeStatic()) {
+          logger.warn(`${label} never runs: it is request-scoped. Move it to another provider.`)
+          return []
+        }
+        const givenName = typeof name === 'function' ? name(instance as never) : name
+        const call = (...args: unknown[]) => Reflect.get(instance, method).apply(instance, args)
+        return [{ label, givenName, provider, declaration, call }]
+      }),
+    )
+  })
+}
+
+/** Nest creates an object for each module that lists a class. Only the first one runs the method. */
+function dropRepeated<C extends Candidate>(group: readonly C[], logger: LoggerService): C[] {
+  const kept: C[] = []
+  for (const one of group) {
+    const first = kept.find(
+      ({ givenName, provider }) =>
+        String(givenName) === String(one.givenName) && haveSameInputs(provider, one.provider),
+    )
+    if (first === undefined) kept.push(one)
+    else
+      logger.warn(
+        `${one.label} runs only in ${moduleOf(first)}, although ${moduleOf(one)} also lists its class. List the class in one module, and export it.`,
+      )
+  }
+  return kept
+}
+
+/** Makes equal labels differ: by the module and, if that is not enough, by a suffix. */
+function extendLabels(group: readonly Candidate[], logger: LoggerService): void {
+  const { label } = group[0]!
+  for (const one of group) one.label = `${moduleOf(one)}.${label}`
+  const unnamed = group.filter(({ givenName }) => givenName === undefined)
+  const stillEqual = groupByLabel(unnamed).filter((same) => same.length > 1)
+  for (const same of stillEqual) {
+    const suffixes = createSuffixes(same.map(({ provider }) => provider))
+    for (const [i, one] of same.entries()) one.label += `.${suffixes[i]}`
+  }
+  const repeatsClass = new Set(unnamed.map(({ declaration }) => declaration)).size < unnamed.length
+  if (repeatsClass || stillEqual.length > 0)
+    logger.warn(
+      `${label} runs in ${unnamed.length} providers that differ, as ${unnamed.map((one) => one.label).join(', ')}. ` +
+        'If it should run once, list its class in one module. Otherwise give it a name that is a function of the provider, so that all versions agree on it.',
+    )
+}
+
+function groupByLabel<C extends Candidate>(candidates: readonly C[]): C[][] {
+  const groups = new Map<string, C[]>()
+  for (const one of candidates) groups.set(one.label, [...(groups.get(one.label) ?? []), one])
+  return [...groups.values()]
+}
+
+function moduleOf({ provider }: Candidate): string | undefined {
+  return provider.host?.name
 }

@@ -13,4 +13,11 @@ export {
 } from './decorators.js'
 export { ConclaveHealthIndicator } from './health-indicator.js'
 export { ConclaveModule } from './module.js'
-export type { ConclaveModuleAsyncOptions, ConclaveModuleOptions } from './module-options.js'
+export type {
+  ConclaveModuleAsyncOptions,
+  ConclaveModuleClassOptions,
+  ConclaveModuleOptions,
+  ConclaveOptionsFactory,
+} from './module-options.js'
+export type { ScheduledJob, TickDate } from './scheduled-job.js'
+export { SchedulerRegistry } from './scheduler-registry.js'

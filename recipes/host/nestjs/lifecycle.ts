@@ -1,25 +1,28 @@
 /** Starts and stops the work of a coordinator with the hooks of a NestJS application. */
 
 import type { Server } from 'node:http'
-import { Logger } from '@nestjs/common'
+import * as nest from '@nestjs/common'
 import type { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
-import { ConclaveError, type Timer } from '../../../client/index.js'
-import { messageOf } from '../../../client/internal.js'
+import { checkBoolean } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
-import { hasCode } from '../../errors.js'
 import { registerServer } from '../register-server.js'
-import { toSchedule } from './cron-job.js'
-import { callContext, type Declarations } from './decorators.js'
-import { type FoundMethod, findMethods } from './find-methods.js'
+import { findMethods } from './find-methods.js'
+import { runToEnd } from './lazy-results.js'
 import type { ConclaveModuleOptions } from './module-options.js'
+import { ProvidedObjects } from './providers.js'
+import { addToScheduleModule, hasScheduleModuleWithoutJobs } from './schedule-module.js'
+import { ScheduledJob } from './scheduled-job.js'
+import type { SchedulerRegistry } from './scheduler-registry.js'
 
-const logger = new Logger('Conclave')
+const logger = new nest.Logger('Conclave')
 
 /** Coordinators in tests that name no cluster. Their retries would keep the test from exiting. */
 const withoutCluster = new WeakSet<Coordinator>()
 
 /** Creates a coordinator that logs through Nest. */
-export function createCoordinator({ register: _, ...options }: ConclaveModuleOptions): Coordinator {
+export function createCoordinator(given: ConclaveModuleOptions): Coordinator {
+  const { register: _, cronJobs = true, ...options } = given
+  checkBoolean(cronJobs, 'cronJobs')
   if (options.client !== undefined) return new Coordinator(options)
   const log = {
     debug() {},
@@ -37,95 +40,107 @@ export function createCoordinator({ register: _, ...options }: ConclaveModuleOpt
   return app
 }
 
-/** The hooks of `ConclaveModule`. */
+/** The hooks of `ConclaveModule`. In a microservice, NestJS 11 can call each of them twice. */
 export class Lifecycle {
   readonly #app: Coordinator
   readonly #options: ConclaveModuleOptions
   readonly #modules: ModulesContainer
   readonly #http: HttpAdapterHost
-  readonly #delays: Timer[] = []
+  readonly #registry: SchedulerRegistry
+  readonly #objects: ProvidedObjects
+  #jobs: ScheduledJob[] = []
+  #initialized: Promise<void> | undefined
+  #started: Promise<void> | undefined
 
   constructor(
     app: Coordinator,
     options: ConclaveModuleOptions,
     modules: ModulesContainer,
     http: HttpAdapterHost,
+    registry: SchedulerRegistry,
   ) {
     this.#app = app
     this.#options = options
     this.#modules = modules
     this.#http = http
+    this.#registry = registry
+    this.#objects = new ProvidedObjects(app, modules)
   }
 
-  async onApplicationBootstrap(): Promise<void> {
-    const app = this.#app
-    if (withoutCluster.has(app))
-      return logger.warn(
-        'NODE_ENV is test and no cluster is named, so no job, leader or registration starts. Provide a Coordinator from conclave/testing, or set CONCLAVE_ENDPOINTS.',
-      )
-    try {
-      const jobs = findMethods(this.#modules, 'conclave:cron', logger)
-      await Promise.all(jobs.map((job) => this.#schedule(job)))
-      const leaders = findMethods(this.#modules, 'conclave:leader', logger)
-      for (const { label, declaration, call } of leaders)
-        app.lead(
-          declaration.name ?? label,
-          async (term) => void (await call(term)),
-          declaration.options,
-        )
-    } catch (error) {
-      // The other jobs must not run in an application that has failed to start.
-      await this.onModuleDestroy()
-      await app.close()
-      throw error
-    }
-    const { register } = this.#options
-    const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
-    if (register)
-      server?.once('listening', () => registerServer(app, { ...Object(register), server }))
+  onModuleInit(): Promise<void> {
+    this.#initialized ??= this.#closeOnFailure(() => this.#findJobs())
+    return this.#initialized
+  }
+
+  onApplicationBootstrap(): Promise<void> {
+    this.#started ??= this.#closeOnFailure(() => this.#start())
+    return this.#started
   }
 
   /** Runs before the hooks of other modules. Requests can still take locks afterwards. */
   async onModuleDestroy(): Promise<void> {
-    for (const delay of this.#delays) delay.cancel()
+    for (const job of this.#jobs) job.close()
     await this.#app.drain()
   }
 
   /** Runs when the HTTP server has closed. */
-  onApplicationShutdown(): Promise<void> {
-    return this.#app.close()
+  async onApplicationShutdown(): Promise<void> {
+    await this.#app.close()
+    this.#objects.close()
   }
 
-  async #schedule(method: FoundMethod<Declarations['conclave:cron']>): Promise<void> {
-    const { label, declaration, call } = method
-    const { name, disabled, initialDelay = 0 } = declaration.options
-    if (disabled) return
-    const schedule = async () => {
-      try {
-        const [expression, options] = toSchedule(declaration.time, declaration.options)
-        await this.#app.schedule(
-          name || label,
-          expression,
-          async (run) => {
-            try {
-              await callContext.run({ run }, call)
-            } catch (error) {
-              logger.error(error)
-              throw error
-            }
-          },
-          options,
-        )
-      } catch (cause) {
-        if (!(cause instanceof ConclaveError)) throw cause
-        throw new ConclaveError(cause.code, `@Cron() of ${label}: ${cause.message}`, { cause })
-      }
+  /** No job must run in an application that has failed to start. */
+  async #closeOnFailure(step: () => unknown): Promise<void> {
+    try {
+      await step()
+    } catch (error) {
+      await this.onModuleDestroy()
+      await this.onApplicationShutdown()
+      throw error
     }
-    if (initialDelay <= 0) return schedule()
-    this.#delays.push(this.#app.client.clock.after(initialDelay, () => schedule().catch(report)))
   }
-}
 
-function report(error: unknown): void {
-  if (!hasCode(error, 'closed')) logger.error(messageOf(error))
+  #findJobs(): void {
+    const { cronJobs } = this.#options
+    if (cronJobs === false) return
+    const methods = findMethods(this.#modules, 'conclave:cron', logger)
+    if (cronJobs === undefined && methods.length > 0 && hasScheduleModuleWithoutJobs(this.#modules))
+      logger.warn(
+        'ScheduleModule has cronJobs: false, which does not stop the jobs of conclave. Set cronJobs in the options of ConclaveModule too.',
+      )
+    this.#jobs = methods.map((method) => new ScheduledJob(this.#app, method, logger))
+    for (const job of this.#jobs) this.#registry.add(job)
+    addToScheduleModule(this.#modules, this.#registry.getCronJobs())
+  }
+
+  async #start(): Promise<void> {
+    // NestJS does not export its version. This class is new in 11.
+    if (!('IntrinsicException' in nest))
+      logger.warn(
+        'conclave/nestjs needs NestJS 11 or newer. NestJS 10 and older destroy providers while their jobs and leaders still run. Upgrade NestJS.',
+      )
+    const leaders = findMethods(this.#modules, 'conclave:leader', logger)
+    this.#objects.observeScopedFactories()
+    if (withoutCluster.has(this.#app))
+      return logger.warn(
+        'NODE_ENV is test and no cluster is named, so no job, leader or registration starts. Provide a Coordinator from conclave/testing, or set CONCLAVE_ENDPOINTS.',
+      )
+    await Promise.all(this.#jobs.map((job) => job.open()))
+    for (const { name, declaration, call } of leaders)
+      this.#app.lead(name, (term) => runToEnd(call(term), term.signal), declaration.options)
+    await this.#register()
+  }
+
+  async #register(): Promise<void> {
+    const { register } = this.#options
+    if (!register) return
+    const options = register === true ? {} : register
+    const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
+    if (server) server.once('listening', () => registerServer(this.#app, { ...options, server }))
+    else if (options.port !== undefined) await this.#app.register(options)
+    else
+      logger.warn(
+        `'${this.#app.service}' is not registered: the application has no HTTP server. Pass register: { port, protocol }, or leave the option out.`,
+      )
+  }
 }

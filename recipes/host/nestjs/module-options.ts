@@ -1,18 +1,35 @@
 /** Options for `ConclaveModule`. */
 
-import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
+import type { FactoryProvider, ModuleMetadata, Type } from '@nestjs/common'
 import type { CoordinatorOptions } from '../../coordinator/options.js'
 import type { RegisterOptions } from '../../coordinator/own-registration.js'
 
-/** Options for `ConclaveModule.forRoot`: those of a `Coordinator`, and what to register. */
+/** Options for `ConclaveModule.forRoot`: those of a `Coordinator`, and what to start. */
 export interface ConclaveModuleOptions extends CoordinatorOptions {
-  /** Whether and how to register the HTTP server when it listens. Default: false. */
+  /**
+   * Whether and how to register the HTTP server when it listens. An application without one needs
+   * `port`, and registers when it starts. Default: false.
+   */
   readonly register?: boolean | Omit<RegisterOptions, 'server'>
+  /** Whether this replica runs the methods with `@Cron()`. Default: true. */
+  readonly cronJobs?: boolean
 }
 
-/** Options for `ConclaveModule.forRootAsync`. */
+/** Options for `ConclaveModule.forRootAsync` with a function. */
 export interface ConclaveModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
   /** Providers to pass to `useFactory`. */
   readonly inject?: FactoryProvider['inject']
   readonly useFactory: FactoryProvider<ConclaveModuleOptions>['useFactory']
+}
+
+/** Options for `ConclaveModule.forRootAsync` with a class to create, or one that a module exports. */
+export type ConclaveModuleClassOptions = Pick<ModuleMetadata, 'imports'> &
+  (
+    | { readonly useClass: Type<ConclaveOptionsFactory> }
+    | { readonly useExisting: Type<ConclaveOptionsFactory> | string | symbol }
+  )
+
+/** A provider that creates the options of `ConclaveModule`. */
+export interface ConclaveOptionsFactory {
+  createConclaveOptions(): ConclaveModuleOptions | Promise<ConclaveModuleOptions>
 }

@@ -1,12 +1,17 @@
 /** Tests `ConclaveModule` and its decorators in NestJS applications on a test cluster. */
 
 import { expect, test } from '@jest/globals'
-import { Injectable, Module, type ModuleMetadata, Scope } from '@nestjs/common'
+import { Injectable, Module, Scope } from '@nestjs/common'
 import { HealthCheckService, TerminusModule } from '@nestjs/terminus'
 import { Test } from '@nestjs/testing'
-import { silentLog } from '../../../client/host/log.js'
-import { startTestCoordinator } from '../../../server/testing/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
+import {
+  createGate,
+  createModule,
+  decorate,
+  startCluster,
+  startNest,
+} from './application.test.fixture.js'
 import {
   ConclaveHealthIndicator,
   ConclaveModule,
@@ -17,41 +22,6 @@ import {
   Leader,
   Lock,
 } from './index.js'
-
-/** Applies decorators as the compiler does: the last one first. */
-function decorate(type: { prototype: object }, key: string, ...decorators: MethodDecorator[]) {
-  const descriptor = Object.getOwnPropertyDescriptor(type.prototype, key)
-  Object.defineProperty(
-    type.prototype,
-    key,
-    Reflect.decorate(decorators, type.prototype, key, descriptor),
-  )
-}
-
-async function startCluster() {
-  const started = await startTestCoordinator({
-    closeTimeoutMs: 20_000,
-    clientOptions: { log: silentLog },
-  })
-  cleanups.push(started.stop)
-  return started
-}
-
-async function startNest(app: Coordinator | undefined, metadata: ModuleMetadata) {
-  const imports = [ConclaveModule.forRoot({ service: 'orders' }), ...(metadata.imports ?? [])]
-  const builder = Test.createTestingModule({ ...metadata, imports })
-  if (app !== undefined) builder.overrideProvider(Coordinator).useValue(app)
-  const nest = await builder.compile()
-  nest.useLogger(false)
-  await nest.init()
-  cleanups.push(() => nest.get(Coordinator).closed || nest.close())
-  return nest
-}
-
-function createGate() {
-  let open = () => {}
-  return { opened: new Promise<void>((resolve) => (open = resolve)), open }
-}
 
 test('@Cron() runs a tick on one replica, without arguments, and records a failure', async () => {
   const calls: unknown[] = []
@@ -180,6 +150,21 @@ test('forRootAsync takes its options from another module', async () => {
   const nest = await Test.createTestingModule({ imports }).compile()
   cleanups.push(() => nest.close())
   expect(nest.get(Coordinator).service).toBe('mail')
+})
+
+test('forRootAsync takes its options from a new or an existing provider', async () => {
+  class Settings {
+    createConclaveOptions = async () => ({ service: 'mail' })
+  }
+  const imports = [createModule('Config', { providers: [Settings], exports: [Settings] })]
+  for (const options of [{ useClass: Settings }, { imports, useExisting: Settings }]) {
+    const nest = await Test.createTestingModule({
+      imports: [ConclaveModule.forRootAsync(options)],
+    }).compile()
+    cleanups.push(() => nest.close())
+    expect(nest.get(Coordinator).service).toBe('mail')
+  }
+  expect(() => ConclaveModule.forRootAsync({} as never)).toThrow('one of useFactory, useClass')
 })
 
 test('a test that names no cluster starts no job', async () => {

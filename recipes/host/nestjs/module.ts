@@ -1,19 +1,32 @@
 /** The module that provides a coordinator to a NestJS application. */
 // biome-ignore-all lint/complexity/noStaticOnlyClass: Nest identifies a module by its class.
 
-import { type DynamicModule, Module } from '@nestjs/common'
+import { type DynamicModule, Module, type Provider } from '@nestjs/common'
 import { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
-import { checkFunction, checkObject, checkOptionNames } from '../../../client/internal.js'
+import {
+  checkFunction,
+  checkObject,
+  checkOptionNames,
+  invalidArgument,
+} from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
 import { ConclaveHealthIndicator } from './health-indicator.js'
 import { createCoordinator, Lifecycle } from './lifecycle.js'
-import type { ConclaveModuleAsyncOptions, ConclaveModuleOptions } from './module-options.js'
+import type {
+  ConclaveModuleAsyncOptions,
+  ConclaveModuleClassOptions,
+  ConclaveModuleOptions,
+  ConclaveOptionsFactory,
+} from './module-options.js'
+import { SchedulerRegistry } from './scheduler-registry.js'
 
 const OPTIONS = Symbol('ConclaveModuleOptions')
+const OPTIONS_FACTORY = Symbol('ConclaveOptionsFactory')
+const SOURCE_NAMES = { useFactory: true, useClass: true, useExisting: true } as const
 
 /**
- * Provides `Coordinator` and `ConclaveHealthIndicator` to all modules, and runs the methods with
- * `@Cron()` and `@Leader()`. Import it once.
+ * Provides `Coordinator`, `SchedulerRegistry` and `ConclaveHealthIndicator` to all modules, and runs
+ * the methods with `@Cron()` and `@Leader()`. Import it once.
  */
 export class ConclaveModule {
   /** Creates the module. Invalid options fail the start with `invalid-argument`. */
@@ -23,16 +36,18 @@ export class ConclaveModule {
   }
 
   /** Creates the module with options from other providers, such as `ConfigService`. */
-  static forRootAsync(options: ConclaveModuleAsyncOptions): DynamicModule {
-    checkOptionNames(options, { imports: true, inject: true, useFactory: true })
-    const { imports = [], inject = [], useFactory } = options
-    checkFunction(useFactory, 'useFactory')
+  static forRootAsync(
+    options: ConclaveModuleAsyncOptions | ConclaveModuleClassOptions,
+  ): DynamicModule {
+    checkOptionNames(options, { imports: true, inject: true, ...SOURCE_NAMES })
+    const { imports = [] } = options
     return {
       module: ConclaveModule,
       global: true,
       imports,
       providers: [
-        { provide: OPTIONS, inject, useFactory },
+        ...provideOptions(options),
+        SchedulerRegistry,
         { provide: Coordinator, inject: [OPTIONS], useFactory: createCoordinator },
         {
           provide: ConclaveHealthIndicator,
@@ -41,18 +56,41 @@ export class ConclaveModule {
         },
         {
           provide: Lifecycle,
-          inject: [Coordinator, OPTIONS, ModulesContainer, HttpAdapterHost],
+          inject: [Coordinator, OPTIONS, ModulesContainer, HttpAdapterHost, SchedulerRegistry],
           useFactory: (...deps: ConstructorParameters<typeof Lifecycle>) => {
             startLastAndStopFirst(deps[2])
             return new Lifecycle(...deps)
           },
         },
       ],
-      exports: [Coordinator, ConclaveHealthIndicator],
+      exports: [Coordinator, ConclaveHealthIndicator, SchedulerRegistry],
     }
   }
 }
 Module({})(ConclaveModule)
+
+function provideOptions(
+  options: ConclaveModuleAsyncOptions | ConclaveModuleClassOptions,
+): Provider[] {
+  const sources = Object.keys(SOURCE_NAMES).filter((name) => name in options)
+  if (sources.length !== 1)
+    throw invalidArgument(
+      `forRootAsync() needs one of useFactory, useClass and useExisting, but got ${sources.join(' and ') || 'none'}.`,
+    )
+  const { imports: _, ...source } = options
+  if ('useFactory' in source) {
+    checkFunction(source.useFactory, 'useFactory')
+    return [{ provide: OPTIONS, inject: source.inject ?? [], useFactory: source.useFactory }]
+  }
+  const useFactory = (factory: ConclaveOptionsFactory) => {
+    checkFunction(factory?.createConclaveOptions, `createConclaveOptions of ${sources[0]}`)
+    return factory.createConclaveOptions()
+  }
+  return [
+    { provide: OPTIONS_FACTORY, ...source },
+    { provide: OPTIONS, inject: [OPTIONS_FACTORY], useFactory },
+  ]
+}
 
 /**
  * Nest orders hooks by the distance of their module from the root, and stops global modules last.

@@ -1,0 +1,70 @@
+/**
+ * Starts and closes a NestJS application of each kind on the installed version of NestJS. Prints
+ * the registered ports, the warnings and the order of events for each, as JSON.
+ */
+
+import { setTimeout } from 'node:timers/promises'
+import { Module } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { ConclaveModule, Cron, Leader } from 'conclave/nestjs'
+import { Registry } from 'conclave/recipes'
+import { startTestCoordinator } from 'conclave/testing'
+
+const TCP = { options: { host: '127.0.0.1', port: 0 } }
+
+const KINDS = {
+  standalone: (module, options) => NestFactory.createApplicationContext(module, options),
+  async microservice(module, options) {
+    const nest = await NestFactory.createMicroservice(module, { ...TCP, ...options })
+    await nest.init()
+    await nest.listen()
+    return nest
+  },
+  async hybrid(module, options) {
+    const nest = await NestFactory.create(module, options)
+    nest.connectMicroservice(TCP, { deferInitialization: true })
+    await nest.startAllMicroservices()
+    await nest.listen(0, '127.0.0.1')
+    return nest
+  },
+}
+
+async function run(client, service, start) {
+  const [events, warnings] = [new Set(), []]
+  let markLeading
+  const leading = new Promise((resolve) => (markLeading = resolve))
+  class Worker {
+    job() {}
+    lead({ signal }) {
+      signal.addEventListener('abort', () => events.add('resigned'))
+      markLeading()
+    }
+    onModuleDestroy() {
+      events.add('destroyed')
+    }
+  }
+  for (const [key, decorator] of Object.entries({ job: Cron('@daily'), lead: Leader() }))
+    decorator(Worker.prototype, key, Object.getOwnPropertyDescriptor(Worker.prototype, key))
+  class AppModule {}
+  const register = { address: '127.0.0.1', port: 7000 }
+  const imports = [ConclaveModule.forRoot({ service, client, register })]
+  Module({ imports, providers: [Worker] })(AppModule)
+
+  const warn = (line) => warnings.push(String(line))
+  const nest = await start(AppModule, { logger: { log() {}, warn, error: warn } })
+  await leading
+  const registry = new Registry(client, 'conclave/services')
+  const view = registry.service(service)
+  await view.ready()
+  while (view.instances().length === 0) await setTimeout(10)
+  const [{ port }] = view.instances()
+  await registry.close()
+  await nest.close()
+  return { port, events: [...events], warnings }
+}
+
+const { app, stop } = await startTestCoordinator()
+const results = {}
+for (const kind of process.argv.slice(2)) results[kind] = await run(app.client, kind, KINDS[kind])
+await stop()
+console.log(JSON.stringify(results))
