@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'eventemitter3'
 import { checkFunction } from './checks.js'
+import { runInCleanContext } from './host/clean-context.js'
 import { type Known, rejectUnknownEvent } from './options/known-names.js'
 
 /** Listener for one event. */
@@ -49,12 +50,12 @@ export class TypedEvents<Events extends object> {
     return this.#emitter !== undefined && this.#emitter.listenerCount(name) > 0
   }
 
-  /** Calls the listeners. The emitter's own `emit` would stop at the first error. */
+  /** Calls each listener in a clean context. The emitter's own `emit` would stop at the first error. */
   emit<K extends keyof Events & string>(name: K, event: Events[K]): void {
     if (this.#emitter === undefined) return
     for (const listener of this.#emitter.listeners(name)) {
       try {
-        const result: unknown = (listener as Listener<Events[K]>)(event)
+        const result: unknown = runInCleanContext(() => (listener as Listener<Events[K]>)(event))
         if (this.#onError && result) Promise.resolve(result).catch(this.#onError)
       } catch (error) {
         ;(this.#onError ?? throwLater)(error)

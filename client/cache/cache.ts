@@ -9,6 +9,7 @@ import type { Calls } from '../calls/calls.js'
 import { checkFunction, toBoolean, toCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { ConclaveError, createAbortError, createError } from '../errors.js'
+import { runInCleanContext } from '../host/clean-context.js'
 import type { Clock } from '../host/clock.js'
 import { type Bytes, toText } from '../kv/bytes.js'
 import { KeyBounds } from '../kv/key-bounds.js'
@@ -127,7 +128,9 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
       offReset()
     }
     signal?.addEventListener('abort', onAbort, { once: true })
-    this.#sync.run().catch((error) => this.#end(ConclaveError.from(error), true))
+    runInCleanContext(() => this.#sync.run()).catch((error) =>
+      this.#end(ConclaveError.from(error), true),
+    )
     if (signal?.aborted) onAbort()
   }
 

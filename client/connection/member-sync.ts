@@ -2,6 +2,7 @@
 
 import type { Calls } from '../calls/calls.js'
 import { parseAddress } from '../host/address-grpc.js'
+import { runInCleanContext } from '../host/clean-context.js'
 import { checkRequestOptions } from '../kv/request-checks.js'
 import type { RequestOptions } from '../options/request-options.js'
 import type { Member } from '../wire/generated/rpc.js'
@@ -44,7 +45,7 @@ export class MemberSync {
 
   /** Syncs every `intervalMs` until the connection closes. */
   start(intervalMs: number): void {
-    this.#run(intervalMs).catch(() => {
+    runInCleanContext(() => this.#run(intervalMs)).catch(() => {
       // Rejects only when the connection closes.
     })
   }

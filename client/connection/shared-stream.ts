@@ -1,5 +1,6 @@
 /** A long-lived stream that many callers share, such as all of a client's watches. */
 
+import { runInCleanContext } from '../host/clean-context.js'
 import type { Timer } from '../host/clock.js'
 import type { MessageStream, Receiver } from '../host/stream.js'
 import type { CallOptions } from '../host/transport.js'
@@ -237,12 +238,12 @@ export class SharedStream<Out, In> {
         this.#checkHeader(header)
         // checkHeader() may have closed the stream, if the header shows that the store was
         // replaced.
-        if (this.#stream === stream) this.#listener.onMessage(message)
+        if (this.#stream === stream) runInCleanContext(() => this.#listener.onMessage(message))
       },
       drain: () => {
         if (this.#stream === stream) this.#listener.onDrain?.()
       },
-      close: (error) => this.#handleClose(stream, toStreamError(error)),
+      close: (error) => runInCleanContext(() => this.#handleClose(stream, toStreamError(error))),
     }
   }
 

@@ -1,5 +1,6 @@
 /** The process clock: performance.now, Date and Node's timers. */
 
+import { runInCleanContext } from './clean-context.js'
 import type { Clock, Timer } from './clock.js'
 import { type Link, LinkedList } from './linked-list.js'
 import { clearTimeout, performance, setImmediate, setTimeout } from './real-timers.js'
@@ -69,7 +70,10 @@ export const nodeClock: Clock = {
   },
 }
 
-/** The clock of one client: `release` lets the process exit while its timers are pending. */
+/**
+ * The clock of one client: `release` lets the process exit while its timers are pending. Timers fire
+ * in a clean context, since most of them outlive the call that set them.
+ */
 export class ClientClock implements Clock {
   readonly #pending = new LinkedList<NodeTimer>()
   #isReleased = false
@@ -83,7 +87,7 @@ export class ClientClock implements Clock {
   }
 
   after(ms: number, run: () => void): Timer {
-    const timer = new NodeTimer(Math.max(0, ms), run, this.#pending)
+    const timer = new NodeTimer(Math.max(0, ms), () => runInCleanContext(run), this.#pending)
     if (this.#isReleased) timer.release()
     return timer
   }

@@ -24,6 +24,7 @@ import {
   type Known,
   messageOf,
   readProperty,
+  runInCleanContext,
 } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
 import { checkClient } from '../checks/values.js'
@@ -137,7 +138,9 @@ export function scheduleOn(
   const runCoordinator = known ?? new RunCoordinator(client)
   if (known === undefined) coordinators.set(client, runCoordinator)
   try {
-    return scheduleTask(expression, work, { ...options, distributed: true, runCoordinator })
+    return runInCleanContext(() =>
+      scheduleTask(expression, work, { ...options, distributed: true, runCoordinator }),
+    )
   } catch (error) {
     const message = messageOf(error)
     throw invalidArgument(`node-cron rejects the task '${options.name}': ${message}`, error)

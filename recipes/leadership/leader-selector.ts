@@ -13,6 +13,7 @@ import {
   invalidArgument,
   type Known,
   readProperty,
+  runInCleanContext,
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
@@ -276,7 +277,7 @@ export class LeaderSelector implements AsyncDisposable {
     const onStop = () => stop.abort(createStoppedError())
     const signals = [this.#closeController.signal, ...(signal === undefined ? [] : [signal])]
     const removeListeners = signals.map((one) => onAbort(one, onStop))
-    this.#running = this.#run(work, stop.signal).finally(() => {
+    this.#running = runInCleanContext(() => this.#run(work, stop.signal)).finally(() => {
       this.#running = undefined
       for (const removeListener of removeListeners) removeListener()
     })

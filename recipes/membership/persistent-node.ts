@@ -17,6 +17,7 @@ import {
   invalidArgument,
   type Known,
   type Listener,
+  runInCleanContext,
   TypedEvents,
 } from '../../client/internal.js'
 import { checkName } from '../checks/names.js'
@@ -298,7 +299,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     this.#running = (async () => {
       await before?.catch(() => {})
       this.#reconciler = reconciler
-      await reconciler.run()
+      await runInCleanContext(() => reconciler.run())
     })()
     this.#running.catch((error) => {
       // If pause() or close() stopped the run, that call throws the error.

@@ -17,6 +17,7 @@ import {
   computeBackoffMs,
   type Known,
   recipeTelemetry,
+  runInCleanContext,
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
@@ -209,7 +210,7 @@ export class Consumer<T> implements AsyncDisposable {
     this.#removeAbortListener = () => signal?.removeEventListener('abort', onAbort)
     if (signal?.aborted) this.#closing.abort()
     else signal?.addEventListener('abort', onAbort, { once: true })
-    this.ended = this.#runClaimLoop().finally(unlisten)
+    this.ended = runInCleanContext(() => this.#runClaimLoop()).finally(unlisten)
   }
 
   /** Adds a listener. */
@@ -442,7 +443,8 @@ export class Consumer<T> implements AsyncDisposable {
       attempt: item.attempt,
       waitedMs: measureWaitMs(this.#client, delivery.entry),
     })
-    void (activity?.run(() => attempt.start(this.#handler)) ?? attempt.start(this.#handler))
+    const start = () => attempt.start(this.#handler)
+    void runInCleanContext(() => activity?.run(start) ?? start())
     const failure = await attempt.outcome
     if (failure !== undefined) activity?.fail(failure.error)
     activity?.end(failure === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')

@@ -14,7 +14,7 @@
 
 import { types } from 'node:util'
 import type { Keyspace, Timer } from '../../client/index.js'
-import { nextTurn, recipeTelemetry, sleep } from '../../client/internal.js'
+import { nextTurn, recipeTelemetry, runInCleanContext, sleep } from '../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
 import { recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
@@ -246,7 +246,7 @@ export class ItemClaimer<T> {
   #claimIfNeeded(): void {
     if (this.#requests.size === 0 || this.#controller.signal.aborted) return
     if (this.#claiming !== undefined && !this.#mayClaimAhead()) return
-    this.#watching ??= this.#watch()
+    this.#watching ??= runInCleanContext(() => this.#watch())
     if (!this.#session?.alive) return void this.#openSession()
     this.#updateDemand()
     const known = this.#knownItems

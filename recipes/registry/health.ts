@@ -23,6 +23,7 @@ import {
   isError,
   type Known,
   readProperty,
+  runInCleanContext,
   sleep,
 } from '../../client/internal.js'
 import { formatFailure, recordFailure } from '../failure-record.js'
@@ -231,7 +232,7 @@ class HealthChecker implements RunningHealthChecks {
       if (this.#running.size >= this.#rules.concurrency) return
       this.#due.delete(id)
       const checked = this.#instances.get(id)
-      if (checked !== undefined) void this.#checkInstance(id, checked)
+      if (checked !== undefined) void runInCleanContext(() => this.#checkInstance(id, checked))
     }
   }
 

@@ -1,7 +1,7 @@
 /** Mutual exclusion between callers in this process that need the same key on the same session. */
 
 import { ConclaveError } from '../../client/index.js'
-import { sleep } from '../../client/internal.js'
+import { runInCleanContext, sleep } from '../../client/internal.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import type { KeyOwnership } from './key-ownership.js'
 import { deleteLeftoverKey } from './own-key.js'
@@ -223,7 +223,7 @@ export class LocalLock {
   watchForStrayKey(revision: number): void {
     if (this.#isWatchingForStrayKey || !this.session.alive) return
     this.#isWatchingForStrayKey = true
-    void this.#watchStrayKeys(revision + 1)
+    void runInCleanContext(() => this.#watchStrayKeys(revision + 1))
   }
 
   /** Retries a failed deletion of the key as soon as possible. */

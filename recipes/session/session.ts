@@ -8,6 +8,7 @@ import {
   invalidArgument,
   type LeaseBinding,
   LinkedList,
+  runInCleanContext,
   shareWithCopies,
   sleep,
 } from '../../client/internal.js'
@@ -329,9 +330,13 @@ export class Session implements AsyncDisposable {
     // have seen no hang-up.
     if (reason === 'store-reset' || reason === 'disconnected')
       abandonLease(this.client, this.id, this.client.clock.now() + this.#marginMs)
-    for (const listener of [...this.#lossListeners.drain()]) listener(this.#lost)
-    this.#controller.abort(this.#lost)
-    this.#resolveDone(this.#lost)
+    const lost = this.#lost
+    // Any request may be the first to notice the loss, and the listeners belong to others.
+    runInCleanContext(() => {
+      for (const listener of [...this.#lossListeners.drain()]) listener(lost)
+      this.#controller.abort(lost)
+    })
+    this.#resolveDone(lost)
   }
 
   async #close(): Promise<void> {

@@ -8,7 +8,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, compare, type Timer } from '../../../client/index.js'
-import { type Activity, messageOf } from '../../../client/internal.js'
+import { type Activity, messageOf, runInCleanContext } from '../../../client/internal.js'
 import { type LossReason, LostError } from '../../errors.js'
 import { formatFailure, recordFailure } from '../../failure-record.js'
 import type { Session } from '../../session/session.js'
@@ -84,7 +84,9 @@ export class Run {
     const fail = (value: unknown) => this.#finish({ value })
     try {
       const context = this.#createRunContext(job)
-      const result = activity ? activity.run(() => handler(context)) : handler(context)
+      const result = runInCleanContext(() =>
+        activity ? activity.run(() => handler(context)) : handler(context),
+      )
       Promise.resolve(result).then(() => this.#finish(), fail)
     } catch (error) {
       fail(error)

@@ -10,7 +10,7 @@
  */
 
 import { ConclaveError, type Keyspace, type StoreReset, type Timer } from '../../../client/index.js'
-import { recipeTelemetry, sleep } from '../../../client/internal.js'
+import { recipeTelemetry, runInCleanContext, sleep } from '../../../client/internal.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../session/closing.js'
 import type { ReleaseOptions } from '../../session/release-options.js'
 import type { Session } from '../../session/session.js'
@@ -115,7 +115,7 @@ export class Worker {
         this.stop(0).catch(failed)
       },
     }
-    const view = new LiveView(client, keys, listener, getWallMs)
+    const view = runInCleanContext(() => new LiveView(client, keys, listener, getWallMs))
     this.#view = view
     this.#context = {
       client,
@@ -148,7 +148,7 @@ export class Worker {
       registered: (session, revision) => this.#handleRegistration(session, revision),
       failed,
     })
-    this.#registration.run().catch((error) => this.#fail(error))
+    runInCleanContext(() => this.#registration.run()).catch((error) => this.#fail(error))
   }
 
   /** Resolves when the node is registered and has loaded the group. Rejects if that fails. */
@@ -285,7 +285,7 @@ export class Worker {
     this.#isCycleScheduled = true
     this.#client.clock.soon(() => {
       this.#isCycleScheduled = false
-      this.#runCycle()
+      runInCleanContext(() => this.#runCycle())
     })
   }
 

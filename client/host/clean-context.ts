@@ -1,0 +1,22 @@
+/** Keeps background work out of the asynchronous context of the request that happened to start it. */
+
+import { AsyncResource } from 'node:async_hooks'
+
+const TYPE = 'conclave.background'
+
+const root = new AsyncResource(TYPE)
+// A program may load this module during a request, and Node has no call that leaves all contexts.
+// These symbols hold the inherited stores: the first up to Node 22, the second from Node 24.
+for (const key of Object.getOwnPropertySymbols(root))
+  if (key.description === 'kResourceStore' || key.description === 'context_frame')
+    Reflect.set(root, key, undefined)
+
+const createScope = () => new AsyncResource(TYPE)
+
+/**
+ * Calls `work` where every `AsyncLocalStorage` is empty, and so outside of any trace. Each call has
+ * its own scope, since `enterWith` changes the current one.
+ */
+export function runInCleanContext<T>(work: () => T): T {
+  return root.runInAsyncScope(createScope).runInAsyncScope(work)
+}
