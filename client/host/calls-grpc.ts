@@ -1,6 +1,7 @@
 /** Client side of unary calls and streams on a grpc-js channel. */
 
 import { messageOf } from '../thrown-value.js'
+import { retryMissingRoute } from './missing-route.js'
 import './bundled-require.js'
 
 import {
@@ -111,7 +112,12 @@ export class GrpcClientCall<Response> implements CancellableCall, InterceptingLi
     const unconnected = this.#call.getPeer() === this.#target
     if (status.code !== Status.OK)
       this.#tlsMismatch.explain(
-        createCallError(correctStatus(status, unconnected), unconnected, this.#cancelReason),
+        createCallError(
+          this.#method.path,
+          correctStatus(status, unconnected),
+          unconnected,
+          this.#cancelReason,
+        ),
         this.#reject,
       )
     else if (this.#response === undefined)
@@ -200,6 +206,7 @@ export class GrpcClientStream<In, Out>
     if (status.code === Status.OK) this.onClose(undefined)
     else {
       const error = createCallError(
+        this.#method.path,
         correctStatus(status, unconnected),
         !this.#mayHaveBeenSent,
         this.#cancelReason,
@@ -269,12 +276,13 @@ export class GrpcClientStream<In, Out>
  * grpc-js reported.
  */
 function createCallError(
+  path: string,
   status: StatusObject,
   neverSent: boolean,
   cancelReason: RpcError | undefined,
 ): RpcError {
   if (cancelReason === undefined)
-    return new RpcError(status.code as Status, status.details, neverSent)
+    return retryMissingRoute(new RpcError(status.code as Status, status.details, neverSent), path)
   return neverSent && !cancelReason.neverSent
     ? new RpcError(cancelReason.code, cancelReason.details, true)
     : cancelReason

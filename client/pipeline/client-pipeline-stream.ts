@@ -5,6 +5,7 @@ import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
 import { ConclaveError } from '../errors.js'
 import type { Clock, Timer } from '../host/clock.js'
+import { createMissingRouteError } from '../host/missing-route.js'
 import type { Channel } from '../host/transport.js'
 import { findEtcdErrorName } from '../wire/etcd-errors.js'
 import type {
@@ -26,6 +27,7 @@ import {
   type PipelineSessionManagerOptions,
 } from './pipeline-session.js'
 import { ResponseTimeout } from './response-timeout.js'
+import { RouteCheck } from './route-check.js'
 
 /**
  * Shortest interval between two deadline checks, per queued call, in milliseconds. Each check
@@ -66,6 +68,7 @@ export interface PipelineStreamListener {
  *
  * | failure | consequence |
  * | --- | --- |
+ * | a proxy has no route | like any other failure, until the proxy forwards etcd's methods |
  * | UNIMPLEMENTED before any welcome | no pipeline; the listener decides how to send the calls |
  * | UNIMPLEMENTED later | use the next endpoint; if all endpoints report it, the listener decides |
  * | lease not found | the session is lost |
@@ -81,6 +84,7 @@ export class ClientPipelineStream
   readonly #listener: PipelineStreamListener
   readonly #sessionManager: PipelineSessionManager
   readonly #stream: SharedStream<PipelineRequest, PipelineResponse>
+  readonly #routeCheck: RouteCheck
   readonly #queue = new CallQueue()
   readonly #deadlineTimer: DeadlineTimer
   readonly #responseTimeout: ResponseTimeout
@@ -112,6 +116,7 @@ export class ClientPipelineStream
   ) {
     this.#leaderPreference = leaderPreference
     this.#connection = connection
+    this.#routeCheck = new RouteCheck(connection)
     this.#listener = listener
     this.#sessionManager = new PipelineSessionManager({ ...session, connection, listener: this })
     this.#stream = new SharedStream(connection, Pipeline.open, {}, this)
@@ -216,11 +221,16 @@ export class ClientPipelineStream
   }
 
   isEndpointFault(error: RpcError): boolean {
+    if (this.#routeCheck.mayPass(error, this.#stream.address)) return true
     if (error.code === Status.UNIMPLEMENTED) return this.#hasBeenWelcomed
     return !(isPermanentFailure(error) || isLeaseNotFound(error) || isOversized(error))
   }
 
   onBroken(error: RpcError): boolean {
+    if (this.#routeCheck.mayPass(error, this.#stream.address)) {
+      this.#routeCheck.start(this.#stream.address)
+      return this.onBroken(createMissingRouteError())
+    }
     this.#requeueCalls()
     if (this.isEndpointFault(error)) this.#lastError = error
     if (error.code === Status.UNIMPLEMENTED) return this.#handleUnimplemented(error)
@@ -310,6 +320,7 @@ export class ClientPipelineStream
     })
     this.#batcher = batcher
     this.#hasBeenWelcomed = true
+    this.#routeCheck.reset()
     this.#endpointsWithoutPipeline.clear()
     this.#outdatedEndpoints.clear()
     this.#lastError = undefined
