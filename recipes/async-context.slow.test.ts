@@ -6,6 +6,7 @@ import { tracingChannel } from 'node:diagnostics_channel'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../client/index.js'
+import { promiseWithResolvers } from '../client/internal.js'
 import { startCluster } from '../server/index.js'
 import { cleanups } from '../test/support/cleanups.js'
 import { testWithNode } from '../test/support/node-versions.js'
@@ -62,14 +63,15 @@ const BACKGROUND: Record<string, Start> = {
 
 test.each(Object.keys(BACKGROUND))('each %s starts in a clean context', async (kind) => {
   const app = createApp()
-  const observe = (name: string) =>
-    new Promise((resolve) => {
-      const seen: unknown[] = []
-      tenant.run(name, BACKGROUND[kind]!, app, name, () => {
-        if (seen.push(tenant.getStore() ?? 'none') === 2) resolve(seen.join())
-        tenant.enterWith('the run before')
-      })
+  const observe = async (name: string) => {
+    const seen: unknown[] = []
+    const { promise, resolve } = promiseWithResolvers<string>()
+    await tenant.run(name, BACKGROUND[kind]!, app, name, () => {
+      if (seen.push(tenant.getStore() ?? 'none') === 2) resolve(seen.join())
+      tenant.enterWith('the run before')
     })
+    return promise
+  }
   expect(await Promise.all(TENANTS.map(observe))).toEqual(['none,none', 'none,none'])
 })
 

@@ -77,6 +77,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   readonly #catchUp: CacheCatchUp
   readonly #timeoutMs: number
   readonly #clock: Clock
+  readonly #log: Connection['log']
   readonly #decode: (kv: KeyValue) => T
   /** Decoded values, so that each key-value pair is decoded once. */
   readonly #decoded = new WeakMap<KeyValue, { readonly value: T }>()
@@ -107,6 +108,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
     connection.assertOpen()
     this.#timeoutMs = connection.timeoutMs
     this.#clock = connection.clock
+    this.#log = connection.log
     this.#store = connection.store
     this.#waiters = new CacheWaiters(connection.clock, () => connection.createTimeoutError())
     this.#catchUp = new CacheCatchUp(
@@ -365,7 +367,9 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
     this.#removeListeners()
     this.#sync.close()
     this.#waiters.close(error)
-    if (isFailure) this.#events.emit('error', error)
+    if (isFailure && this.#events.has('error')) this.#events.emit('error', error)
+    else if (isFailure && error.code !== 'closed' && this.#copy.isFilled)
+      this.#log.warn(`A cache has stopped following its keys: ${error.message}`)
     this.#events.emit('end', undefined)
   }
 

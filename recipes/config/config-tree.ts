@@ -73,7 +73,6 @@ interface TreeLevel {
 export class ConfigTree<T> extends LastValidValue<T> {
   readonly prefix: string
   readonly #codec: ValueCodec<unknown>
-  readonly #cache: Cache
 
   /**
    * @param prefix must not be empty or end in `/`.
@@ -88,16 +87,14 @@ export class ConfigTree<T> extends LastValidValue<T> {
     const check = schema === undefined ? (tree: TreeLevel) => tree as T : schemaCheck(schema)
     const fallback = options.default
     const absent = fallback === undefined ? undefined : { value: fallback, isDefault: true }
-    const cache = client.cache(`${prefix}/`)
-    const read = () => {
+    const read = (cache: Cache) => {
       if (cache.size === 0 && absent !== undefined) return absent
       const tree = buildTree(cache.getAll(), `${prefix}/`.length, codec)
       return { value: validateTree(check, tree, prefix), isDefault: false }
     }
-    super(client, `Reading the configuration ${prefix}/`, cache, read, absent)
+    super(client, `Reading the configuration ${prefix}/`, { prefix: `${prefix}/` }, read, absent)
     this.prefix = prefix
     this.#codec = codec
-    this.#cache = cache
   }
 
   /**
@@ -113,7 +110,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
   async set(path: string, value: unknown, options: RequestOptions = {}): Promise<number> {
     checkPath(path)
     const key = `${this.prefix}/${path}`
-    const modRevision = this.#cache.get(key)?.modRevision ?? 0
+    const modRevision = this.storedKeys.get(key)?.modRevision ?? 0
     const bytes = encodeChecked(this.#codec, value, key)
     const revision = await guardedPut(this.client, key, bytes, modRevision, options)
     await this.reached(revision)

@@ -51,7 +51,6 @@ const UPDATE_TRIES_MAX = 64
 export class Config<T> extends LastValidValue<T> {
   readonly key: string
   readonly #codec: ValueCodec<T>
-  readonly #cache: Cache
 
   /**
    * @param key must not be empty or end in `/`.
@@ -65,17 +64,15 @@ export class Config<T> extends LastValidValue<T> {
     checkCodec(codec, ['encode', 'decode'])
     const fallback = 'default' in options ? (options.default as T) : undefined
     const absent = fallback === undefined ? undefined : { value: fallback, isDefault: true }
-    const cache = client.cache({ from: key, to: `${key}\0` })
-    const read = () => {
+    const read = (cache: Cache) => {
       const kv = cache.get(key)
       if (kv !== undefined) return { value: kv.decode(codec), isDefault: false }
       if (absent !== undefined) return absent
       throw new ConclaveError('failed-precondition', `The key ${key} does not exist.`)
     }
-    super(client, `Reading the configuration ${key}`, cache, read, absent)
+    super(client, `Reading the configuration ${key}`, { from: key, to: `${key}\0` }, read, absent)
     this.key = key
     this.#codec = codec
-    this.#cache = cache
   }
 
   /**
@@ -88,7 +85,7 @@ export class Config<T> extends LastValidValue<T> {
    *   of `kv.put()`.
    */
   async set(value: T, options: RequestOptions = {}): Promise<number> {
-    return this.#put(value, this.#cache.get(this.key)?.modRevision ?? 0, options)
+    return this.#put(value, this.storedKeys.get(this.key)?.modRevision ?? 0, options)
   }
 
   /**
@@ -122,7 +119,7 @@ export class Config<T> extends LastValidValue<T> {
       obstacle = 'the callback did not return'
       // There must be no `await` between this line and `get()`, so that the revision belongs to the
       // value.
-      const modRevision = this.#cache.get(this.key)?.modRevision ?? 0
+      const modRevision = this.storedKeys.get(this.key)?.modRevision ?? 0
       const value = await waiting.race(Promise.resolve(change(this.get())), 0)
       obstacle = undefined
       const request = { ...options, signal: waiting.signal }
@@ -131,7 +128,7 @@ export class Config<T> extends LastValidValue<T> {
       } catch (error) {
         if (!hasCode(error, 'conflict') || isLast) throw error
       }
-      await this.#cache.get(this.key, { consistent: true, signal: waiting.signal })
+      await this.storedKeys.get(this.key, { consistent: true, signal: waiting.signal })
       return undefined
     }
     return runOperation(this.client, info, { signal, timeoutMs }, async (waiting) => {

@@ -1,10 +1,12 @@
 /** Base class of configurations. Keeps the last valid value of a cache. */
 
+import { isDeepStrictEqual } from 'node:util'
 import {
   type Cache,
   type CacheWait,
   ConclaveError,
   type Keyspace,
+  type Range,
   type Reconnected,
 } from '../../client/index.js'
 import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
@@ -14,6 +16,7 @@ import {
   type FailureReporter,
   logListenerErrors,
 } from '../failure-reporter.js'
+import { BackOff } from '../retry/back-off.js'
 
 /** Events that a configuration emits. */
 export interface ConfigEvents<T> {
@@ -40,8 +43,8 @@ export interface ConfigEvents<T> {
   /** @deprecated Use `reconnected`. */
   readonly fresh: undefined
   /**
-   * Reading has failed permanently, for example with `permission-denied`. The last valid value
-   * stays in use.
+   * The cluster has refused to read the keys, for example with `permission-denied`. The last valid
+   * value stays in use, and the read is retried.
    */
   readonly error: ConclaveError
 }
@@ -52,6 +55,9 @@ export interface ValidValue<T> {
   /** Whether it is the default, because no key exists. */
   readonly isDefault: boolean
 }
+
+/** Delay before the keys are read again after the first failure, in milliseconds. */
+const REOPEN_DELAY_MS = 500
 
 const EVENTS: Known<keyof ConfigEvents<unknown>> = {
   change: true,
@@ -72,17 +78,19 @@ const EVENTS: Known<keyof ConfigEvents<unknown>> = {
 export abstract class LastValidValue<T> implements AsyncDisposable {
   readonly client: Keyspace
   readonly #events: TypedEvents<ConfigEvents<T>>
-  readonly #cache: Cache
+  readonly #range: Range
+  readonly #closing = new AbortController()
+  readonly #backOff: BackOff
+  #cache: Cache
   readonly #failureReporter: FailureReporter
   readonly #invalidValueReporter: FailureReporter
-  readonly #read: () => ValidValue<T>
+  readonly #read: (cache: Cache) => ValidValue<T>
   #lastValid: ValidValue<T> | undefined
   /** Why the stored value is invalid. */
   #validationError: ConclaveError | undefined
   /** Revision of the last change, valid or not. */
   #revision = 0
   #isLoaded = false
-  #isClosed = false
   #staleSinceMs: number | undefined
 
   /**
@@ -94,34 +102,27 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   constructor(
     client: Keyspace,
     label: string,
-    cache: Cache,
-    read: () => ValidValue<T>,
+    range: Range,
+    read: (cache: Cache) => ValidValue<T>,
     fallback: ValidValue<T> | undefined,
   ) {
     this.client = client
     this.#events = new TypedEvents(EVENTS, logListenerErrors(client, 'a configuration'))
-    this.#cache = cache
+    this.#range = range
+    this.#backOff = new BackOff(client, this.#closing.signal)
     this.#read = read
     this.#lastValid = fallback
-    cache.on('synced', (revision) => this.#reload(revision))
-    // The keys have been read again, perhaps from a different store that is at the same revision.
-    // Resetting the revision keeps #reload() from skipping them.
-    cache.on('relisted', () => {
-      this.#revision = 0
-    })
-    cache.on('change', ({ revision }) => this.#reload(revision))
     const hasListener = () => this.#events.has('stale') || this.#events.has('error')
     this.#failureReporter = createFailureReporter(client, label, hasListener)
     this.#invalidValueReporter = createFailureReporter(client, label, () =>
       this.#events.has('invalid'),
     )
-    cache.on('disconnected', (error) => this.#markStale(error))
-    cache.on('reconnected', () => this.#markFresh())
-    cache.on('error', (error) => {
-      this.#markStale(error)
-      this.#failureReporter.reportFailure(error)
-      this.#events.emit('error', error)
-    })
+    this.#cache = this.#openCache()
+  }
+
+  /** @internal The keys. Replaced after a failure. */
+  protected get storedKeys(): Cache {
+    return this.#cache
   }
 
   /**
@@ -188,7 +189,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** Stops watching the store. Idempotent. */
   close(): void {
-    this.#isClosed = true
+    this.#closing.abort()
     this.#failureReporter.close()
     this.#cache.close()
   }
@@ -197,20 +198,48 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     this.close()
   }
 
+  #openCache(): Cache {
+    const cache = this.client.cache(this.#range)
+    cache.on('synced', (revision) => {
+      if (this.#staleSinceMs !== undefined) this.#markFresh()
+      this.#reload(revision, this.#isLoaded)
+    })
+    // The keys have been read again, perhaps from a different store that is at the same revision.
+    // Resetting the revision keeps #reload() from skipping them.
+    cache.on('relisted', () => {
+      this.#revision = 0
+    })
+    cache.on('change', ({ revision }) => this.#reload(revision))
+    cache.on('disconnected', (error) => this.#markStale(error))
+    cache.on('reconnected', () => this.#markFresh())
+    cache.on('error', (error) => {
+      this.#markStale(error)
+      this.#failureReporter.reportFailure(error)
+      this.#events.emit('error', error)
+      if (error.code !== 'closed') void this.#reopen()
+    })
+    return cache
+  }
+
+  async #reopen(): Promise<void> {
+    await this.#backOff.wait(REOPEN_DELAY_MS)
+    if (!this.#closing.signal.aborted && !this.client.closed) this.#cache = this.#openCache()
+  }
+
   #assertOpen(): void {
-    if (this.#isClosed)
+    if (this.#closing.signal.aborted)
       throw new ConclaveError('closed', 'The configuration is closed. Create a new one.')
   }
 
   /** Decodes the cache once per revision, even if that revision changed several keys. */
-  #reload(revision: number): void {
+  #reload(revision: number, isReopened = false): void {
     if (this.#isLoaded && revision === this.#revision) return
     this.#revision = revision
     const isFirst = !this.#isLoaded
     this.#isLoaded = true
     const previous = this.#lastValid
     try {
-      this.#lastValid = this.#read()
+      this.#lastValid = this.#read(this.#cache)
       this.#validationError = undefined
     } catch (error) {
       this.#validationError = ConclaveError.from(error)
@@ -220,6 +249,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     }
     const { value } = this.#lastValid
     if (isPromise(value)) value.then(undefined, (error) => this.client.log?.warn(messageOf(error)))
+    if (isReopened && isDeepStrictEqual(this.#lastValid, previous)) return
     if (isFirst && previous === undefined) return
     if (isFirst && this.#lastValid.isDefault) return
     this.#events.emit('change', { value, previous: previous?.value, revision })

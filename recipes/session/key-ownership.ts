@@ -1,13 +1,7 @@
 /** Ownership of a granted key: its loss, its release, and the handles that share it. */
 
 import { setMaxListeners } from 'node:events'
-import {
-  type Compare,
-  ConclaveError,
-  compare,
-  type Timer,
-  type Watcher,
-} from '../../client/index.js'
+import { type Compare, compare, type Timer, type Watcher } from '../../client/index.js'
 import { type Activity, sleep } from '../../client/internal.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
 import { waitWithCloseTimeout } from './closing.js'
@@ -171,8 +165,8 @@ export class KeyOwnership {
         const { client } = this.session
         this.#watcher = client.watch(this.key, { startRevision, filters: ['no-put'] })
         for await (const _deletion of this.#watcher) this.lose('deleted')
-      } catch (error) {
-        if (!(error instanceof ConclaveError) || error.code !== 'compacted') return
+      } catch {
+        if (this.#state !== 'held' || this.session.client.closed) return
         // No caller awaits this. After a failed read, the next watch leads to another one.
         const found = await readKey(this.session, this.key).catch(() => undefined)
         if (found !== undefined) {

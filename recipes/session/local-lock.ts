@@ -246,8 +246,9 @@ export class LocalLock {
           void this.#sweep()
         }
       } catch (error) {
-        if (!(error instanceof ConclaveError) || error.code !== 'compacted') return
-        from = error.compactRevision + 1
+        if (!this.session.alive || client.closed) return
+        if (error instanceof ConclaveError && error.code === 'compacted')
+          from = error.compactRevision + 1
         void this.#sweep()
         await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
       }
