@@ -19,6 +19,8 @@ const LOG_DELAY_MS = 4_000
 const LOG_REPEAT_INTERVAL_MS = 60_000
 /** Upper bound on the number of problems whose last log time is remembered. */
 const PROBLEMS_MAX = 16
+/** A retry that has not failed within this time counts as a success, in milliseconds. */
+const RETRY_PROVEN_MS = 1_000
 
 /** Receives failures and recoveries. */
 export interface FailureListener {
@@ -67,6 +69,8 @@ export class FailureReporter {
   /** Whether the current failure has been logged. */
   #isLogged = false
   #timer: Timer | undefined
+  /** The last refusal, and until when it counts as a problem, on the monotonic clock. */
+  #refusal: { readonly error: Error; readonly untilMs: number } | undefined
 
   /** @param label subject of the log lines, such as "The leader selector 'a'". */
   constructor(client: Keyspace, label: string, listener?: FailureListener) {
@@ -78,6 +82,15 @@ export class FailureReporter {
   /** The last failure, if the work has not recovered from it yet. */
   get currentError(): Error | undefined {
     return this.#error
+  }
+
+  /** Why the work is not being done although the cluster responds. Undefined if it is. */
+  get problem(): string | undefined {
+    const refusal = this.#refusal
+    const error =
+      refusal && refusal.untilMs > this.#client.clock.now() ? refusal.error : this.#error
+    if (error === undefined || isTransient(error)) return undefined
+    return `${this.#label} failed: ${describeReason(error)}`
   }
 
   /** Adds a listener, and reports the current failure to it. Returns a function that removes it. */
@@ -131,6 +144,19 @@ export class FailureReporter {
   /** Reports a failure that does not stop the work, such as one failed callback. */
   reportSingleFailure(thrown: unknown): void {
     if (!this.#notifyListeners(thrown)) this.#log(toError(thrown))
+  }
+
+  /**
+   * Reports a failure of work that has no moment of success, since it waits: for an item, an election
+   * or a change. It is a {@link problem} until the retry has run for a second.
+   *
+   * @param delayMs time until the retry; infinite if the work has stopped.
+   */
+  reportRetry(thrown: unknown, delayMs: number): void {
+    const untilMs = this.#client.clock.now() + delayMs + RETRY_PROVEN_MS
+    if (!isTransient(thrown) && untilMs > (this.#refusal?.untilMs ?? 0))
+      this.#refusal = { error: toError(thrown), untilMs }
+    this.reportSingleFailure(thrown)
   }
 
   /** Cancels a pending {@link reportDisconnect}. Idempotent. */

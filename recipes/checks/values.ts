@@ -13,11 +13,11 @@ export function checkClient(client: Keyspace): void {
 }
 
 /** Checks the handler of a queue or a cron job. @throws {ConclaveError} `invalid-argument`. */
-export function checkHandler(handler: unknown): void {
-  checkFunction(handler, 'handler')
+export function checkHandler(handler: unknown, name = 'handler'): void {
+  checkFunction(handler, name)
   if (types.isGeneratorFunction(handler))
     throw invalidArgument(
-      'handler must not be a generator function: its work would count as done without having run. Remove the * after `function`.',
+      `${name} must not be a generator function: it would count as done without having run. Remove the * after \`function\`.`,
     )
 }
 

@@ -82,7 +82,27 @@ test('refuses a second job, leader or registration with the same name', async ()
   expect(app.queue('q')).toBe(app.queue('q', { attemptsMax: 3 }))
 })
 
+test('a second coordinator of a service gets another name and a warning, unless the first is closed', async () => {
+  const create = () => sim.createInstance('a', { instance: undefined }).app
+  await sim.settle(create().close())
+  const first = create()
+  expect(sim.logged).toEqual([])
+  expect(create().instance).not.toBe(first.instance)
+  expect(first.instance).toMatch(/-\d+-[0-9a-f]{8}$/)
+  expect(sim.logged).toEqual([
+    expect.stringMatching(/already has an open Coordinator for 'orders'/),
+  ])
+})
+
 describe('a lock', () => {
+  test('refuses a generator function, and warns of a result that runs after the release', async () => {
+    const { app } = sim.createInstance('a')
+    async function* charge() {}
+    expect((await sim.failure(app.lock('x', charge))).message).toMatch(/not be a generator/)
+    await sim.settle(app.lock('x', () => charge()))
+    expect(sim.logged).toEqual([expect.stringMatching(/returned an Observable or a generator/)])
+  })
+
   test('belongs to its service unless it is shared, and its parts do not nest', async () => {
     const { app: a } = sim.createInstance('a')
     const { app: b } = sim.createInstance('b', { service: 'billing' })
@@ -212,13 +232,38 @@ describe('close()', () => {
     let hasReturned = false
     const handler = async () => {
       await sleep(100)
-      await app.close()
+      // No stack trace leads from this call to the callback.
+      await new Promise((resolve) => void sleep(1).then(() => void app.close().then(resolve)))
       hasReturned = true
     }
     await sim.settle(startHandler(app, kind, handler))
     await sim.until('the callback', () => hasReturned, 200)
     expect(await sim.time(app.close())).toBeLessThan(100)
     expect([await heldKeys(), sim.logged]).toEqual([[], []])
+  })
+
+  test('from work that an ended callback has started waits as usual', async () => {
+    const { app, sleep } = sim.createInstance('a')
+    void app.lock('x', () => sleep(2_000))
+    const start = () => ({ closed: sleep(100).then(() => app.close()) })
+    expect(await sim.time((await sim.settle(app.lock('y', start))).closed)).toBeGreaterThan(1_800)
+  })
+
+  test('begins no term while it drains, neither as a candidate nor after a failed term', async () => {
+    const terms: string[] = []
+    const instances = ['a', 'b', 'c'].map((name) => sim.createInstance(name))
+    for (const { app, sleep } of instances) {
+      await sim.settle(app.register({ ...ADDRESS, idle: () => sleep(10_000) }))
+      app.lead('l', async () => {
+        terms.push(app.instance)
+        await sleep(2_000)
+        throw new Error('Resign.')
+      })
+      await sim.run(100)
+    }
+    for (const { app } of instances.slice(0, 2)) void app.close()
+    await sim.run(5_000)
+    expect(terms).toEqual(['a', 'c', 'c'])
   })
 
   test('from the callback of another coordinator waits as usual', async () => {

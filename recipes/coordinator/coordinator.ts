@@ -3,7 +3,6 @@
 import { types } from 'node:util'
 import { type Client, ConclaveError, connect } from '../../client/index.js'
 import {
-  checkFunction,
   checkOptionNames,
   checkPositiveMs,
   checkString,
@@ -31,6 +30,8 @@ import { pickReleaseOptions } from '../session/release-options.js'
 import { SessionSource } from '../session/source.js'
 import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import { acquireLock, checkLockOptions, type LockOptions } from './acquire-lock.js'
+import { ClusterProbe } from './cluster-probe.js'
+import { warnOfDuplicate } from './duplicates.js'
 import { findLocalAddress } from './host/local-address.js'
 import { closeOnSignals, createInstanceName } from './host/process-node.js'
 import { type FetchOptions, ServiceFetch } from './host/service-fetch.js'
@@ -48,12 +49,12 @@ import {
 } from './options.js'
 import {
   checkRegisterOptions,
-  drainServer,
   type RegisterOptions,
   readListenAddress,
 } from './own-registration.js'
+import { OwnServers } from './own-servers.js'
 import { OwnedQueue } from './owned-queue.js'
-import { RunningHandlers } from './running-handlers.js'
+import { RunningCallbacks } from './running-callbacks.js'
 import { type Drain, shutDown } from './shutdown.js'
 import { Startup } from './startup.js'
 
@@ -64,16 +65,18 @@ export interface CoordinatorHealth {
   /**
    * - `up`: the cluster responds, and the registration and all jobs are in effect.
    * - `starting`: the cluster responds, but some of them are not in effect yet.
-   * - `down`: the cluster does not respond or refuses this user, or the `health` check fails.
+   * - `down`: the cluster does not respond, has an alarm or refuses this user; a registration,
+   *   leader, job or consumer cannot work; or the `health` check fails.
    * - `closing`: `close()` has been called.
    */
   readonly status: 'up' | 'starting' | 'down' | 'closing'
-  /** Why the status is not `up`, one sentence each. */
+  /** Why the status is not `up`, at most 20 reasons. */
   readonly problems: readonly string[]
 }
 
 const CLOSE_TIMEOUT_MS = 25_000
 const HEALTH_TIMEOUT_MS = 900
+const PROBLEMS_MAX = 20
 
 /**
  * Registers a service, and gives it locks, leaders, jobs and queues. Create one per process. It
@@ -102,11 +105,13 @@ export class Coordinator implements AsyncDisposable {
   readonly #registry: Registry
   readonly #fetch: ServiceFetch
   readonly #startup: Startup
-  readonly #handlers = new RunningHandlers()
+  readonly #probe: ClusterProbe
+  readonly #handlers: RunningCallbacks
   readonly #leaders = new Map<string, LeaderSelector>()
   readonly #crons = new Map<string, Cron>()
   readonly #queues = new Map<string, OwnedQueue<unknown, never>>()
-  readonly #drains: Drain[] = []
+  readonly #servers: OwnServers
+  readonly #forgetIdentity: () => void
   readonly #drained = new AbortController()
   readonly #closeCalled = new AbortController()
   #healthChecks: RunningHealthChecks | undefined
@@ -122,7 +127,7 @@ export class Coordinator implements AsyncDisposable {
     checkCoordinatorOptions(options)
     const { service, client, endpoints, ttlSeconds = DEFAULT_TTL_SECONDS } = options
     this.service = service
-    this.instance = options.instance ?? createInstanceName(service)
+    this.instance = options.instance ?? createInstanceName()
     this.version = options.version ?? ''
     this.prefix = options.prefix ?? DEFAULT_PREFIX
     this.client =
@@ -136,6 +141,12 @@ export class Coordinator implements AsyncDisposable {
     this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
     this.#fetch = new ServiceFetch(this.#registry)
     this.#startup = new Startup(this.client)
+    const { services, locks, leaders, cron } = this.#keys
+    const ownPaths = [services, locks, leaders, cron].map((path) => `${path}/${service}`)
+    this.#probe = new ClusterProbe(this.client, [this.prefix, ...ownPaths])
+    this.#handlers = new RunningCallbacks(this.client.log)
+    this.#servers = new OwnServers(this.client)
+    this.#forgetIdentity = warnOfDuplicate(this.client, options)
   }
 
   /** Whether {@link close} has been called. */
@@ -153,15 +164,14 @@ export class Coordinator implements AsyncDisposable {
   register(options: RegisterOptions): Promise<Registration> {
     return this.#start(async () => {
       checkRegisterOptions(options)
-      const { server, idle, health, healthOptions, protocol = 'http', weight, metadata } = options
-      if (server) this.#drains.push((drainMs) => drainServer(this.client, server, drainMs))
-      if (idle) this.#drains.push(() => idle())
+      const { health, healthOptions, weight, metadata } = options
+      this.#servers.add(options)
       const listening = await readListenAddress(this.client, options)
       const address = listening.address ?? (await findLocalAddress(this.client.endpoints))
       this.#checkNotClosing()
       const registration = this.#registry.add({
         ...{ name: this.service, id: this.instance, version: this.version },
-        ...{ address, port: listening.port, protocol },
+        ...{ ...listening, address },
         ...(weight !== undefined && { weight }),
         ...(metadata !== undefined && { metadata }),
       })
@@ -208,12 +218,13 @@ export class Coordinator implements AsyncDisposable {
     second?: ((lock: Lock) => T | Promise<T>) | LockOptions,
     third?: LockOptions,
   ): Promise<T | Lock> {
-    if (third !== undefined) checkFunction(second, 'work')
+    if (third !== undefined || typeof second === 'function') checkHandler(second, 'work')
     const work = typeof second === 'function' ? second : undefined
     const options = (typeof second === 'function' ? third : second) ?? {}
     checkLockOptions(options)
     const path = `${this.#keys.locks}/${chooseScope(this.service, options)}/${encodeName(name)}`
     if (this.#refusesLocks) throw this.#createClosedError()
+    this.#probe.addPath(path)
     const lock = await acquireLock(new Mutex(this.#sessions, path), options).catch(this.#rethrow)
     // Closing the session releases it.
     if (this.#refusesLocks) throw this.#createClosedError()
@@ -228,7 +239,7 @@ export class Coordinator implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`; `already-exists`; `closed`.
    */
   lead(name: Name, work: LeaderWork, options: LeadOptions = {}): LeaderSelector {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     checkOptionNames(options, LEAD_NAMES)
     const { shared: _, ...rest } = options
     const path = `${this.#keys.leaders}/${chooseScope(this.service, options)}/${encodeName(name)}`
@@ -240,6 +251,7 @@ export class Coordinator implements AsyncDisposable {
         `This instance already campaigns for '${path}'. Close that selector, or use another name.`,
       )
     this.#leaders.set(path, selector)
+    this.#probe.addPath(path)
     selector.start(async (term) => {
       await this.#handlers.run(`the leader '${path}'`, () => work(term))
       await waitForAbort(term.signal)
@@ -292,6 +304,7 @@ export class Coordinator implements AsyncDisposable {
     if (queue === undefined || queue.isClosed) {
       const owner = { handlers: this.#handlers, mayStart: () => this.#mayStart() }
       queue = new OwnedQueue(this.client, path, lendSessions(options, this.#sessions), owner)
+      this.#probe.addPath(path)
       this.#queues.set(path, queue as OwnedQueue<unknown, never>)
     } else checkSameOptions(path, queue.options, options)
     return queue
@@ -308,27 +321,32 @@ export class Coordinator implements AsyncDisposable {
     this.#checkNotClosing()
     await this.#startup.waitUntilReady(options, async (signal) => {
       await this.#sessions.get({ signal })
-      await this.client.kv.get(`${this.prefix}/`, { signal })
+      await this.#probe.read({ signal })
     })
   }
 
   /**
-   * Reports the state within a second, with one read. Never rejects. Use it for a readiness probe
+   * Reports the state within a second, with two small requests. Never rejects. Use it for a readiness probe
    * only if the instance is of no use without the cluster.
    */
   async health(): Promise<CoordinatorHealth> {
     if (this.closed) return { ok: false, status: 'closing', problems: ['The instance is closing.'] }
-    const read = this.client.kv.get(`${this.prefix}/`, { timeoutMs: HEALTH_TIMEOUT_MS })
-    const failure = await read.then(
-      () => this.#startup.failure,
-      (error) => error,
-    )
-    const problems = failure === undefined ? [] : [messageOf(failure)]
-    if (this.#registry.registrations.some(({ instance }) => instance.status === 'down'))
-      problems.push('The health check of the instance fails.')
+    const request = { timeoutMs: HEALTH_TIMEOUT_MS }
+    const [outage, alarms] = await Promise.all([
+      this.#probe.read(request).then(
+        () => [],
+        (error) => [messageOf(error)],
+      ),
+      this.#probe.describeAlarms(request),
+    ])
+    const problems = [...outage, ...alarms, ...this.#listProblems()].slice(0, PROBLEMS_MAX)
     if (problems.length > 0) return { ok: false, status: 'down', problems }
     const { pending } = this.#startup
-    return { ok: pending.length === 0, status: pending[0] ? 'starting' : 'up', problems: pending }
+    return {
+      ok: pending.length === 0,
+      status: pending[0] ? 'starting' : 'up',
+      problems: pending.slice(0, PROBLEMS_MAX),
+    }
   }
 
   /**
@@ -348,8 +366,8 @@ export class Coordinator implements AsyncDisposable {
    * Leaves the registry, waits for running requests, jobs, items and calls to `fetch`, resigns, and
    * releases all locks. It logs what does not finish in time, and does not reject for it. Idempotent.
    *
-   * Called from a callback of this coordinator, it starts to close and resolves at once, since it
-   * has to wait for that callback.
+   * Called from a running callback of this coordinator, or from a timer or promise that such a
+   * callback has created, it starts to close and resolves at once: it has to wait for that callback.
    *
    * @param options.timeoutMs in milliseconds. Default: the option `closeTimeoutMs`.
    * @throws {ConclaveError} `invalid-argument`.
@@ -357,7 +375,7 @@ export class Coordinator implements AsyncDisposable {
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     checkOptionNames(options, { timeoutMs: true })
     const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#closeTimeoutMs, 'timeoutMs')
-    this.#closing ??= Promise.resolve().then(() => this.#close(timeoutMs))
+    this.#startClosing(timeoutMs)
     this.#closeCalled.abort()
     if (!this.#handlers.includesCaller) await this.#closing
   }
@@ -367,15 +385,40 @@ export class Coordinator implements AsyncDisposable {
    * Locks and `fetch` go on working until `close()` is called, within the same time limit.
    */
   async drain(): Promise<void> {
-    this.#closing ??= Promise.resolve().then(() => this.#close(this.#closeTimeoutMs))
+    this.#startClosing(this.#closeTimeoutMs)
     if (!this.#handlers.includesCaller) await waitForAbort(this.#drained.signal)
+  }
+
+  /** @internal Lets closing end the connections of a server that its framework stops. */
+  trackServer(server: unknown): void {
+    if (!this.closed) this.#servers.track(server)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
+  /** Describes the background work that has stopped, or that the cluster keeps refusing. */
+  #listProblems(): string[] {
+    const { registrations } = this.#registry
+    const { failure } = this.#startup
+    const parts = [...registrations, ...this.#leaders.values(), ...this.#crons.values()]
+    const isUnhealthy = registrations.some(({ instance }) => instance.status === 'down')
+    return [
+      failure && messageOf(failure),
+      ...parts.map(({ problem }) => problem),
+      ...[...this.#queues.values()].flatMap(({ problems }) => problems),
+      isUnhealthy ? 'The health check of the instance fails.' : undefined,
+    ].filter((problem) => problem !== undefined)
+  }
+
+  #startClosing(timeoutMs: number): void {
+    this.#forgetIdentity()
+    this.#closing ??= Promise.resolve().then(() => this.#close(timeoutMs))
+  }
+
   async #close(timeoutMs: number): Promise<void> {
+    this.#servers.startClosing()
     this.#startup.close()
     this.#healthChecks?.close()
     const drainWork: Drain = (drainMs) =>
@@ -385,7 +428,7 @@ export class Coordinator implements AsyncDisposable {
       ])
     const parts = {
       registry: this.#registry,
-      drains: [...this.#drains, drainWork],
+      drains: [...this.#servers.drains, drainWork],
       leaders: [...this.#leaders.values()],
       afterDrain: () => {
         this.#drained.abort()
@@ -404,6 +447,8 @@ export class Coordinator implements AsyncDisposable {
     }
     await shutDown(this.client, parts, timeoutMs)
     this.#isClosed = true
+    this.#servers.end()
+    this.#handlers.forgetCallers()
     this.#fetch.close()
     if (this.#ownsClient) this.client.close()
     this.#stopListening?.()
@@ -434,6 +479,7 @@ export class Coordinator implements AsyncDisposable {
       const node = scope === SHARED_SCOPE ? `${this.service}:${this.instance}` : this.instance
       const options = lendSessions({ node, prefix: this.#keys.cron }, this.#sessions)
       cron = new Cron(this.client, scope, options)
+      this.#probe.addPath(`${this.#keys.cron}/${scope}`)
       this.#crons.set(scope, cron)
     }
     return cron

@@ -23,7 +23,7 @@ import { SHARED_SCOPE } from './keys.js'
 export interface CoordinatorOptions extends ReleaseOptions {
   /** Name of the service, the same in all its instances. Must not contain `/` or start with `@`. */
   readonly service: string
-  /** Name of this process, unique in the service. Default: `<host name>-<pid>`. */
+  /** Name of this process, unique in the service. Default: `<host name>-<pid>-<random>`. */
   readonly instance?: string | undefined
   /** Version of the program, shown in the registry. */
   readonly version?: string | undefined

@@ -1,4 +1,4 @@
-/** Describes this process as an instance for the registry, and drains its server. */
+/** Describes this process as an instance for the registry. */
 
 import type { Keyspace } from '../../client/index.js'
 import {
@@ -11,8 +11,9 @@ import {
 import { checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
 import type { Instance, NewInstance } from '../registry/instance.js'
 import { waitAtMost } from '../session/closing.js'
+import { detectProtocol } from './host/server-connections.js'
 
-/** The parts of a server from `node:http`, `node:https` or `node:net` that a coordinator uses. */
+/** The parts of a server from `node:http`, `node:https`, `node:http2` or `node:net` that a coordinator uses. */
 export interface ClosableServer {
   address(): { readonly address: string; readonly port: number } | string | null
   once(event: 'listening', listener: () => void): unknown
@@ -32,13 +33,16 @@ export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'
    * bound, or else the local address from which this process reaches the cluster.
    */
   readonly address?: string | undefined
-  /** Default: `http`. */
+  /** Default: `https` if `server` uses TLS, or else `http`. */
   readonly protocol?: string
   /** Sets the status of the instance to `down` while it throws or returns false; see `checkOwn`. */
   readonly health?: (instance: Instance, signal: AbortSignal) => unknown
   /** Interval and limits for `health`. */
   readonly healthOptions?: HealthCheckOptions
-  /** Waits for pending requests. `close()` calls it once the instance has left the registry. */
+  /**
+   * Waits for pending requests. `close()` calls it once the instance has left the registry, and
+   * keeps the WebSockets of `server` open until it has settled.
+   */
   readonly idle?: () => unknown
 }
 
@@ -55,8 +59,6 @@ const REGISTER_NAMES: Known<keyof RegisterOptions> = {
 }
 
 const LISTEN_TIMEOUT_MS = 5_000
-/** Interval at which connections that have become idle are closed, in milliseconds. */
-const IDLE_CHECK_MS = 50
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkRegisterOptions(options: RegisterOptions): void {
@@ -72,15 +74,15 @@ export function checkRegisterOptions(options: RegisterOptions): void {
 }
 
 /**
- * Returns the port, and the address if the options determine it.
+ * Returns the port, the protocol, and the address if the options determine it.
  *
  * @throws {ConclaveError} `invalid-argument`: the server does not listen on a TCP port.
  */
 export async function readListenAddress(
   client: Keyspace,
-  { server, port, address }: RegisterOptions,
-): Promise<{ port: number; address: string | undefined }> {
-  if (server === undefined) return { port: port!, address }
+  { server, port, address, protocol = detectProtocol(server) }: RegisterOptions,
+): Promise<{ port: number; address: string | undefined; protocol: string }> {
+  if (server === undefined) return { port: port!, address, protocol }
   if (server.address() === null) {
     const listening = new Promise<void>((resolve) => server.once('listening', resolve))
     await waitAtMost(client, listening, LISTEN_TIMEOUT_MS)
@@ -89,18 +91,9 @@ export async function readListenAddress(
   if (bound === null || typeof bound === 'string')
     throw invalidArgument('server does not listen on a TCP port. Call listen() before register().')
   const isWildcard = bound.address === '::' || bound.address === '0.0.0.0'
-  return { port: port ?? bound.port, address: address ?? (isWildcard ? undefined : bound.address) }
-}
-
-/** Closes a server. After `drainMs`, it also closes the connections that are still in use. */
-export async function drainServer(
-  client: Keyspace,
-  server: ClosableServer,
-  drainMs: number,
-): Promise<void> {
-  const endMs = client.clock.now() + drainMs
-  const closed = new Promise<void>((resolve) => server.close(() => resolve()))
-  while (!(await waitAtMost(client, closed, IDLE_CHECK_MS)) && client.clock.now() < endMs)
-    server.closeIdleConnections?.()
-  server.closeAllConnections?.()
+  return {
+    port: port ?? bound.port,
+    address: address ?? (isWildcard ? undefined : bound.address),
+    protocol,
+  }
 }

@@ -40,6 +40,11 @@ export class OwnedQueue<Out, In = Out> extends Queue<Out, In> {
     return consumer
   }
 
+  /** Why consumers cannot take items. */
+  get problems(): (string | undefined)[] {
+    return [...this.#consumers].map(({ problem }) => problem)
+  }
+
   /** Closes the consumers. Other handlers can still enqueue items. */
   drain(drainMs: number): Promise<unknown> {
     return Promise.all([...this.#consumers].map((consumer) => consumer.close({ drainMs })))

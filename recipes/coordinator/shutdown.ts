@@ -1,7 +1,7 @@
 /**
  * Closes the parts of a coordinator in order, within one time limit.
  *
- * 1. Leave the registry, and give clients time to notice.
+ * 1. Leave the registry and the elections that this instance has not won. Give clients time to notice.
  * 2. Take no more requests, ticks or items, and wait for those that are running.
  * 3. Abort the leaders' signals, wait for their callbacks, and resign.
  * 4. Take no more locks, and wait for the callbacks that hold one.
@@ -54,6 +54,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   const settle = (steps: readonly Promise<unknown>[], ms: number) =>
     waitAtMost(client, Promise.all(steps.map((step) => step.catch(report))), ms)
 
+  for (const leader of leaders) leader.stopCampaigning()
   const waitMs = Math.min(NOTICE_MS, reserveMs / 2)
   const leaving = registry.registrations.map((one) =>
     one.registered ? one.drain({ waitMs }) : one.close(),

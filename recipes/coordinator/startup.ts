@@ -92,7 +92,7 @@ export class Startup {
     const reason = connectionError?.etcd?.text
     return (
       `the cluster at ${endpoints.join(', ')} does not respond${reason ? ` (${reason})` : ''}. ` +
-      'Check CONCLAVE_ENDPOINTS, or start a local cluster with `npx conclave up`.'
+      'Check CONCLAVE_ENDPOINTS, or start a local cluster with `npx --no conclave up`.'
     )
   }
 }

@@ -235,6 +235,11 @@ export class Cron implements AsyncDisposable {
     if (this.#handlers.delete(name)) this.#worker?.publishRegistration()
   }
 
+  /** @internal Why this node cannot run its jobs. */
+  get problem(): string | undefined {
+    return this.#stopping === undefined ? this.#reporter.problem : undefined
+  }
+
   /** Whether this node has a handler with this name. */
   handles(name: string): boolean {
     return this.#handlers.has(name)

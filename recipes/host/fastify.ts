@@ -29,9 +29,6 @@ export type FastifyConclaveOptions = (
   readonly closeOnSignals?: boolean
 }
 
-/** Interval at which a closing server ends connections that have become idle, in milliseconds. */
-const IDLE_CHECK_MS = 50
-
 /**
  * Adds `fastify.conclave`, and registers the server when it listens. `fastify.close()` leaves the
  * registry and drains jobs first, then closes the server, and then the coordinator.
@@ -51,19 +48,12 @@ export async function fastifyConclave(
   const closeServer = () => fastify.close().catch((error) => app.client.log.error(messageOf(error)))
   const stopListening = handlesSignals ? closeOnSignals(closeServer) : undefined
   drainBeforeClose(fastify, app, stopListening)
-  let idleCheck: NodeJS.Timeout | undefined
+  app.trackServer(fastify.server)
 
   fastify.addHook('onListen', async () => {
     if (register !== false) void registerServer(app, registration)
   })
-  fastify.addHook('preClose', async () => {
-    // Otherwise, the server waits for the keep-alive timeout of requests that were running.
-    idleCheck = setInterval(() => fastify.server.closeIdleConnections?.(), IDLE_CHECK_MS).unref()
-  })
-  fastify.addHook('onClose', async () => {
-    clearInterval(idleCheck)
-    await app.close()
-  })
+  fastify.addHook('onClose', () => app.close())
 }
 Object.assign(fastifyConclave, {
   // The decoration is for the caller's context, not for a new one.

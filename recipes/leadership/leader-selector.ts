@@ -5,7 +5,6 @@ import {
   type BackoffBounds,
   checkBoolean,
   checkBytes,
-  checkFunction,
   checkOptionNames,
   checkPositiveMs,
   checkSignal,
@@ -17,6 +16,7 @@ import {
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
+import { checkHandler } from '../checks/values.js'
 import { LostError, rethrowUnlessLost } from '../errors.js'
 import {
   createEmittingListener,
@@ -127,6 +127,10 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #closeController = new AbortController()
   #running: Promise<void> | undefined
   #term: LeaderTerm | undefined
+  #isInTerm = false
+  #isLastTerm = false
+  /** Set while the callback of a lost term ignores its signal. */
+  #stuckProblem: string | undefined
   #stuckError: WorkStuckError | undefined
 
   /**
@@ -191,6 +195,17 @@ export class LeaderSelector implements AsyncDisposable {
     return this.#closeController.signal.aborted
   }
 
+  /** @internal Why the selector cannot campaign. */
+  get problem(): string | undefined {
+    return this.isClosed ? undefined : (this.#stuckProblem ?? this.#failureReporter.problem)
+  }
+
+  /** @internal Leaves the election unless this process leads. No further term begins. */
+  stopCampaigning(): void {
+    this.#isLastTerm = true
+    if (!this.#isInTerm) this.#closeController.abort(createStoppedError())
+  }
+
   /** Returns the current leader. Null if there is none. */
   leader(options: RequestOptions = {}): Promise<Candidate | null> {
     return this.#observer.leader(options)
@@ -209,7 +224,7 @@ export class LeaderSelector implements AsyncDisposable {
    *   running; `closed`.
    */
   start(work: LeaderWork): void {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     this.#begin(work).catch((error) => this.#reportFailure(error))
   }
 
@@ -232,7 +247,7 @@ export class LeaderSelector implements AsyncDisposable {
     work: LeaderWork,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<void> {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     checkOptionNames(options, RUN_NAMES)
     checkSignal(options.signal)
     await this.#begin(work, options.signal)
@@ -304,10 +319,12 @@ export class LeaderSelector implements AsyncDisposable {
   async #runTerms(source: SessionSource, work: LeaderWork, stopping: AbortSignal): Promise<void> {
     const { autoRequeue = true } = this.#options
     let failures = 0
-    while (!stopping.aborted) {
+    while (!stopping.aborted && !this.#isLastTerm) {
+      let leadership: Leadership | undefined
+      let delayMs: number | undefined
       try {
         const session = await source.get({ signal: stopping })
-        const leadership = await this.#campaign(session, stopping)
+        leadership = await this.#campaign(session, stopping)
         if (leadership !== undefined) {
           const lost = await this.#lead(session, leadership, work, stopping)
           if (!autoRequeue && lost !== undefined) throw lost
@@ -317,10 +334,11 @@ export class LeaderSelector implements AsyncDisposable {
       } catch (error) {
         if (stopping.aborted && readProperty(error, 'cause') === stopping.reason) return
         if (isStuckError(error) || this.#client.closed || !autoRequeue) throw error
-        this.#reportFailure(error)
-        failures++
+        delayMs = this.#computeDelayMs(++failures)
+        if (leadership === undefined) this.#failureReporter.reportRetry(error, delayMs)
+        else this.#reportFailure(error)
       }
-      await this.#backOff(failures, stopping)
+      await sleep(this.#client.clock, delayMs ?? this.#computeDelayMs(failures), stopping)
     }
   }
 
@@ -355,6 +373,7 @@ export class LeaderSelector implements AsyncDisposable {
     const emitLoss = () => this.#events.emit('lost', leadership.signal.reason)
     leadership.signal.addEventListener('abort', emitLoss, { once: true })
     this.#term = term
+    this.#isInTerm = true
     const { activity } = leadership
     try {
       this.#events.emit('elected', term)
@@ -362,7 +381,10 @@ export class LeaderSelector implements AsyncDisposable {
         client: this.#client,
         stopTimeoutMs: this.#stopTimeoutMs,
         stopping,
-        onStuck: (error) => this.#reportFailure(error),
+        onStuck: (error) => {
+          this.#stuckProblem = `The leader selector '${this.name}' cannot campaign. ${error.message}`
+          this.#reportFailure(error)
+        },
       })
       return term.lost
     } catch (error) {
@@ -371,6 +393,8 @@ export class LeaderSelector implements AsyncDisposable {
     } finally {
       leadership.signal.removeEventListener('abort', emitLoss)
       term.end()
+      this.#isInTerm = false
+      this.#stuckProblem = undefined
       await this.#resign(session, leadership, stopping)
     }
   }
@@ -386,10 +410,9 @@ export class LeaderSelector implements AsyncDisposable {
     }
   }
 
-  /** Waits before the next campaign. */
-  async #backOff(failures: number, stopping: AbortSignal): Promise<void> {
-    const { clock, random } = this.#client
-    await sleep(clock, computeBackoffMs(this.#backoff, failures, 'half', random), stopping)
+  /** Returns the delay before the next campaign. */
+  #computeDelayMs(failures: number): number {
+    return computeBackoffMs(this.#backoff, failures, 'half', this.#client.random)
   }
 }
 

@@ -4,14 +4,13 @@ import { setMaxListeners } from 'node:events'
 import type { Compare, RequestOptions } from '../../client/index.js'
 import {
   type Activity,
-  checkFunction,
   checkOptionNames,
   describeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { checkName, checkNotEmpty } from '../checks/names.js'
-import { checkInternalCall } from '../checks/values.js'
+import { checkHandler, checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
 import { onAbort } from '../retry/abort.js'
 import type { KeyOwnership } from '../session/key-ownership.js'
@@ -141,7 +140,7 @@ export class MultiLock {
     work: (locks: MultiLockHeld) => T | Promise<T>,
     options: WaitOptions = {},
   ): Promise<T> {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)
   }
 

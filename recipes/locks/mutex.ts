@@ -1,14 +1,9 @@
 /** A distributed mutex with fair ordering and fencing tokens. */
 
 import type { RequestOptions } from '../../client/index.js'
-import {
-  checkBoolean,
-  checkFunction,
-  checkOptionNames,
-  type Known,
-  withToJson,
-} from '../../client/internal.js'
+import { checkBoolean, checkOptionNames, type Known, withToJson } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
+import { checkHandler } from '../checks/values.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../session/session-runner.js'
@@ -137,7 +132,7 @@ export class Mutex {
    *   may have been active at the same time.
    */
   async using<T>(work: (lock: Lock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)
   }
 

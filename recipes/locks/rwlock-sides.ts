@@ -2,8 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { KeyValue } from '../../client/index.js'
-import { checkFunction } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
+import { checkHandler, checkInternalCall } from '../checks/values.js'
 import { UpgradeError } from '../errors.js'
 import type { KeyOwnership } from '../session/key-ownership.js'
 import type { Session } from '../session/session.js'
@@ -128,7 +127,7 @@ export class ReadSide extends RWLockSide {
    * @throws {LostError} if the lock was lost before `work` finished successfully.
    */
   async using<T>(work: (lock: ReadLock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     return useHandle(await this.acquire(options), (lock) => {
       const reading = { lock, side: this, outer: readContexts.getStore() }
       return readContexts.run(reading, () => work(lock))
@@ -186,7 +185,7 @@ export class WriteSide extends RWLockSide {
    * @throws {LostError} if the lock was lost before `work` finished successfully.
    */
   async using<T>(work: (lock: WriteLock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)
   }
 

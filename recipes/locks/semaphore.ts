@@ -1,13 +1,9 @@
 /** A distributed semaphore with fair ordering. */
 
 import type { KeyValue, RequestOptions } from '../../client/index.js'
-import {
-  checkFunction,
-  checkOptionNames,
-  invalidArgument,
-  type Known,
-} from '../../client/internal.js'
+import { checkOptionNames, invalidArgument, type Known } from '../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
+import { checkHandler } from '../checks/values.js'
 import type { KeyOwnership } from '../session/key-ownership.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import type { Session } from '../session/session.js'
@@ -165,7 +161,7 @@ export class Semaphore {
     work: (permit: Permit) => T | Promise<T>,
     options: PermitOptions = {},
   ): Promise<T> {
-    checkFunction(work, 'work')
+    checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)
   }
 

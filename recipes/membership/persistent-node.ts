@@ -131,6 +131,11 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     return this.fencingToken !== undefined
   }
 
+  /** @internal Why the key cannot be put. */
+  get problem(): string | undefined {
+    return this.#state === 'started' ? this.#failureReporter.problem : undefined
+  }
+
   /**
    * Revision at which this process got the key, higher than that of any earlier holder. Undefined
    * if it does not hold the key.

@@ -2,12 +2,12 @@
  * Runs a handler for the items of a queue, several at a time.
  *
  * When the handler returns, the item is acknowledged. When it throws, the item is returned to the
- * queue with the error, or becomes a dead letter after the last attempt. Requests that fail with an
- * error that an operator can resolve are retried with a growing delay.
+ * queue with the error, or becomes a dead letter after the last attempt. Requests that fail are
+ * retried with a growing delay.
  */
 
 import { setMaxListeners } from 'node:events'
-import { ConclaveError, type ErrorCode, type Keyspace } from '../../client/index.js'
+import type { Keyspace } from '../../client/index.js'
 import {
   checkInteger,
   checkNotNegative,
@@ -22,7 +22,7 @@ import {
   TypedEvents,
 } from '../../client/internal.js'
 import { checkHandler, checkInternalCall } from '../checks/values.js'
-import { LostError, NotHeldError } from '../errors.js'
+import { hasCode, LostError, NotHeldError } from '../errors.js'
 import {
   createEmittingListener,
   createFailureReporter,
@@ -81,20 +81,11 @@ export interface ConsumerEvents<T> extends RecoveryEvents {
    */
   readonly lost: { readonly item: QueueItem<T>; readonly error: LostError }
   /**
-   * The server rejected a request. After `no-space`, `permission-denied` and other errors that an
-   * operator can resolve, the consumer retries. After any other error, it stops and `ended`
-   * resolves.
+   * A request failed, for example with `no-space` or `permission-denied`. The consumer retries. It
+   * stops only if its client has been closed.
    */
   readonly error: unknown
 }
-
-/** Codes of errors that an operator can resolve. The consumer retries after them. */
-const RETRIED_ERROR_CODES: ReadonlySet<string> = new Set<ErrorCode>([
-  'no-space',
-  'permission-denied',
-  'unauthenticated',
-  'auth-state',
-])
 
 /** How long running handlers may take by default when the consumer closes, in milliseconds. */
 const DRAIN_MS = 10_000
@@ -231,6 +222,11 @@ export class Consumer<T> implements AsyncDisposable {
     return this
   }
 
+  /** @internal Why the consumer cannot take or settle items. */
+  get problem(): string | undefined {
+    return this.#failureReporter.problem
+  }
+
   /** Number of items being processed. */
   get running(): number {
     return this.#running.size
@@ -308,8 +304,7 @@ export class Consumer<T> implements AsyncDisposable {
       while (!signal.aborted) {
         const capacity = this.#getCapacity()
         if (capacity === 0) await this.#waitForFreePlace()
-        else if (await this.#claim(capacity)) rejections = 0
-        else await this.#backOff(rejections++, signal)
+        else rejections = (await this.#claim(capacity, rejections)) ? 0 : rejections + 1
       }
     } catch (error) {
       if (!signal.aborted) {
@@ -323,32 +318,25 @@ export class Consumer<T> implements AsyncDisposable {
     return undefined
   }
 
-  /**
-   * Claims up to `capacity` items. Returns false if the request failed with an error that the
-   * consumer retries.
-   */
-  async #claim(capacity: number): Promise<boolean> {
+  /** Claims up to `capacity` items. After a failure, waits for the next try and returns false. */
+  async #claim(capacity: number, rejections: number): Promise<boolean> {
+    const { signal } = this.#closing
     try {
-      const { signal } = this.#closing
       this.#prefetched.push(...(await this.#claimer.claim(capacity, { signal }, this.#hooks)))
       this.#startAttempts()
       return true
     } catch (error) {
-      if (
-        !(
-          error instanceof ConclaveError &&
-          (error.transient || RETRIED_ERROR_CODES.has(error.code))
-        )
-      )
-        throw error
-      this.#failureReporter.reportSingleFailure(error)
+      if (signal.aborted || this.#client.closed || hasCode(error, 'closed')) throw error
+      await this.#backOff(error, rejections, signal)
       return false
     }
   }
 
-  #backOff(rejections: number, signal: AbortSignal): Promise<void> {
+  #backOff(error: unknown, rejections: number, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#client
-    return sleep(clock, computeBackoffMs(BACKOFF, rejections, 'half', random), signal)
+    const delayMs = computeBackoffMs(BACKOFF, rejections, 'half', random)
+    this.#failureReporter.reportRetry(error, delayMs)
+    return sleep(clock, delayMs, signal)
   }
 
   #waitForFreePlace(): Promise<void> {
@@ -492,9 +480,8 @@ export class Consumer<T> implements AsyncDisposable {
         if (error instanceof LostError) return error
         // The handler has settled the item itself.
         if (error instanceof NotHeldError) return undefined
-        this.#failureReporter.reportSingleFailure(error)
+        await this.#backOff(error, rejections, claim.signal)
       }
-      await this.#backOff(rejections, claim.signal)
     }
   }
 }

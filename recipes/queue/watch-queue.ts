@@ -65,7 +65,7 @@ async function listQueue(
       if (count > KEYS_MAX)
         throw new ConclaveError(
           'too-many-keys',
-          `The queue '${keys.name}' has ${count} keys; consumers support at most ${KEYS_MAX}.`,
+          `The queue '${keys.name}' has ${count} keys; consumers support at most ${KEYS_MAX}. Remove items, and set lengthMax on the producers.`,
         )
       // The server reads the next page while this one is added.
       const next = pages.next()

@@ -124,6 +124,11 @@ export class Registration implements AsyncDisposable {
     return { key, registered, leaving, instance }
   }
 
+  /** @internal Why the instance cannot be written to the registry. */
+  get problem(): string | undefined {
+    return this.#node.problem
+  }
+
   /** Whether the registration is draining or closed. */
   get leaving(): boolean {
     return this.#leavingStatus !== undefined

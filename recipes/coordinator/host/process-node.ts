@@ -1,15 +1,15 @@
 /** Names this process, and closes coordinators when it receives a signal. */
 
+import { randomBytes } from 'node:crypto'
 import { constants, hostname } from 'node:os'
-import { readProperty, shareWithCopies } from '../../../client/internal.js'
+import { readProperty } from '../../../client/internal.js'
 
-/** Returns `<host name>-<pid>`, with a number added if the service has used that name before. */
-export function createInstanceName(service: string): string {
-  const counts = shareWithCopies('instanceCounts', new Map<string, number>())
-  const count = (counts.get(service) ?? 0) + 1
-  counts.set(service, count)
-  const name = `${hostname().replaceAll('/', '-')}-${process.pid}`
-  return count === 1 ? name : `${name}-${count}`
+/**
+ * Returns `<host name>-<pid>-<8 random hex digits>`. Worker threads share the first two parts, and
+ * so may containers.
+ */
+export function createInstanceName(): string {
+  return `${hostname().replaceAll('/', '-')}-${process.pid}-${randomBytes(4).toString('hex')}`
 }
 
 const SIGNALS: readonly NodeJS.Signals[] =

@@ -47,6 +47,16 @@ export class CronReporter {
     this.#failureReporter = new FailureReporter(client, `The cron group '${group}'`, this.listener)
   }
 
+  /** Why the node cannot run its jobs. */
+  get problem(): string | undefined {
+    return this.#failureReporter.problem
+  }
+
+  /** Reports a failure that holds up jobs until a retry after `delayMs`, which may be infinite. */
+  reportRetry(error: unknown, delayMs: number): void {
+    this.#failureReporter.reportRetry(error, delayMs)
+  }
+
   /** Reports a failure after which the node continues. */
   reportError(error: unknown): void {
     this.#failureReporter.reportSingleFailure(error)

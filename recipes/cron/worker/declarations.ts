@@ -142,7 +142,7 @@ export class Declarations {
     } catch (error) {
       if (isTransient(error)) return RECHECK_MS
       own.reject(error)
-      reports.reportError(error)
+      reports.reportRetry(error, FAILED_RETRY_MS)
       return FAILED_RETRY_MS
     } finally {
       own.isWriting = false

@@ -81,7 +81,7 @@ async function commitEnd(
       return inDoubt ? 'written' : 'lost'
     } catch (error) {
       if (isOutcomeUnknown(error)) inDoubt = true
-      else reports.reportError(error)
+      else reports.reportRetry(error, computeBackoffMs(COMMIT_BACKOFF, retries))
     }
     await sleep(client.clock, computeBackoffMs(COMMIT_BACKOFF, retries), session.signal)
   }

@@ -223,7 +223,7 @@ export class JobProcessor {
       }
     } catch (error) {
       retryMs = FAILED_RETRY_MS
-      this.#context.reports.reportError(error)
+      this.#context.reports.reportRetry(error, retryMs)
     }
     this.#writing.delete(laneName(view.id))
     this.#pendingStarts -= starts

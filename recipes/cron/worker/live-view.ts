@@ -21,8 +21,11 @@ export interface ViewListener {
   changed(parts: KeyParts, isDeleted: boolean): void
   /** The index is complete as of a new revision. */
   advanced(): void
+  /** A record is invalid. */
   failed(error: unknown): void
-  /** Called instead of `failed` if the user has never had permission to read the records. */
+  /** The group could not be read, and is read again after `delayMs`. */
+  retrying(error: unknown, delayMs: number): void
+  /** Called instead of `retrying` if the user has never had permission to read the records. */
   denied(error: unknown): void
 }
 
@@ -82,7 +85,7 @@ export class LiveView {
         if (hasCode(error, 'compacted')) continue
         if (hasCode(error, 'permission-denied') && !this.#wasLoaded) this.#listener.denied(error)
         // The session reports an outage.
-        else if (!isTransient(error)) this.#listener.failed(error)
+        else if (!isTransient(error)) this.#listener.retrying(error, RETRY_MS)
         if (this.#client.closed) return
         await sleep(this.#client.clock, isTransient(error) ? TRANSIENT_RETRY_MS : RETRY_MS, signal)
       }

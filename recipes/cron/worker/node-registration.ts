@@ -22,7 +22,7 @@ export interface NodeRegistrationListener {
    * undefined.
    */
   registered(session: Session | undefined, revision: number): void
-  failed(error: unknown): void
+  failed(error: unknown, retryMs: number): void
 }
 
 /** Delay after a failure that is not transient, in milliseconds. */
@@ -70,7 +70,7 @@ export class NodeRegistration {
       } catch (error) {
         if (signal.aborted) return
         if (!this.#wasRegistered || this.#sessionSource.client.closed) throw error
-        this.#listener.failed(error)
+        this.#listener.failed(error, RETRY_MS)
         await sleep(this.#sessionSource.client.clock, RETRY_MS, signal)
       }
     }

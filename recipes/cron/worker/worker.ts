@@ -102,6 +102,7 @@ export class Worker {
     const sinceMs = client.clock.wall()
     this.#wallOffsetMs = sinceMs - client.clock.now()
     const failed = (error: unknown) => reports.reportError(error)
+    const retrying = (error: unknown, delayMs: number) => reports.reportRetry(error, delayMs)
     this.#groupClock = new GroupClock(node, client.clock, () => this.publishRegistration())
     const getWallMs = () => this.#groupClock.wall()
     const listener = {
@@ -109,6 +110,7 @@ export class Worker {
       changed: (parts: KeyParts, isDeleted: boolean) => this.#handleChange(parts, isDeleted),
       advanced: () => this.#scheduleCycle(),
       failed,
+      retrying,
       denied: (error: unknown) => {
         this.#fail(error)
         // If this node stayed registered, the others would wait for it to claim its ticks.
@@ -146,7 +148,7 @@ export class Worker {
     }
     this.#registration = new NodeRegistration(this.#sessionSource, keys, record, {
       registered: (session, revision) => this.#handleRegistration(session, revision),
-      failed,
+      failed: retrying,
     })
     runInCleanContext(() => this.#registration.run()).catch((error) => this.#fail(error))
   }
@@ -196,7 +198,7 @@ export class Worker {
 
   #fail(error: unknown): void {
     this.#failure = { error }
-    this.#options.reports.reportError(error)
+    this.#options.reports.reportRetry(error, Number.POSITIVE_INFINITY)
     for (const { reject } of this.#readyWaiters.splice(0)) reject(error)
   }
 
@@ -374,7 +376,7 @@ export class Worker {
       if (!isDone) await sleep(this.#client.clock, RESTORE_CONFLICT_MS)
       else if (this.#groupSnapshot === snapshot) this.#groupSnapshot = undefined
     } catch (error) {
-      this.#options.reports.reportError(error)
+      this.#options.reports.reportRetry(error, RESTORE_FAILURE_MS)
       await sleep(this.#client.clock, RESTORE_FAILURE_MS)
     } finally {
       this.#isRestoring = false

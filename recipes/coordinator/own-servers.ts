@@ -1,0 +1,75 @@
+/** Shuts down the servers of this process when its coordinator closes. */
+
+import type { Keyspace } from '../../client/index.js'
+import { waitAtMost } from '../session/closing.js'
+import { ServerConnections } from './host/server-connections.js'
+import type { ClosableServer, RegisterOptions } from './own-registration.js'
+import type { Drain } from './shutdown.js'
+
+/** Interval at which connections that have become idle are closed, in milliseconds. */
+const IDLE_CHECK_MS = 50
+
+/** The servers of one coordinator. */
+export class OwnServers {
+  /** Close the servers, and wait for their requests. */
+  readonly drains: Drain[] = []
+  readonly #client: Keyspace
+  readonly #connections = new Map<unknown, ServerConnections | undefined>()
+  /** Whether the option `idle` has settled. Undefined without that option. */
+  #isIdle: boolean | undefined
+
+  constructor(client: Keyspace) {
+    this.#client = client
+  }
+
+  /** Takes care of a server's connections. Its framework makes it stop listening. */
+  track(server: unknown): void {
+    if (!this.#connections.has(server))
+      this.#connections.set(server, ServerConnections.track(server, this.#client.clock))
+  }
+
+  /** Takes care of a registered server. */
+  add({ server, idle }: RegisterOptions): void {
+    if (server !== undefined) {
+      this.track(server)
+      this.drains.push((drainMs) => this.#drain(server, drainMs))
+    }
+    if (idle === undefined) return
+    this.#isIdle = false
+    this.drains.push(async () => {
+      try {
+        await idle()
+      } finally {
+        this.#isIdle = true
+      }
+    })
+  }
+
+  /** Asks clients to leave. The servers still take requests. */
+  startClosing(): void {
+    for (const one of this.#connections.values()) void one?.close(() => this.#isIdle)
+  }
+
+  /** Destroys the connections that stopped servers still have. */
+  end(): void {
+    for (const one of this.#connections.values()) one?.end()
+  }
+
+  /** Closes a server. After `drainMs`, it also closes the connections that are still in use. */
+  async #drain(server: ClosableServer, drainMs: number): Promise<void> {
+    const client = this.#client
+    const endMs = client.clock.now() + drainMs
+    const closed = new Promise<void>((resolve) => server.close(() => resolve()))
+    while (!(await waitAtMost(client, closed, IDLE_CHECK_MS))) {
+      // Has an effect only on an object that wraps one of Node's servers.
+      server.closeIdleConnections?.()
+      if (client.clock.now() < endMs) continue
+      client.log?.warn(
+        `The server's connections were still in use after ${Math.round(drainMs)} ms, and have been closed. End long requests in the option idle, or raise closeTimeoutMs.`,
+      )
+      break
+    }
+    this.#connections.get(server)?.end()
+    server.closeAllConnections?.()
+  }
+}
