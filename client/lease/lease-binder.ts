@@ -11,12 +11,14 @@ import type { Connection } from '../connection/connection.js'
 import { sleep } from '../host/clock.js'
 import { randomId } from '../host/random.js'
 import type { Init } from '../wire/codec.js'
-import type { LifelineRequest } from '../wire/generated/lifeline.js'
+import type { LifelineRequest, LifelineResponse } from '../wire/generated/lifeline.js'
 import { ClientLifeline } from './lifeline.js'
 
 /** Options for {@link bindLease}. */
 export interface LeaseBindingOptions {
   readonly allowsProxies: boolean
+  /** Whether the program has asked for the binding, and so is warned if it has no effect. */
+  readonly isExplicit: boolean
   /** Time from the hang-up to the revocation, in milliseconds. Default: 0, or 50 through a proxy. */
   readonly delayMs: number | undefined
   /** Called when the members may revoke the lease although this process runs. */
@@ -41,6 +43,29 @@ const STABLE_MS = 1_000
 const UNSTABLE_FAILURES_MAX = 3
 /** Additional connections to find a second member behind a load balancer. */
 const EXTRA_TRIES = 3
+/**
+ * Further connections that must also look direct. A tunnel can have the same addresses at both of
+ * its ends, and the source ports of one connection can then be equal by chance.
+ */
+const CONFIRMATIONS = 3
+/** Searches without any response, after which a client that never had a lifeline warns. */
+const QUIET_SEARCHES_MAX = 3
+
+const PROXY_REASON =
+  "the client has no direct TCP connection to a member, as behind a proxy, a tunnel or NAT. Use the members' own URLs as endpoints, or 'disconnect' with a proxy that reaches two members."
+const UNSUPPORTED_REASON =
+  'the server offers no lifelines. Connect to conclave members of 0.2 or later without --enable-lifelines=false, or remove the option.'
+const NO_RESPONSE_REASON = 'no member has accepted a lifeline. Check the endpoints and the cluster.'
+
+/** What a client has learned about lifelines. It outlives the client's binders. */
+interface Findings {
+  /** Endpoints at which only the source port has revealed a proxy. They never count as direct. */
+  readonly tunnels: Set<string>
+  hasHadRoute?: boolean
+  hasWarned?: boolean
+}
+
+const findings = new WeakMap<Connection, Findings>()
 
 /** The binder of each client that has bound leases. */
 const binders = new WeakMap<Connection, LeaseBinder>()
@@ -70,7 +95,16 @@ interface Route {
   readonly mode: Pick<Init<LifelineRequest>, 'isProxied' | 'pair' | 'partner'>
 }
 
+/** The result of a search that has found no route. */
+interface NoRoute {
+  /** Whether another search may succeed soon. */
+  isTransient: boolean
+  /** Undefined if no server has responded. */
+  reason?: string
+}
+
 class LeaseBinder {
+  readonly #findings: Findings
   readonly #connection: Connection
   readonly #bindings = new Map<bigint, Binding>()
   readonly #lifelines = new Set<ClientLifeline>()
@@ -82,6 +116,8 @@ class LeaseBinder {
 
   constructor(connection: Connection) {
     this.#connection = connection
+    this.#findings = findings.get(connection) ?? { tunnels: new Set() }
+    findings.set(connection, this.#findings)
     this.#unregister = connection.registerClosable({ close: () => this.#close() })
   }
 
@@ -123,11 +159,15 @@ class LeaseBinder {
       this.#pause = new AbortController()
       const bindings = [...this.#bindings.values()]
       const found = await this.#search(bindings.some(({ allowsProxies }) => allowsProxies))
-      if (found === 'unsupported') failures = Number.POSITIVE_INFINITY
-      else if (found !== 'failed') {
+      if ('main' in found) {
+        this.#findings.hasHadRoute = true
         const sinceMs = clock.now()
         await this.#hold(found)
         failures = clock.now() - sinceMs > STABLE_MS ? 0 : Math.min(failures, UNSTABLE_FAILURES_MAX)
+      } else {
+        const isOverdue = !this.#findings.hasHadRoute && failures + 1 >= QUIET_SEARCHES_MAX
+        if (found.reason || isOverdue) this.#warn(bindings, found.reason ?? NO_RESPONSE_REASON)
+        if (!found.isTransient) failures = Number.POSITIVE_INFINITY
       }
       for (const binding of bindings) binding.endAttempt()
       await sleep(clock, computeBackoffMs(BACKOFF, failures, 'half', random), this.#pause.signal)
@@ -135,23 +175,28 @@ class LeaseBinder {
   }
 
   /** Tries the endpoints, starting with the one in use. Closes the lifelines that it does not return. */
-  async #search(allowsProxies: boolean): Promise<Route | 'failed' | 'unsupported'> {
+  async #search(allowsProxies: boolean): Promise<Route | NoRoute> {
     const { endpoints, random } = this.#connection
     const { all } = endpoints
     const current = endpoints.choose()
     let first: { readonly witness: ClientLifeline; readonly partner: bigint } | undefined
-    let outcome: 'failed' | 'unsupported' = 'unsupported'
+    const outcome: NoRoute = { isTransient: false }
     for (let i = 0; i < all.length + (first ? EXTRA_TRIES : 0) && !this.#isClosed; i++) {
-      const main = this.#open(all[(all.indexOf(current) + i) % all.length]!.address)
+      const { address } = all[(all.indexOf(current) + i) % all.length]!
+      const main = this.#open(address)
       const welcome = await main.receive()
-      if (welcome === undefined || ![0n, welcome.clusterId].includes(current.clusterId)) {
-        if (!main.isUnsupported) outcome = 'failed'
-      } else if (main.isDirect(welcome) || (allowsProxies && welcome.voters === 1)) {
+      const isMember = welcome !== undefined && [0n, welcome.clusterId].includes(current.clusterId)
+      const isDirect = isMember ? await this.#isDirect(address, main, welcome) : undefined
+      if (isDirect === false) outcome.reason = PROXY_REASON
+      if (!isMember || isDirect === undefined) {
+        if (main.isUnsupported) outcome.reason = UNSUPPORTED_REASON
+        else outcome.isTransient = true
+      } else if (isDirect || (allowsProxies && welcome.voters === 1)) {
         first?.witness.close()
-        return { main, mode: { isProxied: !main.isDirect(welcome) } }
+        return { main, mode: { isProxied: !isDirect } }
       } else if (allowsProxies && first === undefined) {
         first = { witness: main, partner: welcome.memberId }
-        outcome = 'failed'
+        outcome.isTransient = true
         continue
       } else if (first !== undefined && first.partner !== welcome.memberId) {
         const { witness, partner } = first
@@ -166,6 +211,39 @@ class LeaseBinder {
     return outcome
   }
 
+  /** Whether no proxy lies between this process and the member; undefined if that is not known. */
+  async #isDirect(
+    address: string,
+    main: ClientLifeline,
+    welcome: LifelineResponse,
+  ): Promise<boolean | undefined> {
+    const { tunnels } = this.#findings
+    const looksDirect = (lifeline: ClientLifeline, response: LifelineResponse) => {
+      const ends = lifeline.compareEnds(response)
+      if (ends === 'other-source-port') tunnels.add(address)
+      return ends === 'same' && !tunnels.has(address)
+    }
+    if (!looksDirect(main, welcome)) return false
+    if (this.#isClosed) return undefined
+    const confirm = async () => {
+      const lifeline = this.#open(address)
+      const response = await lifeline.receive()
+      await lifeline.sayGoodbye()
+      return response && looksDirect(lifeline, response)
+    }
+    const results = await Promise.all(Array.from({ length: CONFIRMATIONS }, confirm))
+    return results.includes(undefined) ? undefined : !results.includes(false)
+  }
+
+  #warn(bindings: readonly Binding[], reason: string): void {
+    const binding = bindings.find(({ isExplicit }) => isExplicit)
+    if (binding === undefined || this.#findings.hasWarned || this.#isClosed) return
+    this.#findings.hasWarned = true
+    this.#connection.log.warn(
+      `releaseOn: '${binding.allowsProxies ? 'disconnect' : 'exit'}' has no effect, so only the TTL frees the keys of a dead process: ${reason}`,
+    )
+  }
+
   #open(address: string): ClientLifeline {
     const lifeline = new ClientLifeline(this.#connection, address)
     this.#lifelines.add(lifeline)
@@ -174,8 +252,10 @@ class LeaseBinder {
   }
 
   #bind({ main, mode }: Route, lease: bigint, binding: Binding): void {
-    if (mode.isProxied && !binding.allowsProxies) binding.endAttempt()
-    else {
+    if (mode.isProxied && !binding.allowsProxies) {
+      this.#warn([binding], PROXY_REASON)
+      binding.endAttempt()
+    } else {
       const delayMs = binding.delayMs ?? (mode.isProxied ? PROXIED_DELAY_MS : 0)
       main.send({ ...mode, lease, delayMs })
     }

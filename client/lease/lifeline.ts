@@ -43,9 +43,13 @@ export class ClientLifeline {
     )
   }
 
-  /** Whether the member sees the same addresses and ports as this process, so no proxy lies between. */
-  isDirect({ addresses }: LifelineResponse): boolean {
-    return addresses !== '' && this.#sockets.has(addresses)
+  /** Compares the addresses and ports that the member sees with those that this process sees. */
+  compareEnds({ addresses }: LifelineResponse): 'same' | 'other-source-port' | 'other' {
+    if (addresses === '') return 'other'
+    if (this.#sockets.has(addresses)) return 'same'
+    const omitPort = (ends: string) => ends.replace(/:\d+>/, '>')
+    const isSimilar = [...this.#sockets].map(omitPort).includes(omitPort(addresses))
+    return isSimilar ? 'other-source-port' : 'other'
   }
 
   send(request: Init<LifelineRequest>): void {

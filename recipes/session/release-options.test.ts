@@ -1,15 +1,24 @@
 /** `releaseOn` on a simulated network: when members revoke a lease, and what the session says. */
 
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
+import { SimConnection } from '../../test/support/simulator/connection.js'
 import { Simulation, type SimulationConfig } from '../../test/support/simulator/simulation.js'
-import { Barrier, GroupMembership, Mutex, Session, type SessionOptions } from '../index.js'
+import {
+  Barrier,
+  Coordinator,
+  GroupMembership,
+  Mutex,
+  Session,
+  type SessionOptions,
+} from '../index.js'
 
 const EXIT = { releaseOn: 'exit', ttlSeconds: 600 } as const
 const DISCONNECT = { ...EXIT, releaseOn: 'disconnect' } as const
 
 let simulation: Simulation
 afterEach(() => simulation.stop())
+afterEach(() => void jest.restoreAllMocks())
 
 async function start(options: Partial<SimulationConfig> & { isProxied?: boolean } = {}) {
   simulation = await Simulation.start(options)
@@ -108,6 +117,43 @@ describe('on a direct connection', () => {
 })
 
 describe('through a proxy', () => {
+  test.each([
+    ['the first three connections', (count: number) => count <= 3],
+    ['all connections but the first', (count: number) => count > 1],
+  ])('a tunnel is not direct if the source ports of %s match', async (_, isMatch) => {
+    const { client } = await start({ members: 1 })
+    const ports = new Map<SimConnection, number>()
+    jest.spyOn(SimConnection.prototype, 'describeEnds').mockImplementation(function (
+      this: SimConnection,
+      side,
+    ) {
+      if (!ports.has(this)) ports.set(this, ports.size + 1)
+      const port = ports.get(this)!
+      return `127.0.0.1:${side === 'client' || isMatch(port) ? port : 0}>127.0.0.1:2379`
+    })
+    for (let i = 0; i < 2; i++) {
+      const session = await create(client, EXIT)
+      await simulation.run(31_000)
+      expect(session.releaseOn).toBe('expiry')
+      await simulation.runUntilSettled(session.close())
+    }
+  })
+
+  test("an explicit 'exit' warns once, and a recipe's default does not", async () => {
+    const { client } = await start({ members: 1, isProxied: true })
+    const warn = jest.spyOn(client.log, 'warn')
+    await simulation.runUntilSettled(
+      new GroupMembership(client, 'group', { memberId: 'a' }).join(1),
+    )
+    expect(warn).not.toHaveBeenCalled()
+    const app = new Coordinator({ service: 'orders', client, releaseOn: 'exit' })
+    await simulation.runUntilSettled(app.register({ address: '127.0.0.1', port: 1 }))
+    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/'exit' has no effect.*a proxy/))
+    await create(client, EXIT)
+    await simulation.run(31_000)
+    expect(warn).toHaveBeenCalledTimes(1)
+  })
+
   test('one closed lifeline is replaced; two abort the session before the release', async () => {
     const { client } = await start({ isProxied: true })
     const [exit, session] = [await create(client, EXIT), await create(client, DISCONNECT)]

@@ -28,9 +28,6 @@ import {
 } from './options.js'
 import { IS_DEFAULT, pickReleaseOptions, type ReleaseOn } from './release-options.js'
 
-const NOT_BOUND_TEXT =
-  "releaseOn is not in effect, so only the TTL frees the session's keys. etcd does not support it. 'exit' needs a direct connection to a conclave member that offers lifelines; 'disconnect' through a proxy needs two different members."
-
 /** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
 const BIND_TIMEOUT_MS = 1_000
 /** The same if the program has not asked for `releaseOn`, and may have short time limits. */
@@ -119,6 +116,7 @@ export class Session implements AsyncDisposable {
     if (isBound(options))
       this.#binding = client.lease.bind?.(this.id, {
         allowsProxies: options.releaseOn === 'disconnect',
+        isExplicit: !(IS_DEFAULT in options),
         delayMs: options.releaseDelayMs,
         onLost: () => this.lose('disconnected'),
       })
@@ -143,8 +141,6 @@ export class Session implements AsyncDisposable {
     revokeAbandonedLeases(client)
     const session = new Session(client, lease, options)
     if (session.#binding !== undefined) await waitForBinding(client, session.#binding, options)
-    if (!isTransferable && session.releaseOn === 'expiry')
-      client.log?.info(NOT_BOUND_TEXT, { releaseOn: options.releaseOn })
     return session
   }
 

@@ -20,7 +20,12 @@ import { etcdServer, ProcessCluster, waitFor } from '../support/processes/proces
 import { TcpProxy } from '../support/processes/proxy.js'
 import { testWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
-import { clientFiles, describeTls, startMember } from '../support/tools/tls-setup.js'
+import {
+  clientFiles,
+  describeTls,
+  recordWarnings,
+  startMember,
+} from '../support/tools/tls-setup.js'
 
 const TIMEOUT_MS = 90_000
 const EXIT = { releaseOn: 'exit' } as const
@@ -230,11 +235,13 @@ describeTls('with TLS and users', ({ ca, server }) => {
 })
 
 async function expectExpiry(endpoints: string[]): Promise<void> {
-  const client = open({ endpoints })
+  const { log, waitForWarning } = recordWarnings()
+  const client = open({ endpoints, log })
   const holder = await hold({ connect: { endpoints }, release: DISCONNECT })
   expect(await holder.ask()).toBe('expiry')
   await holder.kill()
-  expect(await new Mutex(client, 'app/lock').tryAcquire()).toBeUndefined()
+  expect(await new Mutex(client, 'app/lock', { releaseOn: 'exit' }).tryAcquire()).toBeUndefined()
+  await waitForWarning(/'exit' has no effect.*offers no lifelines/)
 }
 
 test(
