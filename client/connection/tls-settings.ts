@@ -5,13 +5,16 @@
 
 import { invalidArgument } from '../errors.js'
 import { checkTls, readFile } from '../host/environment-node.js'
+import type { Log } from '../host/log.js'
+import type { ClientTls } from '../host/tls/connect.js'
+import { followTlsFiles } from '../host/tls/renewal.js'
 import type { TlsOptions } from '../host/transport.js'
 import type { EnvironmentVariable, EnvironmentVariables } from '../options/environment.js'
 import { invalidVariable } from '../options/environment.js'
 
 /**
  * TLS options. Pass certificates and keys in PEM format, as a string, as bytes or as the path to a
- * file. `cert` and `key` must be set together.
+ * file. `cert` and `key` must be set together. If a file changes, the next connection uses it.
  */
 export interface TlsSettings extends TlsOptions {
   /** File with the trusted CA certificates. */
@@ -25,7 +28,7 @@ export interface TlsSettings extends TlsOptions {
 const PEM_KINDS = ['ca', 'cert', 'key'] as const
 
 /** Reads the files and checks the certificates. @throws {ConclaveError} `invalid-argument`. */
-export function toTlsOptions(tls: TlsSettings | boolean): TlsOptions | undefined {
+export function toTlsOptions(tls: TlsSettings | boolean, log: Log): ClientTls | undefined {
   if (tls === false) return undefined
   const { caFile, certFile, keyFile, ...given } = tls === true ? {} : tls
   const files = { ca: caFile, cert: certFile, key: keyFile }
@@ -40,11 +43,15 @@ export function toTlsOptions(tls: TlsSettings | boolean): TlsOptions | undefined
       (error) => invalidArgument(`Could not read tls.${kind}File: ${error.message}.`, error),
     )
   }
-  return checkTlsOptions(pem, (message, error) => invalidArgument(`tls ${message}`, error))
+  checkTlsOptions(pem, (message, error) => invalidArgument(`tls ${message}`, error))
+  return { ...pem, getCurrent: followTlsFiles(pem, files, log) }
 }
 
 /** Reads TLS options from environment variables. @throws {ConclaveError} `invalid-argument`. */
-export function readTlsFromEnvironment(settings: EnvironmentVariables): TlsOptions | undefined {
+export function readTlsFromEnvironment(
+  settings: EnvironmentVariables,
+  log: Log,
+): ClientTls | undefined {
   const files = {
     ca: settings.find('CACERT'),
     cert: settings.find('CERT'),
@@ -60,7 +67,22 @@ export function readTlsFromEnvironment(settings: EnvironmentVariables): TlsOptio
     if (setting !== undefined) pem[kind] = readVariableFile(setting)
   }
   const last = files.key ?? files.cert ?? first
-  return checkTlsOptions(pem, (message, error) => invalidVariable(last, `TLS ${message}`, error))
+  checkTlsOptions(pem, (message, error) => invalidVariable(last, `TLS ${message}`, error))
+  const paths = { ca: files.ca?.value, cert: files.cert?.value, key: files.key?.value }
+  return { ...pem, getCurrent: followTlsFiles(pem, paths, log) }
+}
+
+/** Also accepts certificates that have their host only as the common name. Warns about the first. */
+export function acceptCommonNames(tls: ClientTls | undefined, log: Log): ClientTls {
+  let hasWarned = false
+  const onCommonName = (host: string) => {
+    if (hasWarned) return
+    hasWarned = true
+    log.warn(
+      `The certificate of ${host} has its host only as the common name, which etcd's clients refuse. Issue it again with the subject alternative name DNS:${host}.`,
+    )
+  }
+  return { ...tls, onCommonName }
 }
 
 function readVariableFile(setting: EnvironmentVariable): Uint8Array {
@@ -73,14 +95,13 @@ function readVariableFile(setting: EnvironmentVariable): Uint8Array {
 function checkTlsOptions(
   tls: TlsOptions,
   createError: (message: string, cause?: unknown) => Error,
-): TlsOptions {
+): void {
   if ((tls.cert === undefined) !== (tls.key === undefined))
     throw createError('needs both a certificate and its key.')
   attempt(
     () => checkTls(tls),
     (error) => createError(`cannot use the certificates or the key: ${error.message}.`, error),
   )
-  return tls
 }
 
 /** Calls `read`, and converts the error that it throws. */

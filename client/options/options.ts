@@ -9,6 +9,7 @@ import { Discovery, type DiscoveryOptions } from '../connection/discovery.js'
 import { type TokenCredentials, withFixedToken } from '../connection/fixed-token.js'
 import { RETRY_DEFAULT, type RetryBounds } from '../connection/retry.js'
 import {
+  acceptCommonNames,
   readTlsFromEnvironment,
   type TlsSettings,
   toTlsOptions,
@@ -183,8 +184,11 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
   const settings = new EnvironmentVariables(
     options.env ?? (given === undefined ? processEnvironment() : {}),
   )
+  const log = options.log === undefined ? warningLog : guardLog(toLog(options.log))
   const tls =
-    options.tls === undefined ? readTlsFromEnvironment(settings) : toTlsOptions(options.tls)
+    options.tls === undefined
+      ? readTlsFromEnvironment(settings, log)
+      : toTlsOptions(options.tls, log)
   const found = findEndpoints(options, settings, tls)
   const { transport, credentials } = resolveAuth(options, given ?? new GrpcTransport(), settings)
   const time = (name: keyof ConnectOptions & `${string}Ms`, variable: string, defaultMs: number) =>
@@ -203,11 +207,12 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
         time('keepAliveIntervalMs', 'KEEPALIVE_TIME', KEEP_ALIVE_INTERVAL_MS),
       ),
       keepAliveTimeoutMs: time('keepAliveTimeoutMs', 'KEEPALIVE_TIMEOUT', KEEP_ALIVE_TIMEOUT_MS),
-      ...(tls !== undefined && { tls }),
+      // An `https` endpoint needs no options, but a custom transport may take them as a request for TLS.
+      ...((tls !== undefined || given === undefined) && { tls: acceptCommonNames(tls, log) }),
     },
     clock: options.clock ?? new ClientClock(),
     random: options.random ?? nodeRandom,
-    log: options.log === undefined ? warningLog : guardLog(toLog(options.log)),
+    log,
     timeoutMs: checkTimeoutMs(
       options.timeoutMs ?? settings.readDurationMs('COMMAND_TIMEOUT') ?? TIMEOUT_MS,
       'timeoutMs',

@@ -1,12 +1,19 @@
 /** Opens TLS connections to servers, and verifies the servers before any data is sent. */
 
 import { isIP, type Socket } from 'node:net'
-import { connect, type TLSSocket } from 'node:tls'
+import { checkServerIdentity, connect, type TLSSocket } from 'node:tls'
 import { secureContextOptions } from '../environment-node.js'
 import type { TlsOptions } from '../transport.js'
 import { createVerifyingContext, type TlsContext } from './context.js'
 import { type VerifiedCertificate, verifyCertificate } from './verify.js'
-import { coversHost, describeHosts } from './x509/names.js'
+import { findForbiddenName } from './x509/name-constraints.js'
+import { coversHost, describeHosts, readNames } from './x509/names.js'
+
+/** TLS options, with what a client adds to those of the program. */
+export interface ClientTls extends TlsOptions, Pick<TlsTarget, 'onCommonName'> {
+  /** Returns the certificates and the key for a new connection: the same object until they change. */
+  readonly getCurrent?: () => TlsOptions
+}
 
 /** Settings for TLS connections to one server. */
 export interface TlsTarget {
@@ -17,6 +24,8 @@ export interface TlsTarget {
   readonly insecureSkipVerify?: boolean | undefined
   /** Further rules for a trusted certificate. Throws to refuse it. */
   readonly check?: (certificate: VerifiedCertificate) => void
+  /** If set, a certificate without alternative names may have the host as its common name. */
+  readonly onCommonName?: ((host: string) => void) | undefined
   /** Protocols to offer (ALPN). Default: HTTP/2 only. */
   readonly protocols?: readonly string[]
 }
@@ -26,9 +35,23 @@ export interface TlsTarget {
  *
  * @throws {Error} if the certificates or the key are not valid.
  */
-export function createTlsTarget(tls: TlsOptions, host: string): TlsTarget {
-  const context = createVerifyingContext(secureContextOptions(tls), tls.ca)
-  return { context, name: tls.serverName ?? host, insecureSkipVerify: tls.insecureSkipVerify }
+export function createTlsTarget(tls: ClientTls, host: string): TlsTarget {
+  const create = (pem: TlsOptions) => ({
+    pem,
+    context: createVerifyingContext(secureContextOptions(pem), pem.ca),
+  })
+  const { getCurrent = () => tls, serverName, insecureSkipVerify, onCommonName } = tls
+  let last = create(getCurrent())
+  return {
+    get context() {
+      const pem = getCurrent()
+      if (pem !== last.pem) last = create(pem)
+      return last.context
+    },
+    name: serverName ?? host,
+    insecureSkipVerify,
+    onCommonName,
+  }
 }
 
 /**
@@ -54,7 +77,7 @@ export function connectTls(socket: Socket, target: TlsTarget, onVerified?: () =>
   secured.cork()
   secured.once('secureConnect', () => {
     try {
-      if (target.insecureSkipVerify !== true) verifyServer(secured, target)
+      if (target.insecureSkipVerify !== true) verifyServer(secured, context, target)
     } catch (error) {
       secured.destroy(error as Error)
       return
@@ -65,12 +88,25 @@ export function connectTls(socket: Socket, target: TlsTarget, onVerified?: () =>
   return secured
 }
 
-function verifyServer(socket: TLSSocket, { context, name, check }: TlsTarget): void {
+function verifyServer(socket: TLSSocket, context: TlsContext, target: TlsTarget): void {
+  const { name, check, onCommonName } = target
   const certificate = verifyCertificate(socket, context, 'serverAuth', socket.authorized)
   check?.(certificate)
   const { names } = certificate.chain[0]
-  if (!coversHost(names, name))
+  if (coversHost(names, name)) return
+  if (onCommonName === undefined || !coversByCommonName(certificate, name))
     throw new Error(
       `the server's certificate is valid for ${describeHosts(names)}, not ${name}: add the host to its subject alternative names`,
     )
+  onCommonName(name)
+}
+
+/** Whether a certificate without alternative names is valid for a host, by the rules of Node. */
+function coversByCommonName({ chain, commonName }: VerifiedCertificate, host: string): boolean {
+  const [leaf, ...authorities] = chain
+  if (leaf.names !== undefined) return false
+  if (checkServerIdentity(host, { subject: { CN: commonName } } as never) !== undefined)
+    return false
+  const names = { ...readNames([]), hosts: [host.toLowerCase().replace(/\.$/, '')] }
+  return findForbiddenName([{ ...leaf, names }, ...authorities]) === undefined
 }

@@ -3,8 +3,10 @@
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
+import { toTlsOptions } from '../../../client/connection/tls-settings.js'
 import { parseAddress } from '../../../client/host/address-grpc.js'
 import { loadHttp } from '../../../client/host/http-module.js'
+import { silentLog } from '../../../client/host/log.js'
 import { connectTls, createTlsTarget } from '../../../client/host/tls/connect.js'
 import type { CliContext } from '../cli-context.js'
 import { CliError, ExitCode } from '../cli-error.js'
@@ -51,7 +53,8 @@ async function readMemory(context: CliContext, when: 'before' | 'after'): Promis
 
 async function fetchMetrics({ options }: CliContext, endpoint: string): Promise<string> {
   const { target, secure, name, host, port } = parseAddress(endpoint)
-  const tls = secure && createTlsTarget(readTlsOptions(options) ?? {}, host)
+  const tls =
+    secure && createTlsTarget(toTlsOptions(readTlsOptions(options) ?? true, silentLog)!, host)
   const request = loadHttp().get({
     host,
     port,

@@ -1,12 +1,13 @@
 /** Creates a client from the global flags. */
 
 import { readFileSync } from 'node:fs'
+import { isRegularFile } from '../../../client/host/tls/renewal.js'
 import {
   type Client,
   ConclaveError,
   type ConnectOptions,
   connect,
-  type TlsOptions,
+  type TlsSettings,
 } from '../../../client/index.js'
 import { parseEndpoints } from '../../../client/options/options.js'
 import { badArguments, CliError, ExitCode, formatError } from '../cli-error.js'
@@ -58,11 +59,11 @@ export function createClient(
 }
 
 /** Returns undefined if no flag asks for TLS. */
-export function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
-  const tls: TlsOptions = {
-    ...(options.cacert !== undefined && { ca: readPem('cacert', options.cacert) }),
-    ...(options.cert !== undefined && { cert: readPem('cert', options.cert) }),
-    ...(options.key !== undefined && { key: readPem('key', options.key) }),
+export function readTlsOptions(options: GlobalOptions): TlsSettings | undefined {
+  const tls: TlsSettings = {
+    ...(options.cacert !== undefined && readPem('ca', 'cacert', options.cacert)),
+    ...(options.cert !== undefined && readPem('cert', 'cert', options.cert)),
+    ...(options.key !== undefined && readPem('key', 'key', options.key)),
     ...(options.insecureSkipTlsVerify && { insecureSkipVerify: true }),
     // A forged SRV record could name any host that has a valid certificate.
     ...(options.discoverySrv &&
@@ -71,10 +72,12 @@ export function readTlsOptions(options: GlobalOptions): TlsOptions | undefined {
   return Object.keys(tls).length > 0 || options.insecureTransport === false ? tls : undefined
 }
 
-function readPem(flag: string, path: string): Uint8Array {
+/** Checks that a file is readable. Returns its path if the client can follow its renewals. */
+function readPem(option: 'ca' | 'cert' | 'key', flag: string, path: string): TlsSettings {
   if (path === '') throw badArguments(`empty string is passed to --${flag} option`)
   try {
-    return readFileSync(path)
+    const pem = readFileSync(path)
+    return isRegularFile(path) ? { [`${option}File`]: path } : { [option]: pem }
   } catch (error) {
     throw new CliError(
       ExitCode.BAD_CONNECTION,

@@ -66,7 +66,7 @@ export const startGrpcProxy: StartProxy<GrpcProxyFlags> = async (flags, log, onS
 }
 
 function createUpstream(flags: GrpcProxyFlags, log: Log) {
-  const tls = toTlsOptions(readTlsOptions(flags) ?? false)
+  const tls = toTlsOptions(readTlsOptions(flags) ?? false, log)
   if (tls?.insecureSkipVerify)
     log.warn('--insecure-skip-tls-verify: the certificates of members are not verified')
   if (tls?.cert && !flags.trustedCaFile)

@@ -1,11 +1,11 @@
 /** Checks a trusted certificate against the allowed names and the revocation list. */
 
+import { cacheUntilChanged } from '../../../client/host/tls/file-cache.js'
 import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
 import { type Certificate, readSerial } from '../../../client/host/tls/x509/certificate.js'
 import { invalidDer, readChildren, readElement, Tag } from '../../../client/host/tls/x509/der.js'
 import { coversHost } from '../../../client/host/tls/x509/names.js'
 import type { TlsSideConfig } from './config.js'
-import { cacheUntilChanged } from './file-cache.js'
 import { readTlsFile } from './files.js'
 import { parsePem } from './pem.js'
 

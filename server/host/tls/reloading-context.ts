@@ -2,10 +2,10 @@
 
 import type { Log } from '../../../client/host/log.js'
 import type { TlsContext } from '../../../client/host/tls/context.js'
+import { cacheUntilChanged } from '../../../client/host/tls/file-cache.js'
 import { ConfigError } from '../../config/config.js'
 import { RepeatedWarning } from '../log/repeated-warning.js'
 import { createTlsContext, type TlsProtocol } from './context.js'
-import { cacheUntilChanged } from './file-cache.js'
 import {
   hasExpired,
   type KeyPairFiles,

@@ -4,13 +4,16 @@
  */
 
 import { statSync } from 'node:fs'
-import type { TlsFile } from './files.js'
+
+interface CachedFile {
+  readonly path: string
+}
 
 /** Loading can fail although the files are intact, for example without free file descriptors. */
 const RETRY_MS = 1_000
 
 /** Returns a function that returns or throws the result of `load` for the current files. */
-export function cacheUntilChanged<T>(files: readonly TlsFile[], load: () => T): () => T {
+export function cacheUntilChanged<T>(files: readonly CachedFile[], load: () => T): () => T {
   let loadedVersion: string | undefined
   let value: T
   let failure: { readonly error: unknown; readonly retryAtMs: number } | undefined
@@ -30,7 +33,7 @@ export function cacheUntilChanged<T>(files: readonly TlsFile[], load: () => T): 
   }
 }
 
-function readVersion({ path }: TlsFile): string {
+function readVersion({ path }: CachedFile): string {
   try {
     const { ino, size, mtimeMs, ctimeMs } = statSync(path)
     return `${ino} ${size} ${mtimeMs} ${ctimeMs}`
