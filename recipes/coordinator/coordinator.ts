@@ -137,7 +137,12 @@ export class Coordinator implements AsyncDisposable {
     this.#keys = new CoordinatorKeys(this.prefix)
     const session = { ttlSeconds, owner: this.instance, ...pickReleaseOptions(options) }
     this.#sessions = new SessionSource(this.client, session)
-    const release = options.releaseOn === 'disconnect' ? pickReleaseOptions(options) : {}
+    // 'exit' is the registry's default, but only an explicit one warns if it has no effect.
+    const { releaseOn } = options
+    const release =
+      releaseOn === 'disconnect'
+        ? pickReleaseOptions(options)
+        : releaseOn === 'exit' && { releaseOn }
     this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
     this.#fetch = new ServiceFetch(this.#registry)
     this.#startup = new Startup(this.client)
@@ -186,21 +191,22 @@ export class Coordinator implements AsyncDisposable {
   }
 
   /**
-   * Sends a request to an instance of the service that is the URL's host, as in
-   * `http://billing/invoices/7`. If the instance refuses the connection, it tries the others, and
-   * waits for new ones. GET, HEAD and OPTIONS are also repeated if the connection breaks. Other
-   * methods do not follow redirects by default. `close()` waits for pending requests.
+   * Like the global `fetch`, for a URL whose host is a service, as in `http://billing/invoices/7`.
+   * If an instance refuses the connection, it tries the others, and waits for new ones. GET, HEAD
+   * and OPTIONS are also repeated if the connection breaks or the instance's lease ends. Other
+   * methods follow redirects only if `redirect` or a `Request` says so. `close()` waits for pending
+   * requests.
    *
-   * @throws {ConclaveError} `unavailable`: no instance within `waitMs`; `invalid-argument`;
-   *   `closed`. Otherwise the errors of the global `fetch`.
+   * @throws {ConclaveError} `unavailable`: no instance within `waitMs`, or the instance has stopped
+   *   responding; `invalid-argument`; `closed`. Otherwise the errors of the global `fetch`.
    */
-  async fetch(url: string | URL, options: FetchOptions = {}): Promise<Response> {
+  async fetch(input: string | URL | Request, options: FetchOptions = {}): Promise<Response> {
     if (this.#refusesRequests) {
       // An uncaught error would end the process before the leases are revoked.
       await this.#closing
       throw this.#createClosedError()
     }
-    return this.#fetch.fetch(url, options).catch(this.#rethrow)
+    return this.#fetch.fetch(input, options).catch(this.#rethrow)
   }
 
   /**

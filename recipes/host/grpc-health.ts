@@ -15,7 +15,7 @@ import {
   type Known,
 } from '../../client/internal.js'
 import type { HealthCheck } from '../registry/health.js'
-import { hostPort } from '../registry/instance.js'
+import { hostPort, type Instance } from '../registry/instance.js'
 import { loadProgramCopies } from './program-copies.js'
 
 /** Options for {@link grpcCheck}. */
@@ -57,12 +57,13 @@ export function grpcCheck(options: GrpcCheckOptions = {}): HealthCheck {
   const { Client } = findGrpcOf(credentials)
   const name = Buffer.from(service)
   const request = Buffer.from([SERVICE_TAG, name.length, ...name])
-  return (instance, signal) =>
+  const ask = (instance: Instance, signal: AbortSignal, channelOptions?: ownGrpc.ChannelOptions) =>
     new Promise<void>((resolve, reject) => {
       // An existing connection from the pool would not show whether the instance accepts new
       // connections.
       const client = new Client(hostPort(instance), credentials, {
         'grpc.use_local_subchannel_pool': 1,
+        ...channelOptions,
       })
       const bytes = (message: Buffer) => message
       const call = client.makeUnaryRequest(PATH, bytes, bytes, request, (error, response) => {
@@ -80,6 +81,12 @@ export function grpcCheck(options: GrpcCheckOptions = {}): HealthCheck {
       })
       const onAbort = () => call.cancel()
       signal.addEventListener('abort', onAbort, { once: true })
+    })
+  return (instance, signal) =>
+    ask(instance, signal).catch((error: Error) => {
+      if (signal.aborted || !error.message.includes('altnames')) throw error
+      // Channels expect the name of the service in the certificate.
+      return ask(instance, signal, { 'grpc.ssl_target_name_override': instance.name })
     })
 }
 

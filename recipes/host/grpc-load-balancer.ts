@@ -21,6 +21,7 @@ import type { Timer } from '../../client/index.js'
 import { Balancer, type BalancerOptions } from '../registry/balancer.js'
 import { hasSameAddress, type Instance } from '../registry/instance.js'
 import type { Service } from '../registry/service.js'
+import { monitorCalls } from './grpc-monitored-calls.js'
 
 /** Name of the policy in service configs. */
 export const POLICY_NAME = 'conclave'
@@ -111,6 +112,8 @@ export class RegistryLoadBalancer {
 interface Connection {
   instance: Instance
   readonly subchannel: experimental.SubchannelInterface
+  /** The same subchannel, for picks. */
+  readonly monitored: experimental.SubchannelInterface
   readonly listener: experimental.ConnectivityStateListener
 }
 
@@ -180,7 +183,8 @@ class Connections {
       this.#follow(connection)
       this.#reportState()
     }
-    const connection: Connection = { instance, subchannel, listener }
+    const monitored = monitorCalls(subchannel, this.#service, instance)
+    const connection: Connection = { instance, subchannel, monitored, listener }
     this.#byId.set(instance.id, connection)
     this.#connecting.add(connection)
     subchannel.ref()
@@ -253,7 +257,7 @@ class Connections {
       if (code === status.CANCELLED) picked[Symbol.dispose]()
       else picked.done(FAILURE_STATUSES.includes(code) ? status[code] : undefined)
     }
-    const { subchannel } = this.#byId.get(picked.instance.id)!
+    const subchannel = this.#byId.get(picked.instance.id)!.monitored
     return { ...none, pickResultType: COMPLETE, subchannel, onCallEnded }
   }
 

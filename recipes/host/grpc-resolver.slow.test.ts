@@ -1,6 +1,8 @@
 /** The resolver with real channels of several versions of grpc-js. */
 
+import { once } from 'node:events'
 import { createRequire } from 'node:module'
+import { type AddressInfo, createServer } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import type * as Grpc from '@grpc/grpc-js'
 import {
@@ -128,6 +130,22 @@ describe.each(['grpc-js-oldest', 'grpc-js-1.10', '@grpc/grpc-js'])('a channel of
     await c.registration.update({ status: 'down' })
     await untilServedBy(client, 'b')
   })
+
+  test('fails a call when the lease of its frozen instance has ended', async () => {
+    const frozen = createServer({ allowHalfOpen: true }, (socket) =>
+      cleanups.push(() => socket.destroy()),
+    )
+    cleanups.push(() => frozen.close())
+    const server = new Server()
+    server.addService(SERVICE, { ask: () => store.kv.delete('services/echo/a') })
+    const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
+    // Nothing reacts to the connections after the first one.
+    frozen.once('connection', (socket) => injector.injectConnection(socket))
+    await once(frozen.listen(0, '127.0.0.1'), 'listening')
+    const Addr = `127.0.0.1:${(frozen.address() as AddressInfo).port}`
+    await store.kv.put('services/echo/a', JSON.stringify({ Addr }))
+    await expect(ask(channel(), 15_000)).rejects.toThrow(/UNAVAILABLE.*has stopped responding/)
+  }, 20_000)
 
   test('fails calls if there has never been an instance, and says so', async () => {
     const client = channel()

@@ -13,8 +13,11 @@ const { NESTJS_DIR } = process.env
 const UNDICI_TESTS = 'recipes/host/undici-dispatcher.slow.test.ts'
 
 /** Runs a test file in which imports of `peer` load `alias`. */
-async function expectToPass(node: string, file: string, peer: string, alias: string) {
-  const mapping = JSON.stringify({ '^(\\.{1,2}/.*)\\.js$': '$1', [`^${peer}$`]: alias })
+async function expectToPass(node: string, file: string, peer = '', alias = '') {
+  const mapping = JSON.stringify({
+    '^(\\.{1,2}/.*)\\.js$': '$1',
+    ...(peer && { [`^${peer}$`]: alias }),
+  })
   const jest = ['--experimental-vm-modules', '--no-warnings', 'node_modules/jest/bin/jest.js']
   const args = [...jest, '--moduleNameMapper', mapping, '--testTimeout=20000', '-i', file]
   const failure = await new Promise((resolve) => {
@@ -31,6 +34,11 @@ testWithNode(22, 'the dispatcher works with the oldest undici', (node) =>
 for (const major of [22, 24] as const)
   testWithNode(major, `the dispatcher works with the newest undici on Node ${major}`, (node) =>
     expectToPass(node, UNDICI_TESTS, 'undici', 'undici-newest'),
+  )
+
+for (const major of [22, 24] as const)
+  testWithNode(major, `Coordinator.fetch works on Node ${major}`, (node) =>
+    expectToPass(node, 'recipes/.*(same-as-fetch|http-callers)'),
   )
 
 test.each(['oldest', 'newest'])('instrument() works with the %s OpenTelemetry API', (age) =>

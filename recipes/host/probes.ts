@@ -2,6 +2,7 @@
 
 import { request as requestHttps } from 'node:https'
 import { connect } from 'node:net'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { ConclaveError } from '../../client/index.js'
 import {
   checkFunction,
@@ -45,7 +46,7 @@ export function tcpCheck(): HealthCheck {
 
 /**
  * Creates a check that succeeds if a GET request returns a healthy status. It uses TLS for
- * instances with the protocol `https`.
+ * instances with the protocol `https`, whose certificate must name their address or their service.
  *
  * @throws {ConclaveError} `invalid-argument`.
  * @example
@@ -61,11 +62,14 @@ export function httpCheck(options: HttpCheckOptions = {}): HealthCheck {
   return async (instance, signal) => {
     const isSecure = instance.protocol.toLowerCase() === 'https'
     const url = `${isSecure ? 'https' : 'http'}://${hostPort(instance)}${path}`
+    const checkNames = (host: string, certificate: PeerCertificate) =>
+      checkServerIdentity(instance.name, certificate) && checkServerIdentity(host, certificate)
     const status = await new Promise<number>((resolve, reject) => {
       const send = isSecure ? requestHttps : loadHttp().request
       // An existing connection from the pool would not show whether the instance accepts new
       // connections.
-      const request = send(url, { signal, agent: false }, (response) => {
+      const options = { signal, agent: false, checkServerIdentity: checkNames }
+      const request = send(url, options, (response) => {
         response.destroy()
         resolve(response.statusCode ?? 0)
       })

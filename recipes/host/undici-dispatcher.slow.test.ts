@@ -6,6 +6,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
@@ -15,6 +16,7 @@ import { type Client, connect } from '../../client/index.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { cleanups } from '../../test/support/cleanups.js'
+import { describeTls } from '../../test/support/tools/tls-setup.js'
 import { type NewInstance, Registry } from '../index.js'
 import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 import { type RegistryDispatcherOptions, registryDispatcher } from './undici-dispatcher.js'
@@ -380,6 +382,21 @@ test("Node's fetch() sends a body and receives repeated headers", async () => {
     'a=1',
     'b=2',
   ])
+})
+
+describeTls('with a certificate for an IP address', ({ ca, server: { cert, key } }) => {
+  test('an agent with one connection gets a response, and closes', async () => {
+    const server = createHttpsServer({ cert: `${cert}`, key: `${key}` }, (_, reply) =>
+      reply.end('a'),
+    )
+    cleanups.push(() => server.close())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await register('a', (server.address() as AddressInfo).port, { protocol: 'https' })
+    const agent = new Agent({ connections: 1, connect: { ca: `${ca.cert}` } })
+    const dispatcher = registryDispatcher(registry, { agent })
+    expect(await ask(dispatcher)).toBe('a')
+    await dispatcher.close()
+  })
 })
 
 test('a canary gets its share of the requests', async () => {

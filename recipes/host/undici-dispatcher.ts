@@ -37,7 +37,7 @@ export interface RegistryDispatcherOptions extends ServiceOptions {
   readonly agent?: Dispatcher
   /** Suffix of host names that stand for services. Default: `.conclave`. */
   readonly suffix?: string
-  /** How many instances to try, including the first, if a request was never sent. Default: 3. */
+  /** How many instances to try, including the first, if a request can be repeated. Default: 3. */
   readonly attemptsMax?: number
   /** @deprecated Use `attemptsMax`, which is larger by 1. */
   readonly retries?: number
@@ -130,7 +130,9 @@ class RegistryDispatcher extends Dispatcher {
     }
     const name = this.#isClosed ? undefined : this.#parseServiceName(options.origin)
     if (name === undefined) return this.#agent.dispatch(options, handler)
-    return new RegistryRequest(this.#rules, options, handler).start(name)
+    const host = name.isHost ? String(options.origin).split('/')[2]! : name.name + this.#suffix
+    const validHost = /^[\w.:~-]+$/.test(host) ? host.toLowerCase() : undefined
+    return new RegistryRequest(this.#rules, options, handler, validHost).start(name)
   }
 
   override close(...args: unknown[]): Promise<void> {

@@ -3,7 +3,8 @@
  *
  * undici calls `onRequestStart` right before it writes the first byte, so if an error occurs before
  * that call, no server has received the request. Methods that are not idempotent are retried only
- * if the error also shows that there was no connection.
+ * if the error also shows that there was no connection. A request that was sent is repeated only if
+ * it has no effect and its instance has vanished.
  */
 
 import type { IncomingHttpHeaders } from 'node:http'
@@ -11,6 +12,12 @@ import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { ConclaveError } from '../../client/index.js'
 import { readProperty, toError } from '../../client/internal.js'
+import {
+  type AttemptFailure,
+  HttpAttempt,
+  isConnectError,
+  listExcluded,
+} from '../registry/host/http-attempt.js'
 import type { HttpServices, RequestedName } from '../registry/http-services.js'
 import type { Instance } from '../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../registry/picked.js'
@@ -34,18 +41,6 @@ export interface RequestRules {
 
 const IDEMPOTENT_METHODS: readonly string[] = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']
 
-/** Error codes of failed connection attempts. */
-const CONNECT_ERROR_CODES: readonly unknown[] = [
-  'ECONNREFUSED',
-  'ENOTFOUND',
-  'EAI_AGAIN',
-  'EHOSTUNREACH',
-  'ENETUNREACH',
-  'EADDRNOTAVAIL',
-  'UND_ERR_CONNECT_TIMEOUT',
-  'ERR_INVALID_URL',
-]
-
 /** Passed with errors that occur before undici provides a controller. */
 const NOOP_CONTROLLER: Controller = {
   aborted: false,
@@ -59,21 +54,24 @@ const NOOP_CONTROLLER: Controller = {
 /** Handler of one request. */
 export class RegistryRequest implements Handler {
   readonly #rules: RequestRules
-  readonly #options: Options
+  #options: Options
   readonly #handler: Handler
-  readonly #triedIds: string[] = []
+  readonly #host: string | undefined
+  readonly #tried: Instance[] = []
   readonly #isIdempotent: boolean
   #retriesLeft: number
   #service: Service | undefined
   #picked: PickedInstance | undefined
   #controller: Controller | undefined
-  #isStarted = false
+  #key: string | undefined
   /** Whether the request was written, and not aborted as soon as it had a connection. */
   #isSent = false
   /** Status of the response; 0 until it arrives. */
   #status = 0
 
-  constructor(rules: RequestRules, options: Options, handler: Handler) {
+  /** @param host for the `Host` header. */
+  constructor(rules: RequestRules, options: Options, handler: Handler, host: string | undefined) {
+    this.#host = host
     this.#rules = rules
     this.#options = options
     this.#handler = handler
@@ -84,7 +82,14 @@ export class RegistryRequest implements Handler {
 
   /** Sends the request once the instances are loaded. @returns same as `Dispatcher.dispatch`. */
   start(name: RequestedName): boolean {
-    const { services } = this.#rules
+    const { services, key } = this.#rules
+    try {
+      this.#key = key(this.#options)
+      this.#options = copyOptions(this.#options)
+    } catch (error) {
+      this.#fail(toError(error))
+      return true
+    }
     const send = (service: Service): boolean => {
       this.#service = service
       return this.#send()
@@ -97,7 +102,6 @@ export class RegistryRequest implements Handler {
 
   onRequestStart(controller: Controller, context: unknown): void {
     this.#controller = controller
-    this.#isStarted = true
     this.#handler.onRequestStart?.(controller, context)
     this.#isSent = true
   }
@@ -136,11 +140,19 @@ export class RegistryRequest implements Handler {
   }
 
   onResponseError(controller: Controller, error: Error): void {
-    this.#reportError(error)
-    if (this.#retriesLeft > 0 && this.#canRetry(error)) {
+    this.#handler.onResponseError?.(controller, error)
+  }
+
+  #handleFailure(failure: AttemptFailure): void {
+    const { error, isAbandoned } = failure
+    if (isAbandoned) this.#picked?.done(error)
+    else this.#reportError(error)
+    if (this.#retriesLeft > 0 && this.#canRetry(failure)) {
       this.#retriesLeft--
+      this.#controller = undefined
+      this.#isSent = false
       this.#send(error)
-    } else this.#handler.onResponseError?.(controller ?? NOOP_CONTROLLER, error)
+    } else this.#fail(error)
   }
 
   #reportStatus(): void {
@@ -161,9 +173,10 @@ export class RegistryRequest implements Handler {
     else this.#picked?.[Symbol.dispose]()
   }
 
-  #canRetry(error: unknown): boolean {
-    if (this.#isStarted || isCallerError(error)) return false
-    return this.#isIdempotent || CONNECT_ERROR_CODES.includes(readProperty(error, 'code'))
+  #canRetry({ error, stage, isAbandoned, isRepeatable }: AttemptFailure): boolean {
+    if (isAbandoned) return isRepeatable && (stage === 'connecting' || this.#isIdempotent)
+    if (stage !== 'connecting' || isCallerError(error)) return false
+    return this.#isIdempotent || isConnectError(error)
   }
 
   /**
@@ -171,15 +184,18 @@ export class RegistryRequest implements Handler {
    *   left.
    */
   #send(previousError?: Error): boolean {
-    const { getAgent, key } = this.#rules
+    const tried = this.#tried
     const service = this.#service!
     try {
-      const options = { key: key(this.#options), exclude: this.#triedIds }
-      const picked = service.pick(options)
-      this.#picked = picked
-      this.#triedIds.push(picked.instance.id)
-      const agent = getAgent(service, picked.instance)
-      return agent.dispatch({ ...this.#options, origin: this.#createOrigin(picked) }, this)
+      this.#picked = service.pick({ key: this.#key, exclude: listExcluded(service, tried) })
+      const { instance } = this.#picked
+      tried.push(instance)
+      return new HttpAttempt({
+        ...{ service, instance, tried, host: this.#host, request: this.#options, handler: this },
+        agent: this.#rules.getAgent(service, instance),
+        mayRepeat: this.#retriesLeft > 0 && this.#options.idempotent !== false,
+        onFailure: (failure) => this.#handleFailure(failure),
+      }).send()
     } catch (error) {
       this.#picked?.[Symbol.dispose]()
       this.#fail(previousError ?? toError(error))
@@ -187,16 +203,34 @@ export class RegistryRequest implements Handler {
     }
   }
 
-  #createOrigin({ instance, hostPort }: PickedInstance): string {
-    const isSecure =
-      instance.protocol.toLowerCase() === 'https' ||
-      String(this.#options.origin).startsWith('https:')
-    return `${isSecure ? 'https' : 'http'}://${hostPort}`
-  }
-
   #fail(error: Error): void {
-    this.#handler.onResponseError?.(NOOP_CONTROLLER, error)
+    this.onResponseError(this.#controller ?? NOOP_CONTROLLER, error)
   }
+}
+
+/** Copies what undici reads during `dispatch`, since the caller may change it afterwards. */
+function copyOptions(options: Options): Options {
+  const { origin, headers, query } = options
+  return {
+    ...options,
+    origin: String(origin),
+    ...(headers && { headers: copyHeaders(headers) as string[] }),
+    ...(query && { query: copyFields(query) }),
+  }
+}
+
+function copyHeaders(headers: object): object {
+  if (Array.isArray(headers)) return headers.map(copyValue)
+  if (Symbol.iterator in headers) return [...(headers as Iterable<unknown>)].flat().map(copyValue)
+  return copyFields(headers)
+}
+
+function copyFields(fields: object): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, copyValue(value)]))
+}
+
+function copyValue(value: unknown): unknown {
+  return Array.isArray(value) ? [...value] : value
 }
 
 /** Whether the caller caused the error, rather than the instance. */

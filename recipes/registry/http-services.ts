@@ -74,14 +74,14 @@ export class HttpServices {
    * @throws {ConclaveError} `unavailable`: the spelling is ambiguous or cannot be looked up; the
    *   errors of `Service.ready`.
    */
-  async load({ name, isHost }: RequestedName, use: (service: Service) => void): Promise<void> {
+  async load<T>({ name, isHost }: RequestedName, use: (service: Service) => T): Promise<T> {
     const entry = this.#use(name) ?? this.#open(name)
     entry.waiting++
     try {
       await entry.service.ready({ timeoutMs: this.#readyTimeoutMs })
       const spelling = await this.#findSpelling(entry, isHost)
-      if (spelling === undefined || spelling === name) use(entry.service)
-      else await this.load({ name: spelling, isHost: false }, use)
+      if (spelling === undefined || spelling === name) return use(entry.service)
+      return await this.load({ name: spelling, isHost: false }, use)
     } finally {
       entry.waiting--
       this.#limitEmptyViews(entry)

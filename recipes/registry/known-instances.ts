@@ -61,6 +61,11 @@ export class KnownInstances {
     return this.#shown
   }
 
+  /** Returns an instance if it is in the store. */
+  findStored(id: string): Instance | undefined {
+    return this.#stored.get(id)
+  }
+
   /** Ids of the stored instances. */
   get storedIds(): readonly string[] {
     return [...this.#stored.keys()]

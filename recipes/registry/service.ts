@@ -75,6 +75,11 @@ export class Service implements AsyncDisposable {
     return this.#view.knownInstances.shown.size
   }
 
+  /** @internal Returns an instance if it is in the store, and not only shown for protection. */
+  findStored(id: string): Instance | undefined {
+    return this.#view.knownInstances.findStored(id)
+  }
+
   /** All instances, whatever their status, sorted by id; none before {@link ready}. */
   instances(): Instance[] {
     return [...this.#view.knownInstances.shown.values()].sort((a, b) => (a.id < b.id ? -1 : 1))

@@ -18,6 +18,22 @@ describeWithTools({ deno: deno.program }, 'with Deno', () => {
     const argv = [deno.program, 'run', '--allow-all', '--no-lock', DISK_PROGRAM]
     expect(await runDiskProgram(argv, { env })).toEqual({ status: 0, output: 'ok\n' })
   })
+
+  test('Coordinator.fetch reaches a service', () => {
+    const program = `
+      import { createServer } from 'node:http'
+      import { connect } from './dist/package/esm/index.js'
+      import { Coordinator } from './dist/package/esm/recipes.js'
+      import { startCluster } from './dist/package/esm/server.js'
+      const { endpoints, transport } = await startCluster({ size: 1, storage: 'memory', sockets: false })
+      const app = new Coordinator({ service: 'echo', client: connect({ endpoints, transport }) })
+      await app.register({ server: createServer((request, reply) => request.pipe(reply)).listen(0, '127.0.0.1') })
+      const response = await app.fetch(new Request('http://echo', { method: 'POST', body: 'ok' }))
+      console.log(await response.text())
+      process.exit()`
+    const options = { env: { ...process.env, DENO_NO_UPDATE_CHECK: '1' }, timeout: 60_000 }
+    expect(`${execFileSync(deno.program, ['eval', '--no-lock', program], options)}`).toBe('ok\n')
+  })
 })
 
 describeWithTools({ YARN4_BIN: yarn.program }, "with Yarn Plug'n'Play", () => {

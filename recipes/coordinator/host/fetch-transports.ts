@@ -1,0 +1,127 @@
+/** Makes the global `fetch` send the requests of a call to instances. */
+
+import { runInThisContext } from 'node:vm'
+import { ConclaveError } from '../../../client/index.js'
+import { readProperty } from '../../../client/internal.js'
+import { createOrigin, type DispatchOptions } from '../../registry/host/http-addressing.js'
+import { type HttpAgent, HttpAttempt, isSafeMethod } from '../../registry/host/http-attempt.js'
+import type { ServiceCall } from './service-call.js'
+
+/** The handler that `fetch` passes to a dispatcher. It has `onError` up to Node 24. */
+interface FetchHandler {
+  onError?(error: unknown): void
+  onResponseError?(controller: null, error: unknown): void
+}
+
+let hasDispatchers: boolean | undefined
+let mainGlobal: Record<symbol, HttpAgent> | undefined
+
+/**
+ * Sends the call's request.
+ *
+ * @param init overrides the request's settings.
+ * @param isStream whether the body can be sent only once.
+ */
+export function fetchFromService(
+  call: ServiceCall,
+  init: RequestInit,
+  isStream: boolean,
+): Promise<Response> {
+  hasDispatchers ??= readsDispatcher()
+  return hasDispatchers ? fetchWithDispatcher(call, init) : fetchByAddress(call, init, isStream)
+}
+
+/** Calls `fetch` once, with the service's URL, so that it handles bodies and redirects itself. */
+async function fetchWithDispatcher(call: ServiceCall, init: RequestInit): Promise<Response> {
+  const given = init.dispatcher as HttpAgent | undefined
+  let failure: ConclaveError | undefined
+  const dispatcher = {
+    // `fetch` passes the body to a `MockAgent` in another form.
+    isMockActive: readProperty(given ?? getGlobalAgent(1), 'isMockActive'),
+    dispatch(request: DispatchOptions, handler: FetchHandler): boolean {
+      route(call, given, request, handler).catch((error) => {
+        if (error instanceof ConclaveError && !call.request.signal.aborted) failure = error
+        reportError(handler, error)
+      })
+      return true
+    },
+  }
+  try {
+    return await fetch(call.request, { ...init, dispatcher: dispatcher as never })
+  } catch (error) {
+    throw failure ?? error
+  }
+}
+
+async function route(
+  call: ServiceCall,
+  given: HttpAgent | undefined,
+  request: DispatchOptions,
+  handler: FetchHandler,
+): Promise<unknown> {
+  const agent = given ?? getGlobalAgent(handler.onError ? 1 : 2)
+  const url = new URL(request.origin!)
+  if (!(await call.isService(url))) return agent.dispatch(request, handler)
+  return call.send(
+    url.host,
+    (target) =>
+      new Promise((resolve) =>
+        new HttpAttempt({
+          ...{ ...target, host: url.host, agent, request, handler },
+          isGlobalAgent: given === undefined,
+          onResponse: resolve,
+          onFailure: (failure) =>
+            failure.stage === 'responding' ? reportError(handler, failure.error) : resolve(failure),
+        }).send(),
+      ),
+  )
+}
+
+function reportError(handler: FetchHandler, error: unknown): void {
+  if (handler.onError) handler.onError(error)
+  else handler.onResponseError?.(null, error)
+}
+
+/** Returns the dispatcher that `fetch` uses by default, for a version of the handler's interface. */
+function getGlobalAgent(version: 1 | 2): HttpAgent {
+  // Under Jest, `globalThis` is not the object on which Node keeps it.
+  mainGlobal ??= runInThisContext('globalThis')
+  return mainGlobal![Symbol.for(`undici.globalDispatcher.${version}`)]!
+}
+
+function readsDispatcher(): boolean {
+  let isRead = false
+  const get = () => {
+    isRead = true
+  }
+  new Request('http://localhost', Object.defineProperty({}, 'dispatcher', { get }))
+  return isRead
+}
+
+/** For Bun and Deno, which have no dispatchers: calls `fetch` with the URL of each instance. */
+async function fetchByAddress(
+  call: ServiceCall,
+  init: RequestInit,
+  isStream: boolean,
+): Promise<Response> {
+  const { url, method, headers, signal, integrity } = call.request
+  const { host, pathname, search } = new URL(url)
+  const body = isStream
+    ? call.request.body
+    : call.request.body && (await call.request.arrayBuffer())
+  const options = { ...init, method, headers, signal, integrity, body }
+  let response!: Response
+  await call.send(host, async ({ instance }) => {
+    const isRepeatable = isSafeMethod(method)
+    try {
+      response = await fetch(`${createOrigin(instance, url)}${pathname}${search}`, options)
+      return response.status
+    } catch (thrown) {
+      // A refused connection may be that of a redirect.
+      const isFinal = isStream || (!isRepeatable && init.redirect === 'follow')
+      const error = (readProperty(thrown, 'cause') ?? thrown) as Error
+      return { error, stage: isFinal ? 'responding' : 'sent', isAbandoned: false, isRepeatable }
+    }
+  })
+  return response
+}

@@ -1,0 +1,203 @@
+/**
+ * Sends an HTTP request to one instance through a dispatcher of undici, which may be Node's own.
+ * Finds the name in the instance's certificate, and gives up if the instance is silent.
+ */
+
+import { ConclaveError } from '../../../client/index.js'
+import { readProperty } from '../../../client/internal.js'
+import { hasSameAddress, type Instance } from '../instance.js'
+import type { Service } from '../service.js'
+import { type DispatchOptions, listAddressings } from './http-addressing.js'
+import { describeSilence, type PendingRequest, SilenceMonitor } from './silence-monitor.js'
+
+/** The part of undici's `Dispatcher` that sends requests. */
+export interface HttpAgent {
+  dispatch(options: DispatchOptions, handler: object): boolean
+}
+
+/** Why and when an attempt has failed. */
+export interface AttemptFailure {
+  readonly error: Error
+  readonly stage: 'connecting' | 'sent' | 'responding'
+  /** Whether the attempt was given up because the instance has vanished or is silent. */
+  readonly isAbandoned: boolean
+  /** Whether sending the request again can do no harm. */
+  readonly isRepeatable: boolean
+}
+
+/** Options for an {@link HttpAttempt}. */
+export interface AttemptOptions {
+  readonly service: Service
+  readonly instance: Instance
+  /** See {@link listAddressings}. */
+  readonly host: string | undefined
+  readonly agent: HttpAgent
+  /** Whether `agent` is the default of `fetch`, which is never closed. */
+  readonly isGlobalAgent?: boolean
+  readonly request: DispatchOptions
+  /** A handler with either of undici's interfaces. It gets all events except errors. */
+  readonly handler: object
+  /** The instances that the caller has tried, including this one. */
+  readonly tried: readonly Instance[]
+  /** Whether the caller has attempts left. */
+  readonly mayRepeat: boolean
+  onResponse?(status: number): void
+  onFailure(failure: AttemptFailure): void
+}
+
+/** The methods of a handler for each event. Node's `fetch` has the first ones up to Node 24. */
+const HANDLER_METHODS = Object.entries({
+  start: ['onConnect', 'onRequestStart'],
+  headers: ['onHeaders', 'onResponseStart'],
+  data: ['onData', 'onResponseData', 'onResponseStarted'],
+  end: ['onComplete', 'onResponseEnd', 'onUpgrade', 'onRequestUpgrade'],
+  error: ['onError', 'onResponseError'],
+})
+
+const CONNECT_ERROR_CODE =
+  /^(ECONNREFUSED|E(HOST|NET)UNREACH|ENOTFOUND|EAI_AGAIN|EADDRNOTAVAIL|UND_ERR_CONNECT_TIMEOUT|ERR_INVALID_URL)$/
+
+/** For each instance, the index of the addressing that has last led to a connection. */
+const lastAddressings = new WeakMap<Instance, number>()
+
+type Abort = (reason: Error) => void
+
+/** One attempt to send a request. */
+export class HttpAttempt implements PendingRequest {
+  readonly #options: AttemptOptions
+  readonly #addressings: readonly DispatchOptions[]
+  readonly #monitor: SilenceMonitor
+  readonly #handshakeErrors: Error[] = []
+  #addressing: number
+  #stage: AttemptFailure['stage'] = 'connecting'
+  #abort: Abort | undefined
+  #error: Error | undefined
+
+  constructor(options: AttemptOptions) {
+    const { service, instance, request, host, agent, isGlobalAgent } = options
+    this.#options = options
+    this.#addressings = listAddressings(request, instance, host)
+    // After a wrong name, early agents of undici never free the connection's slot, and never close.
+    // Those that have `stats` are recent enough.
+    const byAddress = this.#addressings.findIndex(({ headers }) => headers === request.headers)
+    const first = isGlobalAgent || 'stats' in agent ? 0 : Math.max(0, byAddress)
+    this.#addressing = lastAddressings.get(instance) ?? first
+    this.#monitor = SilenceMonitor.add(service, instance, this)
+  }
+
+  /** @returns same as `Dispatcher.dispatch`. */
+  send(): boolean {
+    this.#addressing %= this.#addressings.length
+    try {
+      return this.#options.agent.dispatch(this.#addressings[this.#addressing]!, this.#wrapHandler())
+    } catch (error) {
+      this.#fail(error as Error, false)
+      return true
+    }
+  }
+
+  onVanished(): void {
+    const { service, tried, mayRepeat } = this.#options
+    if (!mayRepeat || !this.#isRepeatable()) return
+    const excluded = listExcluded(service, tried)
+    if (service.pickable().some(({ id }) => !excluded.includes(id))) this.onSilent()
+  }
+
+  onSilent(): void {
+    const message = describeSilence(this.#options.instance)
+    const outcomeUnknown = !this.#isRepeatable()
+    this.#fail(new ConclaveError('unavailable', message, { outcomeUnknown }), true)
+  }
+
+  #wrapHandler(): object {
+    const { handler } = this.#options
+    const wrapped: Record<string, unknown> = {}
+    for (const [event, names] of HANDLER_METHODS)
+      for (const name of names) {
+        const method = Reflect.get(handler, name)
+        if (typeof method !== 'function') continue
+        wrapped[name] = (...args: unknown[]) =>
+          this.#observe(event, args) ? method.apply(handler, args) : undefined
+      }
+    return wrapped
+  }
+
+  /** Returns whether to pass the event on. The newer interface has a controller as first argument. */
+  #observe(event: string, args: readonly unknown[]): boolean {
+    if (event === 'start') this.#handleStart(args[0] as Abort | { abort: Abort })
+    else if (this.#error !== undefined) return false
+    else if (event === 'error') this.#handleError(args.at(-1) as Error)
+    else if (event === 'headers') this.#handleStatus(args.find(Number.isInteger) as number)
+    else if (event === 'data') this.#monitor.reset()
+    else this.#monitor.remove(this)
+    return event !== 'error' && this.#error === undefined
+  }
+
+  #handleStart(control: Abort | { abort: Abort }): void {
+    this.#abort = typeof control === 'function' ? control : (reason) => control.abort(reason)
+    // An attempt that was given up while it connected must send nothing.
+    if (this.#error !== undefined) this.#abort(this.#error)
+    if (this.#stage === 'connecting') this.#stage = 'sent'
+    if (this.#addressings.length > 1) lastAddressings.set(this.#options.instance, this.#addressing)
+  }
+
+  #handleStatus(status: number): void {
+    if (status < 200) return
+    this.#stage = 'responding'
+    this.#options.onResponse?.(status)
+  }
+
+  #handleError(error: Error): void {
+    const errors = this.#handshakeErrors
+    // A server can refuse an unknown name in many ways. A `RetryAgent` reports the start early.
+    const mayBeHandshake =
+      this.#stage === 'connecting' ? !isConnectError(error) : isWrongName(error)
+    if (!mayBeHandshake || this.#stage === 'responding') this.#fail(error, false)
+    else if (errors.push(error) === this.#addressings.length)
+      this.#fail(errors.find((one) => !isWrongName(one)) ?? errors[0]!, false)
+    else {
+      this.#addressing++
+      // undici discards the failed connection only after this call.
+      queueMicrotask(() => this.send())
+    }
+  }
+
+  #isRepeatable(): boolean {
+    const { method, body } = this.#options.request
+    // undici destroys a Node stream when it aborts a request.
+    if (this.#stage === 'connecting') return readProperty(body, 'pipe') === undefined
+    return this.#stage === 'sent' && isSafeMethod(method) && !body
+  }
+
+  #fail(error: Error, isAbandoned: boolean): void {
+    if (this.#error !== undefined) return
+    this.#error = error
+    this.#monitor.remove(this)
+    if (isAbandoned) this.#abort?.(error)
+    const isRepeatable = this.#isRepeatable()
+    this.#options.onFailure({ error, stage: this.#stage, isAbandoned, isRepeatable })
+  }
+}
+
+/** Returns the ids of the tried instances, except those that have a new address by now. */
+export function listExcluded(service: Service, tried: readonly Instance[]): string[] {
+  return tried
+    .filter((one) => hasSameAddress(one, service.findStored(one.id) ?? one))
+    .map(({ id }) => id)
+}
+
+/** Whether requests with this method have no effect. */
+export function isSafeMethod(method: string): boolean {
+  return /^(GET|HEAD|OPTIONS)$/.test(method)
+}
+
+/** Whether an error says that no connection was made. */
+export function isConnectError(error: unknown): boolean {
+  // An open connection can also fail with EHOSTUNREACH.
+  const wasOpen = /^(read|write)$/.test(String(readProperty(error, 'syscall')))
+  return !wasOpen && CONNECT_ERROR_CODE.test(String(readProperty(error, 'code')))
+}
+
+function isWrongName(error: unknown): boolean {
+  return readProperty(error, 'code') === 'ERR_TLS_CERT_ALTNAME_INVALID'
+}

@@ -1,0 +1,127 @@
+/**
+ * Tells pending requests when their instance has frozen or become unreachable.
+ *
+ * A missing registration does not prove that: the instance may be closing, or be cut off from the
+ * store only. So the monitor connects to it and hangs up. A running server of any protocol then
+ * closes its end, and a closing one refuses the connection.
+ */
+
+import { connect, type Socket } from 'node:net'
+import type { Timer } from '../../../client/index.js'
+import { hasSameAddress, hostPort, type Instance } from '../instance.js'
+import type { Service } from '../service.js'
+
+const CHECK_INTERVAL_MS = 250
+/** How long an instance may be silent once its key has vanished, in milliseconds. */
+const VANISHED_SILENCE_MS = 2_000
+/** The same if it has left on purpose, or if the store cannot be reached. */
+const SILENCE_MS = 10_000
+
+/** A request that waits for an instance. */
+export interface PendingRequest {
+  /** Called repeatedly while the instance is gone from the view without having announced it. */
+  onVanished?(): void
+  /** Must end the request. */
+  onSilent(): void
+}
+
+/** The monitors that have requests, by view and instance. */
+const monitors = new WeakMap<Service, Map<string, SilenceMonitor>>()
+
+/** Watches one instance while requests to it are pending. */
+export class SilenceMonitor {
+  readonly #service: Service
+  readonly #instance: Instance
+  readonly #requests = new Set<PendingRequest>()
+  #hasLeftOnPurpose = false
+  /** Counted in checks, so that a pause of this process is not taken for silence. */
+  #silentMs = 0
+  #silentMsMax = 0
+  #probe: Socket | undefined
+  #timer: Timer
+
+  private constructor(service: Service, instance: Instance) {
+    this.#service = service
+    this.#instance = instance
+    this.#timer = this.#scheduleCheck()
+  }
+
+  /** Adds a request to the monitor of its instance. Call {@link remove} when it has ended. */
+  static add(service: Service, instance: Instance, request: PendingRequest): SilenceMonitor {
+    const byInstance = monitors.get(service) ?? SilenceMonitor.#follow(service)
+    const key = toKey(instance)
+    const monitor = byInstance.get(key) ?? new SilenceMonitor(service, instance)
+    byInstance.set(key, monitor)
+    monitor.#requests.add(request)
+    return monitor
+  }
+
+  static #follow(service: Service): Map<string, SilenceMonitor> {
+    const byInstance = new Map<string, SilenceMonitor>()
+    monitors.set(service, byInstance)
+    service.on('down', (instance) => {
+      const monitor = byInstance.get(toKey(instance))
+      if (monitor !== undefined) monitor.#hasLeftOnPurpose = instance.status === 'down'
+    })
+    return byInstance
+  }
+
+  /** Idempotent. */
+  remove(request: PendingRequest): void {
+    if (!this.#requests.delete(request) || this.#requests.size > 0) return
+    this.#timer.cancel()
+    this.reset()
+    monitors.get(this.#service)!.delete(toKey(this.#instance))
+  }
+
+  /** Starts to measure the silence again. Call it when the instance has sent something. */
+  reset(): void {
+    this.#silentMs = 0
+    this.#probe?.destroy()
+    this.#probe = undefined
+  }
+
+  #scheduleCheck(): Timer {
+    return this.#service.client.clock.after(CHECK_INTERVAL_MS, () => {
+      this.#timer = this.#scheduleCheck()
+      this.#check()
+    })
+  }
+
+  #check(): void {
+    const stored = this.#service.findStored(this.#instance.id)
+    const isStored = stored !== undefined && hasSameAddress(stored, this.#instance)
+    const hasVanished = !isStored && !this.#hasLeftOnPurpose
+    const silentMsMax = hasVanished ? VANISHED_SILENCE_MS : SILENCE_MS
+    if (silentMsMax !== this.#silentMsMax || (isStored && this.#service.connected)) this.reset()
+    this.#silentMsMax = silentMsMax
+    this.#silentMs += CHECK_INTERVAL_MS
+    if (this.#silentMs >= silentMsMax / 4) this.#probe ??= this.#startProbe(hasVanished)
+    if (this.#silentMs >= silentMsMax) {
+      this.reset()
+      for (const request of [...this.#requests]) request.onSilent()
+    } else if (hasVanished && !this.#service.protecting)
+      for (const request of [...this.#requests]) request.onVanished?.()
+  }
+
+  #startProbe(hasVanished: boolean): Socket {
+    return connect(this.#instance.port, this.#instance.address)
+      .on('data', () => this.reset())
+      .on('end', () => this.reset())
+      .on('error', ({ code = '' }: NodeJS.ErrnoException) => {
+        // An instance can lose its DNS name while it is still closing.
+        const isUnreachable = /UNREACH|TIMEDOUT/.test(code) || (hasVanished && code === 'ENOTFOUND')
+        if (!isUnreachable) this.reset()
+      })
+      .end()
+  }
+}
+
+/** Returns the message for a request that was given up. */
+export function describeSilence(instance: Instance): string {
+  return `The instance '${instance.id}' of the service '${instance.name}' at ${hostPort(instance)} has stopped responding. Check whether the request had an effect before you repeat it.`
+}
+
+function toKey(instance: Instance): string {
+  return `${instance.id}/${hostPort(instance)}`
+}
