@@ -132,10 +132,11 @@ export class Lifecycle {
   }
 
   async #register(): Promise<void> {
+    const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
+    this.#app.trackServer(server)
     const { register } = this.#options
     if (!register) return
     const options = register === true ? {} : register
-    const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
     if (server) server.once('listening', () => registerServer(this.#app, { ...options, server }))
     else if (options.port !== undefined) await this.#app.register(options)
     else
