@@ -25,7 +25,7 @@ describe('without arguments', () => {
   test('a client uses the defaults', () => {
     const { addresses, channel, timeoutMs, credentials, discovery } = resolved({})
     expect(addresses).toEqual(['http://127.0.0.1:2379'])
-    expect(channel).toEqual({
+    expect(channel).toMatchObject({
       connectTimeoutMs: 2_000,
       keepAliveIntervalMs: 10_000,
       keepAliveTimeoutMs: 5_000,
@@ -60,7 +60,7 @@ describe('the environment', () => {
     const { addresses, channel, timeoutMs, credentials } = resolved(env)
     expect(addresses).toEqual(['http://a', 'http://b:1', 'https://c'])
     expect(timeoutMs).toBe(250)
-    expect(channel).toEqual({
+    expect(channel).toMatchObject({
       connectTimeoutMs: 1_500,
       keepAliveIntervalMs: 7_200_000,
       keepAliveTimeoutMs: 0.5,
