@@ -21,7 +21,7 @@ describeReleased('cron of the released version', () => {
   const log: Logger = { debug() {}, info() {}, warn, error: warn }
 
   beforeAll(async () => {
-    build = await buildRelease(RELEASES.format2)
+    build = await buildRelease(RELEASES.second)
     cluster = await startCluster({ size: 1, storage: 'memory' })
     const old = { ...(await build.importClient()), ...(await build.importRecipes()) }
     versions = { old, new: { connect, Cron } }
@@ -35,7 +35,6 @@ describeReleased('cron of the released version', () => {
   })
   afterAll(async () => {
     await cluster?.stop()
-    build?.remove()
   })
 
   function open(version: Version, group: string, options: CronOptions = {}): Cron {

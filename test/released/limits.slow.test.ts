@@ -14,7 +14,7 @@ describeReleased('a released client and this one', () => {
   let newClient: Client
 
   beforeAll(async () => {
-    ;[build, cluster] = await Promise.all([buildRelease(RELEASES.format2), ProcessCluster.start(1)])
+    ;[build, cluster] = await Promise.all([buildRelease(RELEASES.second), ProcessCluster.start(1)])
     released = await build.importRecipes()
     oldClient = (await build.importClient()).connect({ endpoints: cluster.endpoints })
     newClient = connect({ endpoints: cluster.endpoints })
@@ -23,7 +23,6 @@ describeReleased('a released client and this one', () => {
     oldClient?.close()
     newClient?.close()
     await cluster?.stop()
-    build?.remove()
   })
 
   test('share a bucket while a deployment changes its rate', async () => {

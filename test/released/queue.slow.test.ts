@@ -1,4 +1,4 @@
-/** Queues that the last release stored, and its producers and consumers beside today's. */
+/** Queues that the second release stored, and its producers and consumers beside today's. */
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
@@ -16,7 +16,7 @@ describeReleased('queues of the released version and this one', () => {
   const warnings: string[] = []
 
   beforeAll(async () => {
-    build = await buildRelease(RELEASES.format2)
+    build = await buildRelease(RELEASES.second)
     cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
   })
   afterEach(() => {
@@ -25,7 +25,6 @@ describeReleased('queues of the released version and this one', () => {
   })
   afterAll(async () => {
     await cluster?.stop()
-    build?.remove()
   })
 
   /** Opens a queue on a client of its own. */

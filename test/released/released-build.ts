@@ -1,25 +1,29 @@
 /** Builds released versions from the history of this repository. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import type { ServerProgram } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 
-/** The released commits, by the format of their data directories. */
-export const RELEASES = { format1: 'ce6282c', format2: 'a67ecdd5' } as const
+const { waitForLock } = createRequire(import.meta.url)('fs-native-extensions') as {
+  waitForLock(descriptor: number): Promise<void>
+}
 
-/** A released version, compiled into a temporary directory. */
+/** The released commits. The first two are version 0.1.0, and the third is 0.2.0. */
+export const RELEASES = { first: 'ce6282c', second: 'a67ecdd5', third: 'd486bc8c' } as const
+
+/** A compiled released version. */
 export interface ReleasedBuild {
   readonly server: ServerProgram
   /** Imports its `conclave`. The type is today's: use only what the release had. */
   importClient(): Promise<typeof import('../../client/index.js')>
   /** Imports its `conclave/recipes`. The type is today's: use only what the release had. */
   importRecipes(): Promise<typeof import('../../recipes/index.js')>
-  remove(): void
 }
 
 /** Whether the commit is available. A shallow clone does not have it. */
@@ -36,26 +40,35 @@ export function describeReleased(title: string, declare: () => void): void {
   )
 }
 
-/** Compiles a released commit. It uses the installed dependencies. */
+/** Compiles a released commit into `dist/released`, unless it is there. It uses our dependencies. */
 export async function buildRelease(commit: string): Promise<ReleasedBuild> {
-  const directory = mkdtempSync(join(tmpdir(), 'conclave-released-'))
-  const archive = join(directory, 'source.tar')
-  const paths = ['client', 'recipes', 'server', 'package.json', 'tsconfig.json']
-  execFileSync('git', ['archive', '--output', archive, commit, ...paths])
-  execFileSync('tar', ['xf', archive, '-C', directory])
-  const entryPoints = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter(
-    (path) => path.endsWith('.ts') && !path.includes('.test.'),
-  )
-  await build({ absWorkingDir: directory, entryPoints, outdir: 'dist', target: 'node20' })
-  symlinkSync(resolve('node_modules'), join(directory, 'node_modules'))
+  const directory = resolve('dist/released', commit)
+  mkdirSync(directory, { recursive: true })
+  // Test files run in several processes.
+  const lock = await open(join(directory, 'lock'), 'a+')
+  try {
+    await waitForLock(lock.fd)
+    if (!existsSync(join(directory, 'complete'))) await compile(commit, directory)
+  } finally {
+    await lock.close()
+  }
   const importFile = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href)
+  // From 0.2.0 on, main.js loads a bundle of start.js.
+  const commands = ['start.js', 'main.js'].map((name) => join(directory, 'dist/server/cli', name))
   return {
-    server: {
-      program: process.execPath,
-      first: [join(directory, 'dist/server/cli/main.js'), 'server'],
-    },
+    server: { program: process.execPath, first: [commands.find(existsSync)!, 'server'] },
     importClient: () => importFile('client/index.js'),
     importRecipes: () => importFile('recipes/index.js'),
-    remove: () => rmSync(directory, { recursive: true, force: true }),
   }
+}
+
+async function compile(commit: string, directory: string): Promise<void> {
+  const archive = join(directory, 'source.tar')
+  const paths = ['.', ':!test', ':!examples', ':!*.md', ':!*.test.*', ':!biome.json']
+  execFileSync('git', ['archive', '--output', archive, commit, ...paths])
+  execFileSync('tar', ['xf', archive, '-C', directory])
+  const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+  const entryPoints = files.filter((path) => path.endsWith('.ts'))
+  await build({ absWorkingDir: directory, entryPoints, outdir: 'dist', target: 'node20' })
+  writeFileSync(join(directory, 'complete'), '')
 }

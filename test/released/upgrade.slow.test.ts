@@ -2,7 +2,7 @@
 
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
+import { afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
 import { CheckedLoad } from '../support/processes/checked-load.js'
@@ -13,7 +13,7 @@ import {
   type ServerProgram,
   waitFor,
 } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
+import { buildRelease, describeReleased, RELEASES } from './released-build.js'
 import { storedKeys } from './stored-keys.js'
 
 jest.setTimeout(240_000)
@@ -22,7 +22,6 @@ jest.setTimeout(240_000)
 const FLAGS = ['--snapshot-count=10', '--snapshot-catchup-entries=5', '--log-level=info']
 
 describeReleased('a released version and this one', () => {
-  let builds: Record<keyof typeof RELEASES, ReleasedBuild>
   /** The first release. */
   let released: ServerProgram
   let cluster: ProcessCluster
@@ -30,19 +29,12 @@ describeReleased('a released version and this one', () => {
   let load: CheckedLoad | undefined
 
   beforeAll(async () => {
-    builds = {
-      format1: await buildRelease(RELEASES.format1),
-      format2: await buildRelease(RELEASES.format2),
-    }
-    released = builds.format1.server
+    released = (await buildRelease(RELEASES.first)).server
   })
   afterEach(async () => {
     client?.close()
     await load?.close()
     await cluster?.stop()
-  })
-  afterAll(() => {
-    for (const build of Object.values(builds ?? {})) build.remove()
   })
 
   async function start(size: number, server: ServerProgram, flags: string[] = []): Promise<void> {
@@ -63,10 +55,10 @@ describeReleased('a released version and this one', () => {
     await load!.waitForWrites()
   }
 
-  test.each(['format1', 'format2'] as const)(
+  test.each(Object.values(RELEASES))(
     '%s: replace each other one member at a time, under load',
-    async (format) => {
-      const released = builds[format].server
+    async (commit) => {
+      const released = (await buildRelease(commit)).server
       await start(3, released, FLAGS)
       load = new CheckedLoad(cluster.endpoints)
       await load.waitForWrites()
@@ -82,46 +74,47 @@ describeReleased('a released version and this one', () => {
     },
   )
 
-  test.each(['SIGTERM', 'SIGKILL'] as const)(
-    'format2: a directory with users opens whole after %s',
-    async (signal) => {
-      await start(1, builds.format2.server, ['--bcrypt-cost=4'])
-      const lease = await client.lease.grant(3_600)
-      await client.kv.put('app/leased', 'v', { lease: lease.id })
-      await client.kv.put('secret', 'compacted')
-      const { revision } = await client.kv.put('secret', 'old')
-      await client.kv.compact(revision)
-      await client.kv.put('secret', 'new')
-      await Promise.all(Array.from({ length: 2_000 }, (_, i) => client.kv.put(`app/${i}`, `${i}`)))
-      await client.kv.delete('app/7')
-      await enableUsers({ endpoints: cluster.endpoints })
-      const login = (auth: typeof ROOT) => {
-        client.close()
-        client = connect({ endpoints: cluster.endpoints, env: {}, timeoutMs: 30_000, auth })
+  test.each([
+    [RELEASES.second, 'SIGTERM'],
+    [RELEASES.second, 'SIGKILL'],
+    [RELEASES.third, 'SIGKILL'],
+  ] as const)('%s: a directory with users opens whole after %s', async (commit, signal) => {
+    await start(1, (await buildRelease(commit)).server, ['--bcrypt-cost=4'])
+    const lease = await client.lease.grant(3_600)
+    await client.kv.put('app/leased', 'v', { lease: lease.id })
+    await client.kv.put('secret', 'compacted')
+    const { revision } = await client.kv.put('secret', 'old')
+    await client.kv.compact(revision)
+    await client.kv.put('secret', 'new')
+    await Promise.all(Array.from({ length: 2_000 }, (_, i) => client.kv.put(`app/${i}`, `${i}`)))
+    await client.kv.delete('app/7')
+    await enableUsers({ endpoints: cluster.endpoints })
+    const login = (auth: typeof ROOT) => {
+      client.close()
+      client = connect({ endpoints: cluster.endpoints, env: {}, timeoutMs: 30_000, auth })
+    }
+    const read = async () => {
+      login(ROOT)
+      return {
+        keys: await storedKeys(client),
+        hash: (await client.maintenance.hashKv()).hash,
+        old: (await client.kv.get('secret', { revision }))?.text(),
+        leases: await client.lease.list(),
+        auth: await client.auth.status(),
+        user: await client.auth.users.get(USER.username),
+        role: await client.auth.roles.get(USER.username),
       }
-      const read = async () => {
-        login(ROOT)
-        return {
-          keys: await storedKeys(client),
-          hash: (await client.maintenance.hashKv()).hash,
-          old: (await client.kv.get('secret', { revision }))?.text(),
-          leases: await client.lease.list(),
-          auth: await client.auth.status(),
-          user: await client.auth.users.get(USER.username),
-          role: await client.auth.roles.get(USER.username),
-        }
-      }
-      const written = await read()
-      expect(written.keys).toHaveLength(2_001)
+    }
+    const written = await read()
+    expect(written.keys).toHaveLength(2_001)
 
-      await cluster.members[0]!.end(signal)
-      cluster.members[0]!.start({ server: OUR_COMMAND })
-      expect(await read()).toEqual(written)
-      login(USER)
-      await client.kv.put('app/new', 'v')
-      await expect(client.kv.get('secret')).rejects.toMatchObject({ code: 'permission-denied' })
-    },
-  )
+    await cluster.members[0]!.end(signal)
+    cluster.members[0]!.start({ server: OUR_COMMAND })
+    expect(await read()).toEqual(written)
+    login(USER)
+    await client.kv.put('app/new', 'v')
+    await expect(client.kv.get('secret')).rejects.toMatchObject({ code: 'permission-denied' })
+  })
 
   test('apply each write of a pipeline once, and a downgrade, in a mixed cluster', async () => {
     await start(2, released)

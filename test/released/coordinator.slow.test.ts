@@ -1,0 +1,126 @@
+/** A `Coordinator` of version 0.2.0 beside today's, and the data that it has stored. */
+
+import { createServer } from 'node:http'
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
+import { Coordinator } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { OUR_COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { storedKeys } from './stored-keys.js'
+
+/** Has the characters that keys escape. */
+const NAME = ['a/b,c@%', 7]
+
+async function open(version: string, { endpoints }: ProcessCluster, service = 'orders') {
+  const released = await (await buildRelease(RELEASES.third)).importRecipes()
+  const Class = version === 'old' ? released.Coordinator : Coordinator
+  const clientOptions = { log: silentLog, timeoutMs: 30_000 }
+  const app = new Class({ service, instance: version, endpoints, clientOptions })
+  cleanups.push(() => app.close())
+  await app.ready()
+  return app
+}
+
+describeReleased('a released Coordinator and this one', () => {
+  describe.each([
+    ['old', 'new'],
+    ['new', 'old'],
+  ])('on the %s server, with the %s Coordinator taking over', (from, to) => {
+    let cluster: ProcessCluster
+    beforeAll(async () => {
+      const server = from === 'old' ? (await buildRelease(RELEASES.third)).server : OUR_COMMAND
+      cluster = await ProcessCluster.start(1, { server, flags: ['--storage=memory'] })
+    })
+    afterAll(() => cluster?.stop())
+    const openBoth = () => Promise.all([open(from, cluster), open(to, cluster)])
+
+    test.each([false, true])('exclude each other from a lock, shared: %s', async (shared) => {
+      const [first, second] = await openBoth()
+      const held = await first.lock(NAME, { shared })
+      await expect(second.lock(NAME, { shared, waitMs: 0 })).rejects.toMatchObject({ code: 'busy' })
+      const next = second.lock(NAME, { shared })
+      await held.release()
+      expect((await next).fencingToken).toBeGreaterThan(held.fencingToken)
+    })
+
+    test('lead one after the other', async () => {
+      const [first, second] = await openBoth()
+      const events: string[] = []
+      const lead = (app: Coordinator) =>
+        app.lead(NAME, ({ signal }) => {
+          events.push(`${app.instance} leads`)
+          signal.addEventListener('abort', () => events.push(`${app.instance} stops`))
+        })
+      lead(first)
+      await waitFor('a leader', () => events.length === 1)
+      const selector = lead(second)
+      await waitFor('both', async () => (await selector.participants()).length === 2)
+      await first.close()
+      await waitFor('the next leader', () => events.length === 3)
+      expect(events).toEqual([`${from} leads`, `${from} stops`, `${to} leads`])
+    })
+
+    test('run each tick once', async () => {
+      const apps = await openBoth()
+      const ticks: number[] = []
+      for (const app of apps)
+        await app.schedule(NAME, '* * * * * *', (run) => ticks.push(run.scheduledMs), {
+          overlap: 'allow',
+        })
+      for (const app of apps) {
+        const before = ticks.length
+        await waitFor('a tick', () => ticks.length > before)
+        await app.close()
+      }
+      expect(ticks.sort()).toEqual(ticks.map((_, i) => ticks[0]! + i * 1_000))
+    })
+
+    test('share the items and ids of a queue', async () => {
+      const [first, second] = await openBoth()
+      const [a, b] = [first.queue<string>(NAME), second.queue<string>(NAME)]
+      for (const id of ['held', 'free']) await a.enqueue(id, { id })
+      expect(await b.enqueueMany([{ id: 'held', value: '' }])).toMatchObject([{ duplicate: true }])
+      await a.receive()
+      expect((await b.receive()).value).toBe('free')
+      await first.close()
+      expect((await b.receive()).value).toBe('held')
+    })
+
+    test('call each other through the registry', async () => {
+      const [callee, caller] = [await open(from, cluster, 'billing'), await open(to, cluster)]
+      const server = createServer(({ url }, response) => response.end(url)).listen(0, '127.0.0.1')
+      await callee.register({ server })
+      expect(await (await caller.fetch('http://billing/invoices')).text()).toBe('/invoices')
+    })
+  })
+
+  test('the keys, jobs and items of the released one open whole', async () => {
+    const { server } = await buildRelease(RELEASES.third)
+    const cluster = await ProcessCluster.start(1, { server })
+    cleanups.push(() => cluster.stop())
+    const declare = (app: Coordinator) =>
+      app.schedule('report', '0 3 29 2 *', () => {}, { timeZone: 'Europe/Berlin', data: [1] })
+    const [old, app] = [await open('old', cluster), await open('new', cluster)]
+    const oldCron = await declare(old)
+    await oldCron.trigger('report')
+    await waitFor('the run', async () => (await oldCron.history('report')).length === 1)
+    await oldCron.pause({ job: 'report', note: 'audit' })
+    const [[info], history] = [await oldCron.jobs(), await oldCron.history('report')]
+    const mails = old.queue<string>(NAME, { attemptsMax: 1 })
+    for (const id of ['dead', 'ready']) await mails.enqueue(id, { id })
+    await mails.enqueue('delayed', { id: 'delayed', delayMs: 3_600_000 })
+    await (await mails.receive()).nack()
+    await old.close()
+    const written = await storedKeys(app.client)
+
+    await cluster.members[0]!.end('SIGKILL')
+    cluster.members[0]!.start({ server: OUR_COMMAND })
+    expect(await storedKeys(app.client)).toEqual(written)
+    const cron = await declare(app)
+    expect(await cron.jobs()).toMatchObject([{ job: info!.job, paused: info!.paused }])
+    expect(await cron.history('report')).toEqual(history)
+    for (const id of ['dead', 'ready', 'delayed'])
+      expect(await app.queue(NAME).get(id)).toMatchObject({ state: id, value: id })
+  })
+})
