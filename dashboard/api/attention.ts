@@ -120,7 +120,7 @@ function findJobProblems(
 }
 
 function findQueueProblems(
-  { dead, depth, consumers, paused, oldestMs }: QueueSummary,
+  { dead, depth, consumers, paused, oldestMs, error }: QueueSummary,
   nowMs: number,
 ): (Problem | false)[] {
   const waiting = `It has ${countOf(depth, 'item')}`
@@ -131,6 +131,11 @@ function findQueueProblems(
       tone: 'bad',
       problem: countOf(dead, 'dead letter'),
       detail: 'Items failed on every attempt. Requeue or purge them.',
+    },
+    error !== undefined && {
+      tone: 'bad',
+      problem: 'failing',
+      detail: `${waiting}, and the oldest are being retried: ${error}`,
     },
     isStopped && {
       tone: 'warn',

@@ -5,7 +5,12 @@ import { type DeadLetter, toDeadLetter } from '../queue/dead-letters.js'
 import { toWaitingItem } from '../queue/inspect.js'
 import { parseId, QueueKeys } from '../queue/keys.js'
 import { Queue } from '../queue/queue.js'
-import { parseClaimRecord, parseDeadRecord, parseItemRecord } from '../queue/records.js'
+import {
+  type ItemRecord,
+  parseClaimRecord,
+  parseDeadRecord,
+  parseItemRecord,
+} from '../queue/records.js'
 import { Catalog, type Listed, type Slice, toListed } from './catalog.js'
 import { toSpan } from './key-spans.js'
 import { type Found, OLDEST, type Read, type Reader } from './reader.js'
@@ -137,17 +142,17 @@ export class QueueReader {
     const counts = await reader.readEach(all, ({ items, claims, dead, consumers, paused }) =>
       [items, claims, dead, consumers, paused].map((range): Read => [range, COUNT]),
     )
-    const oldest = await this.#readOldestMs(all, counts)
+    const oldest = await this.#readOldest(all, counts)
     return paths.map((path, i) => {
       const [depth = 0, inflight = 0, dead = 0, consumers = 0, pauses = 0] = counts[i]!.map(
         ({ count }) => count,
       )
       const [name, paused] = [this.#catalog.toName(path), pauses > 0]
-      return { name, path, depth, inflight, dead, consumers, paused, oldestMs: oldest[i] }
+      return { name, path, depth, inflight, dead, consumers, paused, ...oldest[i]! }
     })
   }
 
-  async #readOldestMs(all: readonly QueueKeys[], counts: readonly Found[][]) {
+  async #readOldest(all: readonly QueueKeys[], counts: readonly Found[][]) {
     let left = SORTED_PAGE_ITEMS_MAX
     const queues = all.map((keys, i) => {
       const { count } = counts[i]![0]!
@@ -172,22 +177,34 @@ export class QueueReader {
           : [],
     )
     const nowMs = await this.#reader.readNowMs()
-    const due = more.map(([found], i) =>
-      (found ? parseItems(all[i]!, found.kvs) : firstItems[i]!).filter(
-        ({ record }) => (record.dueMs ?? 0) <= nowMs,
-      ),
+    const samples = more.map(([found], i) =>
+      found ? parseItems(all[i]!, found.kvs) : firstItems[i]!,
     )
+    const due = samples.map((items) => items.filter(({ record }) => (record.dueMs ?? 0) <= nowMs))
     const times = await this.#reader.readTimes(due.flat().map(({ revision }) => revision))
-    return due.map((items) => {
+    return due.map((items, i) => {
       const known = items.flatMap(({ record, revision }) => {
         const enqueuedMs = times.get(revision)
         // The delay of a retry does not make an item younger.
         const dueMs = record.attempts === 0 ? (record.dueMs ?? 0) : 0
         return enqueuedMs === undefined ? [] : [Math.max(enqueuedMs, dueMs)]
       })
-      return known.length > 0 && known.length === items.length ? Math.min(...known) : undefined
+      const isKnown = known.length > 0 && known.length === items.length
+      const records = samples[i]!.map(({ record }) => record)
+      return {
+        oldestMs: isKnown ? Math.min(...known) : undefined,
+        error: findError(records, nowMs),
+      }
     })
   }
+}
+
+/** Returns an error if at least half of the items that have been due have failed. */
+function findError(records: readonly ItemRecord[], nowMs: number): string | undefined {
+  const due = records.filter(({ attempts, dueMs = 0 }) => attempts > 0 || dueMs <= nowMs)
+  // A requeued dead letter keeps its error, but has no attempts.
+  const errors = due.flatMap(({ attempts, error }) => (attempts > 0 && error) || [])
+  return 2 * errors.length >= due.length ? errors[0] : undefined
 }
 
 /** Leaves out records in another format. */

@@ -108,6 +108,11 @@ export interface QueueSummary {
    * none, or the time is unknown, as on etcd. Very long queues are sampled.
    */
   readonly oldestMs: number | undefined
+  /**
+   * Set if at least half of the oldest items have failed and will be retried: the last error of one
+   * of them. Items that are not yet due for their first attempt do not count.
+   */
+  readonly error?: string | undefined
 }
 
 /** An item in a queue. */

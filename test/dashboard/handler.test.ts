@@ -6,6 +6,7 @@ import { describe, expect, jest, test } from '@jest/globals'
 import { SESSION_HEADER } from '../../dashboard/api/protocol.js'
 import { ACTIONS, QUERIES } from '../../dashboard/api/table.js'
 import { createDashboard, type DashboardOptions } from '../../dashboard/index.js'
+import { Queue } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { connectTo, startMember } from '../support/processes/tool-commands.js'
@@ -71,6 +72,14 @@ test.each([
       message: expect.stringContaining(message),
     }),
   )
+})
+
+test('a queue whose items all fail and back off needs attention', async () => {
+  const { url, client } = await start()
+  await using queue = new Queue(client, 'mails', { backoffMs: () => 3_600_000 })
+  await queue.enqueue(1)
+  await (await queue.receive()).nack({ reason: new Error('no mail server') })
+  expect(JSON.stringify(await call(`${url}api/checkQueues`))).toMatch(/failing.*no mail server/)
 })
 
 describe('guards', () => {

@@ -67,6 +67,26 @@ test('locks shows the holder, asks before a release, and shows the past', async 
   expect(await print(`locks nightly --rev ${fencingToken}`)).toMatch(/holding +web-1/)
 })
 
+test('du lists the largest prefixes, by size or by keys', async () => {
+  for (const name of ['a', 'b']) await client.kv.put(`app/uploads/${name}`, 'x'.repeat(50_000))
+  for (const key of ['app/mode', 'hit-1', 'hit-2', 'hit-3', 'hit-4']) await client.kv.put(key, '')
+  expect(await print('du --limit 2')).toMatch(
+    /PREFIX\n100 kB +3 +100% +app\/\n100 kB +2 +100% +app\/uploads\/\n100 kB in 7 keys/,
+  )
+  expect(JSON.parse(await print('du --by-keys --limit 1 -w json')).items).toEqual([
+    { prefix: 'hit-', keys: 4, bytes: 20 },
+  ])
+  expect(await print('du app/m')).toMatch(/PREFIX\n8 B +1 +100% +app\/mode\n8 B in 1 key,/)
+})
+
+test('queue ls shows a queue whose items all fail and back off', async () => {
+  const queue = createApp().queue('mails', { backoffMs: () => 3_600_000 })
+  await queue.enqueueMany([{ value: 1 }, { value: 2, delayMs: 3_600_000 }])
+  expect(await print('queue ls')).toContain('active')
+  queue.consume(() => Promise.reject(new Error('no mail server'))).on('error', () => {})
+  await until('queue ls', /mails .* failing: .*no mail server/)
+})
+
 test('--at shows what is gone since, with the ages of that time', async () => {
   const app = createApp()
   await app.register({ address: '127.0.0.1', port: 8080 })

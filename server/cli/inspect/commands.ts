@@ -9,7 +9,7 @@ import type { InspectAction, InspectFlags } from './inspection.js'
 
 /** Adds the commands to the program. Their code loads when they run. */
 export function addInspectCommands(program: Command, run: Runner): void {
-  const add = (
+  const addPlain = (
     parent: Command,
     usage: string,
     text: string,
@@ -23,9 +23,12 @@ export function addInspectCommands(program: Command, run: Runner): void {
       .usage(['[options]', ...words].join(' '))
       .description(text)
       .argument('[words...]')
-      .addOption(valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'))
       .action(run(action))
   }
+  const add: typeof addPlain = (...command) =>
+    addPlain(...command).addOption(
+      valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'),
+    )
   const addList: typeof add = (...command) =>
     add(...command)
       .option('--at <time>', AT_FLAG_HELP)
@@ -56,6 +59,14 @@ export function addInspectCommands(program: Command, run: Runner): void {
     'Show the services, or the instances of one',
     async () => (await import('./services.js')).services,
   )
+  addPlain(
+    program,
+    'du [prefix]',
+    'List the prefixes that take the most space',
+    async () => (await import('./du.js')).du,
+  )
+    .addOption(countFlag('limit', 'Number of rows', 20, 1, 1_000))
+    .option('--by-keys', 'Sort by the number of keys, which is what fills the heap')
 
   const cron = addGroup('cron', 'Show and manage cron jobs')
   const job = (name: keyof typeof import('./cron.js')) => async () =>

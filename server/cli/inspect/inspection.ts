@@ -4,6 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import { escapeText } from '../../../client/host/escape-text.js'
 import { formatDate } from '../../../client/host/format-date.js'
 import { ConclaveError } from '../../../client/index.js'
+import { DEFAULT_PREFIX } from '../../../recipes/coordinator/keys.js'
 import { type InspectListOptions, Inspector } from '../../../recipes/inspect/inspector.js'
 import type { InspectorPage } from '../../../recipes/inspect/summaries.js'
 import type { CliContext } from '../cli-context.js'
@@ -16,7 +17,7 @@ import { formatColumns } from './text.js'
 
 /** The flags of all these commands. Each command has only some of them. */
 export interface InspectFlags {
-  readonly prefix: string
+  readonly prefix?: string
   readonly at?: string
   readonly rev?: number
   readonly watch?: boolean
@@ -33,6 +34,7 @@ export interface InspectFlags {
   readonly to?: string
   readonly all?: boolean
   readonly dead?: boolean
+  readonly byKeys?: boolean
 }
 
 /** Runs one of the commands. */
@@ -97,7 +99,7 @@ export class Inspection {
     readonly args: readonly string[],
     readonly flags: InspectFlags,
   ) {
-    const prefix = flags.prefix.replace(/(?<=.)\/+$/, '')
+    const prefix = (flags.prefix ?? DEFAULT_PREFIX).replace(/(?<=.)\/+$/, '')
     this.inspector = new Inspector(context.client, { prefix })
   }
 

@@ -14,7 +14,10 @@ const QUEUES: Columns<QueueSummary> = {
   OLDEST: ({ depth, oldestMs }, nowMs) => (depth === 0 ? undefined : formatWhen(oldestMs, nowMs)),
   DEAD: ({ dead }) => dead,
   CONSUMERS: ({ consumers }) => consumers,
-  STATE: ({ paused }) => (paused ? 'paused' : 'active'),
+  STATE: ({ paused, error }) => {
+    if (paused) return 'paused'
+    return error === undefined ? 'active' : `failing: ${shorten(error)}`
+  },
 }
 
 const ITEMS: Columns<QueuedItem> = {
