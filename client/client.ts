@@ -3,6 +3,7 @@
 import { AuthClient } from './admin/auth.js'
 import { ClusterClient } from './admin/cluster.js'
 import { MaintenanceClient } from './admin/maintenance.js'
+import { BacklogCalls } from './backlog/backlog-calls.js'
 import { Cache, type CacheOptions } from './cache/cache.js'
 import type { Calls } from './calls/calls.js'
 import { ObservedCall, ObservedCalls } from './calls/observed-calls.js'
@@ -91,11 +92,12 @@ export class Client implements Keyspace, AsyncDisposable {
     this.username = resolved.credentials?.username
     this.#connection = new Connection(resolved)
     this.#pipeline = this.#createPipeline(pipeline)
-    this.#calls = new ObservedCalls(
+    const observed = new ObservedCalls(
       this.#pipeline ?? this.#connection,
       this.#connection.telemetry,
       this.#connection.store,
     )
+    this.#calls = new BacklogCalls(observed, this.#connection)
     this.#namespaceDeps = this.#createNamespaceDeps()
     if (options.namespace !== undefined)
       this.#namespace = getNamespace(this.#namespaceDeps, options.namespace)

@@ -11,6 +11,7 @@ import {
 } from './error-codes.js'
 import { toJsonObject } from './kv/json-form.js'
 import { messageOf, readProperty } from './thrown-value.js'
+import { BACKLOG_REFUSED } from './wire/backlog.js'
 import {
   answerTooLarge,
   type EtcdErrorName,
@@ -188,6 +189,7 @@ const OUTCOME_UNKNOWN_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 function toErrorCode(error: RpcError): AdvisedCode {
   const name = findEtcdErrorName(error.details)
   if (name !== undefined) return CODE_BY_ETCD_NAME[name]
+  if (error.details.startsWith(BACKLOG_REFUSED)) return 'no-space'
   if (error.details === answerTooLarge.text) return 'answer-too-large'
   // The request was never sent. The cause says why the client had no connection or no address.
   if (error.neverSent && error.code !== Status.CANCELLED && error.cause instanceof ConclaveError)

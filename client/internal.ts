@@ -46,4 +46,5 @@ export {
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'
+export { BACKLOG_REFUSED } from './wire/backlog.js'
 export { Auth, History } from './wire/methods.js'

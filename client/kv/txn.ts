@@ -53,6 +53,7 @@ export class Txn<
   readonly #compares: Compare[] = []
   readonly #success: Op[] = []
   readonly #failure: Op[] = []
+  #backlogPrefix: string | undefined
 
   /** @internal Created by `Client.txn`. */
   constructor(calls: Calls) {
@@ -80,6 +81,12 @@ export class Txn<
     return this as unknown as Txn<Then, [...Else, ...ResultsOf<Ops>]>
   }
 
+  /** @internal Has the transaction refused before the store is full; see wire/backlog.ts. */
+  addsToBacklog(prefix: string): this {
+    this.#backlogPrefix = prefix
+    return this
+  }
+
   /** The conditions and operations added so far. */
   get parts(): Required<TxnParts> {
     return { compare: this.#compares, success: this.#success, failure: this.#failure }
@@ -92,6 +99,7 @@ export class Txn<
    */
   async commit(options: RequestOptions = {}): Promise<TxnResult<Then, Else>> {
     const request = createTxnRequest(this.#compares, this.#success, this.#failure)
+    if (this.#backlogPrefix !== undefined) request.backlogPrefix = Buffer.from(this.#backlogPrefix)
     const response = await this.#calls.call(
       KV.txn,
       request,

@@ -167,6 +167,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 1, name: 'compare', type: 'etcdserverpb.Compare', isRepeated: true },
     { id: 2, name: 'success', type: 'etcdserverpb.RequestOp', isRepeated: true },
     { id: 3, name: 'failure', type: 'etcdserverpb.RequestOp', isRepeated: true },
+    { id: 1000, name: 'backlog_prefix', type: 'bytes' },
   ],
   'etcdserverpb.TxnResponse': [
     { id: 1, name: 'header', type: 'etcdserverpb.ResponseHeader' },
@@ -362,7 +363,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 2, name: 'version', type: 'string' },
   ],
   'etcdserverpb.DowngradeVersionTestRequest': [{ id: 1, name: 'ver', type: 'string' }],
-  'etcdserverpb.StatusRequest': [],
+  'etcdserverpb.StatusRequest': [{ id: 1000, name: 'asks_about_backlogs', type: 'bool' }],
   'etcdserverpb.StatusResponse': [
     { id: 1, name: 'header', type: 'etcdserverpb.ResponseHeader' },
     { id: 2, name: 'version', type: 'string' },
@@ -377,6 +378,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 11, name: 'storageVersion', type: 'string' },
     { id: 12, name: 'dbSizeQuota', type: 'int64' },
     { id: 13, name: 'downgradeInfo', type: 'etcdserverpb.DowngradeInfo' },
+    { id: 1000, name: 'limits_backlogs', type: 'bool' },
   ],
   'etcdserverpb.DowngradeInfo': [
     { id: 1, name: 'enabled', type: 'bool' },

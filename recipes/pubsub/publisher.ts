@@ -16,6 +16,7 @@ import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
+import { explainNoRoom, isNoRoom } from '../no-room.js'
 import { SharedBatches } from '../waiting/shared-batches.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import {
@@ -77,6 +78,26 @@ export class Publisher {
    * @throws {ConclaveError} with `outcomeUnknown` if the message may have been published.
    */
   async publish(value: Uint8Array | string, waiting: WaitContext): Promise<number> {
+    for (let isRetry = false; ; isRetry = true) {
+      try {
+        return await this.#publishOnce(value, waiting)
+      } catch (error) {
+        if (!isRetry && isNoRoom(error) && (await this.#dropForRoom(waiting))) continue
+        const what = `more messages in the topic '${this.#store.name}'`
+        throw explainNoRoom(error, what, 'Lower its retention.count or retention.ageMs.')
+      }
+    }
+  }
+
+  /** A topic without room must still drop old messages. Returns whether it may have. */
+  async #dropForRoom(waiting: WaitContext): Promise<boolean> {
+    const before = this.#floor?.revision
+    this.#publishesUntilDrop = 0
+    await this.#dropIfDue(0, waiting)
+    return this.#floor?.revision !== before
+  }
+
+  async #publishOnce(value: Uint8Array | string, waiting: WaitContext): Promise<number> {
     const key = this.#store.createMessageKey()
     const { client } = this.#store
     // Revision of the store before the first request whose outcome is unknown.
@@ -121,6 +142,7 @@ export class Publisher {
     const { client, floorKey } = this.#store
     const result = await client
       .txn()
+      .addsToBacklog(this.#store.messages.prefix)
       .if(compare(floorKey).modRevision('=', floor.modRevision), compare(key).missing())
       .then(op.put(key, value))
       .else(op.get(key), op.get(floorKey))

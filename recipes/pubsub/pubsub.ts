@@ -118,6 +118,7 @@ export class Topic<Out, In = Out> {
    *
    * @returns the revision of the message: its position in the order of all messages.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
+   *   `no-space`: the topic needs as much of the store's quota as is still free;
    *   `outcome-unknown`: the cluster did not respond in time, and the message may have been
    *   published; `cancelled`, `permission-denied`, ….
    */

@@ -192,6 +192,7 @@ export class BoundedProducer {
     const commit = (inDoubt: boolean) =>
       client
         .txn()
+        .addsToBacklog(keys.values.prefix)
         .if(...room.guard(inserts.length))
         .then(...inserts.map((insert, place) => createInsertOp(keys, insert, place, lease)))
         .then(...room.createWriteOps(lease))

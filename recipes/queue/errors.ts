@@ -2,6 +2,7 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { checkOptionNames, readProperty, recognizeCopies } from '../../client/internal.js'
+import { explainNoRoom } from '../no-room.js'
 
 /** The queue has `lengthMax` items. Nothing was enqueued. */
 export class QueueFullError extends ConclaveError {
@@ -42,6 +43,13 @@ recognizeCopies({ QueueFullError, UnrecoverableError })
 /** Whether this is an {@link UnrecoverableError}, possibly from another copy of the package. */
 export function isUnrecoverable(thrown: unknown): boolean {
   return readProperty(thrown, 'code') === 'unrecoverable'
+}
+
+/** Adds the queue's name and the remedy to a `no-space` error. */
+export function explainFullStore(error: unknown, name: string): unknown {
+  const remedy =
+    "Let consumers work off the queue, purge its dead letters, or set whenFull: 'wait'."
+  return explainNoRoom(error, `more items in the queue '${name}'`, remedy)
 }
 
 /** Creates the error for a call on a closed queue. */

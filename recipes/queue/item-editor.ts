@@ -15,8 +15,10 @@ import {
   op,
 } from '../../client/index.js'
 import { hasCode, isOutcomeUnknown } from '../errors.js'
+import { isNoRoom } from '../no-room.js'
 import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { findLostAttempt } from './attempts.js'
+import { explainFullStore } from './errors.js'
 import { createDoubtError, retryRequest } from './guarded.js'
 import { changeAll } from './key-batches.js'
 import { parseId, type QueueKeys } from './keys.js'
@@ -67,18 +69,19 @@ export class ItemEditor {
   /** Changes a ready or delayed item. Returns false if there is none. */
   update(id: string, changes: ItemChanges, options: WaitOptions): Promise<boolean> {
     const keys = this.#keys
-    return this.#changeOne(id, options, ({ item, claim }) => {
+    const change: Change = ({ item, claim }) => {
       const record = item && parseItemRecord(item)
       if (record === undefined || claim !== undefined) return undefined
       const put = op.put(keys.item(id), encodeRecord(this.#applyChanges(record, changes)))
       return changes.value ? [put, op.put(keys.value(id), changes.value.encoded)] : [put]
-    })
+    }
+    return this.#changeOne(id, options, change, changes.value?.bytes)
   }
 
   /** Overwrites the item with this id, whatever its state, or else enqueues it. */
   upsert(item: NewItem, producer: Producer, options: WaitOptions): Promise<void> {
     return this.#runInOrder(item.id, options, async (waiting) => {
-      const change = (one: Change) => this.#change([item.id], waiting, one)
+      const change = (one: Change) => this.#change([item.id], waiting, one, item.record.bytes)
       while ((await change((stored) => this.#createOverwrite(stored, item))) === 0) {
         await change((stored, lease) =>
           !stored.item && (stored.seen || stored.dead)
@@ -150,9 +153,16 @@ export class ItemEditor {
     return [...ops, op.delete(keys.seen(id)), op.put(keys.receipt(id, seen.text()), '', { lease })]
   }
 
-  async #changeOne(id: string, options: WaitOptions, change: Change): Promise<boolean> {
+  async #changeOne(
+    id: string,
+    options: WaitOptions,
+    change: Change,
+    valueBytes = 0,
+  ): Promise<boolean> {
     return (
-      (await this.#runInOrder(id, options, (waiting) => this.#change([id], waiting, change))) > 0
+      (await this.#runInOrder(id, options, (waiting) =>
+        this.#change([id], waiting, change, valueBytes),
+      )) > 0
     )
   }
 
@@ -167,8 +177,17 @@ export class ItemEditor {
     )
   }
 
-  /** Changes up to 100 items, each on its own. Returns how many it has changed. */
-  async #change(ids: readonly string[], waiting: WaitContext, change: Change): Promise<number> {
+  /**
+   * Changes up to 100 items, each on its own. Returns how many it has changed.
+   *
+   * @param valueBytes size of the new value. Only one that is larger than the old needs room.
+   */
+  async #change(
+    ids: readonly string[],
+    waiting: WaitContext,
+    change: Change,
+    valueBytes = 0,
+  ): Promise<number> {
     const nonce = createNonce(this.#client)
     let [pending, count, inDoubt, isFull] = [ids, 0, false, false]
     const changePending = async () => {
@@ -186,6 +205,8 @@ export class ItemEditor {
       pending = planned.map(({ id }) => id)
       if (pending.length === 0) return
       const txn = this.#client.txn().then(...planned.map((one) => one.op))
+      if (stored.some(({ item }) => item && valueBytes > (parseItemRecord(item)?.bytes ?? 0)))
+        txn.addsToBacklog(this.#keys.values.prefix)
       const { responses } = await txn.commit({ signal: waiting.signal }).catch((error: unknown) => {
         inDoubt ||= isOutcomeUnknown(error) && !hasCode(error, 'no-space')
         throw error
@@ -195,6 +216,7 @@ export class ItemEditor {
     }
     const recover = (error: unknown) => {
       if (hasCode(error, 'lease-not-found')) this.#markerLease.reset()
+      else if (isNoRoom(error)) throw explainFullStore(error, this.#keys.name)
       else if (hasCode(error, 'no-space') && !isFull) isFull = true
       else throw error
     }

@@ -37,6 +37,7 @@ export class QueueKeys {
   readonly items: { readonly prefix: string }
   readonly claims: { readonly prefix: string }
   readonly consumers: { readonly prefix: string }
+  readonly values: { readonly prefix: string }
   readonly dead: { readonly prefix: string }
   readonly paused: string
   readonly tail: string
@@ -51,6 +52,7 @@ export class QueueKeys {
     this.items = { prefix: `${name}/live/item/` }
     this.claims = { prefix: `${name}/live/claim/` }
     this.consumers = { prefix: `${name}/live/consumer/` }
+    this.values = { prefix: `${name}/value/` }
     this.dead = { prefix: `${name}/dead/` }
     this.paused = `${name}/live/paused`
     this.tail = `${name}/tail`
@@ -70,7 +72,7 @@ export class QueueKeys {
   }
 
   value(id: string): string {
-    return `${this.name}/value/${id}`
+    return `${this.values.prefix}${id}`
   }
 
   deadItem(id: string): string {

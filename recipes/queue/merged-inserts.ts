@@ -161,6 +161,7 @@ class InsertTxn {
       : client
           .txn()
           .then(...items.map((item, i) => createInsertOp(keys, { item, nonce }, i, lease)))
+    txn.addsToBacklog(keys.values.prefix)
     const { responses } = await txn.commit({ signal }).catch((error: unknown) => {
       if (isOutcomeUnknown(error)) this.#doubtLease = lease
       throw error

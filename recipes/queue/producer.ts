@@ -1,15 +1,21 @@
 /** Enqueues the items of one `Queue` object, in batches that each fit into a transaction. */
 
 import type { Keyspace } from '../../client/index.js'
+import { applyJitter, sleep } from '../../client/internal.js'
+import { isNoRoom } from '../no-room.js'
 import { runOperation } from '../waiting/operation.js'
 import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { BoundedProducer } from './bounded-producer.js'
+import { explainFullStore } from './errors.js'
 import { type Enqueued, ITEMS_PER_TXN } from './insert-op.js'
 import type { QueueKeys } from './keys.js'
 import type { MarkerLease } from './marker-lease.js'
 import { type InsertTarget, insertItems } from './merged-inserts.js'
 import { type NewItem, splitIntoBatches } from './new-item.js'
-import { runRequests } from './run-requests.js'
+import { noteResponse, runAfterEarlierChanges, runRequests } from './run-requests.js'
+
+/** Interval at which the first call that waits for room in the store tries again. */
+const NO_ROOM_RETRY_MS = 500
 
 /** Enqueues items exactly once. */
 export class Producer {
@@ -17,6 +23,8 @@ export class Producer {
   readonly #itemsMax: number
   /** Undefined without `lengthMax`. */
   readonly #bounded: BoundedProducer | undefined
+  /** Number of calls that wait for room in the store. */
+  #waitingCalls = 0
 
   constructor(client: Keyspace, keys: QueueKeys, markers: MarkerLease, lengthMax?: number) {
     this.#target = { client, keys, markers }
@@ -40,7 +48,10 @@ export class Producer {
     const bounded = this.#bounded
     const info = {
       label: `the enqueue request to the queue '${keys.name}'`,
-      getObstacle: () => (waitsForRoom && bounded?.shared.isFull ? 'the queue is full' : undefined),
+      getObstacle: () =>
+        waitsForRoom && (bounded?.shared.isFull || this.#waitingCalls > 0)
+          ? 'the queue is full'
+          : undefined,
     }
     const run = waitsForRoom && bounded !== undefined ? runOperation : runRequests
     return run(client, info, options, (waiting) => this.enqueueWithin(items, waiting, waitsForRoom))
@@ -76,6 +87,32 @@ export class Producer {
   }
 
   #enqueueBatch(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {
+    return this.#send(batch, waiting, waitsForRoom).catch((error: unknown) => {
+      if (waitsForRoom && isNoRoom(error)) return this.#sendWhenRoom(batch, waiting)
+      throw explainFullStore(error, this.#target.keys.name)
+    })
+  }
+
+  /** Waits for room in the store. Calls take turns, so that only the first sends requests. */
+  #sendWhenRoom(batch: readonly NewItem[], waiting: WaitContext): Promise<Enqueued[]> {
+    const { client, keys } = this.#target
+    const retry = async () => {
+      for (;;) {
+        try {
+          return await this.#send(batch, waiting, true)
+        } catch (error) {
+          if (!isNoRoom(error)) throw explainFullStore(error, keys.name)
+        }
+        noteResponse(client)
+        const delayMs = Math.min(NO_ROOM_RETRY_MS, (client.timeoutMs ?? NO_ROOM_RETRY_MS) / 2)
+        await sleep(client.clock, applyJitter(delayMs, 'half', client.random), waiting.signal)
+      }
+    }
+    this.#waitingCalls++
+    return runAfterEarlierChanges(waiting, keys.tail, retry).finally(() => this.#waitingCalls--)
+  }
+
+  #send(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {
     return (
       this.#bounded?.shared.enqueue(batch, waiting, waitsForRoom) ??
       insertItems(this.#target, batch, waiting)

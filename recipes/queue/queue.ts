@@ -105,9 +105,11 @@ const OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
 /** Options for {@link Queue.enqueue}. */
 export interface EnqueueOptions extends WaitOptions {
   /**
-   * Whether to fail with a `QueueFullError` or to wait for room. Default: `fail`. A call that does
-   * not wait for room and has no `timeoutMs` fails once the cluster has not responded for the
-   * client's `timeoutMs`.
+   * Whether to fail or to wait for room, at `lengthMax` (`QueueFullError`) and when the store has
+   * no room for the queue (`no-space`). Default: `fail`.
+   *
+   * A call that does not wait for room and has no `timeoutMs` fails once the cluster has not
+   * responded for the client's `timeoutMs`.
    */
   readonly whenFull?: 'fail' | 'wait'
 }
@@ -209,6 +211,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    * @returns its id, even if the item was dropped as a duplicate; see {@link upsert}.
    * @throws {QueueFullError} if the queue has `lengthMax` items.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
+   *   `no-space`: the queue needs as much of the store's quota as is still free;
    *   `outcome-unknown`: the cluster did not respond in time, and the item may have been enqueued
    *   (call `enqueue` again with the same `id`); `deadline-exceeded`, `cancelled`, ….
    */

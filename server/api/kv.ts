@@ -111,9 +111,10 @@ function txn(
   request: TxnRequest,
   context: CallContext,
 ): Promise<Init<TxnResponse>> {
-  validateRequest.txn(member, request)
+  const onApplied = validateRequest.txn(member, request)
   if (isReadOnly(request)) return readOnlyTxn(member, request, context)
-  return proposeCommand<TxnResponse>(member, { txn: request }, context).then(toTxnResponse)
+  const response = proposeCommand<TxnResponse>(member, { txn: request }, context)
+  return (onApplied ? response.finally(onApplied) : response).then(toTxnResponse)
 }
 
 function toTxnResponse(response: Init<TxnResponse>): Init<TxnResponse> {

@@ -20,7 +20,10 @@ import { proposeCommand } from './propose-command.js'
 /** Creates the routes for the Maintenance service. */
 export function createMaintenanceService(member: Member): ServiceTable {
   return [
-    createCheckedUnaryRoute(member, Maintenance.status, () => status(member)),
+    createCheckedUnaryRoute(member, Maintenance.status, ({ asksAboutBacklogs }) => ({
+      ...status(member),
+      limitsBacklogs: asksAboutBacklogs,
+    })),
     createCheckedUnaryRoute(member, Maintenance.alarm, (alarm, context) =>
       proposeCommand<AlarmResponse>(member, { alarm }, context),
     ),

@@ -100,9 +100,16 @@ function toQueuedWrite(
   const { length } = bytes
   try {
     if (length > member.config.maxRequestBytes) throw etcdErrors.requestTooLarge.error()
-    const data = checkWrite(member, call, bytes)
+    const onApplied = call.txn && validateRequest.txn(member, call.txn)
+    const data = call.txn ? bytes : checkWrite(member, call, bytes)
     if (call.txn !== undefined) member.machine.checkedTxns.add(bytes, call)
-    return createQueuedCall({ sequence, bytes: length, data, isMultiKey: isMultiKey(call) })
+    return createQueuedCall({
+      sequence,
+      bytes: length,
+      data,
+      isMultiKey: isMultiKey(call),
+      onApplied,
+    })
   } catch (error) {
     if (!(error instanceof RpcError)) throw error
     const refusal = { status: error.code, text: error.details }
@@ -111,10 +118,9 @@ function toQueuedWrite(
   }
 }
 
-/** @returns the encoded call to propose. */
+/** Checks a write that is not a transaction. @returns the encoded call to propose. */
 function checkWrite(member: ValidationContext, call: PipelineCall, bytes: Uint8Array): Uint8Array {
   if (call.put !== undefined) validateRequest.put(member, call.put)
-  else if (call.txn !== undefined) validateRequest.txn(member, call.txn)
   else if (call.deleteRange !== undefined) validateRequest.deleteRange(member, call.deleteRange)
   else if (call.leaseGrant !== undefined) {
     const leaseGrant = validateRequest.leaseGrant(member, call.leaseGrant, rejectMissingLeaseId)

@@ -18,7 +18,10 @@ import {
 import { isReadOnly } from '../state/txn.js'
 
 /** The parts of a member that validation needs. */
-export type ValidationContext = Pick<Member, 'space' | 'minTtlSeconds' | 'historyUse'> & {
+export type ValidationContext = Pick<
+  Member,
+  'space' | 'backlogs' | 'minTtlSeconds' | 'historyUse'
+> & {
   readonly config: Pick<Member['config'], 'maxTxnOps'>
 }
 
@@ -41,10 +44,19 @@ export const validateRequest = {
     checkDeleteRange(request)
   },
 
-  /** @throws the errors of `checkTxn`; noSpace unless the transaction only reads */
-  txn({ space, config }: ValidationContext, request: TxnRequest): void {
+  /**
+   * @returns for a transaction that adds to a backlog, a function to call when it has been applied.
+   * @throws the errors of `checkTxn`; for a write, noSpace and the errors of `BacklogLimit`
+   */
+  txn(
+    { space, backlogs, config }: ValidationContext,
+    request: TxnRequest,
+  ): (() => void) | undefined {
     checkTxn(request, config.maxTxnOps)
-    if (!isReadOnly(request)) space.assertRoomFor({ txn: request })
+    if (isReadOnly(request)) return undefined
+    if (request.backlogPrefix.length > 0) return backlogs.admit(request)
+    space.assertRoomFor({ txn: request })
+    return undefined
   },
 
   /**

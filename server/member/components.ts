@@ -43,6 +43,7 @@ import { RaftDriver } from './raft-driver.js'
 import { MemberRaftEvents } from './raft-events.js'
 import { SnapshotTransfers } from './snapshot-transfers.js'
 import { AutoCompaction } from './space/auto-compaction.js'
+import { BacklogLimit } from './space/backlog-limit.js'
 import { HistoryUse } from './space/history-use.js'
 import { LogCompactor } from './space/log-compactor.js'
 import { SpaceAlarm } from './space/space-alarm.js'
@@ -89,6 +90,8 @@ export class MemberComponents {
   readonly publisher: AttributePublisher
   /** Refuses writes when the quota is reached. */
   readonly space: SpaceAlarm
+  /** Refuses producers before the quota is reached. */
+  readonly backlogs: BacklogLimit
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly autoCompaction: AutoCompaction
@@ -248,6 +251,12 @@ export class MemberComponents {
       shouldCompact: !this.autoCompaction.isOn,
       isLeader: () => this.isLeader && this.machine.lessor.leading,
       propose: submit,
+    })
+    this.backlogs = new BacklogLimit({
+      clock,
+      machine: () => this.machine,
+      state: booted.state,
+      spaceManager: this.spaceManager,
     })
     this.leaseCalls = new LeaseCalls({
       clock,

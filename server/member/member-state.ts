@@ -73,6 +73,11 @@ export class MemberState {
     return this.#machine
   }
 
+  /** Size of the applied writes that are not in the database yet. */
+  get uncommittedBytes(): number {
+    return this.#backend.uncommittedBytes
+  }
+
   /** Size of the database in bytes. */
   get sizes(): { totalBytes: number; usedBytes: number } {
     return this.#backend.sizes()

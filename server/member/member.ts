@@ -37,6 +37,7 @@ import type { MemberObserver } from './observer.js'
 import { createPeerTarget } from './peer-requests.js'
 import type { Pipelines } from './pipeline/pipelines.js'
 import type { ApplyResponse } from './proposals.js'
+import type { BacklogLimit } from './space/backlog-limit.js'
 import type { HistoryUse } from './space/history-use.js'
 import type { SpaceAlarm } from './space/space-alarm.js'
 import { RevisionMapFile } from './times/revision-map-file.js'
@@ -67,6 +68,8 @@ export class Member {
   readonly leaseCalls: LeaseCalls
   /** Refuses writes when the quota is reached. */
   readonly space: SpaceAlarm
+  /** Refuses producers before the quota is reached. */
+  readonly backlogs: BacklogLimit
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly pipelines: Pipelines
@@ -130,6 +133,7 @@ export class Member {
     this.watchHub = components.watchHub
     this.leaseCalls = components.leaseCalls
     this.space = components.space
+    this.backlogs = components.backlogs
     this.historyUse = components.historyUse
     this.pipelines = components.pipelines
     this.lifelines = components.lifelines

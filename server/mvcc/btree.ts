@@ -165,6 +165,19 @@ export class BTree<T extends Weighed> {
     return upTo - this.#weightBefore(from)
   }
 
+  /** Returns the first item at which the running total of the weights exceeds `weight`. */
+  atWeight(weight: number): T | undefined {
+    let left = weight
+    const isReached = (part: { readonly weight: number }) => {
+      if (part.weight > left) return true
+      left -= part.weight
+      return false
+    }
+    let node: Node<T> | undefined = this.#root
+    while (node?.isLeaf === false) node = node.children.find(isReached)
+    return node?.items.find(isReached)
+  }
+
   /**
    * Like {@link weightOf}, at a revision whose changes are complete.
    *

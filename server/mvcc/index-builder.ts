@@ -26,6 +26,7 @@ export class IndexBuilder {
       this.revision,
       subOf(key),
       isTombstone(key),
+      record.length,
     )
   }
 }

@@ -19,9 +19,15 @@ import type { Revision } from './revision.js'
 import type { StoredKv } from './stored-kv.js'
 
 /** Heap bytes of an entry, its place in the tree and its key, without the key's characters. */
-const ENTRY_BYTES = 136
+const ENTRY_BYTES = 144
 /** Heap bytes of a key's lease id, and of its place in the lease's set of keys. */
 const ATTACHMENT_BYTES = 64
+/** Database bytes of a record's key and header. */
+const RECORD_OVERHEAD_BYTES = 32
+/** The database gives whole pages to a record of more than half a page. */
+const PAGE_BYTES = 4096
+/** Number of entries from which the size of an interval is estimated. */
+const SAMPLED_ENTRIES = 32
 
 /** A key with its versions, live or deleted. Only {@link KeyIndex} changes it. */
 export class KeyEntry implements Weighed, Revision {
@@ -34,6 +40,8 @@ export class KeyEntry implements Weighed, Revision {
   version = 0
   /** Lease of the newest version. */
   lease = 0n
+  /** Estimated size of the newest version in the database; 0 while the key is deleted. */
+  storedBytes = 0
   /**
    * Older versions, oldest first, as pairs of main and sub. Tombstones have `~sub`. Invariant: in
    * ascending order, and all older than (main, sub).
@@ -102,6 +110,9 @@ export class KeyIndex implements HeapData {
   #heapBytes = 0
   /** The part of `#heapBytes` that would remain after a compaction to the newest revision. */
   #liveHeapBytes = 0
+  #liveBytes = 0
+  /** The puts that a compaction can remove. Their sizes are not kept, so each counts as average. */
+  #oldPuts = { count: 0, bytes: 0 }
 
   /** @param recordHeapBytes heap bytes that the backend needs for each version. */
   constructor(recordHeapBytes = 0) {
@@ -114,6 +125,41 @@ export class KeyIndex implements HeapData {
 
   get historyHeapBytes(): number {
     return this.#heapBytes - this.#liveHeapBytes
+  }
+
+  /** Estimated size of the versions in the database that no compaction can remove. */
+  get liveBytes(): number {
+    return this.#liveBytes
+  }
+
+  /** Estimated size of the versions that a compaction can remove. */
+  get historyBytes(): number {
+    return this.#oldPuts.bytes
+  }
+
+  /** Counts the live keys of an interval, and estimates their part of {@link liveBytes}. */
+  estimateLive(interval: Interval): { readonly count: number; readonly bytes: number } {
+    const count = this.countLive(interval)
+    const sampled = Math.min(count, SAMPLED_ENTRIES)
+    const first = this.#tree.weightOf('', interval.from)
+    let bytes = 0
+    for (let i = 0; i < sampled; i++)
+      bytes += this.#tree.atWeight(first + ((i + 0.5) * count) / sampled)!.storedBytes
+    return { count, bytes: count && (count * bytes) / sampled }
+  }
+
+  /** Sets the size of the record of a version that has just been added. */
+  setRecordBytes(entry: KeyEntry, recordBytes: number): void {
+    const bytes = recordBytes + RECORD_OVERHEAD_BYTES
+    const stored = bytes > PAGE_BYTES / 2 ? Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES : bytes
+    this.#replaceStoredBytes(entry, stored)
+  }
+
+  #replaceStoredBytes(entry: KeyEntry, bytes: number): void {
+    if (entry.storedBytes > 0) this.#oldPuts.count++
+    this.#oldPuts.bytes += entry.storedBytes
+    this.#liveBytes += bytes - entry.storedBytes
+    entry.storedBytes = bytes
   }
 
   /** Number of live keys. */
@@ -223,9 +269,14 @@ export class KeyIndex implements HeapData {
    * Adds a version that was read from the backend. Must be called in revision order. Skips a
    * tombstone if all versions before it have been compacted.
    */
-  restore(kv: StoredKv, main: number, sub: number, tombstone: boolean): void {
-    const entry = this.#tree.get(kv.key)
-    if (!tombstone) this.#place(entry, kv.key, main, sub, kv.createRevision, kv.version, kv.lease)
+  restore(kv: StoredKv, main: number, sub: number, tombstone: boolean, recordBytes: number): void {
+    const { key, createRevision, version, lease } = kv
+    const entry = this.#tree.get(key)
+    if (!tombstone)
+      this.setRecordBytes(
+        this.#place(entry, key, main, sub, createRevision, version, lease),
+        recordBytes,
+      )
     else if (entry?.isLive) this.delete(entry, main, sub)
   }
 
@@ -241,6 +292,8 @@ export class KeyIndex implements HeapData {
     if (!entry) throw new Error('Compaction found a version of an unknown key')
     this.#count(entry, -1)
     const removed = removeVersionsBefore(entry, last, isTombstone)
+    this.#oldPuts.bytes *= 1 - removed.length / (this.#oldPuts.count || 1)
+    this.#oldPuts.count -= removed.length
     if (isTombstone && entry.main === last.main && entry.sub === last.sub) {
       if (entry.isLive || entry.history)
         throw new Error('The last version of a removed key must be a tombstone')
@@ -254,6 +307,8 @@ export class KeyIndex implements HeapData {
     this.#tree = new BTree()
     this.#heapBytes = 0
     this.#liveHeapBytes = 0
+    this.#liveBytes = 0
+    this.#oldPuts = { count: 0, bytes: 0 }
   }
 
   /** Adds a put as the newest version of a key. */
@@ -291,6 +346,7 @@ export class KeyIndex implements HeapData {
     entry.createRevision = 0
     entry.version = 0
     entry.lease = 0n
+    this.#replaceStoredBytes(entry, 0)
     this.#count(entry, 1)
   }
 

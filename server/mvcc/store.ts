@@ -112,6 +112,21 @@ export class Store {
     return this.#state.reader.index.liveCount
   }
 
+  /** Estimated size of the live keys in the database, without their history. */
+  get liveBytes(): number {
+    return this.#state.reader.index.liveBytes
+  }
+
+  /** Estimated size of the versions that a compaction can remove. */
+  get historyBytes(): number {
+    return this.#state.reader.index.historyBytes
+  }
+
+  /** Counts the live keys of an interval, and estimates their size, in logarithmic time. */
+  estimateLive(interval: Interval): { readonly count: number; readonly bytes: number } {
+    return this.#state.reader.index.estimateLive(interval)
+  }
+
   /** Number of keys that reads and writes have visited so far, including deleted ones. */
   get visitedKeys(): number {
     return this.#state.reader.index.visitedKeys

@@ -122,7 +122,9 @@ export class WriteTransaction {
     // The entry's string, so that a lease does not keep a second copy of the key.
     const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease }
     reader.valueBytesMax = Math.max(reader.valueBytesMax, value.length)
-    backend.put(KV_TABLE, revisionKey(main, sub), encodeRecord(kv))
+    const record = encodeRecord(kv)
+    reader.index.setRecordBytes(entry, record.length)
+    backend.put(KV_TABLE, revisionKey(main, sub), record)
     this.#changes.push(createStoreEvent('put', kv, this.#scope.previous))
     return { kv, prev }
   }

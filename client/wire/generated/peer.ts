@@ -208,8 +208,13 @@ export interface SpaceReport {
   activeRevision: number
   /** Whether the member's NOSPACE alarm may be cleared. */
   mayDisarm: boolean
-  /** Whether history is about to fill the member's heap quota, so that it must be compacted early. */
+  /** Whether history is about to fill the member's quotas, so that it must be compacted early. */
   needsCompaction: boolean
+  /** Whether producers wait at the member for a compaction. */
+  hasWaitingProducers: boolean
+  /** The member's quotas in bytes; 0 if there is none. */
+  quotaBytes: number
+  heapQuotaBytes: number
 }
 /** Codec for `conclavepb.SpaceReport`. */
 export const SpaceReport: Codec<SpaceReport> = {
@@ -221,6 +226,9 @@ export const SpaceReport: Codec<SpaceReport> = {
       activeRevision: init.activeRevision ?? 0,
       mayDisarm: init.mayDisarm ?? false,
       needsCompaction: init.needsCompaction ?? false,
+      hasWaitingProducers: init.hasWaitingProducers ?? false,
+      quotaBytes: init.quotaBytes ?? 0,
+      heapQuotaBytes: init.heapQuotaBytes ?? 0,
     }
   },
   encode(message: Init<SpaceReport>, w: Writer = Writer.create()): Writer {
@@ -229,6 +237,9 @@ export const SpaceReport: Codec<SpaceReport> = {
     if (message.activeRevision) writeNumber(w.uint32(24), message.activeRevision)
     if (message.mayDisarm) w.uint32(32).bool(message.mayDisarm)
     if (message.needsCompaction) w.uint32(40).bool(message.needsCompaction)
+    if (message.hasWaitingProducers) w.uint32(48).bool(message.hasWaitingProducers)
+    if (message.quotaBytes) writeNumber(w.uint32(56), message.quotaBytes)
+    if (message.heapQuotaBytes) writeNumber(w.uint32(64), message.heapQuotaBytes)
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: SpaceReport): SpaceReport {
@@ -242,6 +253,9 @@ export const SpaceReport: Codec<SpaceReport> = {
         activeRevision: 0,
         mayDisarm: false,
         needsCompaction: false,
+        hasWaitingProducers: false,
+        quotaBytes: 0,
+        heapQuotaBytes: 0,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -260,6 +274,15 @@ export const SpaceReport: Codec<SpaceReport> = {
             break
           case 40:
             message.needsCompaction = reader.bool()
+            break
+          case 48:
+            message.hasWaitingProducers = reader.bool()
+            break
+          case 56:
+            message.quotaBytes = readUint53(reader)
+            break
+          case 64:
+            message.heapQuotaBytes = readUint53(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

@@ -931,6 +931,8 @@ export interface TxnRequest {
   compare: Compare[]
   success: RequestOp[]
   failure: RequestOp[]
+  /** Not in etcd. The transaction adds work under this prefix, and is refused before the store is full. */
+  backlogPrefix: Uint8Array
 }
 /** Codec for `etcdserverpb.TxnRequest`. */
 export const TxnRequest: Codec<TxnRequest> = {
@@ -940,6 +942,7 @@ export const TxnRequest: Codec<TxnRequest> = {
       compare: init.compare?.map((item) => Compare.create(item)) ?? [],
       success: init.success?.map((item) => RequestOp.create(item)) ?? [],
       failure: init.failure?.map((item) => RequestOp.create(item)) ?? [],
+      backlogPrefix: init.backlogPrefix ?? NO_BYTES,
     }
   },
   encode(message: Init<TxnRequest>, w: Writer = Writer.create()): Writer {
@@ -949,6 +952,7 @@ export const TxnRequest: Codec<TxnRequest> = {
       for (const item of message.success) RequestOp.encode(item, w.uint32(18).fork()).ldelim()
     if (message.failure)
       for (const item of message.failure) RequestOp.encode(item, w.uint32(26).fork()).ldelim()
+    if (message.backlogPrefix?.length) w.uint32(8002).bytes(message.backlogPrefix)
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: TxnRequest): TxnRequest {
@@ -960,6 +964,7 @@ export const TxnRequest: Codec<TxnRequest> = {
         compare: [],
         success: [],
         failure: [],
+        backlogPrefix: NO_BYTES,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -972,6 +977,9 @@ export const TxnRequest: Codec<TxnRequest> = {
             break
           case 26:
             message.failure.push(RequestOp.decode(reader, reader.size(), depth + 1))
+            break
+          case 8002:
+            message.backlogPrefix = readBytes(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -3755,14 +3763,20 @@ export const DowngradeVersionTestRequest: Codec<DowngradeVersionTestRequest> = {
 }
 
 /** Message `etcdserverpb.StatusRequest`. */
-export interface StatusRequest {}
+export interface StatusRequest {
+  /** Not in etcd. Requests `limits_backlogs`. */
+  asksAboutBacklogs: boolean
+}
 /** Codec for `etcdserverpb.StatusRequest`. */
 export const StatusRequest: Codec<StatusRequest> = {
   name: 'etcdserverpb.StatusRequest',
-  create(_init: Init<StatusRequest> = {}): StatusRequest {
-    return {}
+  create(init: Init<StatusRequest> = {}): StatusRequest {
+    return {
+      asksAboutBacklogs: init.asksAboutBacklogs ?? false,
+    }
   },
-  encode(_message: Init<StatusRequest>, w: Writer = Writer.create()): Writer {
+  encode(message: Init<StatusRequest>, w: Writer = Writer.create()): Writer {
+    if (message.asksAboutBacklogs) w.uint32(8000).bool(message.asksAboutBacklogs)
     return w
   },
   decode(
@@ -3775,10 +3789,15 @@ export const StatusRequest: Codec<StatusRequest> = {
     try {
       const end = length === undefined ? reader.len : reader.pos + length
       if (end > reader.len) throw new InvalidMessage('the message is cut off')
-      const message: StatusRequest = into ?? {}
+      const message: StatusRequest = into ?? {
+        asksAboutBacklogs: false,
+      }
       while (reader.pos < end) {
         const tag = reader.tag()
         switch (tag) {
+          case 8000:
+            message.asksAboutBacklogs = reader.bool()
+            break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
             reader.skipType(tag & 7, 0, tag >>> 3)
@@ -3807,6 +3826,8 @@ export interface StatusResponse {
   storageVersion: string
   dbSizeQuota: number
   downgradeInfo: DowngradeInfo | undefined
+  /** Not in etcd. Whether the member acts on `backlog_prefix` in transactions. */
+  limitsBacklogs: boolean
 }
 /** Codec for `etcdserverpb.StatusResponse`. */
 export const StatusResponse: Codec<StatusResponse> = {
@@ -3826,6 +3847,7 @@ export const StatusResponse: Codec<StatusResponse> = {
       storageVersion: init.storageVersion ?? '',
       dbSizeQuota: init.dbSizeQuota ?? 0,
       downgradeInfo: init.downgradeInfo && DowngradeInfo.create(init.downgradeInfo),
+      limitsBacklogs: init.limitsBacklogs ?? false,
     }
   },
   encode(message: Init<StatusResponse>, w: Writer = Writer.create()): Writer {
@@ -3844,6 +3866,7 @@ export const StatusResponse: Codec<StatusResponse> = {
     if (message.dbSizeQuota) writeNumber(w.uint32(96), message.dbSizeQuota)
     if (message.downgradeInfo !== undefined)
       DowngradeInfo.encode(message.downgradeInfo, w.uint32(106).fork()).ldelim()
+    if (message.limitsBacklogs) w.uint32(8000).bool(message.limitsBacklogs)
     return w
   },
   decode(
@@ -3870,6 +3893,7 @@ export const StatusResponse: Codec<StatusResponse> = {
         storageVersion: '',
         dbSizeQuota: 0,
         downgradeInfo: undefined,
+        limitsBacklogs: false,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -3917,6 +3941,9 @@ export const StatusResponse: Codec<StatusResponse> = {
               depth + 1,
               message.downgradeInfo,
             )
+            break
+          case 8000:
+            message.limitsBacklogs = reader.bool()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

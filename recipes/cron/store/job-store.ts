@@ -11,6 +11,7 @@ import {
 } from '../../../client/index.js'
 import { checkInteger, invalidArgument, pickRequestOptions } from '../../../client/internal.js'
 import { hasCode } from '../../errors.js'
+import { explainNoRoom } from '../../no-room.js'
 import { checkJobZone } from './check-job.js'
 import { type CronJob, jobCodec } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
@@ -104,12 +105,17 @@ export class JobStore {
           fence: this.#keys.fence,
           readRevision: read.revision,
         }
-        const { succeeded, revision } = await client
+        const txn = client
           .txn()
           .if(compare(key).modRevision('=', modRevision), compareFence(unanswered))
           .if(...(tick?.guards ?? []))
           .then(op.put(key, unanswered.text))
-          .commit(request)
+        // A program that puts the same jobs at every start must still start.
+        if (kv === null) txn.addsToBacklog(this.#keys.job(''))
+        const { succeeded, revision } = await txn.commit(request).catch((error: unknown) => {
+          const remedy = 'Remove the jobs that are done, or set removeWhenDone.'
+          throw explainNoRoom(error, `the job '${job.name}'`, remedy)
+        })
         if (succeeded) return { isWritten: true, revision, isDelayIgnored }
       }
       throw new ConclaveError(

@@ -55,6 +55,8 @@ export class CronKeys {
   readonly live: Range
   /** The markers of all active runs. */
   readonly markers: Range
+  /** Prefix of all waiting and active runs. */
+  readonly openPrefix: string
   readonly fence: string
   readonly #root: string
 
@@ -68,6 +70,7 @@ export class CronKeys {
     this.group = group
     this.#root = `${prefix}/${group}/`
     this.fence = `${this.#root}fence`
+    this.openPrefix = `${this.#root}open/`
     this.markers = { prefix: `${this.#root}runs/` }
     this.live = { from: `${this.#root}history0`, to: `${prefix}/${group}0` }
   }

@@ -13,6 +13,7 @@ import {
 } from '../../../client/index.js'
 import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
 import { checkJson } from '../../checks/values.js'
+import { explainNoRoom } from '../../no-room.js'
 import { checkOverlap } from './check-job.js'
 import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
@@ -164,9 +165,14 @@ async function writePart(
   await retryUnknownOutcome(client, options, async (request, isRetry) => {
     const { succeeded } = await client
       .txn()
+      .addsToBacklog(keys.openPrefix)
       .if(compare(job.key).exists(), ...notWritten)
       .then(...records.map((one) => op.put(keys.openRun(one, one.run), JSON.stringify(one))))
       .commit(request)
+      .catch((error: unknown) => {
+        const what = `more runs of the job '${job.value.name}'`
+        throw explainNoRoom(error, what, 'Let the waiting runs of its group end first.')
+      })
     if (!succeeded && !isRetry)
       throw new ConclaveError('not-found', `The job '${job.value.name}' was removed.`)
   })

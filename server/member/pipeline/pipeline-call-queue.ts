@@ -28,6 +28,8 @@ export interface QueuedCall {
   readonly isMultiKey: boolean
   /** Encoded size of the call in bytes. */
   readonly bytes: number
+  /** Frees the room that is reserved for a write. */
+  readonly onApplied: (() => void) | undefined
   /** Encoded `PipelineAnswer`. Set from the start if a read was refused. */
   answer: Uint8Array | undefined
   /** Unsent parts of a large read, which precede its answer. The next one is last. */
@@ -51,6 +53,7 @@ export function createQueuedCall(
     isLocal: call.isLocal ?? false,
     isMultiKey: call.isMultiKey ?? false,
     bytes: call.bytes,
+    onApplied: call.onApplied,
     answer: call.answer,
     rangeParts: undefined,
     revision: undefined,
@@ -143,6 +146,7 @@ export class PipelineCallQueue {
     const write = this.#openWrite
     if (write === undefined) throw new Error('no unanswered write')
     write.answer = answer
+    write.onApplied?.()
     this.#openWrite = findNext(write, isOpenWrite)
     if (write === this.#open) this.#skipAnswered()
   }

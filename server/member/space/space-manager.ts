@@ -9,6 +9,8 @@
  *     some member uses 75 %   compact the older half of the history that no client needs
  *     some member uses 90 %   compact all history that no active client needs
  *     history fills a heap    as at 75 % or 90 %, but seconds of history are enough
+ *     history fills 90 %      of a database with queues or topics: the same
+ *     producers wait          as at 90 %, but keep only seconds of history
  *     a NOSPACE alarm         as at 90 %, but keep only seconds of history instead of minutes
  *     an alarm, but room      disarm it
  */
@@ -72,6 +74,12 @@ const EXTERNAL_ALARM_DELAY_MS = 60_000
 /** Minimum time in milliseconds between two warnings about history that the retention keeps. */
 const HISTORY_WARNING_INTERVAL_MS = 60_000
 
+/** Age up to which history is kept while producers wait, well below a client's default timeout. */
+const PRODUCER_RETENTION_MS = 1_500
+
+/** Time in milliseconds after which producers stop waiting for compactions that make no room. */
+const PRODUCER_WAIT_MS_MAX = 10_000
+
 /** Dependencies and settings of {@link SpaceManager}. */
 export interface SpaceManagerOptions {
   readonly clock: Clock
@@ -112,6 +120,10 @@ export class SpaceManager {
   #notifiedRevision = 0
   /** The last warning about history during this member's alarm. */
   #historyWarning: { readonly revision: number; readonly atMs: number } | undefined
+  /** The first and the last time at which producers have asked for a compaction. */
+  #producerWait: { sinceMs: number; lastMs: number } | undefined
+  /** Whether this member has served a producer. Consumers then write history that must not block. */
+  #hasProducers = false
   #isCompacting = false
   #isDisarming = false
   #timer: Timer | undefined
@@ -123,6 +135,33 @@ export class SpaceManager {
   /** This member's report, as of the last check. */
   get report(): SpaceReport {
     return this.#report
+  }
+
+  /** The smallest quotas of all members in bytes, since any member can raise the alarm. */
+  get smallestQuotas(): Pick<SpaceReport, 'quotaBytes' | 'heapQuotaBytes'> {
+    const { quota, heapQuota } = this.#options.machine()
+    let [quotaBytes, heapQuotaBytes] = [quota.bytesMax, heapQuota.bytesMax]
+    for (const { report } of this.#reports.values()) {
+      quotaBytes = Math.min(quotaBytes, report.quotaBytes || quotaBytes)
+      heapQuotaBytes = Math.min(heapQuotaBytes, report.heapQuotaBytes || heapQuotaBytes)
+    }
+    return { quotaBytes, heapQuotaBytes }
+  }
+
+  /** Asks the leader to make room for a producer. Returns whether the producer should wait. */
+  requestCompaction(): boolean {
+    const { clock, shouldCompact, machine } = this.#options
+    if (!shouldCompact) return false
+    const nowMs = clock.now()
+    this.#producerWait ??= { sinceMs: nowMs, lastMs: nowMs }
+    this.#producerWait.lastMs = nowMs
+    return machine().store.isCompacting || nowMs - this.#producerWait.sinceMs < PRODUCER_WAIT_MS_MAX
+  }
+
+  /** Records that a producer has found room, so that waiting for compactions is still useful. */
+  onProducerAdmitted(): void {
+    this.#hasProducers = true
+    if (this.#producerWait) this.#producerWait.sinceMs = this.#options.clock.now()
   }
 
   /** Stores the report of another member. */
@@ -146,6 +185,8 @@ export class SpaceManager {
     const nowMs = clock.now()
     historyUse.tick()
     this.#updateAlarms(nowMs)
+    if (nowMs - (this.#producerWait?.lastMs ?? nowMs) > CHECK_INTERVAL_MS)
+      this.#producerWait = undefined
     this.#report = this.#createReport(nowMs)
     for (const [id, { atMs }] of this.#reports)
       if (nowMs - atMs > REPORT_TTL_MS || machine().members.get(id) === undefined)
@@ -196,7 +237,13 @@ export class SpaceManager {
     const heapShare = heapQuota.usedBytes / heapQuota.bytesMax
     const share = Math.max(bytes / quota.bytesMax, heapShare, lessor.isFull ? 1 : 0)
     const ofQuota = Math.min(PERMILLE_MAX, Math.round(1000 * share))
-    const needsCompaction = heapQuota.needsCompaction && !store.isCompacting
+    const hasWaitingProducers = this.#producerWait !== undefined
+    const isFullOfHistory =
+      this.#hasProducers &&
+      1000 * bytes >= FULL_PERMILLE * quota.bytesMax &&
+      1000 * store.liveBytes < COMPACT_PERMILLE * quota.bytesMax
+    const needsCompaction =
+      (heapQuota.needsCompaction || isFullOfHistory || hasWaitingProducers) && !store.isCompacting
     const usedPermille = bytes < historyBytesMax ? ofQuota : Math.max(ofQuota, COMPACT_PERMILLE)
     const mayDisarm = this.#mayDisarm(usedPermille, nowMs)
     const { needed = 0, active = 0 } = historyUse.neededHistory(this.#retentionMs(nowMs))
@@ -206,6 +253,9 @@ export class SpaceManager {
       activeRevision: active,
       mayDisarm,
       needsCompaction,
+      hasWaitingProducers,
+      quotaBytes: Number.isFinite(quota.bytesMax) ? quota.bytesMax : 0,
+      heapQuotaBytes: Number.isFinite(heapQuota.bytesMax) ? heapQuota.bytesMax : 0,
     }
   }
 
@@ -268,7 +318,12 @@ export class SpaceManager {
   }
 
   get #fullestPermille(): number {
-    return Math.max(...this.#allReports.map((report) => report.usedPermille))
+    const least = this.#hasWaitingProducers ? FULL_PERMILLE : 0
+    return Math.max(least, ...this.#allReports.map((report) => report.usedPermille))
+  }
+
+  get #hasWaitingProducers(): boolean {
+    return this.#allReports.some((report) => report.hasWaitingProducers)
   }
 
   #disarm(nowMs: number): void {
@@ -316,7 +371,9 @@ export class SpaceManager {
     const { machine, historyUse } = this.#options
     const permille = this.#fullestPermille
     const isFull = permille >= FULL_PERMILLE || this.#isBlocked(nowMs)
-    const aged = historyUse.revisionAt(this.#retentionMs(nowMs))
+    const aged = historyUse.revisionAt(
+      this.#hasWaitingProducers ? PRODUCER_RETENTION_MS : this.#retentionMs(nowMs),
+    )
     if (permille < COMPACT_PERMILLE || aged === undefined) return undefined
     const needed = this.#allReports
       .map(({ neededRevision, activeRevision }) => (isFull ? activeRevision : neededRevision))

@@ -1,0 +1,181 @@
+/**
+ * Applies the limit on backlogs (wire/backlog.ts) for etcd and for older members, which do not.
+ *
+ * One check allows the client to write a small part of the free space, so that checks are rare and
+ * a hundred clients together still leave room.
+ */
+
+import { applyJitter } from '../backoff.js'
+import type { Calls } from '../calls/calls.js'
+import { ConclaveError } from '../errors.js'
+import { type Clock, sleep } from '../host/clock.js'
+import type { Random } from '../host/random.js'
+import { toKeyText } from '../kv/key-text.js'
+import { prefixEnd } from '../kv/range.js'
+import {
+  BACKLOG_KEYS_MAX,
+  refuseBacklog,
+  refuseLongBacklog,
+  USED_SHARE_MAX,
+  weighBacklog,
+} from '../wire/backlog.js'
+import type { Init } from '../wire/codec.js'
+import type { StatusResponse, TxnRequest } from '../wire/generated/rpc.js'
+import { KV, Maintenance } from '../wire/methods.js'
+
+const MiB = 2 ** 20
+/** Share of the free space that one check allows the client to write. */
+const ALLOWED_SHARE = 1 / 512
+/** Age at which the status of the server is read again, in milliseconds. */
+const STATUS_AGE_MS_MAX = 60_000
+/** Bounds on how far the size that etcd reports is behind: it commits every 100 ms. */
+const UNREPORTED_MS = 500
+const UNREPORTED_BYTES = 32 * MiB
+/** Size of a database that is too small for a backlog of the greatest length. */
+const ROOMY_BYTES_MAX = 64 * MiB
+/** Times a write's share of the free space: its longest delay, in milliseconds. */
+const SPREAD_MS = 4_000
+/** Bounds on the values from which the size of a backlog is estimated. */
+const SAMPLE = { min: 2, max: 16, bytes: MiB }
+/** Keys by which all clients together may exceed the greatest length, and the bytes for each. */
+const SPARE_KEYS = 40_000
+const KEY_BYTES = 4_000
+const REFUSED_PREFIXES_MAX = 1_000
+/** Cost of a put in addition to its key and value, as in etcd. */
+const PUT_BYTES = 256
+
+/** The database's quota and size in bytes, and the keys and values of one backlog. */
+interface Usage {
+  readonly quota: number
+  readonly used: number
+  readonly count: number
+  readonly valuesBytes: number
+}
+
+/** What one client knows about the room for backlogs. */
+export class BacklogRoom {
+  readonly #calls: Calls
+  readonly #clock: Clock
+  readonly #random: Random
+  /** False if the server applies the limit, or reports no quota to this user. */
+  #needsChecks = true
+  #statusAtMs = 0
+  #allowedBytes = 0
+  /** The reported size of the database, and the bytes that were sent since it was first seen. */
+  #reported = { bytes: 0, atMs: 0, sentBytes: 0 }
+  /** Backlogs that must not use what the check of another one has allowed. */
+  readonly #refused = new Set<string>()
+
+  constructor(calls: Calls, clock: Clock, random: Random) {
+    this.#calls = calls
+    this.#clock = clock
+    this.#random = random
+  }
+
+  /** Counts a write if it may be sent at once. Returns false if it needs a {@link check}. */
+  take(txn: Init<TxnRequest>): boolean {
+    const isOld = this.#clock.now() - this.#statusAtMs > STATUS_AGE_MS_MAX
+    if (!this.#needsChecks) {
+      if (isOld) this.#readStatus().catch(() => {})
+      return true
+    }
+    const bytes = measurePuts(txn)
+    if (isOld || bytes > this.#allowedBytes) return false
+    if (this.#refused.size > 0 && this.#refused.has(toKeyText(txn.backlogPrefix!))) return false
+    this.#allowedBytes -= bytes
+    this.#reported.sentBytes += bytes
+    return true
+  }
+
+  /**
+   * Finds out whether there is room for a write, and counts it. Earlier writes must have ended.
+   *
+   * @throws {ConclaveError} `no-space`, or the error of a read that may succeed later.
+   */
+  async check(txn: Init<TxnRequest>): Promise<void> {
+    const [prefix, bytes] = [txn.backlogPrefix!, measurePuts(txn)]
+    const usage = await this.#measure(prefix, bytes)
+    if (usage === undefined) return
+    this.#decide(prefix, bytes, usage)
+    // Clients that check at the same time do not see each other's writes, so large ones spread out.
+    const share = bytes / (usage.quota - usage.used)
+    if (share > ALLOWED_SHARE) {
+      const spreadMs = SPREAD_MS * Math.min(0.5, share)
+      await sleep(this.#clock, applyJitter(spreadMs, 'full', this.#random))
+      const later = (await this.#measure(prefix, bytes)) ?? usage
+      const used = Math.max(later.used, usage.used + later.valuesBytes - usage.valuesBytes)
+      this.#decide(prefix, bytes, { ...later, used })
+    }
+    this.#reported.sentBytes += bytes
+  }
+
+  async #measure(prefix: Uint8Array, writeBytes: number): Promise<Usage | undefined> {
+    const status = await this.#readStatus()
+    if (status === undefined) return undefined
+    const quota = status.dbSizeQuota
+    const reported = this.#addUnreported(status.dbSizeInUse)
+    const isRoomy = reported + UNREPORTED_BYTES < Math.min(quota / 8, ROOMY_BYTES_MAX)
+    const sample = isRoomy ? undefined : await this.#estimateBacklog(prefix, writeBytes)
+    const valuesBytes = Math.min(sample?.bytes ?? 0, reported + UNREPORTED_BYTES)
+    return { quota, used: Math.max(reported, valuesBytes), count: sample?.count ?? 0, valuesBytes }
+  }
+
+  /** Refuses a write, or sets how much may follow it without a check. */
+  #decide(prefix: Uint8Array, bytes: number, { quota, used, count, valuesBytes }: Usage): void {
+    const [total, keysLeft] = [used + bytes, BACKLOG_KEYS_MAX - count]
+    const backlog = weighBacklog(count, valuesBytes, prefix)
+    if (keysLeft <= 0 || backlog > quota - total || total > USED_SHARE_MAX * quota) {
+      if (this.#refused.size >= REFUSED_PREFIXES_MAX) this.#refused.clear()
+      this.#refused.add(toKeyText(prefix))
+      if (keysLeft <= 0) throw ConclaveError.from(refuseLongBacklog(count))
+      throw ConclaveError.from(refuseBacklog('Data and history', 'database', total, quota))
+    }
+    this.#refused.delete(toKeyText(prefix))
+    this.#allowedBytes =
+      ALLOWED_SHARE * Math.min(quota - total, (keysLeft + SPARE_KEYS) * KEY_BYTES)
+  }
+
+  /** Returns undefined if the client has nothing to check. */
+  async #readStatus(): Promise<StatusResponse | undefined> {
+    this.#statusAtMs = this.#clock.now()
+    const status = await this.#calls
+      .call(Maintenance.status, { asksAboutBacklogs: true }, 'read')
+      .catch(ignoreRefusal)
+    this.#needsChecks = status !== undefined && !status.limitsBacklogs && status.dbSizeQuota > 0
+    return this.#needsChecks ? status : undefined
+  }
+
+  #addUnreported(bytes: number): number {
+    const atMs = this.#clock.now()
+    if (bytes !== this.#reported.bytes || atMs - this.#reported.atMs > UNREPORTED_MS)
+      this.#reported = { bytes, atMs, sentBytes: 0 }
+    return bytes + this.#reported.sentBytes
+  }
+
+  /** Returns undefined if the backlog is empty, or the user may not read it. */
+  async #estimateBacklog(key: Uint8Array, writeBytes: number) {
+    const limit = Math.max(SAMPLE.min, Math.min(SAMPLE.max, Math.floor(SAMPLE.bytes / writeBytes)))
+    const found = await this.#calls
+      .call(KV.range, { key, rangeEnd: prefixEnd(key), limit }, 'read')
+      .catch(ignoreRefusal)
+    if (!found?.kvs.length) return undefined
+    const { kvs, count } = found
+    const sampledBytes = kvs.reduce((sum, { value }) => sum + value.length, 0)
+    return { count, bytes: (count * sampledBytes) / kvs.length }
+  }
+}
+
+/** A user or a proxy that cannot make a read must still be able to write. */
+function ignoreRefusal(error: ConclaveError): undefined {
+  if (error.transient) throw error
+  return undefined
+}
+
+function measurePuts({ success = [] }: Init<TxnRequest>): number {
+  let bytes = 0
+  for (const { requestPut: put, requestTxn } of success) {
+    if (put) bytes += PUT_BYTES + (put.key?.length ?? 0) + (put.value?.length ?? 0)
+    else if (requestTxn) bytes += measurePuts(requestTxn)
+  }
+  return bytes
+}

@@ -1,0 +1,60 @@
+/** On an etcd that reports its quota, the client refuses items before the store is full. */
+
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
+import { Mutex, Queue } from '../../../recipes/index.js'
+import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
+import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
+
+jest.setTimeout(60_000)
+
+const VALUE = 'x'.repeat(200_000)
+
+describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
+  let cluster: ProcessCluster
+  const clients: Client[] = []
+  const open = (options: ConnectOptions = {}) => {
+    clients.push(connect({ endpoints: cluster.endpoints, timeoutMs: 30_000, ...options }))
+    return clients.at(-1)!
+  }
+
+  beforeEach(async () => {
+    const flags = [`--quota-backend-bytes=${16 * 2 ** 20}`, '--bcrypt-cost=4']
+    cluster = await ProcessCluster.start(1, { server: etcdServer(currentEtcd.etcd), flags })
+  })
+  afterEach(async () => {
+    for (const client of clients.splice(0)) client.close()
+    await cluster.stop()
+  })
+
+  test('bursts of users with one prefix leave room for locks and consumers', async () => {
+    const { auth } = open()
+    for (const name of ['root', 'shop']) {
+      await auth.users.add(name, 'secret')
+      await auth.roles.add(name)
+      await auth.users.grantRole(name, name)
+    }
+    await auth.roles.grant('shop', 'readwrite', { prefix: 'shop/' })
+    await auth.enable()
+    const shop = () => open({ auth: { username: 'shop', password: 'secret' }, namespace: 'shop/' })
+    const queues = Array.from({ length: 6 }, () => new Queue<string>(shop(), 'events'))
+    const results = await Promise.allSettled(
+      queues.flatMap((queue) => Array.from({ length: 20 }, () => queue.enqueue(VALUE))),
+    )
+    const errors = results.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []))
+    expect(errors.length).toBeLessThan(95)
+    for (const error of errors) expect(error.message).toMatch(/queue 'events'.*is kept for locks/)
+    await new Mutex(shop(), 'lock').using(() => {})
+    await using queue = queues[0]!
+    for (let i = errors.length; i < results.length; i++) await (await queue.receive()).ack()
+    await queue.enqueue(VALUE)
+  })
+
+  test('old revisions are no reason to refuse a short queue', async () => {
+    const client = open()
+    for (let i = 0; i < 60; i++) await client.kv.put('k', VALUE)
+    const queue = new Queue<string>(client, 'events')
+    for (let i = 0; i < 3; i++) await queue.enqueue(VALUE)
+    expect(await queue.length()).toBe(3)
+  })
+})
