@@ -55,7 +55,7 @@ export function faultEvery(everyMs: number, forMs = 0, rate = 1): FaultSettings 
 }
 
 /** Applies the overrides to a plan. */
-export function applyFocus(plan: Plan, focus: Focus): Plan {
+export function applyFocus({ runaway: _, ...plan }: Plan, focus: Focus): Plan {
   const { members = plan.members, links = plan.links, disks = plan.disks } = focus
   return {
     ...plan,

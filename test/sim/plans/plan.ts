@@ -14,6 +14,7 @@ import { drawHangUps, type HangUpPlan } from '../faults/hang-ups.js'
 import { drawMaintenance, type MaintenancePlan } from '../faults/maintenance.js'
 import { drawPeerTls, type PeerTlsPlan } from '../faults/peer-tls.js'
 import type { ResetPlan } from '../runs/reset-run.js'
+import { drawRunaway, type RunawayPlan } from '../runs/runaway-run.js'
 import { type AuthPlan, drawAuth } from '../users/auth-plan.js'
 import { drawFaults } from './draw-faults.js'
 import { drawDisks, drawLinks } from './draw-machines.js'
@@ -80,6 +81,8 @@ export interface Plan {
   readonly beyondPromise: BeyondPromise | null
   /** Replacements of the whole store. A run that has them has no other faults. */
   readonly resets?: ResetPlan
+  /** Producers that never stop. Such a run has its own work and faults, and default limits. */
+  readonly runaway?: RunawayPlan
   /** Users and changes to their permissions. Without it, authentication is disabled. */
   readonly auth?: AuthPlan
   /** Without it, members connect to each other in plain text. */
@@ -97,6 +100,8 @@ const PEER_TLS_PERCENT = 25
 const MAINTENANCE_PERCENT = 10
 /** Percentage of the same runs that have holders with lifelines. */
 const HANG_UP_PERCENT = 25
+/** Percentage of the same runs that have runaway producers instead. */
+const RUNAWAY_PERCENT = 3
 /** Percentage of runs that replace the store. */
 const RESET_PERCENT = 8
 /** Percentage of runs with faults beyond the guarantees. */
@@ -117,6 +122,8 @@ export function drawPlan(seed: number): Plan {
   const plan = drawBasePlan(seed)
   if (plan.resets !== undefined) return withRoomForCron(plan)
   if (plan.beyondPromise !== null) return plan
+  const runaway = forkRandom(seed, 'runaway plan')
+  if (runaway.chance(RUNAWAY_PERCENT / 100)) return { ...plan, runaway: drawRunaway(runaway) }
   const auth = forkRandom(seed, 'auth plan')
   const tls = forkRandom(seed, 'peer TLS plan')
   const maintenance = forkRandom(seed, 'maintenance plan')

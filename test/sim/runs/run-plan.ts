@@ -4,6 +4,7 @@ import type { HoldOverlap } from '../../support/checkers/lock-rules.js'
 import type { Plan } from '../plans/plan.js'
 import type { MaterialCounts } from './material-counts.js'
 import { ResetRun } from './reset-run.js'
+import { RunawayRun } from './runaway-run.js'
 import { SimulationRun } from './simulation-run.js'
 
 /** Result of a run. */
@@ -50,6 +51,7 @@ export async function runPlan(
   plan: Plan,
   options: SimulationOptions = {},
 ): Promise<SimulationResult> {
-  const { resets } = plan
+  const { resets, runaway } = plan
+  if (runaway) return new RunawayRun(plan, runaway, options).run()
   return (resets ? new ResetRun(plan, resets, options) : new SimulationRun(plan, options)).run()
 }

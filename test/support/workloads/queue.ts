@@ -3,8 +3,7 @@
  * acknowledged, returned, or kept until the session ends. Dead letters are requeued.
  *
  * Bursts of enqueues and consumers with many handlers make calls share their transactions.
- * Some calls have short timeouts, so that their outcome is unknown. The values of a burst are short:
- * a queue that fills the quota cannot be consumed, and the operator does not delete its items.
+ * Some calls have short timeouts, so that their outcome is unknown.
  */
 
 import { ConclaveError } from '../../../client/index.js'
@@ -55,8 +54,7 @@ class Queues implements Workload {
     if (random.chance(0.02)) return this.#closeQueue(name)
     if (random.chance(0.05)) return this.#requeueDeadLetter(name)
     if (this.#enqueues && random.chance(0.02)) return this.#burst(name)
-    if (this.#enqueues && random.chance(0.6))
-      return this.#enqueue(name, this.#worker.createUniqueValue())
+    if (this.#enqueues && random.chance(0.6)) return this.#enqueue(name)
     if (this.#claims >= CLAIMS_MAX) return
     this.#claims++
     this.#worker.trackUntilStop(this.#claim(name).finally(() => this.#claims--))
@@ -86,13 +84,9 @@ class Queues implements Workload {
   /** Enqueues many items at once, and then consumes the queue for a while. */
   async #burst(name: string): Promise<void> {
     const random = this.#random
-    const hasIds = random.chance(0.5)
-    const enqueue = () => {
-      const value = this.#worker.createUniqueName()
-      return hasIds ? this.#enqueue(name, value) : this.#enqueueWithoutId(name, value)
-    }
+    const enqueue = random.chance(0.5) ? this.#enqueue : this.#enqueueWithoutId
     const length = random.between(2, BURST_ITEMS_MAX)
-    await Promise.all(Array.from({ length }, enqueue))
+    await Promise.all(Array.from({ length }, () => enqueue.call(this, name)))
     if (this.#worker.stopping.aborted) return
     const work = (item: QueueItem<string>) => this.#ack(item, this.#recordDelivery(name, item))
     const consumer = this.#queue(name).consume(work, { concurrency: BURST_ITEMS_MAX })
@@ -100,17 +94,17 @@ class Queues implements Workload {
     await consumer.close({ drainMs: 0 })
   }
 
-  async #enqueueWithoutId(name: string, value: string): Promise<void> {
+  async #enqueueWithoutId(name: string): Promise<void> {
     const { process, material } = this.#worker
     try {
-      const id = await this.#queue(name).enqueue(value, this.#options)
+      const id = await this.#queue(name).enqueue(this.#worker.createUniqueValue(), this.#options)
       material.queues.enqueues.push({ process, queue: name, id, outcome: 'done' })
     } catch (error) {
       if (!isExpected(error)) throw error
     }
   }
 
-  async #enqueue(name: string, value: string): Promise<void> {
+  async #enqueue(name: string): Promise<void> {
     const random = this.#random
     const reusesId = this.#ids.length > 0 && random.chance(0.1)
     const id = reusesId
@@ -120,7 +114,7 @@ class Queues implements Workload {
     this.#ids.push(id)
     const delayMs = random.chance(0.2) ? random.between(1, DELAY_MS_MAX) : 0
     const item = {
-      value,
+      value: this.#worker.createUniqueValue(),
       id,
       delayMs,
       priority: random.between(0, 2),
