@@ -42,6 +42,8 @@ test('holds everything on one lease and its registration on another, and leaves 
   expect([app.client.closed, sim.logged]).toEqual([false, []])
   expect((await sim.failure(app.lock('x'))).code).toBe('closed')
   expect((await sim.failure(app.register(ADDRESS))).code).toBe('closed')
+  const { fetch } = app
+  expect((await sim.failure(fetch('http://billing/'))).code).toBe('closed')
   expect(() => app.lead('x', () => {})).toThrow(/is closed/)
 })
 

@@ -145,6 +145,8 @@ export class Coordinator implements AsyncDisposable {
         : releaseOn === 'exit' && { releaseOn }
     this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
     this.#fetch = new ServiceFetch(this.#registry)
+    // Libraries take a `fetch` as an option, and call it without its object.
+    this.fetch = this.fetch.bind(this)
     this.#startup = new Startup(this.client)
     const { services, locks, leaders, cron } = this.#keys
     const ownPaths = [services, locks, leaders, cron].map((path) => `${path}/${service}`)

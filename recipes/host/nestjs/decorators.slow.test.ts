@@ -85,15 +85,18 @@ describe('@Lock() with a generator', () => {
     for (;;) yield currentLock()!
   }
 
-  test('holds all locks of the method until the loop ends', async () => {
-    const { app, service } = await startWith(yieldLocks, Lock('a'), Lock('b'))
-    const readBusy = async () => [await isBusy(app), await isBusy(app, 'b')]
-    const seen = []
-    for await (const lock of service.run())
-      if (seen.push([lock.held, ...(await readBusy())]) === 2) break
-    expect(seen.flat()).toEqual(Array(6).fill(true))
-    expect(await readBusy()).toEqual([false, false])
-  })
+  test.each([yieldLocks, () => yieldLocks()])(
+    'holds all locks of %p until the loop ends',
+    async (method) => {
+      const { app, service } = await startWith(method, Lock('a'), Lock('b'))
+      const readBusy = async () => [await isBusy(app), await isBusy(app, 'b')]
+      const seen = []
+      for await (const lock of service.run())
+        if (seen.push([lock.held, ...(await readBusy())]) === 2) break
+      expect(seen.flat()).toEqual(Array(6).fill(true))
+      expect(await readBusy()).toEqual([false, false])
+    },
+  )
 
   test('takes no step after the lock is lost', async () => {
     const { app, service } = await startWith(() => yieldLocks(), Lock('a'))
@@ -199,11 +202,17 @@ describe('a class with several objects', () => {
     return (await cron.jobs()).map(({ job }) => job.name).filter((name) => name !== '~')
   }
 
-  test('has one job and one leader if two modules list it', async () => {
-    const { provide } = defineSync()
+  const connect = () => ({ query() {} })
+
+  test.each([
+    ['equal values', () => ({ useValue: { region: 'eu' } })],
+    ['the same factory', () => ({ useFactory: connect })],
+  ])('has one job and one leader if two modules list it with %s', async (_, source) => {
+    const { Sync } = defineSync()
+    const provide = () => ({ providers: [Sync, { provide: 'options', ...source() }] })
     const { app } = await startCluster()
     await startNest(app, {
-      imports: ['Billing', 'Admin'].map((name) => createModule(name, provide('eu'))),
+      imports: ['Billing', 'Admin'].map((name) => createModule(name, provide())),
     })
     expect(await listJobs(app)).toEqual(['Sync.run'])
     expect(() => app.lead('Sync.lead', () => {})).toThrow('already campaigns')

@@ -3,7 +3,7 @@
 import type { Server } from 'node:http'
 import * as nest from '@nestjs/common'
 import type { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
-import { checkBoolean } from '../../../client/internal.js'
+import { checkBoolean, checkObject } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
 import { registerServer } from '../register-server.js'
 import { findMethods } from './find-methods.js'
@@ -21,6 +21,7 @@ const withoutCluster = new WeakSet<Coordinator>()
 
 /** Creates a coordinator that logs through Nest. */
 export function createCoordinator(given: ConclaveModuleOptions): Coordinator {
+  checkObject(given, 'The options of ConclaveModule', "{ service: 'orders' }")
   const { register: _, cronJobs = true, ...options } = given
   checkBoolean(cronJobs, 'cronJobs')
   if (options.client !== undefined) return new Coordinator(options)

@@ -131,8 +131,8 @@ function bindSteps(source: AsyncGenerator, lock: Lock): AsyncIterator<unknown> {
 }
 
 /**
- * Only the call shows whether a method returns an Observable, and the call must wait for the lock.
- * Until then, the promise stands in for that Observable.
+ * Only the call shows whether a method returns an Observable or a generator, and the call must wait
+ * for the lock. Until then, the promise stands in for both.
  */
 function makeSubscribable(promise: Promise<unknown>): Promise<unknown> {
   const values = from(promise).pipe(mergeMap((one) => (isObservable(one) ? one : of(one))))
@@ -142,5 +142,8 @@ function makeSubscribable(promise: Promise<unknown>): Promise<unknown> {
     forEach: values.forEach.bind(values),
     toPromise: values.toPromise.bind(values),
     [observable]: () => values,
+    async *[Symbol.asyncIterator]() {
+      return yield* (await promise) as AsyncGenerator
+    },
   })
 }

@@ -13,11 +13,13 @@ const DIGEST_LENGTH = 6
 /** Whether two providers are made by the same classes and factories from equal data. */
 export function haveSameInputs(a: Provider, b: Provider): boolean {
   if (a.metatype !== b.metatype) return false
-  const [first, second] = [readInputs(a), readInputs(b)]
-  return (
-    first.size === second.size &&
-    [...first].every(([path, value]) => Object.is(value, second.get(path)))
-  )
+  return (['result', 'function'] as const).some((factoriesBy) => {
+    const [first, second] = [readInputs(a, factoriesBy), readInputs(b, factoriesBy)]
+    return (
+      first.size === second.size &&
+      [...first].every(([path, value]) => Object.is(value, second.get(path)))
+    )
+  })
 }
 
 /**
@@ -26,7 +28,7 @@ export function haveSameInputs(a: Provider, b: Provider): boolean {
  * be a secret. Without such a string, it is the position.
  */
 export function createSuffixes(providers: readonly Provider[]): string[] {
-  const inputs = providers.map((one) => readInputs(one).set('token', one.token))
+  const inputs = providers.map((one) => readInputs(one, 'result').set('token', one.token))
   const isSetting = (one: unknown) => typeof one === 'string' && one.length <= SETTING_LENGTH_MAX
   const digest = (one: unknown) =>
     createHash('sha256').update(String(one)).digest('hex').slice(0, DIGEST_LENGTH)
@@ -39,7 +41,7 @@ export function createSuffixes(providers: readonly Provider[]): string[] {
 }
 
 /** Returns the classes, factories and values of a provider and of its dependencies, by path. */
-function readInputs(root: Provider): Map<string, unknown> {
+function readInputs(root: Provider, factoriesBy: 'result' | 'function'): Map<string, unknown> {
   const inputs = new Map<string, unknown>()
   const seen = new Set<unknown>()
   const addValue = (value: unknown, path: string, depth: number): void => {
@@ -55,7 +57,8 @@ function readInputs(root: Provider): Map<string, unknown> {
     const { instance, metatype, isFactory } = provider
     const isData = isPlain(instance) || typeof instance !== 'object'
     // Factories that are written twice, as by `forFeature()`, often return the same object.
-    if (!metatype || isData || (isFactory && provider !== root)) addValue(instance, path, 0)
+    const isResult = factoriesBy === 'result' && (isData || (isFactory && provider !== root))
+    if (!metatype || isResult) addValue(instance, path, 0)
     else inputs.set(path, metatype)
     const properties = (provider.getPropertiesMetadata() ?? []).map(({ wrapper }) => wrapper)
     for (const [i, one] of [...(provider.getCtorMetadata() ?? []), ...properties].entries())

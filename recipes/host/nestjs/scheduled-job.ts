@@ -2,7 +2,7 @@
 
 import type { LoggerService } from '@nestjs/common'
 import { ConclaveError, type Timer } from '../../../client/index.js'
-import { messageOf } from '../../../client/internal.js'
+import { checkObject, messageOf } from '../../../client/internal.js'
 import type { Coordinator } from '../../coordinator/coordinator.js'
 import { CoordinatorKeys, encodeName } from '../../coordinator/keys.js'
 import { chooseScope } from '../../coordinator/options.js'
@@ -96,6 +96,7 @@ export class ScheduledJob {
    * @throws {ConclaveError} `invalid-argument`.
    */
   setTime(time: ScheduledJob['cronTime']): void {
+    checkObject(time, 'The argument of setTime()', "{ source: '0 6 * * *' }")
     const { source, timeZone } = time
     const { utcOffset: _, ...others } = this.#options
     const options = timeZone ? { ...others, timeZone } : this.#options
