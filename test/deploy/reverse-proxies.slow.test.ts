@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from '@jest/globals'
 import { Agent, request } from 'undici'
@@ -22,6 +22,7 @@ import { findTool } from '../support/tools/find-tool.js'
 
 const PAGE = readFileSync('docs/reverse-proxies.md', 'utf8')
 const PUBLIC_HOST = /--allow-host=(\S+)/.exec(PAGE)![1]!
+const STREAM_MODULE = '/usr/lib/nginx/modules/ngx_stream_module.so'
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 
 /** Writes a file in the proxy's directory, and returns its path. */
@@ -29,13 +30,13 @@ type Write = (name: string, content: string | Uint8Array) => string
 
 /** By heading: writes the blocks of that section to files, and returns the proxy's arguments. */
 const PROXIES: Record<string, (blocks: string[], write: Write) => string[]> = {
-  nginx([http], write) {
+  'nginx with `stream`': ([stream], write) =>
+    configureNginx(`load_module ${STREAM_MODULE}; ${stream}`, write),
+  'nginx with `grpc_pass`'([http], write) {
     const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
       (one) => `${one}_temp_path ${one};`,
     )
-    const main = 'daemon off; master_process off; pid pid; error_log stderr; events {}'
-    const file = write('nginx.conf', `${main} http { access_log off; ${paths.join(' ')} ${http} }`)
-    return ['-p', '.', '-e', 'stderr', '-c', file]
+    return configureNginx(`http { access_log off; ${paths.join(' ')} ${http} }`, write)
   },
   HAProxy: ([settings], write) => ['-db', '-n', '100', '-f', write('haproxy.cfg', settings!)],
   Traefik([settings, routes], write) {
@@ -43,6 +44,11 @@ const PROXIES: Record<string, (blocks: string[], write: Write) => string[]> = {
     const offline = 'global: { checkNewVersion: false, sendAnonymousUsage: false }'
     return ['--configFile', write('traefik.yaml', `${settings}${offline}`)]
   },
+}
+
+function configureNginx(settings: string, write: Write): string[] {
+  const main = 'daemon off; master_process off; pid pid; error_log stderr; events {}'
+  return ['-p', '.', '-e', 'stderr', '-c', write('nginx.conf', `${settings} ${main}`)]
 }
 
 /** Returns the code blocks under a heading, with other addresses and paths. */
@@ -120,9 +126,11 @@ async function startBehindProxy(heading: string, program: string) {
 }
 
 for (const heading of Object.keys(PROXIES)) {
-  const program = findTool(heading.toLowerCase(), `${heading.toUpperCase()}_BIN`)
+  const name = heading.split(' ')[0]!
+  const program = findTool(name.toLowerCase(), `${name.toUpperCase()}_BIN`)
+  const hasModules = !heading.includes('stream') || existsSync(STREAM_MODULE)
   const title = `${heading} passes a login and large writes, and survives the loss of a member`
-  testWithTools({ [heading]: program, openssl }, title, async () => {
+  testWithTools({ [heading]: hasModules && program, openssl }, title, async () => {
     const { cluster, client, visit } = await startBehindProxy(heading, program!)
     expect(await visit('api/logIn', ROOT)).toMatchObject({ status: 200 })
 
