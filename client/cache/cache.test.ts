@@ -271,6 +271,7 @@ describe('consistent reads', () => {
 
   test('time out if the cache does not reach the revision', async () => {
     const { cache, clock, first } = await createReadyCache(kv('k/a', 1))
+    const { timerCount } = clock
     first.onRange = () => ({ header: { revision: 30 }, count: 7 })
     const read = code(cache.get('k/a', { consistent: true, timeoutMs: 400 }))
     await clock.run(600)
@@ -278,7 +279,7 @@ describe('consistent reads', () => {
     expect(cache.get('k/a')?.modRevision).toBe(1)
     await clock.run(600)
     await flushPromises()
-    expect(clock.timerCount).toBe(0)
+    expect(clock.timerCount).toBe(timerCount)
   })
 
   test('trust progress notifications only from servers that send them in order', () => {

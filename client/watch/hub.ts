@@ -17,6 +17,7 @@ import {
   type FeedSink,
   type WatchFeed,
 } from './feed.js'
+import { SilenceCheck } from './silence-check.js'
 
 /** Metadata that makes a member close the stream if it has no leader. */
 const REQUIRE_LEADER = { metadata: { hasleader: 'true' } }
@@ -46,6 +47,7 @@ const NO_WATCH = -1
 export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
   readonly #connection: Connection
   readonly #stream: SharedStream<WatchRequest, WatchResponse>
+  readonly #silence: SilenceCheck
   readonly #feeds = new Set<Feed>()
   /** Confirmed feeds on the current stream, by watch id. */
   readonly #byId = new Map<number, Feed>()
@@ -72,6 +74,10 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     this.#connection = connection
     const options = requireLeader ? REQUIRE_LEADER : {}
     this.#stream = new SharedStream(connection, Watch.watch, options, this)
+    this.#silence = new SilenceCheck(connection.clock, {
+      probe: () => this.#probe(),
+      restart: (reason) => this.#stream.restart(reason),
+    })
     connection.store.onReset((reset) => this.#handleStoreReset(new StoreResetError(reset)))
   }
 
@@ -162,11 +168,13 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
   }
 
   onOpen(): void {
+    this.#silence.start()
     for (const feed of this.#feeds) if (!feed.isPaused) this.create(feed)
     if (this.#progressWaiters.size > 0) this.#stream.send({ progressRequest: {} })
   }
 
   onMessage(response: WatchResponse): void {
+    this.#silence.recordMessage()
     const { events, header, fragment } = response
     const feed = this.#byId.get(response.watchId)
     if (events.length > 0) {
@@ -238,7 +246,17 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
       if (feed.reportProgress(revision)) this.#progressWaiters.delete(feed)
   }
 
+  /** Creates a watch that is cancelled once it is confirmed. etcd may ignore a progress request. */
+  #probe(): void {
+    const [feed] = this.#feeds
+    if (feed === undefined || this.#pendingCreates.size > 0) return
+    const watchId = ++this.#lastId
+    this.#pendingCreates.set(watchId, undefined)
+    this.#stream.send({ createRequest: { key: feed.request.key, watchId } })
+  }
+
   #detachFeeds(): void {
+    this.#silence.stop()
     this.#byId.clear()
     this.#pendingCreates.clear()
     this.#waiting.clear()

@@ -50,6 +50,19 @@ const read = (watcher: Watcher) => {
 }
 
 describe('a watch', () => {
+  test('stays on an idle member, and leaves one that is frozen behind a proxy', async () => {
+    const { client, clock, members } = createFakeMembers(2)
+    for (const member of members) confirmWatches(member, 41)
+    const { batches } = read(client.watch('k'))
+    await clock.run(120_000)
+    const [stream] = members[0]!.watches
+    expect([members[1]!.watches, batches]).toEqual([[], []])
+    expect(createsOf(stream!).length - cancelsOf(stream!).length).toBe(1)
+    members[0]!.onWatch = () => {}
+    await clock.run(31_000)
+    expect(createsOf(members[1]!.watches[0]!)[0]!.startRevision).toBe(42)
+  })
+
   test('without a start revision resumes from the revision at which it started', async () => {
     const { client, clock, members } = createFakeMembers(2)
     confirmWatches(members[0]!, 41)
