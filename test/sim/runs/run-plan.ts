@@ -52,6 +52,6 @@ export async function runPlan(
   options: SimulationOptions = {},
 ): Promise<SimulationResult> {
   const { resets, runaway } = plan
-  if (runaway) return new RunawayRun(plan, runaway, options).run()
+  if (runaway && !resets) return new RunawayRun(plan, runaway, options).run()
   return (resets ? new ResetRun(plan, resets, options) : new SimulationRun(plan, options)).run()
 }
