@@ -3,12 +3,14 @@
  *
  * Consecutive calls of one client with the same `signal` and `timeoutMs` share a transaction, even
  * if they come from several `Queue` objects. If its outcome is unknown, the same request is retried;
- * see insert-op.ts. If the server rejects it, each call gets a transaction, and so its own error.
+ * see insert-op.ts. If the server rejects it, each call gets a transaction, and so its own error,
+ * unless the queue has no room.
  */
 
 import type { Keyspace, Lease } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
+import { isNoRoom } from '../no-room.js'
 import { waitForAbort } from '../retry/abort.js'
 import { CallMerger } from '../waiting/call-merger.js'
 import type { WaitContext } from '../waiting/wait-context.js'
@@ -183,7 +185,7 @@ class InsertTxn {
 
   async #fail(error: unknown): Promise<void> {
     const hasSeveral = this.#calls.length > 1 || this.#calls[0]!.items.length > 1
-    if (this.#isMerged && hasSeveral && this.#doubtLease === undefined)
+    if (this.#isMerged && hasSeveral && this.#doubtLease === undefined && !isNoRoom(error))
       await Promise.all(this.#calls.map((call) => new InsertTxn(this.#target, [call], false).run()))
     else for (const call of this.#calls) this.#reject(call, error)
   }
