@@ -129,5 +129,8 @@ function checkOptions(options: DashboardOptions): void {
       throw invalidArgument(
         `hosts must have names such as 'ops.example.com' or 'ops.example.com:8080', without a scheme or path, not ${describeValue(host)}.`,
       )
+    const port = Number(/:(\d+)$/.exec(host)?.[1] ?? 80)
+    if (port < 1 || port > 65_535)
+      throw invalidArgument(`hosts must have ports from 1 to 65535, not ${describeValue(host)}.`)
   }
 }

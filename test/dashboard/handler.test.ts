@@ -63,6 +63,8 @@ test.each([
   [{ requireLogin: true }, 'needs the option login'],
   [{ hosts: 'ops.example.com' }, 'hosts'],
   [{ hosts: ['https://ops.example.com'] }, 'without a scheme'],
+  [{ hosts: ['ops.test:99999'] }, 'from 1 to 65535'],
+  [{ hosts: ['[::1]:0'] }, 'from 1 to 65535'],
   [{ prefix: '' }, 'prefix'],
 ])('the options %j are refused', async (options, message) => {
   const { client } = await startMember()
