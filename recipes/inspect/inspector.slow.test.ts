@@ -219,6 +219,13 @@ subject('Inspector', (server) => {
     expect((await inspect().openQueue('q')).name).toBe('plain/q')
   })
 
+  test('an item that waits for its retry has an age', async () => {
+    await using queue = new Queue(server.client, 'retried')
+    await queue.enqueue(1)
+    await (await queue.receive()).nack({ delayMs: 3_600_000 })
+    expect((await inspect().queues()).items).toMatchObject([{ oldestMs: anyTime }])
+  })
+
   test('reads few items of each queue on a page', async () => {
     const delayed = Array.from({ length: 30 }, () => ({ value: 1, delayMs: 3_600_000 }))
     const ready = Array.from({ length: 100 }, () => ({ value: 1 }))

@@ -180,7 +180,7 @@ export class QueueReader {
     const samples = more.map(([found], i) =>
       found ? parseItems(all[i]!, found.kvs) : firstItems[i]!,
     )
-    const due = samples.map((items) => items.filter(({ record }) => (record.dueMs ?? 0) <= nowMs))
+    const due = samples.map((items) => items.filter(({ record }) => hasBeenDue(record, nowMs)))
     const times = await this.#reader.readTimes(due.flat().map(({ revision }) => revision))
     return due.map((items, i) => {
       const known = items.flatMap(({ record, revision }) => {
@@ -199,9 +199,13 @@ export class QueueReader {
   }
 }
 
+function hasBeenDue({ attempts, dueMs = 0 }: ItemRecord, nowMs: number): boolean {
+  return attempts > 0 || dueMs <= nowMs
+}
+
 /** Returns an error if at least half of the items that have been due have failed. */
 function findError(records: readonly ItemRecord[], nowMs: number): string | undefined {
-  const due = records.filter(({ attempts, dueMs = 0 }) => attempts > 0 || dueMs <= nowMs)
+  const due = records.filter((record) => hasBeenDue(record, nowMs))
   // A requeued dead letter keeps its error, but has no attempts.
   const errors = due.flatMap(({ attempts, error }) => (attempts > 0 && error) || [])
   return 2 * errors.length >= due.length ? errors[0] : undefined

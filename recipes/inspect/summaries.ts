@@ -104,8 +104,8 @@ export interface QueueSummary {
   readonly consumers: number
   readonly paused: boolean
   /**
-   * When the oldest item that is not delayed was enqueued, or became due. Undefined if there is
-   * none, or the time is unknown, as on etcd. Very long queues are sampled.
+   * When the oldest item was enqueued, or became due for its first attempt. Undefined if none has
+   * been due, or the time is unknown, as on etcd. Very long queues are sampled.
    */
   readonly oldestMs: number | undefined
   /**
