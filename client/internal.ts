@@ -1,5 +1,6 @@
 /** Parts of the client that the recipes share. The package does not export this file. */
 
+export { isBusy } from './backlog/backlog-calls.js'
 export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
 export {
   checkBoolean,
@@ -46,5 +47,5 @@ export {
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'
-export { BACKLOG_REFUSED } from './wire/backlog.js'
+export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
 export { Auth, History } from './wire/methods.js'

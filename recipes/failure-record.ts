@@ -6,6 +6,7 @@ import { isError, messageOf, readProperty } from '../client/internal.js'
 const TEXT_CHARS_MAX = 1_000
 const CAUSE_CHARS_MAX = 300
 const NAME_CHARS_MAX = 100
+const SHORT_CHARS_MAX = 100
 const STACK_CHARS_MAX = 2_000
 /** Upper bound on the number of causes that are kept. */
 const CAUSES_MAX = 8
@@ -52,6 +53,12 @@ export function formatFailure(failure: Failure): string {
   // A long message leaves at least half of the room to its causes.
   const headCharsMax = TEXT_CHARS_MAX - Math.min(causes.length, TEXT_CHARS_MAX / 2)
   return truncate(truncate(formatCause(failure), headCharsMax) + causes, TEXT_CHARS_MAX)
+}
+
+/** Drops the stack, and keeps 100 characters of the message and the causes. */
+export function shortenFailure({ stack: _stack, causes = [], ...rest }: Failure): Failure {
+  const text = formatFailure({ message: rest.message, causes })
+  return { ...rest, message: truncate(text, SHORT_CHARS_MAX) }
 }
 
 function formatCause({ name, message, code }: FailureCause): string {

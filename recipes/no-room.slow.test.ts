@@ -69,7 +69,41 @@ test.each<[string, string, (client: Keyspace, i: number) => Promise<unknown>]>([
 
 test('a new queue for each item cannot fill the store', async () => {
   const client = await start()
-  await fill((i) => new Queue(client, `q${i}`).enqueue(VALUE))
+  const { message } = await fill((i) => new Queue(client, `q${i}`).enqueue(VALUE))
+  expect(message).toMatch(/queue 'q\d+'\. Data would fill 8\d%/)
+})
+
+test('a refusal of tiny items says how much they need', async () => {
+  const queue = new Queue(await start(), 'q')
+  const { count, message } = await fill(() => queue.enqueue(''))
+  expect(message).toMatch(new RegExp(`work off.* ${count} entries.* needs \\d+%.* free, now \\d+%`))
+})
+
+function failAtLength(): never {
+  throw new Error(`502 ${'x'.repeat(3_000)}`)
+}
+
+test('a full queue whose items all fail leaves room', async () => {
+  const client = await start()
+  const queue = new Queue(client, 'q', { attemptsMax: 3, backoffMinMs: 10 })
+  const { count } = await fill(() => queue.enqueue(''))
+  let dead = 0
+  queue.consume(failAtLength, { concurrency: 32 }).on('dead', () => dead++)
+  await sim.until('only dead letters', () => dead === count || raise.mock.calls.length > 0)
+  expect(raise).not.toHaveBeenCalled()
+  const letters = await sim.settle(queue.dead.list({ limit: count }))
+  for (const { error } of letters) expect(error).toMatch(/^Error: 502 x+…$/)
+  await sim.settle(new Queue(client, 'other').enqueue(VALUE))
+})
+
+test('a producer whose items all fail for good leaves room', async () => {
+  const client = await start()
+  const queue = new Queue(client, 'q', { attemptsMax: 1 })
+  queue.consume(failAtLength)
+  await fill(() => queue.enqueueMany(Array.from({ length: 10 }, () => ({ value: '' }))))
+  await sim.run(20_000)
+  expect(await sim.settle(queue.length())).toBe(0)
+  await sim.settle(new Queue(client, 'other').enqueue(VALUE))
 })
 
 test('values cannot grow without limit, but can shrink and be removed', async () => {

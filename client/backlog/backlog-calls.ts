@@ -6,7 +6,7 @@
 import { computeBackoffMs } from '../backoff.js'
 import type { Calls, InternalRequestOptions } from '../calls/calls.js'
 import type { Connection } from '../connection/connection.js'
-import { type ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
+import { ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
 import { sleep } from '../host/clock.js'
 import type { Init } from '../wire/codec.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
@@ -23,11 +23,18 @@ interface Write {
   readonly sequence: number
   readonly txn: Init<TxnRequest>
   readonly options: InternalRequestOptions
-  readonly deadlineMs: number
+  readonly startMs: number
+  readonly timeoutMs: number
   /** Set while the write is held. */
   stopWaiting?: () => void
   resolve(response: TxnResponse): void
   reject(error: unknown): void
+}
+
+/** Whether a write was not applied because a member asked the client to wait. */
+export function isBusy(error: unknown): boolean {
+  if (!(error instanceof ConclaveError) || error.outcomeUnknown) return false
+  return error.etcd?.text === etcdErrors.requestTooManyRequests.text
 }
 
 /** Sends the calls of one client. */
@@ -42,6 +49,7 @@ export class BacklogCalls implements Calls {
   #isSendingHeld = false
   /** Whether a member has returned a write in this round. */
   #wasBusy = false
+  #lastBusy: { readonly error: ConclaveError; readonly atMs: number } | undefined
 
   constructor(calls: Calls, deps: Dependencies) {
     this.#calls = calls
@@ -62,9 +70,11 @@ export class BacklogCalls implements Calls {
   }
 
   #write(txn: Init<TxnRequest>, options: InternalRequestOptions): Promise<TxnResponse> {
-    const deadlineMs = this.#deps.clock.now() + (options.timeoutMs ?? this.#deps.timeoutMs)
+    const startMs = this.#deps.clock.now()
+    const timeoutMs = options.timeoutMs ?? this.#deps.timeoutMs
+    const sequence = ++this.#lastSequence
     return new Promise((resolve, reject) => {
-      const write = { sequence: ++this.#lastSequence, txn, options, deadlineMs, resolve, reject }
+      const write = { sequence, txn, options, startMs, timeoutMs, resolve, reject }
       if (this.#held.size === 0 && this.#room.take(txn)) this.#send(write)
       else this.#hold(write)
     })
@@ -79,8 +89,8 @@ export class BacklogCalls implements Calls {
       },
       (error: ConclaveError) => {
         this.#sent.delete(sent)
-        const isBusy = error.etcd?.text === etcdErrors.requestTooManyRequests.text
-        if (!isBusy || error.outcomeUnknown) return write.reject(error)
+        if (!isBusy(error)) return write.reject(error)
+        this.#lastBusy = { error, atMs: this.#deps.clock.now() }
         this.#wasBusy = true
         this.#hold(write)
       },
@@ -92,8 +102,8 @@ export class BacklogCalls implements Calls {
     const { clock } = this.#deps
     const { signal } = write.options
     const onAbort = () => this.#fail(write, createAbortError(signal?.reason))
-    const onLate = () => this.#fail(write, createError('deadline-exceeded'))
-    const leftMs = Math.max(0, write.deadlineMs - clock.now())
+    const onLate = () => this.#fail(write, this.#createLateError(write))
+    const leftMs = Math.max(0, write.startMs + write.timeoutMs - clock.now())
     const timer = Number.isFinite(leftMs) ? clock.after(leftMs, onLate) : undefined
     signal?.addEventListener('abort', onAbort)
     write.stopWaiting = () => {
@@ -103,6 +113,13 @@ export class BacklogCalls implements Calls {
     this.#held.add(write)
     if (signal?.aborted) onAbort()
     if (!this.#isSendingHeld) void this.#sendHeld()
+  }
+
+  #createLateError({ startMs, timeoutMs }: Write): ConclaveError {
+    const busy = this.#lastBusy
+    if (busy === undefined || busy.atMs < startMs) return createError('deadline-exceeded')
+    const text = `The write has waited ${timeoutMs} ms for room in the store, and was not applied. Try again, or raise --quota-backend-bytes.`
+    return new ConclaveError('deadline-exceeded', text, { etcd: busy.error.etcd! })
   }
 
   #unhold(write: Write): void {
@@ -135,8 +152,12 @@ export class BacklogCalls implements Calls {
   async #sendRound(countMax: number): Promise<void> {
     const [first] = this.#listHeld()
     if (first === undefined) return
+    const timeLeftShare = Math.max(
+      0,
+      1 - (this.#deps.clock.now() - first.startMs) / first.timeoutMs,
+    )
     try {
-      if (!this.#room.take(first.txn)) await this.#room.check(first.txn)
+      if (!this.#room.take(first.txn)) await this.#room.check(first.txn, timeLeftShare)
     } catch (error) {
       for (const write of this.#held)
         if (Buffer.compare(write.txn.backlogPrefix!, first.txn.backlogPrefix!) === 0)

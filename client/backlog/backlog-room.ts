@@ -40,6 +40,11 @@ const SAMPLE = { min: 2, max: 16, bytes: MiB }
 /** Keys by which all clients together may exceed the greatest length, and the bytes for each. */
 const SPARE_KEYS = 40_000
 const KEY_BYTES = 4_000
+/**
+ * Room that a value needs, in multiples of its size. etcd's quota counts free pages too, and each
+ * commit copies the last few values to new pages, which the next commits cannot reuse yet.
+ */
+const COPIED_VALUES = 12
 const REFUSED_PREFIXES_MAX = 1_000
 /** Cost of a put in addition to its key and value, as in etcd. */
 const PUT_BYTES = 256
@@ -61,8 +66,9 @@ export class BacklogRoom {
   #needsChecks = true
   #statusAtMs = 0
   #allowedBytes = 0
-  /** The reported size of the database, and the bytes that were sent since it was first seen. */
-  #reported = { bytes: 0, atMs: 0, sentBytes: 0 }
+  /** Recently reported sizes of the database, oldest first, each with `#sentBytes` at its time. */
+  readonly #reports: { bytes: number; atMs: number; sentBytes: number }[] = []
+  #sentBytes = 0
   /** Backlogs that must not use what the check of another one has allowed. */
   readonly #refused = new Set<string>()
 
@@ -83,16 +89,17 @@ export class BacklogRoom {
     if (isOld || bytes > this.#allowedBytes) return false
     if (this.#refused.size > 0 && this.#refused.has(toKeyText(txn.backlogPrefix!))) return false
     this.#allowedBytes -= bytes
-    this.#reported.sentBytes += bytes
+    this.#sentBytes += bytes
     return true
   }
 
   /**
    * Finds out whether there is room for a write, and counts it. Earlier writes must have ended.
    *
+   * @param timeLeftShare share of the write's time limit that is left. It shortens the delay.
    * @throws {ConclaveError} `no-space`, or the error of a read that may succeed later.
    */
-  async check(txn: Init<TxnRequest>): Promise<void> {
+  async check(txn: Init<TxnRequest>, timeLeftShare: number): Promise<void> {
     const [prefix, bytes] = [txn.backlogPrefix!, measurePuts(txn)]
     const usage = await this.#measure(prefix, bytes)
     if (usage === undefined) return
@@ -100,13 +107,13 @@ export class BacklogRoom {
     // Clients that check at the same time do not see each other's writes, so large ones spread out.
     const share = bytes / (usage.quota - usage.used)
     if (share > ALLOWED_SHARE) {
-      const spreadMs = SPREAD_MS * Math.min(0.5, share)
+      const spreadMs = SPREAD_MS * Math.min(0.5, share) * timeLeftShare
       await sleep(this.#clock, applyJitter(spreadMs, 'full', this.#random))
       const later = (await this.#measure(prefix, bytes)) ?? usage
       const used = Math.max(later.used, usage.used + later.valuesBytes - usage.valuesBytes)
       this.#decide(prefix, bytes, { ...later, used })
     }
-    this.#reported.sentBytes += bytes
+    this.#sentBytes += bytes
   }
 
   async #measure(prefix: Uint8Array, writeBytes: number): Promise<Usage | undefined> {
@@ -124,11 +131,17 @@ export class BacklogRoom {
   #decide(prefix: Uint8Array, bytes: number, { quota, used, count, valuesBytes }: Usage): void {
     const [total, keysLeft] = [used + bytes, BACKLOG_KEYS_MAX - count]
     const backlog = weighBacklog(count, valuesBytes, prefix)
-    if (keysLeft <= 0 || backlog > quota - total || total > USED_SHARE_MAX * quota) {
+    const copies = Math.min(COPIED_VALUES * bytes, 2 * total)
+    if (
+      keysLeft <= 0 ||
+      Math.max(backlog, copies) > quota - total ||
+      total > USED_SHARE_MAX * quota
+    ) {
       if (this.#refused.size >= REFUSED_PREFIXES_MAX) this.#refused.clear()
       this.#refused.add(toKeyText(prefix))
       if (keysLeft <= 0) throw ConclaveError.from(refuseLongBacklog(count))
-      throw ConclaveError.from(refuseBacklog('Data and history', 'database', total, quota))
+      const shortage = { name: 'database', quota, total, count, backlog, copies } as const
+      throw ConclaveError.from(refuseBacklog('Data and history', shortage))
     }
     this.#refused.delete(toKeyText(prefix))
     this.#allowedBytes =
@@ -145,11 +158,16 @@ export class BacklogRoom {
     return this.#needsChecks ? status : undefined
   }
 
+  /** The database has at least a recently reported size, plus all that was sent since then. */
   #addUnreported(bytes: number): number {
     const atMs = this.#clock.now()
-    if (bytes !== this.#reported.bytes || atMs - this.#reported.atMs > UNREPORTED_MS)
-      this.#reported = { bytes, atMs, sentBytes: 0 }
-    return bytes + this.#reported.sentBytes
+    const reports = this.#reports
+    reports.push({ bytes, atMs, sentBytes: this.#sentBytes })
+    // The writes that followed a report are only known to have ended by the next one.
+    while (reports.length > 1 && atMs - reports[1]!.atMs > UNREPORTED_MS) reports.shift()
+    // After a compaction, the earlier sizes are too large.
+    const sizes = reports.map((one) => Math.min(one.bytes, bytes) + this.#sentBytes - one.sentBytes)
+    return Math.max(...sizes)
   }
 
   /** Returns undefined if the backlog is empty, or the user may not read it. */

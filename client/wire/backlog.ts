@@ -21,6 +21,9 @@ const VERSION_BYTES = 160
 /** Start of the text of a refusal. The rest is a sentence for the user. */
 export const BACKLOG_REFUSED = 'conclave: no room for the backlog: '
 
+/** Start of a refusal whose cause is the backlog itself, and not the other data. */
+export const BACKLOG_TOO_LARGE = `${BACKLOG_REFUSED}The backlog has `
+
 /** Estimates the bytes that a backlog has in the database, and adds while it is worked off. */
 export function weighBacklog(count: number, valuesBytes: number, prefix: Uint8Array): number {
   return valuesBytes + count * ITEM_VERSIONS * (VERSION_BYTES + prefix.length)
@@ -28,23 +31,41 @@ export function weighBacklog(count: number, valuesBytes: number, prefix: Uint8Ar
 
 /** Creates the error for a backlog with {@link BACKLOG_KEYS_MAX} keys. */
 export function refuseLongBacklog(count: number): RpcError {
-  const text = `${BACKLOG_REFUSED}There are ${count} already, and the limit is ${BACKLOG_KEYS_MAX}.`
+  const text = `${BACKLOG_TOO_LARGE}${count} entries, and the limit is ${BACKLOG_KEYS_MAX}.`
   return new RpcError(Status.FAILED_PRECONDITION, text)
 }
 
-/** Creates the error for a backlog that needs too much of a quota. */
+/** The use of a quota, including a write that does not fit. Sizes are in bytes. */
+interface Shortage {
+  readonly name: 'database' | 'heap'
+  readonly quota: number
+  readonly total: number
+  /** The keys of the backlog, and what it needs. */
+  readonly count: number
+  readonly backlog: number
+  /** What etcd may need for a while to store the write. */
+  readonly copies?: number
+}
+
+/** Creates the error for a backlog that needs too much of a quota, or finds it nearly used up. */
 export function refuseBacklog(
   cause: 'Data' | 'Data and history',
-  quota: 'database' | 'heap',
-  usedBytes: number,
-  quotaBytes: number,
+  { name, quota, total, count, backlog, copies = 0 }: Shortage,
 ): RpcError {
-  const percent = Math.round((100 * usedBytes) / quotaBytes)
-  const size = `${Number((quotaBytes / 2 ** 20).toFixed(1))} MiB`
+  const percent = (bytes: number) => `${Math.max(0, Math.round((100 * bytes) / quota))}%`
+  const ofQuota = `of the ${name} quota of ${Number((quota / 2 ** 20).toFixed(1))} MiB`
+  const entries = count === 1 ? '1 entry' : `${count} entries`
+  const isCause = (bytes: number) => bytes > Math.max(quota - total, (1 - USED_SHARE_MAX) * quota)
+  const more = isCause(copies)
+    ? `, storing a value of this size can take another ${percent(copies)}`
+    : ''
+  const reason = isCause(backlog)
+    ? `${BACKLOG_TOO_LARGE}${entries}. With the writes that work it off, it needs ${percent(backlog)} ${ofQuota}. It may need only as much as the store leaves free, now ${percent(quota - total)}, so that room`
+    : `${BACKLOG_REFUSED}${cause} would fill ${percent(total)} ${ofQuota}${more}, and the rest`
   const compact = cause === 'Data' ? '' : ', compact the history'
-  const raise = quota === 'heap' ? 'give the members a larger heap' : 'raise --quota-backend-bytes'
+  const raise = name === 'heap' ? 'give the members a larger heap' : 'raise --quota-backend-bytes'
   return new RpcError(
     Status.FAILED_PRECONDITION,
-    `${BACKLOG_REFUSED}${cause} would fill ${percent}% of the ${quota} quota of ${size}, and the rest is kept for locks, jobs and consumers. An operator can find the largest prefixes with \`conclave du\`${compact}, or ${raise}.`,
+    `${reason} is kept for locks, jobs and consumers. An operator can find the largest prefixes with \`conclave du\`${compact}, or ${raise}.`,
   )
 }

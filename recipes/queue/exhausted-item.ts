@@ -1,9 +1,10 @@
 /** Turns an unclaimed item that has no attempts left into a dead letter. */
 
-import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
+import { compare, type Keyspace, type KeyValue, op, type Txn } from '../../client/index.js'
 import { type Failure, recordFailure } from '../failure-record.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { findLostAttempt } from './attempts.js'
+import { writeFailure } from './failure-write.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import {
@@ -12,6 +13,7 @@ import {
   encodeRecord,
   getFirstKeyValue,
   type ItemRecord,
+  withFailure,
 } from './records.js'
 
 const WORKER_LOST_MESSAGE = 'The worker that held the item crashed or lost its connection.'
@@ -27,22 +29,23 @@ export async function moveExhaustedItem(
   { id, record: item, itemRevision }: KnownItem,
   signal: AbortSignal,
 ): Promise<{ readonly record: DeadRecord; readonly kv: KeyValue | undefined } | undefined> {
-  const record = createDeadRecord(client, item!, describeFailure(item!))
-  const encoded = encodeRecord(record)
-  let isRetry = false
-  const move = async () => {
-    // If an earlier request was applied, the dead letter has this record.
-    const reads = isRetry ? [op.get(keys.deadItem(id)), op.get(keys.value(id))] : []
-    isRetry = true
-    const { succeeded, responses } = await client
-      .txn()
+  const failure = describeFailure(item!)
+  const record = createDeadRecord(client, item!, failure)
+  const sent = new Set<unknown>()
+  const commit = async (txn: Txn, stored: Failure) => {
+    const encoded = encodeRecord(withFailure(record, stored))
+    // If an earlier request was applied, the dead letter has its record.
+    const reads = sent.size > 0 ? [op.get(keys.deadItem(id)), op.get(keys.value(id))] : []
+    sent.add(encoded)
+    const { succeeded, responses } = await txn
       .if(compare(keys.item(id)).modRevision('=', itemRevision), compare(keys.claim(id)).missing())
       .then(op.put(keys.deadItem(id), encoded), op.delete(keys.item(id)), op.get(keys.value(id)))
       .else(...reads)
       .commit()
-    const isMoved = succeeded || getFirstKeyValue(responses[0])?.text() === encoded
+    const isMoved = succeeded || sent.has(getFirstKeyValue(responses[0])?.text())
     return isMoved ? { record, kv: getFirstKeyValue(responses.at(-1)) } : undefined
   }
+  const move = () => writeFailure(client, keys, failure, commit)
   return retryUntilSettled(client, () => signal.aborted || client.closed, move, signal)
 }
 

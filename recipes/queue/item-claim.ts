@@ -11,11 +11,12 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { type Compare, compare, type Op, op } from '../../client/index.js'
+import { type Compare, compare, type Op, op, type Txn } from '../../client/index.js'
 import { type LossReason, LostError, NotHeldError } from '../errors.js'
-import type { Failure } from '../failure-record.js'
+import { type Failure, formatFailure } from '../failure-record.js'
 import type { Session } from '../session/session.js'
 import { type PlannedAttempt, toUncountedRecord } from './attempts.js'
+import { writeFailure } from './failure-write.js'
 import { commitGuarded, type GuardedOutcome, limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
 import type { MergedAcks } from './merged-acks.js'
@@ -26,6 +27,7 @@ import {
   encodeRecord,
   getFirstKeyValue,
   type ItemRecord,
+  withFailure,
 } from './records.js'
 import { createDelay } from './retry-rule.js'
 
@@ -150,17 +152,20 @@ export class ItemClaim {
   }
 
   /** Returns the item to the queue with this record, after a failed attempt. */
-  returnToQueue(record: ItemRecord): Promise<void> {
-    const ops = [op.put(this.#keys.item(this.id), encodeRecord(record))]
-    return this.#settle(() => this.#commitSettling(ops), true)
+  returnToQueue(failure: Failure, record: ItemRecord): Promise<void> {
+    return this.#settleFailed(failure, (stored) => [
+      op.put(this.#keys.item(this.id), encodeRecord({ ...record, error: formatFailure(stored) })),
+    ])
   }
 
   /** Turns the item into a dead letter. Returns false if it has been replaced. */
   async moveToDeadLetters(failure: Failure): Promise<boolean> {
     const keys = this.#keys
     const record = createDeadRecord(this.session.client, this.record, failure)
-    const put = op.put(keys.deadItem(this.id), encodeRecord(record))
-    await this.#settle(() => this.#commitSettling([op.delete(keys.item(this.id)), put]), true)
+    await this.#settleFailed(failure, (stored) => [
+      op.delete(keys.item(this.id)),
+      op.put(keys.deadItem(this.id), encodeRecord(withFailure(record, stored))),
+    ])
     if (!this.#isReplaced) this.#listener.onDead(record)
     return !this.#isReplaced
   }
@@ -196,6 +201,15 @@ export class ItemClaim {
     return this.#settling
   }
 
+  #settleFailed(failure: Failure, createOps: (stored: Failure) => Op[]): Promise<void> {
+    const unclaim = [op.delete(this.#keys.claim(this.id))]
+    const send = () =>
+      writeFailure(this.session.client, this.#keys, failure, (txn, stored) =>
+        this.#send(txn, createOps(stored), unclaim),
+      )
+    return this.#settle(() => this.#retry(send), true)
+  }
+
   async #ackWithOthers(): Promise<GuardedOutcome> {
     const merged = await this.#acks.tryAck(this.id, this.token)
     if (merged === 'done' || merged === 'given-up') return merged
@@ -215,25 +229,30 @@ export class ItemClaim {
     return this.#commit(itemOps, [op.delete(this.#keys.claim(this.id)), ...also])
   }
 
-  /** @param itemOps operations that are omitted if the item has been replaced. */
   #commit(itemOps: readonly Op[], otherOps: readonly Op[] = []): Promise<GuardedOutcome> {
+    return this.#retry(() => this.#send(this.session.client.txn(), itemOps, otherOps))
+  }
+
+  #retry(send: () => Promise<boolean>): Promise<GuardedOutcome> {
+    const { session } = this
+    return commitGuarded(session.client, () => !session.alive, send, session.signal)
+  }
+
+  /** @param itemOps operations that are omitted if the item has been replaced. */
+  async #send(txn: Txn, itemOps: readonly Op[], otherOps: readonly Op[]): Promise<boolean> {
     const { session, token } = this
     const key = this.#keys.claim(this.id)
-    const commit = async () => {
-      if (!this.#isReplaced) {
-        const { succeeded, responses } = await session.client
-          .txn()
-          .if(compare(key).modRevision('=', token))
-          .then(...otherOps, ...itemOps)
-          .else(op.get(key))
-          .commit(limitToSession(session))
-        if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
-        this.#isReplaced = true
-      }
-      const txn = session.client.txn().if(...this.guard())
-      return (await txn.then(...otherOps).commit(limitToSession(session))).succeeded
+    if (!this.#isReplaced) {
+      const { succeeded, responses } = await txn
+        .if(compare(key).modRevision('=', token))
+        .then(...otherOps, ...itemOps)
+        .else(op.get(key))
+        .commit(limitToSession(session))
+      if (succeeded || getFirstKeyValue(responses[0])?.createRevision !== token) return succeeded
+      this.#isReplaced = true
     }
-    return commitGuarded(session.client, () => !session.alive, commit, session.signal)
+    const guarded = session.client.txn().if(...this.guard())
+    return (await guarded.then(...otherOps).commit(limitToSession(session))).succeeded
   }
 
   get #description(): string {

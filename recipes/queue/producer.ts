@@ -88,6 +88,7 @@ export class Producer {
 
   #enqueueBatch(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {
     return this.#send(batch, waiting, waitsForRoom).catch((error: unknown) => {
+      if (isNoRoom(error)) noteResponse(this.#target.client)
       if (waitsForRoom && isNoRoom(error)) return this.#sendWhenRoom(batch, waiting)
       throw explainFullStore(error, this.#target.keys.name)
     })

@@ -124,6 +124,11 @@ export function createDeadRecord(client: Keyspace, item: ItemRecord, failure: Fa
   return { priority, attempts, bytes, error: formatFailure(failure), failure, diedMs }
 }
 
+/** Replaces the failure in the record of a dead letter. */
+export function withFailure(record: DeadRecord, failure: Failure): DeadRecord {
+  return { ...record, error: formatFailure(failure), failure }
+}
+
 /** Creates a random value that identifies one call in the keys that it writes. */
 export function createNonce(client: Keyspace): string {
   return Buffer.from(client.random.bytes(8)).toString('hex')

@@ -11,7 +11,7 @@ import {
   messageOf,
 } from '../../client/internal.js'
 import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
-import { formatFailure, recordFailure } from '../failure-record.js'
+import { recordFailure } from '../failure-record.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { toReturnedRecord } from './attempts.js'
 import { isUnrecoverable } from './errors.js'
@@ -83,9 +83,8 @@ export class RetryRule {
     const failure = recordFailure(reason)
     if (attempts >= this.attemptsMax || !(retry ?? !isUnrecoverable(reason)))
       return claim.moveToDeadLetters(failure)
-    await claim.returnToQueue({
+    await claim.returnToQueue(failure, {
       ...toReturnedRecord(claim.record),
-      error: formatFailure(failure),
       ...createDelay(this.#client, Math.ceil(delayMs ?? this.delayMs(attempts))),
     })
     return false

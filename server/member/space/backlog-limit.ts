@@ -55,6 +55,8 @@ interface Usage {
   readonly live: number
   /** The part that it would free. Partly filled pages belong to neither. */
   readonly history: number
+  /** The keys of the backlog, and what it needs. */
+  readonly count: number
   readonly backlog: number
   /** What is added even without producers: mainly the history that consumers write. */
   readonly growth: number
@@ -136,6 +138,7 @@ export class BacklogLimit {
         used,
         live,
         history: Math.min(used - live, store.historyBytes),
+        count,
         backlog: weighBacklog(count, Math.min(live, bytes), prefix),
         // Uncommitted writes may fill only half of their pages.
         growth: DRAIN_SHARE * weighBacklog(count, 0, prefix) + state.uncommittedBytes,
@@ -148,6 +151,7 @@ export class BacklogLimit {
         used: heapQuota.usedBytes,
         live: liveHeap,
         history: heapQuota.historyBytes,
+        count,
         backlog: backlogHeap,
         growth: DRAIN_SHARE * backlogHeap,
         pending: this.#pendingHeapBytes,
@@ -164,14 +168,14 @@ export class BacklogLimit {
   }
 
   #checkRoomNow(usage: Usage): void {
-    const { name, quota, used, pending, added } = usage
+    const { quota, used, pending, added } = usage
     const { machine, spaceManager } = this.#options
     const total = used + pending + added
     // A member does not know what the others have admitted, so each has a small part of the room.
     const isBusy = pending * machine().members.size > PENDING_SHARE * quota
     if (isBusy || (needsCompaction(usage) && spaceManager.requestCompaction()))
       throw etcdErrors.requestTooManyRequests.error()
-    if (isFull(usage)) throw refuseBacklog('Data and history', name, total, quota)
+    if (isFull(usage)) throw refuseBacklog('Data and history', { ...usage, total })
   }
 }
 
@@ -193,10 +197,11 @@ function hasMuchHistory({ history, quota }: Usage): boolean {
   return history >= HISTORY_SHARE_MIN * quota
 }
 
-function checkLiveData({ name, quota, live, backlog, added }: Usage): void {
+function checkLiveData(usage: Usage): void {
+  const { quota, live, backlog, added } = usage
   const total = live + added
   if (backlog > quota - total || total > LIVE_SHARE_MAX * quota)
-    throw refuseBacklog('Data', name, total, quota)
+    throw refuseBacklog('Data', { ...usage, total })
 }
 
 /** Returns the size of the values that a transaction puts if it succeeds. They take no heap. */

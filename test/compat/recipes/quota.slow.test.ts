@@ -50,6 +50,18 @@ describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
     await queue.enqueue(VALUE)
   })
 
+  test('a burst of large values to many names leaves room in the file', async () => {
+    const client = open()
+    const results = await Promise.allSettled(
+      Array.from({ length: 60 }, (_, i) => new Queue(client, `q${i}`).enqueue(VALUE.repeat(3))),
+    )
+    const errors = results.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []))
+    expect(errors.length).toBeLessThan(55)
+    for (const error of errors) expect(error.message).toContain('a value of this size')
+    await new Mutex(client, 'lock').using(() => {})
+    expect((await client.maintenance.status()).dbSizeBytes).toBeLessThan(14 * 2 ** 20)
+  })
+
   test('old revisions are no reason to refuse a short queue', async () => {
     const client = open()
     for (let i = 0; i < 60; i++) await client.kv.put('k', VALUE)

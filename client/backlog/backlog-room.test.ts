@@ -1,0 +1,44 @@
+/** The client's check for room, against an etcd whose reported size is given. */
+
+import { expect, test } from '@jest/globals'
+import type { Calls } from '../calls/calls.js'
+import type { Clock } from '../host/clock.js'
+import type { Random } from '../host/random.js'
+import { BacklogRoom } from './backlog-room.js'
+
+const QUOTA = 8_000_000
+const VALUE = new Uint8Array(300_000)
+
+/** Checks writes until one is refused. Returns the accepted bytes, and the sum of the delays. */
+async function fill(report: (bytes: number) => number, timeLeftShare = 1) {
+  let [bytes, delayMs] = [0, 0]
+  const call = async () => ({ dbSizeQuota: QUOTA, dbSizeInUse: report(bytes), kvs: [] })
+  const after = (ms: number, run: () => void) => {
+    delayMs += ms
+    queueMicrotask(run)
+    return { cancel() {} }
+  }
+  const room = new BacklogRoom(
+    { call } as unknown as Calls,
+    { now: () => 0, after } as unknown as Clock,
+    { next: () => 0.5 } as unknown as Random,
+  )
+  const txn = { backlogPrefix: Buffer.from('q/'), success: [{ requestPut: { value: VALUE } }] }
+  const write = async () => {
+    for (; bytes < 10 * QUOTA; bytes += VALUE.length) await room.check(txn, timeLeftShare)
+  }
+  await expect(write()).rejects.toMatchObject({ code: 'no-space' })
+  return { bytes, delayMs }
+}
+
+test('writes count even if a new size shows only a part of them', async () => {
+  expect((await fill((bytes) => bytes / 2)).bytes).toBeLessThan(QUOTA)
+})
+
+test('large values leave room for the pages that etcd copies', async () => {
+  expect((await fill((bytes) => bytes)).bytes).toBeLessThan(QUOTA - 8 * VALUE.length)
+})
+
+test('writes that are near their time limit are hardly delayed', async () => {
+  expect((await fill((bytes) => bytes, 0.01)).delayMs).toBeLessThan(50)
+})
