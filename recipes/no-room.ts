@@ -1,8 +1,18 @@
-/** The error for new work that is refused before the store is full; see client/wire/backlog.ts. */
+/** Has new work refused before the store is full; see client/wire/backlog.ts. */
 
-import { ConclaveError } from '../client/index.js'
+import { ConclaveError, type Txn } from '../client/index.js'
 import { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from '../client/internal.js'
 import { hasCode } from './errors.js'
+
+/** @internal Marks a transaction as adding work under `prefix`, and returns it. */
+export function markBacklog<T extends Partial<Pick<Txn, 'addsToBacklog'>>>(
+  txn: T,
+  prefix: string,
+): T {
+  // The client may come from an older copy of the package.
+  txn.addsToBacklog?.(prefix)
+  return txn
+}
 
 /** Whether a write was refused because its backlog has no room. It was not applied. */
 export function isNoRoom(error: unknown): error is ConclaveError {

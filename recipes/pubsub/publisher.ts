@@ -16,7 +16,7 @@ import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { FailureReporter } from '../failure-reporter.js'
-import { explainNoRoom, isNoRoom } from '../no-room.js'
+import { explainNoRoom, isNoRoom, markBacklog } from '../no-room.js'
 import { SharedBatches } from '../waiting/shared-batches.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import {
@@ -140,9 +140,7 @@ export class Publisher {
     waiting: WaitContext,
   ): Promise<{ readonly revision: number | undefined; readonly floor: Floor }> {
     const { client, floorKey } = this.#store
-    const result = await client
-      .txn()
-      .addsToBacklog(this.#store.messages.prefix)
+    const result = await markBacklog(client.txn(), this.#store.messages.prefix)
       .if(compare(floorKey).modRevision('=', floor.modRevision), compare(key).missing())
       .then(op.put(key, value))
       .else(op.get(key), op.get(floorKey))

@@ -9,6 +9,7 @@
 import { type Keyspace, op, type TxnResult } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
+import { markBacklog } from '../no-room.js'
 import { onAbort } from '../retry/abort.js'
 import { SortedList } from '../sorted-list.js'
 import type { WaitContext } from '../waiting/wait-context.js'
@@ -190,9 +191,7 @@ export class BoundedProducer {
     const [client, keys, room] = [this.#client, this.#keys, this.#room]
     const inserts = batch.flatMap((call) => call.inserts)
     const commit = (inDoubt: boolean) =>
-      client
-        .txn()
-        .addsToBacklog(keys.values.prefix)
+      markBacklog(client.txn(), keys.values.prefix)
         .if(...room.guard(inserts.length))
         .then(...inserts.map((insert, place) => createInsertOp(keys, insert, place, lease)))
         .then(...room.createWriteOps(lease))

@@ -6,7 +6,7 @@
 import type { Keyspace, Txn } from '../../client/index.js'
 import { isBusy } from '../../client/internal.js'
 import { type Failure, shortenFailure } from '../failure-record.js'
-import { isNoRoom } from '../no-room.js'
+import { isNoRoom, markBacklog } from '../no-room.js'
 import type { QueueKeys } from './keys.js'
 
 /** Time for which failures stay short once one had no room, since finding that out can be slow. */
@@ -26,7 +26,7 @@ export async function writeFailure<T>(
 ): Promise<T> {
   try {
     if (client.clock.now() >= (shortUntilMs.get(keys) ?? Number.NEGATIVE_INFINITY))
-      return await commit(client.txn().addsToBacklog(`${keys.name}/`), failure)
+      return await commit(markBacklog(client.txn(), `${keys.name}/`), failure)
   } catch (error) {
     if (!isNoRoom(error) && !isBusy(error)) throw error
     shortUntilMs.set(keys, client.clock.now() + SHORT_MS)
@@ -34,7 +34,7 @@ export async function writeFailure<T>(
   const short = shortenFailure(failure)
   try {
     // A backlog of one key is never too large, so this only waits while history fills the store.
-    return await commit(client.txn().addsToBacklog(keys.tail), short)
+    return await commit(markBacklog(client.txn(), keys.tail), short)
   } catch (error) {
     if (!isNoRoom(error)) throw error
   }

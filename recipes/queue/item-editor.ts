@@ -15,7 +15,7 @@ import {
   op,
 } from '../../client/index.js'
 import { hasCode, isOutcomeUnknown } from '../errors.js'
-import { isNoRoom } from '../no-room.js'
+import { isNoRoom, markBacklog } from '../no-room.js'
 import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
 import { findLostAttempt } from './attempts.js'
 import { explainFullStore } from './errors.js'
@@ -206,7 +206,7 @@ export class ItemEditor {
       if (pending.length === 0) return
       const txn = this.#client.txn().then(...planned.map((one) => one.op))
       if (stored.some(({ item }) => item && valueBytes > (parseItemRecord(item)?.bytes ?? 0)))
-        txn.addsToBacklog(this.#keys.values.prefix)
+        markBacklog(txn, this.#keys.values.prefix)
       const { responses } = await txn.commit({ signal: waiting.signal }).catch((error: unknown) => {
         inDoubt ||= isOutcomeUnknown(error) && !hasCode(error, 'no-space')
         throw error

@@ -10,7 +10,7 @@
 import type { Keyspace, Lease } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import { isNoRoom } from '../no-room.js'
+import { isNoRoom, markBacklog } from '../no-room.js'
 import { waitForAbort } from '../retry/abort.js'
 import { CallMerger } from '../waiting/call-merger.js'
 import type { WaitContext } from '../waiting/wait-context.js'
@@ -163,7 +163,7 @@ class InsertTxn {
       : client
           .txn()
           .then(...items.map((item, i) => createInsertOp(keys, { item, nonce }, i, lease)))
-    txn.addsToBacklog(keys.values.prefix)
+    markBacklog(txn, keys.values.prefix)
     const { responses } = await txn.commit({ signal }).catch((error: unknown) => {
       if (isOutcomeUnknown(error)) this.#doubtLease = lease
       throw error

@@ -44,6 +44,17 @@ describeReleased('a released Coordinator and this one', () => {
       expect((await next).fencingToken).toBeGreaterThan(held.fencingToken)
     })
 
+    test('work on the client of the other version', async () => {
+      const [{ client }, other] = await openBoth()
+      const app = new (other.constructor as typeof Coordinator)({ service: 'mixed', client })
+      cleanups.push(() => app.close())
+      const queue = app.queue('mixed')
+      const received = new Promise((resolve) => queue.consume(({ value }) => resolve(value)))
+      const cron = await app.schedule('send', '@never', () => queue.enqueue('mail'))
+      await cron.trigger('send')
+      expect(await received).toBe('mail')
+    })
+
     test('lead one after the other', async () => {
       const [first, second] = await openBoth()
       const events: string[] = []

@@ -11,7 +11,7 @@ import {
 } from '../../../client/index.js'
 import { checkInteger, invalidArgument, pickRequestOptions } from '../../../client/internal.js'
 import { hasCode } from '../../errors.js'
-import { explainNoRoom } from '../../no-room.js'
+import { explainNoRoom, markBacklog } from '../../no-room.js'
 import { checkJobZone } from './check-job.js'
 import { type CronJob, jobCodec } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
@@ -111,7 +111,7 @@ export class JobStore {
           .if(...(tick?.guards ?? []))
           .then(op.put(key, unanswered.text))
         // A program that puts the same jobs at every start must still start.
-        if (kv === null) txn.addsToBacklog(this.#keys.job(''))
+        if (kv === null) markBacklog(txn, this.#keys.job(''))
         const { succeeded, revision } = await txn.commit(request).catch((error: unknown) => {
           const remedy = 'Remove the jobs that are done, or set removeWhenDone.'
           throw explainNoRoom(error, `the job '${job.name}'`, remedy)

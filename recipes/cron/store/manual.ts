@@ -13,7 +13,7 @@ import {
 } from '../../../client/index.js'
 import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
 import { checkJson } from '../../checks/values.js'
-import { explainNoRoom } from '../../no-room.js'
+import { explainNoRoom, markBacklog } from '../../no-room.js'
 import { checkOverlap } from './check-job.js'
 import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
@@ -163,9 +163,7 @@ async function writePart(
     compare(keys.history(one, one.run)).missing(),
   ])
   await retryUnknownOutcome(client, options, async (request, isRetry) => {
-    const { succeeded } = await client
-      .txn()
-      .addsToBacklog(keys.openPrefix)
+    const { succeeded } = await markBacklog(client.txn(), keys.openPrefix)
       .if(compare(job.key).exists(), ...notWritten)
       .then(...records.map((one) => op.put(keys.openRun(one, one.run), JSON.stringify(one))))
       .commit(request)

@@ -134,7 +134,8 @@ export class Lifecycle {
 
   async #register(): Promise<void> {
     const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
-    this.#app.trackServer(server)
+    // Tests may provide a coordinator of their own.
+    this.#app.trackServer?.(server)
     const { register } = this.#options
     if (!register) return
     const options = register === true ? {} : register
