@@ -205,9 +205,9 @@ describe('the error message names the wrong argument and its value', () => {
     const services = { ...objects, users: auth.users, roles: auth.roles, txn: client.txn() }
     const isMethod = (of: object, name: string) =>
       typeof Object.getOwnPropertyDescriptor(of, name)?.value === 'function'
-    /** Methods that take only options, or no arguments at all. */
+    /** Methods that are internal, or take only options or no arguments at all. */
     const exempt =
-      /\.(constructor|list|sync|alarms|cancelDowngrade|metrics|txn|close|catchUp|bind)$/
+      /\.(constructor|list|sync|alarms|cancelDowngrade|metrics|txn|close|catchUp|bind|addsToBacklog)$/
     const methods = Object.entries(services).flatMap(([service, object]) => {
       const prototype = Object.getPrototypeOf(object) as object
       return Object.getOwnPropertyNames(prototype)
