@@ -1,7 +1,5 @@
 /** Allocates the memory for encoded keys, records and messages. */
 
-import { BufferView } from './buffer-view.js'
-
 /** Size of the chunks that small buffers share, as in Node's pool. */
 const CHUNK_BYTES = 8 * 1024
 /** Up to this many bytes, a loop copies faster than `set` with a new view. */
@@ -18,7 +16,7 @@ export function allocate(length: number): Buffer {
     usedBytes = 0
   }
   usedBytes += length
-  return new BufferView(chunk, usedBytes - length, length)
+  return Buffer.from(chunk, usedBytes - length, length)
 }
 
 /** Fills `target` with the first bytes of `source`, and returns it. */

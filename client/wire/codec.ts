@@ -6,7 +6,6 @@
 import protobuf from 'protobufjs/minimal.js'
 import { messageOf } from '../thrown-value.js'
 import { allocate as allocatePooled, copyBytes } from './allocate.js'
-import { BufferView } from './buffer-view.js'
 
 /** Reads protobuf wire data from a byte array; see protobufjs. */
 export type Reader = protobuf.Reader
@@ -150,12 +149,12 @@ function readVarint(reader: Reader): void {
 /** Reads bytes, as a view of the same type as the message. */
 export function readBytes(reader: Reader & { memory?: ArrayBufferLike }): Uint8Array {
   const { buf } = reader
-  if (!(buf instanceof BufferView)) return reader.bytes()
+  if (!Buffer.isBuffer(buf)) return reader.bytes()
   const length = reader.size()
   const end = reader.skip(length).pos
   // Reading `buffer` is a native call, which takes as long as creating the view.
   reader.memory ??= buf.buffer
-  return new BufferView(reader.memory, buf.byteOffset + end - length, length)
+  return Buffer.from(reader.memory, buf.byteOffset + end - length, length)
 }
 
 const UTF_8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

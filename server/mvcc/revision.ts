@@ -40,28 +40,7 @@ export function revisionKey(main: number, sub: number): string {
 
 /** The backend key of a tombstone. */
 export function tombstoneKey(main: number, sub: number): string {
-  // Created in one call: a concatenated string would be flattened, and copied, on first use.
-  const high = main < TWO_32 ? 0 : Math.floor(main / TWO_32)
-  return String.fromCharCode(
-    high >>> 24,
-    (high >>> 16) & 0xff,
-    (high >>> 8) & 0xff,
-    high & 0xff,
-    (main >>> 24) & 0xff,
-    (main >>> 16) & 0xff,
-    (main >>> 8) & 0xff,
-    main & 0xff,
-    0x5f,
-    0,
-    0,
-    0,
-    0,
-    (sub >>> 24) & 0xff,
-    (sub >>> 16) & 0xff,
-    (sub >>> 8) & 0xff,
-    sub & 0xff,
-    0x74,
-  )
+  return `${revisionKey(main, sub)}t`
 }
 
 /** Whether a backend key belongs to a tombstone. */

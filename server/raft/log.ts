@@ -276,11 +276,6 @@ export class RaftLog {
     return entries
   }
 
-  /** Whether `deliver` has something to return. */
-  get hasDeliverable(): boolean {
-    return Math.min(this.#commit, this.#durable) > this.#delivered
-  }
-
   /** Reports that the state machine has applied entries up to `index`. */
   appliedTo(index: number): void {
     check(

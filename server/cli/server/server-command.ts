@@ -6,7 +6,6 @@ import type { Log } from '../../../client/host/log.js'
 import { allowBlockingWrites } from '../../host/disk/node.js'
 import { createLog } from '../../host/log/log-pino.js'
 import { notifyReady } from '../../host/process/systemd.js'
-import { optimizeEarly } from '../../host/process/tune-v8.js'
 import { MemberRemoved } from '../../member/membership/removals.js'
 import { type Server, startServer } from '../../start-server.js'
 import { createShutdownSignal, waitForAnyAbort } from '../interruption.js'
@@ -29,7 +28,6 @@ const PROXIES = ['gateway', 'grpc-proxy']
 export async function serverCommand(args: readonly string[]): Promise<number> {
   if (PROXIES.includes(args[0] ?? '')) {
     const { runCommand } = await import('../run-command.js')
-    optimizeEarly()
     return runCommand(args, process)
   }
   let command: ServerCommand
@@ -61,7 +59,6 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
     allowBlockingWrites()
     const server = await startServer({ ...options, storage, log, lockWaitMs: Infinity })
     shutdown.removeEventListener('abort', exit)
-    optimizeEarly()
     // As in etcd, a member is ready once its cluster has a leader. `server.failed` reports errors.
     server.ready().then(
       () => notifyReady(process.env, log),

@@ -13,12 +13,6 @@ const MUCH_DATA_BYTES = 4 * 2 ** 20
 /** Share of the time that the event loop is active, from which a server is busy. */
 const BUSY_UTILIZATION = 0.6
 
-/** Bytes of bytecode that a function runs between two checks of V8's optimizer. V8 uses 67,584. */
-const INTERRUPT_BUDGET_BYTES = 12_000
-
-/** Bytes of bytecode that the optimizer inlines into one function. V8 uses 920. */
-const INLINED_BYTES_MAX = 300
-
 /**
  * Keeps the memory for new objects at its initial size until the server is busy or has much data. V8
  * soon enlarges it to 16 or 32 MB, however few requests arrive. That saves a tenth of the CPU time
@@ -34,21 +28,6 @@ export function limitYoungGeneration(): void {
     if (readHeapDataBytes() >= MUCH_DATA_BYTES) allowGrowth()
   }, DATA_CHECK_INTERVAL_MS).unref()
   onceBusy(allowGrowth)
-}
-
-/**
- * Optimizes the code of a server after hundreds of requests instead of thousands. Until then, a
- * request takes more than twice as long. Later versions of Node have a compiler for this stage.
- * Less inlining and no loop peeling save a third of the optimizer's time, which competes with the
- * requests whenever a new kind of load begins.
- *
- * Call it after the server has started, or V8 also optimizes the code that loads the modules.
- */
-export function optimizeEarly(): void {
-  if (!process.versions.node.startsWith('20.')) return
-  setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`)
-  setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES_MAX}`)
-  setFlagsFromString('--no-turbo-loop-peeling')
 }
 
 /** Calls `run` after the first interval in which the server is busy. */

@@ -95,8 +95,7 @@ export class FrameWriter {
    * every response; separate acknowledgements would double its reads and this server's writes.
    */
   acknowledgePing(payload: Buffer, delayMs: number): void {
-    // One timer for the first ping, and one for a second ping that may be more urgent.
-    if (this.#pingPayloads.push(payload) <= 2)
+    if (this.#pingPayloads.push(payload) === 1)
       this.#scheduler.delay(() => this.#writePings(), delayMs)
   }
 

@@ -138,7 +138,7 @@ test('sends only as much of a large response as the flow-control windows allow',
 })
 
 describe('acknowledges', () => {
-  const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7)
+  const PING = Buffer.alloc(8, 1)
   const OTHER_PING = Buffer.alloc(8)
   const listAcknowledged = () =>
     client.frames.filter(({ type }) => type === FrameType.PING).map(({ payload }) => payload)
@@ -147,16 +147,15 @@ describe('acknowledges', () => {
 
   test.each([
     ['a ping', 10, [OTHER_PING]],
-    ["grpc-go's bandwidth ping", 100, [BANDWIDTH_PING]],
-    ['a ping after a bandwidth ping', 10, [BANDWIDTH_PING, OTHER_PING]],
+    ['two pings', 10, [PING, OTHER_PING]],
   ])('%s after %i ms without other output', async (_, delayMs, payloads) => {
     await client.receive(({ type, flags }) => type === FrameType.SETTINGS && flags === 1)
     jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'performance', 'hrtime'] })
     const pings = payloads.map((payload) => frame(FrameType.PING, 0, 0, payload))
     client.send(Buffer.concat(pings))
-    while (jest.getTimerCount() < payloads.length) await new Promise(setImmediate)
+    while (jest.getTimerCount() === 0) await new Promise(setImmediate)
     jest.advanceTimersByTime(delayMs - 1)
-    expect(jest.getTimerCount()).toBe(payloads.length)
+    expect(jest.getTimerCount()).toBe(1)
     jest.advanceTimersByTime(1)
     await client.receive(() => listAcknowledged().length === payloads.length)
     expect(listAcknowledged()).toEqual(payloads)

@@ -22,9 +22,6 @@ import type { ResponseWriter } from './response-writer.js'
 const PROMPT_PING_BYTES = 16 * 1024
 /** Upper bound on the time that an acknowledgement waits for other output, in milliseconds. */
 const PING_DELAY_MS = 10
-/** The same for the PING with which grpc-go estimates the bandwidth, because it has no timeout. */
-const BANDWIDTH_PING_DELAY_MS = 100
-const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7)
 /** Default size of the client's HPACK table in bytes. */
 const HPACK_TABLE_BYTES = 4096
 const NO_PAYLOAD: Buffer = Buffer.alloc(0)
@@ -114,8 +111,6 @@ export class ControlFrames {
     }
     if (sender.sentBytes - this.#sentBytesAtPing >= PROMPT_PING_BYTES)
       writer.writeFrame(FrameType.PING, Flag.ACK, 0, payload)
-    else if (BANDWIDTH_PING.equals(payload))
-      writer.acknowledgePing(BANDWIDTH_PING, BANDWIDTH_PING_DELAY_MS)
     else writer.acknowledgePing(Buffer.from(payload), PING_DELAY_MS)
     this.#sentBytesAtPing = sender.sentBytes
   }
