@@ -47,7 +47,7 @@ class RandomFaultTest {
   constructor(sim: RecipeSimulation, seed: number) {
     this.#sim = sim
     this.#random = new SeededRandom(seed)
-    this.#otherLockCount = seed % 4 === 0 ? OTHER_LOCKS : 0
+    this.#otherLockCount = seed % 2 === 0 ? OTHER_LOCKS : 0
   }
 
   async run(): Promise<void> {

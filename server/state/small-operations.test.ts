@@ -108,16 +108,20 @@ test('ranges', async () => {
 })
 
 test('compares', async () => {
+  let compared = 0
   await fc.assert(
     fc.asyncProperty(writes, many(compares), async (commands, requests) => {
       const { store } = (await fill(commands)).machine
       for (const request of requests) {
-        const general = runAtOnce(compareHolds(store, request, 3))
-        expect(smallCompareHolds(store, request) ?? general).toBe(general)
+        const small = smallCompareHolds(store, request)
+        if (small === undefined) continue
+        expect(small).toBe(runAtOnce(compareHolds(store, request, 3)))
+        compared++
       }
     }),
     RUNS,
   )
+  expect(compared).toBeGreaterThan(1000)
 })
 
 test('deletions of one key', async () => {
