@@ -58,13 +58,11 @@ export type { TlsOptions, Transport } from './host/transport.js'
 export type { Bytes } from './kv/bytes.js'
 export { Compare, CompareTargets, compare, type Operator } from './kv/compare.js'
 export type {
-  GuardedOptions,
   GuardedResult,
-  UpdateOptions,
   UpdateResult,
 } from './kv/guarded-writes.js'
 export { KeyValue } from './kv/key-value.js'
-export type { KvClient, PagesOptions } from './kv/kv.js'
+export type { KvClient } from './kv/kv.js'
 export { Op, type ResultsOf } from './kv/op.js'
 export type {
   DeleteOpResult,
@@ -77,16 +75,18 @@ export type {
 } from './kv/op-result.js'
 export { type NestedResult, op } from './kv/operations.js'
 export { prefixEnd, type Range } from './kv/range.js'
-export type { PiecesOptions } from './kv/range-cursor.js'
+export type { PagesOptions, PiecesOptions } from './kv/range-cursor.js'
 export type {
   DeleteOptions,
   DeleteResult,
+  GuardedOptions,
   Header,
   PutOptions,
   PutResult,
   RangeOptions,
   RangeResult,
   ReadOptions,
+  UpdateOptions,
 } from './kv/requests.js'
 export type { Txn, TxnParts } from './kv/txn.js'
 export type {

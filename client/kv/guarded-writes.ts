@@ -7,32 +7,14 @@ import type { Calls } from '../calls/calls.js'
 import { toCount, toPositiveCount } from '../checks.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
-import type { Lease } from '../lease/granted-lease.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { type Bytes, describeKey, toKey } from './bytes.js'
 import { compare } from './compare.js'
 import type { KeyValue } from './key-value.js'
 import { op } from './operations.js'
 import { pickRequestOptions } from './request-checks.js'
-import type { Header } from './requests.js'
+import type { GuardedOptions, Header, UpdateOptions } from './requests.js'
 import { Txn } from './txn.js'
-
-/** Options for `kv.create` and `kv.replace`. */
-export interface GuardedOptions {
-  /**
-   * Lease to attach the key to; `0n` for none. Default: a new key has no lease, and an existing key
-   * keeps its own.
-   */
-  readonly lease?: Lease | bigint
-}
-
-/** Options for `kv.update`. */
-export interface UpdateOptions extends GuardedOptions {
-  /** Maximum number of attempts, after which the update fails with `conflict`. Default 64. */
-  readonly attemptsMax?: number
-  /** @deprecated Use `attemptsMax`. */
-  readonly attempts?: number
-}
 
 /** Result of `kv.create` and `kv.replace`. */
 export type GuardedResult<Existing> =

@@ -9,16 +9,14 @@ import { KV } from '../wire/methods.js'
 import { type Bytes, toKey } from './bytes.js'
 import {
   createKey,
-  type GuardedOptions,
   type GuardedResult,
   replaceKey,
-  type UpdateOptions,
   type UpdateResult,
   updateKey,
 } from './guarded-writes.js'
 import { type KeyValue, toKeyValue } from './key-value.js'
 import { type Range, toRange, toRangeOrPrefix } from './range.js'
-import { type PiecesOptions, RangeCursor } from './range-cursor.js'
+import { type PagesOptions, type PiecesOptions, RangeCursor } from './range-cursor.js'
 import { RangeReader, readPages } from './range-pieces.js'
 import { checkOptions, checkSignalAndMetadata, pickRequestOptions } from './request-checks.js'
 import {
@@ -27,6 +25,7 @@ import {
   createRangeRequest,
   type DeleteOptions,
   type DeleteResult,
+  type GuardedOptions,
   type PutOptions,
   type PutResult,
   type RangeOptions,
@@ -35,6 +34,7 @@ import {
   toDeleteResult,
   toPutResult,
   toRangeResult,
+  type UpdateOptions,
 } from './requests.js'
 import { TypedKv } from './typed-kv.js'
 import type { ValueCodec } from './value-codec.js'
@@ -43,12 +43,6 @@ const EMPTY_BYTES = new Uint8Array(0)
 
 /** Default number of keys per page. */
 const PAGE_SIZE = 1_000
-
-/** Options for `kv.pages`. */
-export interface PagesOptions extends PiecesOptions {
-  /** Keys per page. Default 1000. */
-  readonly pageSize?: number
-}
 
 /**
  * Reads and writes key-value pairs.

@@ -19,6 +19,12 @@ import {
 /** Options for reading a range in parts, ordered by key. */
 export type PiecesOptions = Omit<RangeOptions, 'sort' | 'countOnly'>
 
+/** Options for `kv.pages`. */
+export interface PagesOptions extends PiecesOptions {
+  /** Keys per page. Default 1000. */
+  readonly pageSize?: number
+}
+
 /**
  * Position in a range that is read in parts. All parts are read at the requested revision, or else
  * at the revision of the first response.

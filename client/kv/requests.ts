@@ -74,6 +74,23 @@ export interface PutOptions {
   readonly ignoreLease?: boolean
 }
 
+/** Options for `kv.create` and `kv.replace`. */
+export interface GuardedOptions {
+  /**
+   * Lease to attach the key to; `0n` for none. Default: a new key has no lease, and an existing key
+   * keeps its own.
+   */
+  readonly lease?: Lease | bigint
+}
+
+/** Options for `kv.update`. */
+export interface UpdateOptions extends GuardedOptions {
+  /** Maximum number of attempts, after which the update fails with `conflict`. Default 64. */
+  readonly attemptsMax?: number
+  /** @deprecated Use `attemptsMax`. */
+  readonly attempts?: number
+}
+
 /** Options for `kv.delete`. */
 export interface DeleteOptions {
   /** Whether to return the deleted key-value pairs. */

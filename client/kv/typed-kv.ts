@@ -6,27 +6,46 @@ import { invalidArgument } from '../errors.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { Iteration } from '../watch/iteration.js'
 import type { Bytes } from './bytes.js'
-import type {
-  GuardedOptions,
-  GuardedResult,
-  UpdateOptions,
-  UpdateResult,
-} from './guarded-writes.js'
+import type { GuardedResult, UpdateResult } from './guarded-writes.js'
 import type { KeyValue } from './key-value.js'
-import type { KvClient, PagesOptions } from './kv.js'
 import type { Range } from './range.js'
-import type { PiecesOptions } from './range-cursor.js'
+import type { PagesOptions, PiecesOptions } from './range-cursor.js'
 import { checkOptionsObject } from './request-checks.js'
 import type {
   DeleteOptions,
   DeleteResult,
+  GuardedOptions,
   PutOptions,
   PutResult,
   RangeOptions,
   RangeResult,
   ReadOptions,
+  UpdateOptions,
 } from './requests.js'
 import { encodeValue, type ValueCodec } from './value-codec.js'
+
+/** The calls of `KvClient` that a view uses. */
+interface UntypedKv {
+  get(key: Bytes, options?: ReadOptions): Promise<KeyValue | null>
+  getAll(range: Bytes | Range, options?: RangeOptions): Promise<RangeResult>
+  pages(range: Bytes | Range, options?: PagesOptions): AsyncGenerator<RangeResult, void, undefined>
+  stream(range: Bytes | Range, options?: PiecesOptions): AsyncGenerator<KeyValue, void, undefined>
+  count(range: Bytes | Range, options?: ReadOptions): Promise<number>
+  put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult>
+  delete(keyOrRange: Bytes | Range, options?: DeleteOptions): Promise<DeleteResult>
+  create(key: Bytes, value: Bytes, options?: GuardedOptions): Promise<GuardedResult<KeyValue>>
+  replace(
+    key: Bytes,
+    value: Bytes,
+    modRevision: number,
+    options?: GuardedOptions,
+  ): Promise<GuardedResult<KeyValue | null>>
+  update(
+    key: Bytes,
+    change: (current: KeyValue | null) => Promise<Bytes | undefined>,
+    options?: UpdateOptions,
+  ): Promise<UpdateResult>
+}
 
 /**
  * Key-value pair with a decoded value.
@@ -119,11 +138,11 @@ type TypedPiecesOptions = Omit<PiecesOptions, 'keysOnly'>
  * @typeParam In type of values that are written.
  */
 export class TypedKv<Out, In = Out> {
-  readonly #kv: KvClient
+  readonly #kv: UntypedKv
   readonly #codec: ValueCodec<Out, In>
 
   /** @internal Created by `kv.withCodec`. */
-  constructor(kv: KvClient, codec: ValueCodec<Out, In>) {
+  constructor(kv: UntypedKv, codec: ValueCodec<Out, In>) {
     if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function')
       throw invalidArgument(
         `The codec must have the functions encode and decode, like json(), not ${describeValue(codec)}.`,

@@ -5,9 +5,14 @@
 
 import type { SnapshotOptions } from '../admin/snapshot.js'
 import type { CacheOptions, ConsistentRead } from '../cache/options.js'
-import type { UpdateOptions } from '../kv/guarded-writes.js'
-import type { PagesOptions } from '../kv/kv.js'
-import type { DeleteOptions, PutOptions, RangeOptions, ReadOptions } from '../kv/requests.js'
+import type { PagesOptions } from '../kv/range-cursor.js'
+import type {
+  DeleteOptions,
+  PutOptions,
+  RangeOptions,
+  ReadOptions,
+  UpdateOptions,
+} from '../kv/requests.js'
 import type { KeepAliveListener } from '../lease/keep-alive.js'
 import type { WatchOptions } from '../watch/watch.js'
 import type { Known } from './known-names.js'

@@ -3,7 +3,6 @@
 import { type Hash64, xxh64 } from '../membership/xxh64.js'
 import type { Ejection } from './ejection.js'
 import type { Instance } from './instance.js'
-import type { Pool } from './pool.js'
 
 /** An instance as the balancer sees it. */
 export class BalancerTarget {
@@ -21,7 +20,7 @@ export class BalancerTarget {
   /** Result of the health checks. */
   isHealthy = true
   /** The pool of available targets that contains this one; undefined if it is not available. */
-  pool: Pool | undefined
+  pool: { delete(target: BalancerTarget): void } | undefined
   /** When the target becomes available after an ejection; undefined if it is not waiting. */
   returnsAtMs: number | undefined
 

@@ -215,8 +215,9 @@ export class Balancer {
     target.returnsAtMs = ejection.availableAtMs(this.#deps.clock.now())
     if (target.returnsAtMs !== undefined) this.#returning.add(target)
     else if (isHealthy) {
-      target.pool = isPreferred ? this.#preferred : this.#fallback
-      target.pool.add(target)
+      const pool = isPreferred ? this.#preferred : this.#fallback
+      pool.add(target)
+      target.pool = pool
     }
   }
 
