@@ -4,8 +4,8 @@ import { setMaxListeners } from 'node:events'
 import type { Compare } from '../../client/index.js'
 import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
+import { KeyOwnership } from '../locks/lock-protocol.js'
 import { onAbort } from '../retry/abort.js'
-import { KeyOwnership } from '../session/key-ownership.js'
 import type { Session } from '../session/session.js'
 
 /** An acquired worker id; see `WorkerIds`. */

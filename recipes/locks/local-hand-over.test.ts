@@ -1,7 +1,6 @@
-/** A lock passes between callers on one session while the holder's key is still being deleted. */
+/** A lock passes between callers on one session, also if its requests fail or are late. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { PIPELINED } from '../../client/pipeline/guarantees.js'
 import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import type { RequestFault } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Mutex } from '../index.js'
@@ -15,14 +14,12 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
-/** A process whose single requests can fail or be late, although its client promises their order. */
 async function createHolder() {
   const { mutex, worker } = await sim.createContestant('a')
-  Object.defineProperty(worker.client, 'guarantees', { value: PIPELINED })
   return { mutex, worker, lock: await sim.acquire(mutex) }
 }
 
-test('a release and the next acquisition share one message', async () => {
+test('each caller sends two messages, and gets a higher token', async () => {
   const { client } = sim.worker('a', undefined, 'auto')
   const mutex = new Mutex(client, 'm')
   await sim.settle(mutex.using(() => {}))
@@ -30,25 +27,27 @@ test('a release and the next acquisition share one message', async () => {
   const use = () => mutex.using((lock) => lock.fencingToken)
   const tokens = await sim.settle(Promise.all(Array.from({ length: 10 }, use)))
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
-  expect(client.metrics().pipeline.batches - before).toBe(11)
+  expect(client.metrics().pipeline.batches - before).toBe(20)
 })
 
-test.each(FAULTS.flatMap((deletion) => FAULTS.map((creation) => [deletion, creation])))(
-  'the next caller gets a new key and token: deletion %s, creation %s',
-  async (deletion, creation) => {
+test.each(FAULTS.flatMap((deletion) => FAULTS.map((following) => [deletion, following])))(
+  'the next caller gets a new key and token: deletion %s, next request %s',
+  async (deletion, following) => {
     const { mutex, worker, lock } = await createHolder()
     const next = mutex.acquire().catch(() => mutex.acquire())
     await sim.run(10)
-    const faults = [deletion, creation].map((fault) => worker.injectFault('Txn', fault!))
+    const faults = [deletion, following].map((fault) => worker.injectFault('Txn', fault!))
     const released = lock.release().catch((error) => error.code)
-    for (const fault of faults.reverse()) {
+    for (const fault of faults) {
       const proceed = await sim.settle(fault)
       await sim.run(20)
       await sim.settle(proceed())
     }
     const second = await sim.settle(next)
     await sim.run(2_000)
-    expect(await sim.settle(released)).toBe(deletion === 'refused' ? 'no-space' : undefined)
+    // After a deletion without a response, the next request is its retry.
+    const isRefused = deletion === 'refused' || (deletion !== 'held' && following === 'refused')
+    expect(await sim.settle(released)).toBe(isRefused ? 'no-space' : undefined)
     expect(second.fencingToken).toBeGreaterThan(lock.fencingToken)
     const stored = await sim.settle(worker.client.kv.get(second.key))
     expect([second.held, stored?.createRevision]).toEqual([true, second.fencingToken])

@@ -2,13 +2,12 @@
 
 import type { Compare } from '../../client/index.js'
 import { recipeTelemetry } from '../../client/internal.js'
-import { KeyOwnership } from '../session/key-ownership.js'
 import type { LocalLock } from '../session/local-lock.js'
 import type { Session } from '../session/session.js'
 import type { SessionRunner } from '../session/session-runner.js'
 import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import type { GrantPolicy } from './grant-policy.js'
-import { type AcquireRequest, LockAttempt } from './lock-attempt.js'
+import { type AcquireRequest, KeyOwnership, LockAttempt } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'
 import { type LockSubject, observeAcquisition, observeHold } from './lock-telemetry.js'
 
@@ -43,8 +42,8 @@ export class LockAcquirer {
   ): Promise<KeyOwnership> {
     return this.#runObserved(options, async (localLock, waiting) => {
       waiting.setHolderReader((read) => policy.readHolder(read))
-      const shared = await localLock.acquire(waiting, request.shareAs, true)
-      if (shared !== undefined) return shared
+      const shared = await localLock.acquire(waiting, request.shareAs)
+      if (shared !== undefined) return shared as KeyOwnership
       const held = await new LockAttempt(policy, localLock, waiting, this.#label, request).run()
       return held!
     })
@@ -59,12 +58,23 @@ export class LockAcquirer {
     request: AcquireRequest,
     options: WaitOptions,
   ): Promise<KeyOwnership | undefined> {
-    return this.#runObserved(this.#withClientTimeout(options), async (localLock, waiting) => {
-      for (; localLock.isLocked; localLock = this.#getLocalLock(localLock.session))
-        if (await localLock.isBusy(waiting)) return localLock.acquireShared(request.shareAs)
-      await localLock.acquire(waiting)
-      return new LockAttempt(policy, localLock, waiting, this.#label, request, freeConditions).run()
-    })
+    return this.#runObserved(
+      this.#withClientTimeout(options),
+      async (localLock, waiting, session) => {
+        for (; localLock.isLocked; localLock = this.#getLocalLock(session))
+          if (await localLock.isBusy(waiting))
+            return localLock.acquireShared(request.shareAs) as KeyOwnership | undefined
+        await localLock.acquire(waiting)
+        return new LockAttempt(
+          policy,
+          localLock,
+          waiting,
+          this.#label,
+          request,
+          freeConditions,
+        ).run()
+      },
+    )
   }
 
   /**
@@ -94,7 +104,7 @@ export class LockAcquirer {
 
   #runObserved<Held extends KeyOwnership | undefined>(
     options: WaitOptions,
-    run: (localLock: LocalLock, waiting: WaitContext) => Promise<Held>,
+    run: (localLock: LocalLock, waiting: WaitContext, session: Session) => Promise<Held>,
   ): Promise<Held> {
     if (recipeTelemetry.observer === undefined) return this.#runWithLocalLock(options, run)
     const acquire = () => this.#runWithLocalLock(options, run)
@@ -103,10 +113,10 @@ export class LockAcquirer {
 
   #runWithLocalLock<T>(
     options: WaitOptions,
-    run: (localLock: LocalLock, waiting: WaitContext) => Promise<T>,
+    run: (localLock: LocalLock, waiting: WaitContext, session: Session) => Promise<T>,
   ): Promise<T> {
     return this.#sessionRunner.run(options, this.#label, (session, waiting) =>
-      run(this.#getLocalLock(session), waiting),
+      run(this.#getLocalLock(session), waiting, session),
     )
   }
 }

@@ -4,7 +4,7 @@ import type { Compare } from '../../client/index.js'
 import type { Activity } from '../../client/internal.js'
 import { checkInternalCall } from '../checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../errors.js'
-import { KeyOwnership } from '../session/key-ownership.js'
+import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
 export class LockHandle implements AsyncDisposable {

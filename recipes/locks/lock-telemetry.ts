@@ -2,7 +2,7 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { type LockKind, recipeTelemetry } from '../../client/internal.js'
-import type { KeyOwnership } from '../session/key-ownership.js'
+import type { KeyOwnership } from './lock-protocol.js'
 
 /** A lock or an election, as telemetry names it. */
 export interface LockSubject {

@@ -4,11 +4,11 @@ import { ConclaveError, op } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { isTransient } from '../errors.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
-import { KeyOwnership } from '../session/key-ownership.js'
 import type { LocalLock } from '../session/local-lock.js'
 import { deleteLeftoverKey, readKey } from '../session/own-key.js'
 import type { Session } from '../session/session.js'
 import type { WaitContext } from '../waiting/wait-context.js'
+import { KeyOwnership } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'
 
 /** Delay before a failed transaction is retried, in milliseconds. */

@@ -2,8 +2,8 @@
 
 import { op } from '../../client/index.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import type { KeyOwnership } from '../session/key-ownership.js'
 import { LockHandle } from './lock-handle.js'
+import type { KeyOwnership } from './lock-protocol.js'
 
 /** Permits that are held. */
 export class Permit extends LockHandle {

@@ -2,8 +2,8 @@
 
 import { compare, op } from '../../client/index.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import type { KeyOwnership } from '../session/key-ownership.js'
 import { LockHandle } from './lock-handle.js'
+import type { KeyOwnership } from './lock-protocol.js'
 
 /** A read lock that is held. */
 export class ReadLock extends LockHandle {}

@@ -1,12 +1,12 @@
 /** Chooses keys for sessions that can have several places in the same queue. */
 
 import { ConclaveError, type KeyValue } from '../../client/index.js'
-import type { KeyOwnership } from '../session/key-ownership.js'
 import type { LocalLock } from '../session/local-lock.js'
 import type { Session } from '../session/session.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import type { GrantPolicy } from './grant-policy.js'
-import { LockAttempt } from './lock-attempt.js'
+import type { KeyOwnership } from './lock-protocol.js'
+import { LockAttempt } from './lock-protocol.js'
 
 /** Upper bound on the number of keys that a session can have under one name. */
 const SLOTS_MAX = 10_000

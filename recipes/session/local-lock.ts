@@ -1,24 +1,23 @@
 /** Mutual exclusion between callers in this process that need the same key on the same session. */
 
 import { ConclaveError } from '../../client/index.js'
-import { runInCleanContext, sleep } from '../../client/internal.js'
 import type { WaitContext } from '../waiting/wait-context.js'
-import type { KeyOwnership } from './key-ownership.js'
-import { deleteLeftoverKey } from './own-key.js'
-import type { Session } from './session.js'
+import type { SessionLease } from './session-lease.js'
+import { StrayKeys } from './stray-keys.js'
+
+/** A held key that reentrant callers share. */
+export interface SharedOwnership {
+  addHandle(): this
+}
 
 interface QueuedCaller {
   /** Callers with the same value share the lock. Undefined if the lock is not reentrant. */
   readonly shareAs: string | undefined
-  /** Whether the caller checks {@link LocalLock.pendingDeletion}. */
-  readonly mayOverlap: boolean
-  readonly resolve: (shared: KeyOwnership | undefined) => void
+  readonly resolve: (shared: SharedOwnership | undefined) => void
 }
 
 /** Upper bound on queued callers. */
 const QUEUED_CALLERS_MAX = 100_000
-/** Delay before a failed deletion of a stray key is retried, in milliseconds. */
-const SWEEP_RETRY_DELAY_MS = 1_000
 
 /**
  * A first-come, first-served queue for one key of a session.
@@ -29,27 +28,25 @@ const SWEEP_RETRY_DELAY_MS = 1_000
  * same owner share one ownership.
  *
  * The local lock also deletes stray keys. A stray key appears if the server applies a request whose
- * caller has already given up.
+ * caller has already given up. The deletion waits for this lock, so it never hits a caller's key.
  */
 export class LocalLock {
-  readonly session: Session
+  readonly session: SessionLease
   readonly key: string
   /** Fencing token of the last holder, whose key still exists if its deletion is late or failed. */
   lastToken: number | undefined
   readonly #onUnused: () => void
   readonly #queue: QueuedCaller[] = []
   #isLocked = false
-  #pendingDeletion: Promise<void> | undefined
-  #sharedOwnership: { readonly held: KeyOwnership; readonly shareAs: string } | undefined
-  #isWatchingForStrayKey = false
-  #isSweeping = false
+  #sharedOwnership: { readonly held: SharedOwnership; readonly shareAs: string } | undefined
+  #strayKeys: StrayKeys | undefined
   /** Whether the cluster has confirmed that the current caller holds the key or waits for it. */
   #isConfirmed = false
   /** Callers of {@link isBusy} that wait for the current caller's response. */
   #observers: Set<(isBusy: boolean) => void> | undefined
 
   /** @param onUnused called when the lock is free and no caller is waiting for it. */
-  constructor(session: Session, key: string, onUnused: () => void) {
+  constructor(session: SessionLease, key: string, onUnused: () => void) {
     this.session = session
     this.key = key
     this.#onUnused = onUnused
@@ -58,23 +55,6 @@ export class LocalLock {
   /** Whether a caller holds the lock. */
   get isLocked(): boolean {
     return this.#isLocked
-  }
-
-  /**
-   * Whether the key's requests may be merged with those for other keys. Not during a hand-over
-   * between callers, which needs its requests in order.
-   */
-  get mayMerge(): boolean {
-    const isContended = this.#queue.length > 0 || this.#pendingDeletion !== undefined
-    return this.session.shouldMergeWrites && !isContended
-  }
-
-  /**
-   * Set while the previous holder is still deleting its key; see {@link releaseDuring}. Never
-   * rejects.
-   */
-  get pendingDeletion(): Promise<void> | undefined {
-    return this.#pendingDeletion
   }
 
   /**
@@ -111,7 +91,7 @@ export class LocalLock {
    * Returns another handle to the ownership that callers with this owner share. Undefined if they
    * do not share one.
    */
-  acquireShared(shareAs: string | undefined): KeyOwnership | undefined {
+  acquireShared(shareAs: string | undefined): SharedOwnership | undefined {
     if (shareAs === undefined || this.#sharedOwnership?.shareAs !== shareAs) return undefined
     return this.#sharedOwnership.held.addHandle()
   }
@@ -120,7 +100,6 @@ export class LocalLock {
    * Waits for the lock.
    *
    * @param shareAs owner of a reentrant lock. If this owner already holds the lock, it is shared.
-   * @param mayOverlap whether the caller may get the lock during a {@link pendingDeletion}.
    * @returns the shared ownership. Undefined if the caller is the only holder, which must
    *   {@link release} the lock.
    * @throws the error that ended the wait.
@@ -128,8 +107,7 @@ export class LocalLock {
   async acquire(
     waiting: WaitContext | undefined,
     shareAs?: string,
-    mayOverlap = false,
-  ): Promise<KeyOwnership | undefined> {
+  ): Promise<SharedOwnership | undefined> {
     try {
       waiting?.throwIfEnded()
     } catch (error) {
@@ -149,11 +127,11 @@ export class LocalLock {
       )
     waiting?.setObstacle('another caller on the same session is in front')
     return new Promise((resolve, reject) => {
-      const grant = (ownership: KeyOwnership | undefined) => {
+      const grant = (ownership: SharedOwnership | undefined) => {
         removeListener?.()
         resolve(ownership)
       }
-      const caller: QueuedCaller = { shareAs, mayOverlap, resolve: grant }
+      const caller: QueuedCaller = { shareAs, resolve: grant }
       this.#queue.push(caller)
       const removeListener = waiting?.onEnd((error) => {
         this.#queue.splice(this.#queue.indexOf(caller), 1)
@@ -163,7 +141,7 @@ export class LocalLock {
   }
 
   /** Shares an ownership with all callers that have the same owner, both queued and future ones. */
-  startSharing(held: KeyOwnership, shareAs: string): void {
+  startSharing(held: SharedOwnership, shareAs: string): void {
     this.#sharedOwnership = { held, shareAs }
     for (const caller of [...this.#queue]) {
       if (caller.shareAs !== shareAs) continue
@@ -182,34 +160,13 @@ export class LocalLock {
    * without acquiring it.
    */
   discardIfUnused(): void {
-    if (!this.#isLocked && !this.#isWatchingForStrayKey && !this.#isSweeping) this.#onUnused()
+    if (!this.#isLocked && !this.#strayKeys?.isActive) this.#onUnused()
   }
 
-  /**
-   * Passes the lock on while the key is being deleted, so that the deletion and the next caller's
-   * request share one write to the log. Only the pipeline keeps them in order.
-   *
-   * @returns false if the lock was not passed on. The caller must then {@link release} it.
-   */
-  releaseDuring(deletion: Promise<unknown>): boolean {
-    const mayOverlap = this.#queue[0]?.mayOverlap && this.#pendingDeletion === undefined
-    if (!mayOverlap || this.session.client.guarantees.order !== 'as issued') return false
-    this.release()
-    const forget = () => {
-      this.#pendingDeletion = undefined
-    }
-    this.#pendingDeletion = deletion.then(forget, forget)
-    return true
-  }
-
-  /** Passes the lock to the next caller, once no deletion is pending. */
+  /** Passes the lock to the next caller. */
   release(): void {
     this.#sharedOwnership = undefined
     this.#isConfirmed = false
-    if (this.#pendingDeletion !== undefined) {
-      void this.#pendingDeletion.then(() => this.release())
-      return
-    }
     const next = this.#queue.shift()
     if (next !== undefined) next.resolve(undefined)
     else {
@@ -221,67 +178,13 @@ export class LocalLock {
 
   /** Deletes the key if a request that got no response creates it after `revision`. */
   watchForStrayKey(revision: number): void {
-    if (this.#isWatchingForStrayKey || !this.session.alive) return
-    this.#isWatchingForStrayKey = true
-    void runInCleanContext(() => this.#watchStrayKeys(revision + 1))
+    this.#strayKeys ??= new StrayKeys(this)
+    this.#strayKeys.watch(revision + 1)
   }
 
   /** Retries a failed deletion of the key as soon as possible. */
   deleteKeyLater(): void {
-    if (this.session.alive) void this.#sweep()
-  }
-
-  async #watchStrayKeys(startRevision: number): Promise<void> {
-    const { client, signal } = this.session
-    let from = startRevision
-    while (this.session.alive) {
-      try {
-        const watcher = client.watch(this.key, {
-          startRevision: from,
-          filters: ['no-delete'],
-          signal,
-        })
-        for await (const { kv } of watcher) {
-          from = kv.modRevision + 1
-          void this.#sweep()
-        }
-      } catch (error) {
-        if (!this.session.alive || client.closed) return
-        if (error instanceof ConclaveError && error.code === 'compacted')
-          from = error.compactRevision + 1
-        void this.#sweep()
-        await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
-      }
-    }
-  }
-
-  /**
-   * Deletes a stray key when the lock is free. Retries until it succeeds or the session is lost.
-   */
-  async #sweep(): Promise<void> {
-    if (this.#isSweeping) return
-    this.#isSweeping = true
-    const { client, signal } = this.session
-    while (!(await this.#trySweep()) && this.session.alive)
-      await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
-  }
-
-  /** Returns false if a stray key may remain. */
-  async #trySweep(): Promise<boolean> {
-    try {
-      await this.acquire(undefined)
-    } catch {
-      return false
-    }
-    this.#isSweeping = false
-    try {
-      await deleteLeftoverKey(this.session, this.key)
-      return true
-    } catch {
-      this.#isSweeping = true
-      return false
-    } finally {
-      this.release()
-    }
+    this.#strayKeys ??= new StrayKeys(this)
+    if (this.session.alive) void this.#strayKeys.sweep()
   }
 }

@@ -3,13 +3,13 @@
 import { compare, type KeyValue, op } from '../../client/index.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { MergedWrites } from '../waiting/merged-writes.js'
-import type { Session } from './session.js'
+import type { SessionLease } from './session-lease.js'
 
 const deletions = new MergedWrites()
 
 /** Reads a key. Returns undefined if the session is lost before a member responds. */
 export function readKey(
-  session: Session,
+  session: SessionLease,
   key: string,
 ): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number } | undefined> {
   const read = async () => {
@@ -22,15 +22,13 @@ export function readKey(
 /**
  * Deletes a key if it still has the given create revision.
  *
- * @param mayMerge whether the request may wait for others in this turn of the event loop.
  * @returns undefined if the session is lost before a member responds. `sure` is false after a
  *   retry, since an earlier request may have deleted the key.
  */
 export function deleteKey(
-  session: Session,
+  session: SessionLease,
   key: string,
   createRevision: number,
-  mayMerge = false,
 ): Promise<{ readonly deleted: boolean; readonly sure: boolean } | undefined> {
   const { client } = session
   let tries = 0
@@ -38,7 +36,7 @@ export function deleteKey(
     tries++
     const condition = compare(key).createRevision('=', createRevision)
     const write = op.delete(key)
-    const isMerged = mayMerge && tries === 1
+    const isMerged = session.shouldMergeWrites && tries === 1
     const deleted =
       (isMerged && !!(await deletions.tryCommit(client, { prefix: key, condition, write }))) ||
       (await client.txn().if(condition).then(write).commit()).succeeded
@@ -48,7 +46,7 @@ export function deleteKey(
 }
 
 /** Deletes a key of this session that no object in this process holds. */
-export async function deleteLeftoverKey(session: Session, key: string): Promise<void> {
+export async function deleteLeftoverKey(session: SessionLease, key: string): Promise<void> {
   const found = await readKey(session, key)
   if (found?.kv?.lease === session.id) await deleteKey(session, key, found.kv.createRevision)
 }

@@ -1,7 +1,7 @@
 /** A lease that is kept alive, with a signal that aborts when it is lost. */
 
 import { setMaxListeners } from 'node:events'
-import { ConclaveError, type KeepAlive, type Keyspace, type Timer } from '../../client/index.js'
+import { ConclaveError, type KeepAlive, type Keyspace } from '../../client/index.js'
 import {
   checkOptionNames,
   describeValue,
@@ -18,6 +18,7 @@ import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
 import { CLOSE_TIMEOUT_MS } from './closing.js'
 import { type ActiveLease, assertTransferable, grantLease, renewLease } from './lease.js'
+import { LeaseDeadline } from './lease-deadline.js'
 import { LocalLock } from './local-lock.js'
 import {
   checkSessionOptions,
@@ -75,15 +76,12 @@ export class Session implements AsyncDisposable {
   readonly done: Promise<LostError>
   #resolveDone: (error: LostError) => void = () => {}
   readonly #controller = new AbortController()
-  readonly #marginMs: number
+  readonly #deadline: LeaseDeadline
   readonly #keySuffix: string
   readonly #keepAlive: KeepAlive
   readonly #lossListeners = new LinkedList<(error: LostError) => void>()
   readonly #binding: LeaseBinding | undefined
   readonly #localLocks = new Map<string, LocalLock>()
-  /** Earliest time at which the lease can expire on the server, on the client's monotonic clock. */
-  #leaseEndsAtMs: number
-  #timer: Timer | undefined
   #lost: LostError | undefined
   #closing: Promise<void> | undefined
   /** After a reset of the store, other clients may hold this session's keys. */
@@ -100,8 +98,10 @@ export class Session implements AsyncDisposable {
     this.ttlSeconds = lease.ttlSeconds
     this.isResumed = lease.isResumed
     this.owner = options.owner ?? generateOwner(client)
-    this.#marginMs = options.marginMs ?? lease.ttlSeconds * 100
-    this.#leaseEndsAtMs = lease.grantedAtMs + lease.ttlSeconds * 1000
+    const marginMs = options.marginMs ?? lease.ttlSeconds * 100
+    this.#deadline = new LeaseDeadline(client.clock, marginMs, () =>
+      this.lose('expired', this.#createExpiredError()),
+    )
     this.done = new Promise((resolve) => {
       this.#resolveDone = resolve
     })
@@ -109,7 +109,7 @@ export class Session implements AsyncDisposable {
     setMaxListeners(0, this.#controller.signal)
     getRenewedLeases(client).add(this.id)
     this.#keepAlive = client.lease.keepAlive(lease, {
-      onRenewed: (sentAtMs, ttlSeconds) => this.#extendLease(sentAtMs, ttlSeconds),
+      onRenewed: (sentAtMs, ttlSeconds) => this.#deadline.extend(sentAtMs, ttlSeconds),
       onLost: (error) => this.lose(toLossReason(error), error),
     })
     // The client may come from an older copy of the package.
@@ -121,7 +121,7 @@ export class Session implements AsyncDisposable {
         onLost: () => this.lose('disconnected'),
       })
     client.on?.('store-reset', this.#onReset)
-    this.#scheduleExpiry()
+    this.#deadline.extend(lease.grantedAtMs, lease.ttlSeconds)
   }
 
   /**
@@ -203,14 +203,13 @@ export class Session implements AsyncDisposable {
 
   /** Whether the session is alive. False as soon as the clock has reached {@link aliveUntilMs}. */
   get alive(): boolean {
-    if (this.#lost === undefined && this.#getRemainingMs() <= 0)
-      this.lose('expired', this.#createExpiredError())
+    this.#deadline.check()
     return this.#lost === undefined
   }
 
   /** Time at which `signal` aborts unless the lease is renewed, on the client's monotonic clock. */
   get aliveUntilMs(): number {
-    return this.#leaseEndsAtMs - this.#marginMs
+    return this.#deadline.atMs
   }
 
   /** Throws if the session is lost. @throws {LostError} */
@@ -289,43 +288,26 @@ export class Session implements AsyncDisposable {
     return name + this.#keySuffix
   }
 
-  #getRemainingMs(): number {
-    return this.aliveUntilMs - this.client.clock.now()
-  }
-
   /** Creates the error for a deadline that passed without a response from the server. */
   #createExpiredError(): ConclaveError {
     const text = `No request to renew the lease got a response for ${this.ttlSeconds} s.`
     return new ConclaveError('lease-expired', text)
   }
 
-  #extendLease(sentAtMs: number, ttlSeconds: number): void {
-    if (this.#lost !== undefined) return
-    this.#leaseEndsAtMs = Math.max(this.#leaseEndsAtMs, sentAtMs + ttlSeconds * 1000)
-    this.#scheduleExpiry()
-  }
-
-  #scheduleExpiry(): void {
-    this.#timer?.cancel()
-    this.#timer = this.client.clock.after(Math.max(0, this.#getRemainingMs()), () => {
-      if (this.alive) this.#scheduleExpiry()
-    })
-  }
-
   /** @internal Marks the session as lost. */
   lose(reason: LossReason, cause?: ConclaveError): void {
     if (this.#lost !== undefined) return
     this.#lost = new LostError(`The session ${this.id.toString(16)}`, reason, cause)
-    this.#timer?.cancel()
+    this.#deadline.stop()
     this.#keepAlive.close()
     this.#binding?.close()
     this.client.off?.('store-reset', this.#onReset)
     getRenewedLeases(this.client).delete(this.id)
-    if (reason === 'expired') abandonLease(this.client, this.id, this.#leaseEndsAtMs)
+    if (reason === 'expired') abandonLease(this.client, this.id, this.#deadline.leaseEndsAtMs)
     // A restored backup may contain the lease and its keys. After a disconnection, the members may
     // have seen no hang-up.
     if (reason === 'store-reset' || reason === 'disconnected')
-      abandonLease(this.client, this.id, this.client.clock.now() + this.#marginMs)
+      abandonLease(this.client, this.id, this.client.clock.now() + this.#deadline.marginMs)
     const lost = this.#lost
     // Any request may be the first to notice the loss, and the listeners belong to others.
     runInCleanContext(() => {

@@ -2,17 +2,16 @@
  * Commits a step, such as the start of a run, as one transaction. A step belongs to a lane: a job
  * has one lane, or several if each tick runs on several nodes.
  *
- * Each lane has a counter, which records its last handled tick. Every step changes the counter,
- * provided that it has not changed since the node read it to decide on the step. If several nodes
- * decide on a step based on the same counter, only one of them succeeds. The transaction also
- * requires that the job and its pauses are unchanged. If the step starts a run, the transaction
- * creates the run's marker, a key with the node's lease. The revision of the transaction is the
- * marker's create revision and the run's fencing token. Since only steps create markers, an
- * unchanged counter also proves that no other run has started in the lane.
+ * Each lane has a counter, which records its last handled tick. Invariants:
  *
- * If the response is lost, the transaction is retried. If the first attempt was applied, the
- * conditions of the second one fail, and the marker or counter that it reads contains this step's
- * nonce.
+ * 1. A tick is claimed at most once. Every step changes the counter, and requires that it has not
+ *    changed since the node decided on the step.
+ * 2. A step follows the current job: it also requires that the job and its pauses are unchanged.
+ * 3. Every started run has a marker, a key on its node's lease, from the same transaction. The
+ *    marker's create revision is the run's fencing token. Only steps create markers, so an
+ *    unchanged counter proves that no other run has started in the lane.
+ * 4. A retry after a lost response commits nothing twice. If the first attempt was applied, the
+ *    conditions fail, and the marker or counter that the retry reads has this step's nonce.
  */
 
 import { type Compare, compare, type Op, op } from '../../../client/index.js'

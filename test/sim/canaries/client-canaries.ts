@@ -24,7 +24,7 @@ export const CLIENT_CANARIES: readonly Canary[] = [
       'etcd #11456, found by Jepsen: a lock was granted after a wait without checking that its own key, and therefore its lease, still existed.',
     patches: [
       {
-        file: 'recipes/locks/lock-attempt.js',
+        file: 'recipes/locks/lock-protocol.js',
         find: 'position = await this.#decide();',
         replace: 'position = { blockers: undefined, revision: 0 };',
       },

@@ -1,0 +1,430 @@
+/**
+ * The protocol behind all locks, semaphores and elections: join, wait, hold, release.
+ *
+ * A contender creates a key on its session's lease. The key's create revision is its place in the
+ * queue and its fencing token. A mutex is granted to the oldest key (lock-queue.ts).
+ *
+ * Invariants:
+ *
+ * 1. A caller gets the lock only after one transaction has shown both that its key exists and that
+ *    no older key blocks it. An event or a failed request proves neither. Later keys are newer, so
+ *    nothing can block the key again.
+ * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
+ *    session is lost before its lease can expire (lease-deadline.ts).
+ * 3. A late or repeated request never affects a later holder: a join requires that the key is
+ *    missing, and a deletion names the create revision (own-key.ts).
+ * 4. One caller at a time uses a session's key: it has the local lock (local-lock.ts) from before
+ *    the join until after the deletion.
+ *
+ * By 1, a second holder needs the key of the first to be gone; by 2 to 4, the first no longer holds
+ * the lock by then. Only the fencing token helps if a process pauses after it has checked its lock,
+ * or if another program deletes the key or revokes the lease.
+ */
+
+import { setMaxListeners } from 'node:events'
+import {
+  type Compare,
+  ConclaveError,
+  compare,
+  type KeyValue,
+  type OpResult,
+  op,
+  type Timer,
+  type Watcher,
+} from '../../client/index.js'
+import { type Activity, sleep } from '../../client/internal.js'
+import { isTransient, type LossReason, LostError, NotHeldError } from '../errors.js'
+import { trackRequest } from '../retry/unanswered-requests.js'
+import { waitWithCloseTimeout } from '../session/closing.js'
+import type { LocalLock } from '../session/local-lock.js'
+import { deleteKey, readKey } from '../session/own-key.js'
+import type { SessionLease } from '../session/session-lease.js'
+import type { WaitContext } from '../waiting/wait-context.js'
+import { commitJoin, type JoinResult } from './commit-join.js'
+import type { Blockers, GrantPolicy } from './grant-policy.js'
+import { waitForChange } from './wait-for-change.js'
+
+/** The key to create. */
+export interface AcquireRequest {
+  readonly value: Uint8Array | string
+  /** Requests with the same value share the lock. Undefined if the lock is not reentrant. */
+  readonly shareAs?: string | undefined
+}
+
+/** Delay before a failed request is retried, in milliseconds. */
+const RETRY_MS = 100
+/** How long a key must be held before it is watched for deletion, in milliseconds. */
+const WATCH_AFTER_MS = 1_000
+
+interface QueuePosition {
+  /** Undefined if the key is granted. */
+  readonly blockers: Blockers | undefined
+  /** Revision at which the blockers were read. */
+  readonly revision: number
+}
+
+/** Joins and waits. The caller has the local lock, which the attempt releases unless it succeeds. */
+export class LockAttempt {
+  readonly #policy: GrantPolicy
+  readonly #session: SessionLease
+  readonly #localLock: LocalLock
+  readonly #waiting: WaitContext
+  readonly #label: string
+  readonly #request: AcquireRequest
+  /** Conditions for creating the key, if the caller does not want to wait. */
+  readonly #freeConditions: readonly Compare[] | undefined
+  /** Create revision of the key, once it is known to exist. */
+  #token: number | undefined
+
+  /**
+   * @param freeConditions conditions for creating the key. With a list, even an empty one, the
+   *   attempt gives up if the key is blocked. Without, it waits.
+   */
+  constructor(
+    policy: GrantPolicy,
+    localLock: LocalLock,
+    waiting: WaitContext,
+    label: string,
+    request: AcquireRequest,
+    freeConditions?: readonly Compare[],
+  ) {
+    this.#policy = policy
+    this.#session = localLock.session
+    this.#localLock = localLock
+    this.#waiting = waiting
+    this.#label = label
+    this.#request = request
+    this.#freeConditions = freeConditions
+  }
+
+  /** Returns undefined if the key is blocked and the caller does not want to wait. */
+  async run(): Promise<KeyOwnership | undefined> {
+    let held: KeyOwnership | undefined
+    try {
+      let position = await this.#join()
+      while (position?.blockers !== undefined) {
+        if (this.#freeConditions && position.blockers.watched.length > 0) return undefined
+        await this.#waitForBlockers(position.blockers, position.revision)
+        position = await this.#decide()
+      }
+      this.#waiting.throwIfEnded()
+      if (this.#token === undefined) return undefined
+      held = new KeyOwnership(this.#localLock, this.#label, this.#token)
+      const { shareAs } = this.#request
+      if (shareAs !== undefined) this.#localLock.startSharing(held, shareAs)
+      return held
+    } finally {
+      if (held === undefined) await this.#withdraw()
+    }
+  }
+
+  /**
+   * Returns the ownership of a key that an earlier process left on the lease. Deletes the key and
+   * returns undefined if it has not been granted yet.
+   */
+  async resume(token: number): Promise<KeyOwnership | undefined> {
+    let held: KeyOwnership | undefined
+    try {
+      this.#token = token
+      const { blockers } = await this.#decide()
+      // A granted key must not be deleted, even if the wait has ended.
+      if (blockers === undefined) this.#token = undefined
+      this.#waiting.throwIfEnded()
+      if (blockers === undefined) held = new KeyOwnership(this.#localLock, this.#label, token)
+      return held
+    } catch (error) {
+      this.#token = undefined
+      if (error instanceof LostError && error.reason === 'deleted') return undefined
+      throw error
+    } finally {
+      if (held === undefined) await this.#withdraw()
+    }
+  }
+
+  /** Joins the queue. Returns undefined if it is not free and the caller does not want to wait. */
+  async #join(): Promise<QueuePosition | undefined> {
+    for (let hasFailed = false; ; ) {
+      this.#waiting.throwIfEnded()
+      let result: JoinResult
+      const settle = trackRequest(this.#session.client)
+      try {
+        result = await this.#createKey()
+      } catch (error) {
+        if (await this.#isQueuedAfterError(error)) return this.#decide()
+        hasFailed = true
+        continue
+      } finally {
+        settle()
+      }
+      const { succeeded, responses, revision } = result
+      if (succeeded) {
+        this.#token = revision
+        return this.#toPosition(responses.slice(1), revision, revision)
+      }
+      const existing = responses[0]?.type === 'get' ? responses[0].kvs[0] : undefined
+      if (existing !== undefined) {
+        if (hasFailed && this.#adopt(existing)) return this.#decide()
+        // An earlier caller or process has left the key, and may have used its token.
+        await deleteKey(this.#session, this.#localLock.key, existing.createRevision)
+      } else if (this.#policy.handleRefusedJoin) await this.#policy.handleRefusedJoin(this.#waiting)
+      else return void this.#localLock.notifyObservers(true)
+    }
+  }
+
+  /** Creates the key and reads what is in front. Has no signal, so that its outcome is known. */
+  #createKey(): Promise<JoinResult> {
+    const { key, session } = this.#localLock
+    const policy = this.#policy
+    const conditions = [...(this.#freeConditions ?? []), ...(policy.joinConditions?.() ?? [])]
+    const put = op.put(key, this.#request.value, { lease: session.id })
+    const txn = session.client
+      .txn()
+      .if(compare(key).missing(), ...conditions)
+      .then(put, ...policy.createReadOps(undefined))
+      .else(op.get(key))
+    return commitJoin(session, policy, txn)
+  }
+
+  /**
+   * Finds out whether a join without a response has created the key. If not, the request may still
+   * arrive after the caller has gone; the local lock then deletes its key.
+   *
+   * @throws the error, if a retry cannot help.
+   */
+  async #isQueuedAfterError(error: unknown): Promise<boolean> {
+    if (!(error instanceof ConclaveError)) throw error
+    if (error.code === 'lease-not-found') this.#session.lose('expired', error)
+    this.#session.check()
+    if (error.outcomeUnknown) {
+      const found = await readKey(this.#session, this.#localLock.key)
+      if (found?.kv !== undefined && this.#adopt(found.kv)) return true
+      this.#localLock.watchForStrayKey(found?.revision ?? 0)
+    }
+    if (!isTransient(error)) throw error
+    await sleep(this.#session.client.clock, RETRY_MS, this.#waiting.signal)
+    return false
+  }
+
+  /**
+   * Takes a key as this attempt's own, unless an earlier holder may have used it, or the late request
+   * of an earlier attempt has created it with another value, such as another number of permits.
+   */
+  #adopt({ createRevision, value }: KeyValue): boolean {
+    if (this.#session.isResumed || createRevision === this.#localLock.lastToken) return false
+    if (!Buffer.from(this.#request.value).equals(value)) return false
+    this.#token = createRevision
+    return true
+  }
+
+  /** A mutex watches only the key directly in front, so one release wakes one waiter. */
+  async #waitForBlockers({ watched }: Blockers, revision: number): Promise<void> {
+    if (watched.length > 0) await waitForChange(this.#waiting, watched, revision)
+  }
+
+  /** Reads the key's position in the queue, on the condition that the key still exists. */
+  async #decide(): Promise<QueuePosition> {
+    const { key, session } = this.#localLock
+    const token = this.#token!
+    for (;;) {
+      this.#waiting.throwIfEnded()
+      const settle = trackRequest(session.client)
+      try {
+        const { succeeded, responses, revision } = await session.client
+          .txn()
+          .if(compare(key).createRevision('=', token))
+          .then(...this.#policy.createReadOps(token))
+          .commit({ signal: this.#waiting.signal })
+        if (!succeeded) {
+          this.#token = undefined
+          throw new LostError(this.#label, 'deleted')
+        }
+        return this.#toPosition(responses, token, revision)
+      } catch (error) {
+        this.#waiting.throwIfEnded()
+        if (!isTransient(error)) throw error
+        await sleep(session.client.clock, RETRY_MS, this.#waiting.signal)
+      } finally {
+        settle()
+      }
+    }
+  }
+
+  #toPosition(results: readonly OpResult[], token: number, revision: number): QueuePosition {
+    const blockers = this.#policy.findBlockers(results, token)
+    this.#waiting.setObstacle(blockers?.reason)
+    if (blockers !== undefined) this.#localLock.setConfirmed(true)
+    return { blockers, revision }
+  }
+
+  /** Leaves the queue, and releases the local lock. */
+  async #withdraw(): Promise<void> {
+    this.#localLock.setConfirmed(false)
+    try {
+      if (this.#token !== undefined && this.#session.alive)
+        await deleteKey(this.#session, this.#localLock.key, this.#token)
+    } catch {
+      // The caller gets the error that ended the attempt.
+      this.#localLock.deleteKeyLater()
+    }
+    this.#localLock.release()
+  }
+}
+
+/**
+ * Holds and releases a granted key. It is lost with the session. A deletion by another program is
+ * noticed only afterwards: by a watch if the key is held for more than a second, or else on release.
+ */
+export class KeyOwnership {
+  readonly session: SessionLease
+  readonly key: string
+  /** Create revision of the key. */
+  readonly fencingToken: number
+  /** Reports the hold to telemetry. It ends with the ownership. */
+  activity: Activity | undefined
+  readonly #label: string
+  readonly #localLock: LocalLock
+  /** Undefined until {@link signal} is read, since an abort signal is expensive. */
+  #controller: AbortController | undefined
+  /** Why the ownership was lost. */
+  #lossError: LostError | undefined
+  #state: 'held' | 'released' | 'lost' = 'held'
+  /**
+   * Number of lock handles that share the key and have not been released yet. Exceeds 1 only for a
+   * reentrant lock.
+   */
+  #handleCount = 1
+  #timer: Timer | undefined
+  #watcher: Watcher | undefined
+  readonly #removeLossListener: () => void
+
+  /** @param label subject of error messages, such as "The lock 'a'". */
+  constructor(localLock: LocalLock, label: string, fencingToken: number) {
+    this.#localLock = localLock
+    this.session = localLock.session
+    this.key = localLock.key
+    this.#label = label
+    this.fencingToken = fencingToken
+    localLock.setConfirmed(true)
+    localLock.lastToken = fencingToken
+    this.#removeLossListener = this.session.onLost((error) => this.lose(error.reason, error))
+    this.#timer = this.session.client.clock.after(WATCH_AFTER_MS, () => void this.#watchKey())
+  }
+
+  /** Aborts when the ownership is lost. */
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      setMaxListeners(0, this.#controller.signal)
+      if (this.#lossError !== undefined) this.#controller.abort(this.#lossError)
+    }
+    return this.#controller.signal
+  }
+
+  /** The current state. Changes to `lost` as soon as the lease deadline has passed. */
+  get state(): 'held' | 'released' | 'lost' {
+    if (this.#state === 'held' && !this.session.alive) this.lose('expired')
+    return this.#state
+  }
+
+  /** Returns transaction conditions that fail once the key has been deleted or replaced. */
+  guard(): Compare[] {
+    return [compare(this.key).createRevision('=', this.fencingToken)]
+  }
+
+  /** Adds a handle, which must be released separately. */
+  addHandle(): this {
+    this.#handleCount++
+    return this
+  }
+
+  /** Throws if the key is not held. @throws {LostError | NotHeldError} */
+  check(): void {
+    const { state } = this
+    if (state === 'lost') throw this.#lossError
+    if (state === 'released') throw new NotHeldError(this.#label)
+  }
+
+  /** Marks the ownership as lost, unless it has already been released or lost. */
+  lose(reason: LossReason, cause?: unknown): LostError {
+    const error = this.#lossError ?? new LostError(this.#label, reason, cause)
+    if (this.#state === 'held') {
+      this.#end('lost')
+      // Closing a session is a way to release its keys.
+      if (reason !== 'closed') this.activity?.fail(error)
+      this.activity?.end(reason === 'closed' ? 'released' : 'lost')
+      this.#abort(error)
+      this.#localLock.release()
+    }
+    return error
+  }
+
+  /**
+   * Releases one handle. Releasing the last one deletes the key.
+   *
+   * Resolves when the server has responded or the session is lost, or after 3 s at the latest. In
+   * that case, the deletion continues in the background.
+   *
+   * @throws {LostError} if the ownership was lost.
+   * @throws {NotHeldError} if it was already released.
+   * @throws {ConclaveError} if the server rejects the deletion, for example with
+   *   `permission-denied`. The deletion is retried until the session ends.
+   */
+  async release(): Promise<void> {
+    this.check()
+    if (--this.#handleCount > 0) return
+    this.#end('released')
+    this.activity?.end('released')
+    this.#localLock.stopSharing()
+    this.#localLock.setConfirmed(false)
+    await waitWithCloseTimeout(this.session.client, this.#delete())
+  }
+
+  async #delete(): Promise<void> {
+    try {
+      const result = await deleteKey(this.session, this.key, this.fencingToken)
+      // Once the session is lost, the server deletes the key itself.
+      if (result === undefined || result.deleted || !result.sure || !this.session.alive) return
+      const lost = new LostError(this.#label, 'deleted')
+      this.#abort(lost)
+      throw lost
+    } catch (error) {
+      // Otherwise the key would block other clients until the session ends.
+      if (!(error instanceof LostError)) this.#localLock.deleteKeyLater()
+      throw error
+    } finally {
+      this.#localLock.release()
+    }
+  }
+
+  #abort(error: LostError): void {
+    this.#lossError = error
+    this.#controller?.abort(error)
+  }
+
+  #end(state: 'released' | 'lost'): void {
+    this.#state = state
+    this.#removeLossListener()
+    this.#timer?.cancel()
+    this.#watcher?.close()
+  }
+
+  async #watchKey(): Promise<void> {
+    let startRevision = this.fencingToken + 1
+    while (this.#state === 'held') {
+      try {
+        const { client } = this.session
+        this.#watcher = client.watch(this.key, { startRevision, filters: ['no-put'] })
+        for await (const _deletion of this.#watcher) this.lose('deleted')
+      } catch {
+        if (this.#state !== 'held' || this.session.client.closed) return
+        // No caller awaits this. After a failed read, the next watch leads to another one.
+        const found = await readKey(this.session, this.key).catch(() => undefined)
+        if (found !== undefined) {
+          if (found.kv?.createRevision !== this.fencingToken) this.lose('deleted')
+          startRevision = found.revision + 1
+        }
+        await sleep(this.session.client.clock, WATCH_AFTER_MS, this.signal)
+      }
+    }
+  }
+}
