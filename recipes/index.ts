@@ -19,6 +19,21 @@ export type {
   ScopeOptions,
 } from './coordinator/options.js'
 export type { ClosableServer, RegisterOptions } from './coordinator/own-registration.js'
+export {
+  LimitError,
+  type LossReason,
+  LostError,
+  NotHeldError,
+  TakenError,
+  UpgradeError,
+} from './core/errors.js'
+export type { Failure, FailureCause } from './core/failure-record.js'
+export type { SessionOptions } from './core/session/options.js'
+export type { ReleaseOn, ReleaseOptions } from './core/session/release-options.js'
+export { Session } from './core/session/session.js'
+export type { SessionBase } from './core/session/session-runner.js'
+export { SessionSource } from './core/session/source.js'
+export type { WaitOptions } from './core/waiting/wait-context.js'
 export { Counter, CounterOverflowError } from './counters/counter.js'
 export { Sequence, type SequenceOptions } from './counters/sequence.js'
 export { type WorkerIdHolder, type WorkerIdOptions, WorkerIds } from './counters/worker-id.js'
@@ -64,16 +79,6 @@ export {
   type Recovered,
   type StopOptions,
 } from './deprecated.js'
-export {
-  LimitError,
-  type LossReason,
-  LostError,
-  NotHeldError,
-  TakenError,
-  UpgradeError,
-} from './errors.js'
-export type { Failure, FailureCause } from './failure-record.js'
-export { type HttpCheckOptions, httpCheck, tcpCheck } from './host/probes.js'
 export {
   type InspectListOptions,
   type InspectOptions,
@@ -176,6 +181,7 @@ export {
   type HealthCheckOptions,
   type RunningHealthChecks,
 } from './registry/health.js'
+export { type HttpCheckOptions, httpCheck, tcpCheck } from './registry/host/probes.js'
 export type {
   Instance,
   InstanceChange,
@@ -189,11 +195,6 @@ export { type DrainOptions, Registration } from './registry/registration.js'
 export { Registry, type RegistryOptions } from './registry/registry.js'
 export { Service } from './registry/service.js'
 export type { ServiceEvents, ServiceOptions } from './registry/service-options.js'
-export type { SessionOptions } from './session/options.js'
-export type { ReleaseOn, ReleaseOptions } from './session/release-options.js'
-export { Session } from './session/session.js'
-export type { SessionBase } from './session/session-runner.js'
-export { SessionSource } from './session/source.js'
 export {
   ConflictError,
   type Isolation,
@@ -202,4 +203,3 @@ export {
   Transaction,
   type TransactionEntry,
 } from './stm/stm.js'
-export type { WaitOptions } from './waiting/wait-context.js'

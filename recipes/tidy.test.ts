@@ -66,7 +66,8 @@ test.each(RULES)('$rule', ({ pattern, examples, except }) => {
 })
 
 test('the folders of the recipes do not import each other in a cycle, not even types', () => {
-  const folderOf = (path: string) => /^recipes\/([^/]+)/.exec(path)?.[1]?.replace(/\.[jt]s$/, '')
+  const folderOf = (path: string) =>
+    /^recipes\/(?:core\/)?([^/]+)/.exec(path)?.[1]?.replace(/\.[jt]s$/, '')
   const imported = new Map<string, Set<string>>()
   for (const [path, code] of SOURCES)
     for (const [, target] of code.matchAll(/(?:from |import\()'(\.[^']+)'/g)) {

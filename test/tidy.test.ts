@@ -19,7 +19,7 @@ const CLIENT_SIDE = [
   'client/host',
   'client',
   'recipes',
-  'recipes/host',
+  'recipes/adapters',
   'dashboard',
 ] as const
 const SERVER_SIDE = [
@@ -137,14 +137,12 @@ function findImportError(from: string, to: string): string | undefined {
   // Coordinators for tests. Programs that only start a server do not load them.
   if (/^server\/testing\/(job-clock|start-test-coordinator)\.ts$/.test(from) && there === 'recipes')
     return undefined
-  if (here === 'recipes' || here === 'recipes/host') {
+  if (here === 'recipes' || here === 'recipes/adapters') {
     if (['client/index.ts', 'client/internal.ts'].includes(to) || there === 'recipes')
       return undefined
     // This module must run before grpc-js. Importing client/index.ts for this purpose would not
     // work in bundles, because bundlers drop imports without names.
-    if (here === 'recipes/host' && to === 'client/host/bundled-require.ts') return undefined
-    // The entry point also exports the health probes, which depend only on Node.
-    if (from === 'recipes/index.ts' && to === 'recipes/host/probes.ts') return undefined
+    if (here === 'recipes/adapters' && to === 'client/host/bundled-require.ts') return undefined
     return 'recipes may import only client/index.ts and client/internal.ts'
   }
   if (clientHere >= 0)
@@ -170,6 +168,31 @@ describe('imports', () => {
     expect(wrong).toEqual([])
   })
 
+  const published = new Map(
+    all.filter(({ isTest }) => !isTest).map((source) => [source.path, imports(source)]),
+  )
+  const listPaths = (folder: string) =>
+    [...published.keys()].filter((path) => path.startsWith(`${folder}/`))
+
+  test.each(['client/kv', 'recipes/core', 'recipes/locks', 'recipes/registry'])(
+    'in %s form no cycle, not even those of types',
+    (folder) => {
+      const isInCycle = (path: string) => {
+        const reached = new Set(published.get(path))
+        for (const other of reached)
+          for (const next of published.get(other) ?? []) reached.add(next)
+        return reached.has(path)
+      }
+      expect(listPaths(folder)).not.toEqual([])
+      expect(listPaths(folder).filter(isInCycle)).toEqual([])
+    },
+  )
+
+  test('in recipes/core name no recipe', () => {
+    const imported = listPaths('recipes/core').flatMap((path) => published.get(path)!)
+    expect(imported.filter((path) => !/^(client|recipes\/core)\//.test(path))).toEqual([])
+  })
+
   test('from test/ do not occur in published code', () => {
     const wrong = all
       .filter((source) => !source.isTest && !/^(test|examples)\//.test(source.path))
@@ -188,14 +211,14 @@ describe('imports', () => {
     ['dashboard/api/locks.ts', 'server/config/limits.ts', /later layer/],
     ['client/kv/kv.ts', 'server/config/limits.ts', /later layer/],
     ['recipes/locks/mutex.ts', 'client/kv/kv.ts', /index/],
-    ['recipes/index.ts', 'recipes/host/grpc-resolver.ts', /index/],
-    ['recipes/host/grpc-resolver.ts', 'client/kv/kv.ts', /index/],
+    ['recipes/index.ts', 'recipes/adapters/grpc/grpc-resolver.ts', /index/],
+    ['recipes/adapters/grpc/grpc-resolver.ts', 'client/kv/kv.ts', /index/],
   ])('%s may not import %s', (from, to, message) => {
     expect(findImportError(from, to)).toMatch(message)
   })
 
   test.each([
-    ['recipes/host/grpc-resolver.ts', 'recipes/registry/service.ts'],
+    ['recipes/adapters/grpc/grpc-resolver.ts', 'recipes/registry/service.ts'],
     ['server/storage/wal.ts', 'server/raft/raft.ts'],
   ])('%s may import %s', (from, to) => {
     expect(findImportError(from, to)).toBeUndefined()
@@ -254,9 +277,11 @@ describe('folders', () => {
 })
 
 describe('system APIs', () => {
-  /** Whether a file may use them: hosts, the command line, the page, examples, scripts and tests. */
+  /** Whether a file may use them: hosts, adapters, the command line, the page, examples, scripts and tests. */
   const mayUseSystemApis = (path: string): boolean =>
-    /(^|\/)host\/|^server\/cli\/|^dashboard\/page\/|^examples\/|^test\/|generate\.mjs$/.test(path)
+    /(^|\/)host\/|^recipes\/adapters\/|^server\/cli\/|^dashboard\/page\/|^examples\/|^test\/|generate\.mjs$/.test(
+      path,
+    )
 
   test('are used only where this is allowed', () => {
     const wrong = all

@@ -1,6 +1,6 @@
 /** Queries for the overview: which jobs, queues, locks and members need attention. */
 
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import type {
   InspectorPage,
   JobSummary,

@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { describeValue, invalidArgument } from '../../client/internal.js'
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import type { Context } from './context.js'
 import { encode } from './keys/bytes.js'
 import type { Params } from './params.js'

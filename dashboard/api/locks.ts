@@ -1,7 +1,7 @@
 /** Queries and actions for locks and leaders. */
 
 import { ConclaveError } from '../../client/index.js'
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import { listReleasedLocks } from '../../recipes/inspect/deleted.js'
 import { listTerms } from '../../recipes/inspect/lock-history.js'
 import { Reader } from '../../recipes/inspect/reader.js'

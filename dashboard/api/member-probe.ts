@@ -2,7 +2,7 @@
 
 import type { Member } from '../../client/index.js'
 import { messageOf, parseEndpoint } from '../../client/internal.js'
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import type { Context } from './context.js'
 
 /** A member that takes longer counts as unreachable. */

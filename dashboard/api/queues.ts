@@ -1,7 +1,7 @@
 /** Queries and actions for work queues. `path` is the prefix of a queue's keys. */
 
 import { ConclaveError } from '../../client/index.js'
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import { findRevisionAt, readKeptHistory } from '../../recipes/inspect/kept-history.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import type { InspectorPage } from '../../recipes/inspect/summaries.js'

@@ -3,7 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import { type Call, createContext, type Settings, type Visitor } from '../api/context.js'
 import { Params } from '../api/params.js'
 import { type ApiAnswer, SESSION_HEADER } from '../api/protocol.js'

@@ -12,8 +12,8 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkName } from '../../recipes/checks/names.js'
 import { DEFAULT_PREFIX } from '../../recipes/coordinator/keys.js'
+import { checkName } from '../../recipes/core/checks/names.js'
 import { SESSION_HEADER } from '../api/protocol.js'
 import { Admission } from './admission.js'
 import { ApiHandler, isQuery } from './api-handler.js'

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { type Client, ConclaveError, type Credentials } from '../../client/index.js'
 import { Auth, sleep } from '../../client/internal.js'
-import { hasCode } from '../../recipes/errors.js'
+import { hasCode } from '../../recipes/core/errors.js'
 import { REQUEST_TIMEOUT_MS, type Visitor } from '../api/context.js'
 import { Refusal } from './responses.js'
 

@@ -2,15 +2,15 @@
 
 import { compare, type Keyspace, op, type RequestOptions } from '../../client/index.js'
 import { checkOptionNames, sleep } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { type CommitResult, ConfirmedCommits } from '../commits/confirmed-commits.js'
-import { isOutcomeUnknown, isTransient } from '../errors.js'
+import { checkName } from '../core/checks/names.js'
+import { type CommitResult, ConfirmedCommits } from '../core/commits/confirmed-commits.js'
+import { isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
+import type { Session } from '../core/session/session.js'
+import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { SessionSource } from '../core/session/source.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
-import type { Session } from '../session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../session/session-runner.js'
-import { SessionSource } from '../session/source.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 
 /** Prefix of the marker keys. They show whether a `hold` was applied if its response was lost. */
 const MARKER_PREFIX = 'conclave/marks/barrier'

@@ -2,12 +2,12 @@
 
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
 import { randomId, recognizeCopies, sleep } from '../../client/internal.js'
-import { isTransient, LostError } from '../errors.js'
+import { isTransient, LostError } from '../core/errors.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { deleteKey } from '../core/session/own-key.js'
+import type { Session } from '../core/session/session.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { deleteKey } from '../session/own-key.js'
-import type { Session } from '../session/session.js'
-import type { WaitContext } from '../waiting/wait-context.js'
 import {
   type DoubleBarrierKeys,
   type DoubleBarrierState,

@@ -9,7 +9,7 @@ import {
   type OpResult,
   op,
 } from '../../client/index.js'
-import { checkName } from '../checks/names.js'
+import { checkName } from '../core/checks/names.js'
 
 /** A double barrier at one revision. */
 export interface DoubleBarrierState {

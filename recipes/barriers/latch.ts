@@ -8,12 +8,12 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import { checkInteger, checkOptionNames, type Known, sleep } from '../../client/internal.js'
-import { checkName, checkSegment } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
-import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
+import { checkName, checkSegment } from '../core/checks/names.js'
+import { checkClient } from '../core/checks/values.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { generateOwner } from '../core/session/options.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting } from '../locks/wait-for-change.js'
-import { generateOwner } from '../session/options.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 
 /** Options for a {@link Latch}. */
 export interface LatchOptions {

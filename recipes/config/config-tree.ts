@@ -18,10 +18,10 @@ import {
   messageOf,
   schemaCheck,
 } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { checkClient, checkCodec } from '../checks/values.js'
-import { guardedPut } from '../commits/guarded-put.js'
-import { hasCode } from '../errors.js'
+import { checkName } from '../core/checks/names.js'
+import { checkClient, checkCodec } from '../core/checks/values.js'
+import { guardedPut } from '../core/commits/guarded-put.js'
+import { hasCode } from '../core/errors.js'
 import { encodeChecked } from './config.js'
 import { LastValidValue } from './last-valid-value.js'
 

@@ -10,14 +10,14 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import { checkFunction, checkOptionNames, encodeValue, type Known } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { checkClient, checkCodec } from '../checks/values.js'
-import { guardedPut } from '../commits/guarded-put.js'
-import { hasCode } from '../errors.js'
-import { REQUEST_NAMES } from '../session/options.js'
-import { runOperation } from '../waiting/operation.js'
-import { Turn } from '../waiting/turn.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { checkName } from '../core/checks/names.js'
+import { checkClient, checkCodec } from '../core/checks/values.js'
+import { guardedPut } from '../core/commits/guarded-put.js'
+import { hasCode } from '../core/errors.js'
+import { REQUEST_NAMES } from '../core/session/options.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { Turn } from '../core/waiting/turn.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { LastValidValue } from './last-valid-value.js'
 
 /** Options for a {@link Config}. */

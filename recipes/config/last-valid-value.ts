@@ -10,13 +10,13 @@ import {
   type Reconnected,
 } from '../../client/index.js'
 import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
-import { isPromise } from '../checks/promises.js'
+import { isPromise } from '../core/checks/promises.js'
 import {
   createFailureReporter,
   type FailureReporter,
   logListenerErrors,
-} from '../failure-reporter.js'
-import { BackOff } from '../retry/back-off.js'
+} from '../core/failure-reporter.js'
+import { BackOff } from '../core/retry/back-off.js'
 
 /** Events that a configuration emits. */
 export interface ConfigEvents<T> {

@@ -2,9 +2,9 @@
 
 import { ConclaveError, type Holder } from '../../client/index.js'
 import { checkNotNegative, checkOptionNames, type Known } from '../../client/internal.js'
-import { hasCode, isTransient } from '../errors.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import { describeHolder } from '../core/waiting/wait-timeout.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
-import { describeHolder } from '../waiting/wait-timeout.js'
 import type { ScopeOptions } from './options.js'
 
 /** Options for `Coordinator.lock`. */

@@ -1,7 +1,7 @@
 /** Checks that the cluster serves a coordinator, with no more permissions than its work needs. */
 
 import type { Client, RequestOptions } from '../../client/index.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 
 /** Upper bound on the names that are tried. */
 const PATHS_MAX = 16

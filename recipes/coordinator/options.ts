@@ -11,12 +11,12 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkName, checkSegment } from '../checks/names.js'
+import { checkName, checkSegment } from '../core/checks/names.js'
+import { checkSessionOptions, DEFAULT_TTL_SECONDS } from '../core/session/options.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { CronJob } from '../cron/store/job.js'
 import type { LeaderSelectorOptions } from '../leadership/leader-selector.js'
 import type { QueueOptions } from '../queue/queue.js'
-import { checkSessionOptions, DEFAULT_TTL_SECONDS } from '../session/options.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
 import { SHARED_SCOPE } from './keys.js'
 
 /** Options for a `Coordinator`. `releaseOn` applies to its locks, leaders, runs and items. */

@@ -8,9 +8,9 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
+import { waitAtMost } from '../core/session/closing.js'
 import { checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
 import type { Instance, NewInstance } from '../registry/instance.js'
-import { waitAtMost } from '../session/closing.js'
 import { detectProtocol } from './host/server-connections.js'
 
 /** The parts of a server from `node:http`, `node:https`, `node:http2` or `node:net` that a coordinator uses. */

@@ -1,7 +1,7 @@
 /** A queue that belongs to a coordinator. */
 
 import type { Keyspace } from '../../client/index.js'
-import { checkHandler } from '../checks/values.js'
+import { checkHandler } from '../core/checks/values.js'
 import type { ConsumeOptions, Consumer } from '../queue/consumer.js'
 import type { ItemHandler } from '../queue/item.js'
 import { Queue, type QueueOptions } from '../queue/queue.js'

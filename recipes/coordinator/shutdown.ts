@@ -11,10 +11,10 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
+import { waitAtMost } from '../core/session/closing.js'
+import type { SessionSource } from '../core/session/source.js'
 import type { LeaderSelector } from '../leadership/leader-selector.js'
 import type { Registry } from '../registry/registry.js'
-import { waitAtMost } from '../session/closing.js'
-import type { SessionSource } from '../session/source.js'
 import type { RunningHandlers } from './running-handlers.js'
 
 /** Stops taking work, and resolves when the running work has ended or `drainMs` have passed. */

@@ -2,11 +2,11 @@
 
 import { type Client, ConclaveError } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
-import { isTransient } from '../errors.js'
-import { rejectOnAbort } from '../retry/abort.js'
-import { waitAtMost } from '../session/closing.js'
-import { runOperation } from '../waiting/operation.js'
-import { type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
+import { isTransient } from '../core/errors.js'
+import { rejectOnAbort } from '../core/retry/abort.js'
+import { waitAtMost } from '../core/session/closing.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 
 /** How long a start waits for the cluster before the program goes on, in milliseconds. */
 const START_WAIT_MS = 3_000

@@ -16,10 +16,10 @@ import {
   type CommitResult,
   ConfirmedCommits,
   commitWithoutMarker,
-} from '../commits/confirmed-commits.js'
+} from '../core/commits/confirmed-commits.js'
+import { MergedWrites } from '../core/merging/merged-writes.js'
+import { WaitContext } from '../core/waiting/wait-context.js'
 import { ConflictError } from '../stm/stm.js'
-import { MergedWrites } from '../waiting/merged-writes.js'
-import { WaitContext } from '../waiting/wait-context.js'
 
 /** State of the key at some point in time. */
 export interface AtomicValueState {

@@ -8,12 +8,12 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { RequestQueue } from '../waiting/request-queue.js'
-import { SharedBatches } from '../waiting/shared-batches.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
+import { checkName } from '../core/checks/names.js'
+import { checkClient } from '../core/checks/values.js'
+import { SharedBatches } from '../core/merging/shared-batches.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { RequestQueue } from '../core/waiting/request-queue.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /** Options for a {@link Sequence}. */

@@ -2,11 +2,11 @@
 
 import { setMaxListeners } from 'node:events'
 import type { Compare } from '../../client/index.js'
-import { checkInternalCall } from '../checks/values.js'
-import { NotHeldError, rethrowUnlessLost } from '../errors.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
+import { onAbort } from '../core/retry/abort.js'
+import type { Session } from '../core/session/session.js'
 import { KeyOwnership } from '../locks/lock-protocol.js'
-import { onAbort } from '../retry/abort.js'
-import type { Session } from '../session/session.js'
 
 /** An acquired worker id; see `WorkerIds`. */
 export class WorkerId implements AsyncDisposable {

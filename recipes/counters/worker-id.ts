@@ -15,18 +15,22 @@ import {
   type Known,
   withToJson,
 } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { LostError } from '../errors.js'
+import { checkName } from '../core/checks/names.js'
+import { LostError } from '../core/errors.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
+import { Session } from '../core/session/session.js'
+import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { Turn } from '../core/waiting/turn.js'
+import {
+  type WaitContext,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/wait-context.js'
 import { KeyOwnership } from '../locks/lock-protocol.js'
 import { Mutex } from '../locks/mutex.js'
 import { waitForChange } from '../locks/wait-for-change.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
-import { Session } from '../session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../session/session-runner.js'
-import { runOperation } from '../waiting/operation.js'
-import { Turn } from '../waiting/turn.js'
-import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { WorkerId } from './worker-id-handle.js'
 
 /** Options for {@link WorkerIds}. */

@@ -21,25 +21,25 @@ import {
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkSegment } from '../checks/names.js'
-import { checkClient, checkHandler } from '../checks/values.js'
-import { hasCode } from '../errors.js'
-import { FailureReporter } from '../failure-reporter.js'
-import { rejectOnAbort } from '../retry/abort.js'
-import { findLentSessions } from '../session/lent-sessions.js'
+import { checkSegment } from '../core/checks/names.js'
+import { checkClient, checkHandler } from '../core/checks/values.js'
+import { hasCode } from '../core/errors.js'
+import { FailureReporter } from '../core/failure-reporter.js'
+import { rejectOnAbort } from '../core/retry/abort.js'
+import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
   REQUEST_NAMES,
-} from '../session/options.js'
+} from '../core/session/options.js'
 import {
   pickReleaseOptions,
   RELEASE_NAMES,
   type ReleaseOptions,
-} from '../session/release-options.js'
-import { runOperation } from '../waiting/operation.js'
-import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
+} from '../core/session/release-options.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { runInOrder } from './store/call-order.js'
 import { checkJobName, checkJobZone, checkTags, toPlainJob } from './store/check-job.js'
 import { readHistory } from './store/history.js'

@@ -8,8 +8,8 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { checkFunction, checkString } from '../../client/internal.js'
-import { checkNotEmpty } from '../checks/names.js'
-import { FailureReporter } from '../failure-reporter.js'
+import { checkNotEmpty } from '../core/checks/names.js'
+import { FailureReporter } from '../core/failure-reporter.js'
 import { Cron, type CronOptions } from './cron.js'
 import { parseSchedule } from './schedule/schedule.js'
 import { checkJobName } from './store/check-job.js'

@@ -18,12 +18,12 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkName, checkNotEmpty } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
-import { hasCode } from '../errors.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { grantLease } from '../session/lease.js'
-import { generateOwner } from '../session/options.js'
+import { checkName, checkNotEmpty } from '../core/checks/names.js'
+import { checkClient } from '../core/checks/values.js'
+import { hasCode } from '../core/errors.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { grantLease } from '../core/session/lease.js'
+import { generateOwner } from '../core/session/options.js'
 
 /** Options for a {@link RunCoordinator}. */
 export interface RunCoordinatorOptions {

@@ -1,7 +1,7 @@
 /** Finds the Coordinators' locks and services whose keys have been deleted recently. */
 
 import type { Client } from '../../client/index.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import { Reader } from './reader.js'
 import { replay, skipCompacted } from './replay.js'
 import { recognizeChild, searchPaths } from './search.js'

@@ -8,14 +8,14 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkName, checkNotEmpty } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
 import { DEFAULT_PREFIX } from '../coordinator/keys.js'
+import { checkName, checkNotEmpty } from '../core/checks/names.js'
+import { checkClient } from '../core/checks/values.js'
+import { REQUEST_NAMES } from '../core/session/options.js'
 import type { Cron } from '../cron/cron.js'
 import type { RunRecord } from '../cron/store/records.js'
 import type { DeadLetter } from '../queue/dead-letters.js'
 import type { Queue } from '../queue/queue.js'
-import { REQUEST_NAMES } from '../session/options.js'
 import type { Listed, Slice } from './catalog.js'
 import { JobReader } from './jobs.js'
 import { LockReader } from './locks.js'

@@ -2,9 +2,9 @@
 
 import type { KeyValue } from '../../client/index.js'
 import { SHARED_SCOPE } from '../coordinator/keys.js'
+import { hasCode } from '../core/errors.js'
 import { CronKeys, parseLaneName } from '../cron/store/keys.js'
 import { markerCodec } from '../cron/store/records.js'
-import { hasCode } from '../errors.js'
 import { findContenderPath } from './lock-search.js'
 import type { Reader } from './reader.js'
 

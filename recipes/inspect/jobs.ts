@@ -1,13 +1,13 @@
 /** Reads cron groups, their jobs and the jobs' runs, without loading a whole group. */
 
 import type { KeyValue } from '../../client/index.js'
+import { hasCode } from '../core/errors.js'
 import { Cron } from '../cron/cron.js'
 import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
 import { type RunRecord, runCodec } from '../cron/store/records.js'
-import { hasCode } from '../errors.js'
 import { Catalog, type Listed, pickOne, type Slice, toListed } from './catalog.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'

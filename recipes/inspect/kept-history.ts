@@ -2,7 +2,7 @@
 
 import { type Client, ConclaveError, type RequestOptions } from '../../client/index.js'
 import { formatDate, History } from '../../client/internal.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 
 /** The revisions that can be read. */
 export interface KeptHistory {

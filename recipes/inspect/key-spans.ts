@@ -1,7 +1,7 @@
 /** Spans of keys. A position is a string with one character for each byte, so `<` orders keys. */
 
 import type { Client, Keyspace, Range, RequestOptions } from '../../client/index.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 
 /** The keys from the first position up to, but not including, the second. */
 export type Span = readonly [from: string, to: string]

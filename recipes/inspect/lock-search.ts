@@ -1,7 +1,7 @@
 /** Finds locks and elections. A contender's key ends in its own lease id, so leases lead to them. */
 
 import type { KeyValue } from '../../client/index.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import { toPosition } from './key-spans.js'
 import type { Reader } from './reader.js'
 import { findCoordinatorRoot, searchPaths } from './search.js'

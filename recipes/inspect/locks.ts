@@ -2,7 +2,7 @@
 
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'

@@ -11,7 +11,7 @@ import {
 } from '../../client/index.js'
 import { pickRequestOptions } from '../../client/internal.js'
 import { CoordinatorKeys } from '../coordinator/keys.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import { listReadableSpans, type Span, toKeyRange } from './key-spans.js'
 
 /** A key, or a range, and how to read it. */

@@ -2,7 +2,7 @@
 
 import type { WatchEvent } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import { findFirstKept } from './kept-history.js'
 import type { Reader } from './reader.js'
 

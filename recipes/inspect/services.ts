@@ -1,7 +1,7 @@
 /** Reads the services of registries, and their instances. */
 
 import type { KeyValue } from '../../client/index.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import type { Instance } from '../registry/instance.js'
 import { readInstance } from '../registry/instance-format.js'
 import { Catalog, type Listed, type Slice, toListed } from './catalog.js'

@@ -16,21 +16,21 @@ import {
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkHandler } from '../checks/values.js'
-import { LostError, rethrowUnlessLost } from '../errors.js'
+import { checkHandler } from '../core/checks/values.js'
+import { LostError, rethrowUnlessLost } from '../core/errors.js'
 import {
   createEmittingListener,
   FAILURE_EVENTS,
   FailureReporter,
   logListenerErrors,
   type RecoveryEvents,
-} from '../failure-reporter.js'
-import { onAbort } from '../retry/abort.js'
-import { findLentSessions } from '../session/lent-sessions.js'
-import { SESSION_NAMES, type SessionOptions } from '../session/options.js'
-import { RELEASE_NAMES } from '../session/release-options.js'
-import type { Session } from '../session/session.js'
-import { SessionSource } from '../session/source.js'
+} from '../core/failure-reporter.js'
+import { onAbort } from '../core/retry/abort.js'
+import { findLentSessions } from '../core/session/lent-sessions.js'
+import { SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
+import { RELEASE_NAMES } from '../core/session/release-options.js'
+import type { Session } from '../core/session/session.js'
+import { SessionSource } from '../core/session/source.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
 import {
   isStuckError,

@@ -3,9 +3,9 @@
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, type Keyspace } from '../../client/index.js'
 import { readProperty, recognizeCopies, sleep } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
-import type { LostError } from '../errors.js'
-import { onAbort, waitForAbort } from '../retry/abort.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import type { LostError } from '../core/errors.js'
+import { onAbort, waitForAbort } from '../core/retry/abort.js'
 import type { ElectionValue, Leadership } from './election.js'
 
 /** Callback that runs while this process leads. It must finish when `term.signal` aborts. */

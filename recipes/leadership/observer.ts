@@ -17,11 +17,11 @@ import {
   toError,
   withToJson,
 } from '../../client/internal.js'
-import { checkClient, checkInternalCall } from '../checks/values.js'
-import { hasCode, isTransient } from '../errors.js'
-import { FailureReporter, getConnectionReporter } from '../failure-reporter.js'
+import { checkClient, checkInternalCall } from '../core/checks/values.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import { FailureReporter, getConnectionReporter } from '../core/failure-reporter.js'
+import { BackOff } from '../core/retry/back-off.js'
 import { LockQueue } from '../locks/lock-queue.js'
-import { BackOff } from '../retry/back-off.js'
 
 /** The leader of an election, or a waiting candidate. */
 export class Candidate {

@@ -5,8 +5,8 @@
  */
 
 import { compare, type Txn, type TxnResult } from '../../client/index.js'
-import type { SessionLease } from '../session/session-lease.js'
-import { MergedWrites } from '../waiting/merged-writes.js'
+import { MergedWrites } from '../core/merging/merged-writes.js'
+import type { SessionLease } from '../core/session/session-lease.js'
 import type { GrantPolicy } from './grant-policy.js'
 
 const joins = new MergedWrites()

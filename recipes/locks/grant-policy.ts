@@ -9,7 +9,7 @@ import type {
   RequestOptions,
   WatchEvent,
 } from '../../client/index.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 
 /** A key or range that may unblock a waiting key when it changes. */
 export interface WatchTarget {

@@ -2,10 +2,14 @@
 
 import type { Compare } from '../../client/index.js'
 import { recipeTelemetry } from '../../client/internal.js'
-import type { LocalLock } from '../session/local-lock.js'
-import type { Session } from '../session/session.js'
-import type { SessionRunner } from '../session/session-runner.js'
-import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
+import type { LocalLock } from '../core/session/local-lock.js'
+import type { Session } from '../core/session/session.js'
+import type { SessionRunner } from '../core/session/session-runner.js'
+import {
+  type WaitContext,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/wait-context.js'
 import type { GrantPolicy } from './grant-policy.js'
 import { type AcquireRequest, KeyOwnership, LockAttempt } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'

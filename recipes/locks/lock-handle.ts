@@ -2,8 +2,8 @@
 
 import type { Compare } from '../../client/index.js'
 import type { Activity } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
-import { NotHeldError, rethrowUnlessLost } from '../errors.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
 import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */

@@ -14,8 +14,8 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import { checkOptionNames, withToJson } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { REQUEST_NAMES } from '../session/options.js'
+import { checkName } from '../core/checks/names.js'
+import { REQUEST_NAMES } from '../core/session/options.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
 
 const FIRST_NAMES = { ...REQUEST_NAMES, revision: true } as const

@@ -2,12 +2,12 @@
 
 import { ConclaveError, op } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
-import { isTransient } from '../errors.js'
-import { trackRequest } from '../retry/unanswered-requests.js'
-import type { LocalLock } from '../session/local-lock.js'
-import { deleteLeftoverKey, readKey } from '../session/own-key.js'
-import type { Session } from '../session/session.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { isTransient } from '../core/errors.js'
+import { trackRequest } from '../core/retry/unanswered-requests.js'
+import type { LocalLock } from '../core/session/local-lock.js'
+import { deleteLeftoverKey, readKey } from '../core/session/own-key.js'
+import type { Session } from '../core/session/session.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { KeyOwnership } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'
 

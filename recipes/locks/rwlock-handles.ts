@@ -1,7 +1,7 @@
 /** Handles for held read locks and write locks. */
 
 import { compare, op } from '../../client/index.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { LockHandle } from './lock-handle.js'
 import type { KeyOwnership } from './lock-protocol.js'
 

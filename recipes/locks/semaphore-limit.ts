@@ -7,10 +7,10 @@
  */
 
 import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
-import { hasCode, LimitError } from '../errors.js'
-import { ExpiringLeases } from '../session/expiring-leases.js'
-import { SharedBatches } from '../waiting/shared-batches.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { hasCode, LimitError } from '../core/errors.js'
+import { SharedBatches } from '../core/merging/shared-batches.js'
+import { ExpiringLeases } from '../core/session/expiring-leases.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { decodeLimit } from './semaphore-value.js'
 import { retryWhileWaiting } from './wait-for-change.js'
 

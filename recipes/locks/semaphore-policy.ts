@@ -12,8 +12,8 @@ import {
   type WatchEvent,
 } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
-import { LimitError } from '../errors.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { LimitError } from '../core/errors.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
 import { createNewestKeysOp, describeKeyInFront, LockQueue, toHolder } from './lock-queue.js'
 import type { SemaphoreKeys } from './semaphore-keys.js'

@@ -1,9 +1,9 @@
 /** Chooses keys for sessions that can have several places in the same queue. */
 
 import { ConclaveError, type KeyValue } from '../../client/index.js'
-import type { LocalLock } from '../session/local-lock.js'
-import type { Session } from '../session/session.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import type { LocalLock } from '../core/session/local-lock.js'
+import type { Session } from '../core/session/session.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { GrantPolicy } from './grant-policy.js'
 import type { KeyOwnership } from './lock-protocol.js'
 import { LockAttempt } from './lock-protocol.js'

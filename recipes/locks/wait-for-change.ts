@@ -2,9 +2,9 @@
 
 import type { Watcher } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
-import { hasCode, isTransient } from '../errors.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { WatchTarget } from './grant-policy.js'
 
 /** Delay before a failed watch is retried, in milliseconds. */

@@ -1,7 +1,7 @@
 /** Callers that wait for the same condition. */
 
 import type { Keyspace } from '../../client/index.js'
-import { type Obstacle, WaitContext, type WaitOptions } from '../waiting/wait-context.js'
+import { type Obstacle, WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 
 /** Resolves or rejects all waiting callers at once. */
 export class Waiters {

@@ -2,8 +2,8 @@
 
 import type { KeyValue, ValueCodec } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
-import type { RecoveryEvents } from '../failure-reporter.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import type { RecoveryEvents } from '../core/failure-reporter.js'
 import type { AbsenceReason } from './key-reconciler.js'
 
 /** A member of a group. */

@@ -20,22 +20,22 @@ import {
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkName, checkSegment } from '../checks/names.js'
-import { checkClient, checkCodec } from '../checks/values.js'
-import { NotHeldError } from '../errors.js'
+import { checkName, checkSegment } from '../core/checks/names.js'
+import { checkClient, checkCodec } from '../core/checks/values.js'
+import { NotHeldError } from '../core/errors.js'
 import {
   createEmittingListener,
   FAILURE_EVENTS,
   FailureReporter,
   logListenerErrors,
-} from '../failure-reporter.js'
-import { defaultToExit, RELEASE_NAMES } from '../session/release-options.js'
+} from '../core/failure-reporter.js'
+import { defaultToExit, RELEASE_NAMES } from '../core/session/release-options.js'
 import {
   resolveSessionSource,
   type SessionSourceOptions,
-} from '../session/resolve-session-source.js'
-import type { SessionSource } from '../session/source.js'
-import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
+} from '../core/session/resolve-session-source.js'
+import type { SessionSource } from '../core/session/source.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { type GroupEvents, GroupMember } from './group-member.js'
 import { type MemberChange, MemberList } from './member-list.js'
 import { PersistentNode } from './persistent-node.js'

@@ -9,9 +9,9 @@ import type {
   Keyspace,
   KeyValue,
 } from '../../client/index.js'
-import type { FailureReporter } from '../failure-reporter.js'
-import { BackOff } from '../retry/back-off.js'
-import { withClientTimeout } from '../waiting/wait-context.js'
+import type { FailureReporter } from '../core/failure-reporter.js'
+import { BackOff } from '../core/retry/back-off.js'
+import { withClientTimeout } from '../core/waiting/wait-context.js'
 import type { GroupMember } from './group-member.js'
 
 /** A change to a member's key. */

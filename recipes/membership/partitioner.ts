@@ -11,14 +11,14 @@ import {
   TypedEvents,
   toError,
 } from '../../client/internal.js'
-import { checkSynchronous } from '../checks/promises.js'
-import { checkInternalCall } from '../checks/values.js'
-import { hasCode } from '../errors.js'
+import { checkSynchronous } from '../core/checks/promises.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { hasCode } from '../core/errors.js'
 import {
   createFailureReporter,
   type FailureReporter,
   logListenerErrors,
-} from '../failure-reporter.js'
+} from '../core/failure-reporter.js'
 import type { GroupMember } from './group-member.js'
 import type { GroupMembership } from './group-membership.js'
 import { RendezvousOrder } from './rendezvous-order.js'

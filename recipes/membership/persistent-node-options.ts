@@ -2,9 +2,9 @@
 
 import type { KeyValue, ValueCodec } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
-import type { RecoveryEvents } from '../failure-reporter.js'
-import { RELEASE_NAMES } from '../session/release-options.js'
-import type { SessionSourceOptions } from '../session/resolve-session-source.js'
+import type { RecoveryEvents } from '../core/failure-reporter.js'
+import { RELEASE_NAMES } from '../core/session/release-options.js'
+import type { SessionSourceOptions } from '../core/session/resolve-session-source.js'
 import type { AbsenceReason } from './key-reconciler.js'
 
 /** Options for a {@link PersistentNode}. */

@@ -20,20 +20,20 @@ import {
   runInCleanContext,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { checkClient, checkCodec } from '../checks/values.js'
-import { isTransient, NotHeldError, TakenError } from '../errors.js'
+import { checkName } from '../core/checks/names.js'
+import { checkClient, checkCodec } from '../core/checks/values.js'
+import { isTransient, NotHeldError, TakenError } from '../core/errors.js'
 import {
   createEmittingListener,
   FAILURE_EVENTS,
   FailureReporter,
   logListenerErrors,
-} from '../failure-reporter.js'
+} from '../core/failure-reporter.js'
+import { waitWithCloseTimeout } from '../core/session/closing.js'
+import { resolveSessionSource } from '../core/session/resolve-session-source.js'
+import type { SessionSource } from '../core/session/source.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { Waiters } from '../locks/waiters.js'
-import { waitWithCloseTimeout } from '../session/closing.js'
-import { resolveSessionSource } from '../session/resolve-session-source.js'
-import type { SessionSource } from '../session/source.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
 import { type AbsenceReason, KeyReconciler } from './key-reconciler.js'
 import { OwnKeyState } from './own-key-state.js'
 import {

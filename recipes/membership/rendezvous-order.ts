@@ -1,7 +1,7 @@
 /** Rendezvous hashing: assigns keys to members so that few keys move when members change. */
 
 import { checkBytes, checkInteger, describeValue, invalidArgument } from '../../client/internal.js'
-import { checkSegment } from '../checks/names.js'
+import { checkSegment } from '../core/checks/names.js'
 import { type Hash64, xxh64, xxh64OfPair } from './xxh64.js'
 
 /** A member that can own keys. */

@@ -14,11 +14,11 @@
 import { ConclaveError, compare, op } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
-import { isOutcomeUnknown, isTransient } from '../errors.js'
-import { FailureReporter } from '../failure-reporter.js'
-import { explainNoRoom, isNoRoom, markBacklog } from '../no-room.js'
-import { SharedBatches } from '../waiting/shared-batches.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { FailureReporter } from '../core/failure-reporter.js'
+import { SharedBatches } from '../core/merging/shared-batches.js'
+import { explainNoRoom, isNoRoom, markBacklog } from '../core/no-room.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import {
   type Floor,
   formatRevision,

@@ -25,10 +25,10 @@ import {
   leavable,
   recognizeCopies,
 } from '../../client/internal.js'
-import { checkClient, checkCodec, checkInternalCall } from '../checks/values.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { runOperation } from '../waiting/operation.js'
-import { type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
+import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { Publisher, RETENTION_NAMES, type Retention } from './publisher.js'
 import { Subscription, type TopicMessage } from './subscription.js'
 import { formatRevision, parseRevision, TopicStore } from './topic-store.js'

@@ -11,10 +11,10 @@
 
 import { KeyValue, op, type ValueCodec } from '../../client/index.js'
 import { toError } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
-import { hasCode, isTransient } from '../errors.js'
-import { FailureReporter } from '../failure-reporter.js'
-import { BackOff } from '../retry/back-off.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import { FailureReporter } from '../core/failure-reporter.js'
+import { BackOff } from '../core/retry/back-off.js'
 import { parsePublishedMs, type TopicStore } from './topic-store.js'
 
 const RETRY_MS = 200

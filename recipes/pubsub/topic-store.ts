@@ -16,7 +16,7 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkName, checkSegment } from '../checks/names.js'
+import { checkName, checkSegment } from '../core/checks/names.js'
 
 /**
  * Revisions and times are stored with leading zeros, in this number of digits, so that they sort

@@ -8,11 +8,11 @@
 
 import { type Keyspace, op, type TxnResult } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
-import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import { markBacklog } from '../no-room.js'
-import { onAbort } from '../retry/abort.js'
-import { SortedList } from '../sorted-list.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { markBacklog } from '../core/no-room.js'
+import { onAbort } from '../core/retry/abort.js'
+import { SortedList } from '../core/sorted-list.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { QueueFullError } from './errors.js'
 import { createDoubtError } from './guarded.js'
 import {

@@ -22,8 +22,8 @@ import {
   op,
 } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
-import { hasCode, isTransient } from '../errors.js'
-import type { Session } from '../session/session.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import type { Session } from '../core/session/session.js'
 import type { PlannedAttempt } from './attempts.js'
 import { limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'

@@ -21,16 +21,16 @@ import {
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
-import { checkHandler, checkInternalCall } from '../checks/values.js'
-import { hasCode, LostError, NotHeldError } from '../errors.js'
+import { checkHandler, checkInternalCall } from '../core/checks/values.js'
+import { hasCode, LostError, NotHeldError } from '../core/errors.js'
 import {
   createEmittingListener,
   createFailureReporter,
   FAILURE_EVENTS,
   FailureReporter,
   type RecoveryEvents,
-} from '../failure-reporter.js'
-import { waitWithCloseTimeout } from '../session/closing.js'
+} from '../core/failure-reporter.js'
+import { waitWithCloseTimeout } from '../core/session/closing.js'
 import type { DeadLetter } from './dead-letters.js'
 import { HandlerAttempt, mayReadSignal } from './handler-attempt.js'
 import { HandlerGate, ISOLATION_MS } from './handler-gate.js'

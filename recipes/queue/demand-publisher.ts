@@ -7,7 +7,7 @@
  */
 
 import type { Timer } from '../../client/index.js'
-import type { Session } from '../session/session.js'
+import type { Session } from '../core/session/session.js'
 import type { QueueKeys } from './keys.js'
 import { encodeRecord } from './records.js'
 

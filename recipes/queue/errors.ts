@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { checkOptionNames, readProperty, recognizeCopies } from '../../client/internal.js'
-import { explainNoRoom } from '../no-room.js'
+import { explainNoRoom } from '../core/no-room.js'
 
 /** The queue has `lengthMax` items. Nothing was enqueued. */
 export class QueueFullError extends ConclaveError {

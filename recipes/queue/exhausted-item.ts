@@ -1,8 +1,8 @@
 /** Turns an unclaimed item that has no attempts left into a dead letter. */
 
 import { compare, type Keyspace, type KeyValue, op, type Txn } from '../../client/index.js'
-import { type Failure, recordFailure } from '../failure-record.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { type Failure, recordFailure } from '../core/failure-record.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { findLostAttempt } from './attempts.js'
 import { writeFailure } from './failure-write.js'
 import type { QueueKeys } from './keys.js'

@@ -5,8 +5,8 @@
 
 import type { Keyspace, Txn } from '../../client/index.js'
 import { isBusy } from '../../client/internal.js'
-import { type Failure, shortenFailure } from '../failure-record.js'
-import { isNoRoom, markBacklog } from '../no-room.js'
+import { type Failure, shortenFailure } from '../core/failure-record.js'
+import { isNoRoom, markBacklog } from '../core/no-room.js'
 import type { QueueKeys } from './keys.js'
 
 /** Time for which failures stay short once one had no room, since finding that out can be slow. */

@@ -2,10 +2,10 @@
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
-import { isOutcomeUnknown } from '../errors.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import type { Session } from '../session/session.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { isOutcomeUnknown } from '../core/errors.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import type { Session } from '../core/session/session.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { noteResponse } from './run-requests.js'
 
 /**

@@ -8,7 +8,7 @@
  */
 
 import type { Clock, Keyspace } from '../../client/index.js'
-import { onAbort } from '../retry/abort.js'
+import { onAbort } from '../core/retry/abort.js'
 
 /** Upper bound on each wait, in milliseconds. */
 export const ISOLATION_MS = 10_000

@@ -7,11 +7,11 @@
  */
 
 import { compare, type Keyspace, op } from '../../client/index.js'
-import type { LostError } from '../errors.js'
-import { BackOff } from '../retry/back-off.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { delayRevocation } from '../session/abandoned-leases.js'
-import type { Session } from '../session/session.js'
+import type { LostError } from '../core/errors.js'
+import { BackOff } from '../core/retry/back-off.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { delayRevocation } from '../core/session/abandoned-leases.js'
+import type { Session } from '../core/session/session.js'
 import { type PlannedAttempt, toUncountedRecord } from './attempts.js'
 import type { ItemClaim } from './item-claim.js'
 import type { QueueKeys } from './keys.js'

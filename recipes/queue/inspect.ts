@@ -2,8 +2,8 @@
 
 import { type Keyspace, type KeyValue, op, type RequestOptions } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
-import type { Failure } from '../failure-record.js'
-import { SortedList } from '../sorted-list.js'
+import type { Failure } from '../core/failure-record.js'
+import { SortedList } from '../core/sorted-list.js'
 import { countAttempts } from './attempts.js'
 import { toDeadLetter } from './dead-letters.js'
 import { type Decoder, tryDecodeItemValue } from './item-value.js'

@@ -12,9 +12,9 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, compare, type Op, op, type Txn } from '../../client/index.js'
-import { type LossReason, LostError, NotHeldError } from '../errors.js'
-import { type Failure, formatFailure } from '../failure-record.js'
-import type { Session } from '../session/session.js'
+import { type LossReason, LostError, NotHeldError } from '../core/errors.js'
+import { type Failure, formatFailure } from '../core/failure-record.js'
+import type { Session } from '../core/session/session.js'
 import { type PlannedAttempt, toUncountedRecord } from './attempts.js'
 import { writeFailure } from './failure-write.js'
 import { commitGuarded, type GuardedOutcome, limitToSession } from './guarded.js'

@@ -14,9 +14,9 @@ import {
   type Op,
   op,
 } from '../../client/index.js'
-import { hasCode, isOutcomeUnknown } from '../errors.js'
-import { isNoRoom, markBacklog } from '../no-room.js'
-import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
+import { hasCode, isOutcomeUnknown } from '../core/errors.js'
+import { isNoRoom, markBacklog } from '../core/no-room.js'
+import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { findLostAttempt } from './attempts.js'
 import { explainFullStore } from './errors.js'
 import { createDoubtError, retryRequest } from './guarded.js'

@@ -2,8 +2,8 @@
 
 import type { Compare, Op } from '../../client/index.js'
 import { checkBoolean, checkList, checkOptionNames, type Known } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
-import { rethrowUnlessLost } from '../errors.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { rethrowUnlessLost } from '../core/errors.js'
 import { ItemClaim } from './item-claim.js'
 import { checkDelay, type RetryRule } from './retry-rule.js'
 

@@ -1,7 +1,7 @@
 /** Walks over the items or dead letters of a queue, to change each of them. */
 
 import type { Keyspace, KeyValue } from '../../client/index.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { retryRequest } from './guarded.js'
 
 const PAGE_KEYS = 1_000

@@ -17,7 +17,7 @@
 
 import type { KeyValue } from '../../client/index.js'
 import { toText } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
+import { checkName } from '../core/checks/names.js'
 
 /** A parsed key under `live/`. */
 export interface LiveKey {

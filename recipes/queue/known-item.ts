@@ -5,7 +5,7 @@
  * order. An update is ignored if a newer revision is already known.
  */
 
-import { compareStrings } from '../sorted-list.js'
+import { compareStrings } from '../core/sorted-list.js'
 import type { ItemRecord } from './records.js'
 
 /** A claim on an item. */

@@ -13,7 +13,7 @@
 
 import type { Clock, KeyValue, WatchEvent } from '../../client/index.js'
 import { recipeTelemetry } from '../../client/internal.js'
-import { SortedList } from '../sorted-list.js'
+import { SortedList } from '../core/sorted-list.js'
 import type { LiveKey, QueueKeys } from './keys.js'
 import { compareItems, KnownItem } from './known-item.js'
 import { type ItemRecord, parseConsumerRecord, parseItemRecord } from './records.js'

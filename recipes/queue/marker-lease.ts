@@ -10,7 +10,7 @@
  */
 
 import type { Keyspace, Lease } from '../../client/index.js'
-import { RotatingLease } from '../session/rotating-lease.js'
+import { RotatingLease } from '../core/session/rotating-lease.js'
 
 /** Upper bound on the keys of one lease. The server deletes them in one step. */
 const KEYS_MAX = 10_000

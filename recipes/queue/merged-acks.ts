@@ -5,9 +5,9 @@
  */
 
 import { compare, op } from '../../client/index.js'
-import { isOutcomeUnknown } from '../errors.js'
-import type { Session } from '../session/session.js'
-import { CallMerger } from '../waiting/call-merger.js'
+import { isOutcomeUnknown } from '../core/errors.js'
+import { CallMerger } from '../core/merging/call-merger.js'
+import type { Session } from '../core/session/session.js'
 import { commitGuarded, type GuardedOutcome, limitToSession } from './guarded.js'
 import type { QueueKeys } from './keys.js'
 

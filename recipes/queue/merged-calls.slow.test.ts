@@ -6,8 +6,8 @@ import {
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
+import { WaitContext } from '../core/waiting/wait-context.js'
 import { LostError, Queue, type QueueItem } from '../index.js'
-import { WaitContext } from '../waiting/wait-context.js'
 import { QueueKeys } from './keys.js'
 import { MarkerLease } from './marker-lease.js'
 import { insertItems } from './merged-inserts.js'

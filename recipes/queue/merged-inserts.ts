@@ -9,11 +9,11 @@
 
 import type { Keyspace, Lease } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
-import { hasCode, isOutcomeUnknown, isTransient } from '../errors.js'
-import { isNoRoom, markBacklog } from '../no-room.js'
-import { waitForAbort } from '../retry/abort.js'
-import { CallMerger } from '../waiting/call-merger.js'
-import type { WaitContext } from '../waiting/wait-context.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { CallMerger } from '../core/merging/call-merger.js'
+import { isNoRoom, markBacklog } from '../core/no-room.js'
+import { waitForAbort } from '../core/retry/abort.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { createDoubtError } from './guarded.js'
 import {
   createInsertOp,

@@ -7,7 +7,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkSegment } from '../checks/names.js'
+import { checkSegment } from '../core/checks/names.js'
 import { createItemId } from './item-id.js'
 import { encodeItemValue, VALUE_BYTES_MAX } from './item-value.js'
 import type { ItemRecord } from './records.js'

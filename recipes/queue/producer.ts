@@ -2,9 +2,9 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
-import { isNoRoom } from '../no-room.js'
-import { runOperation } from '../waiting/operation.js'
-import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
+import { isNoRoom } from '../core/no-room.js'
+import { runOperation } from '../core/waiting/operation.js'
+import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { BoundedProducer } from './bounded-producer.js'
 import { explainFullStore } from './errors.js'
 import { type Enqueued, ITEMS_PER_TXN } from './insert-op.js'

@@ -24,20 +24,20 @@ import {
   nextTurn,
   recipeTelemetry,
 } from '../../client/internal.js'
-import { checkSegment } from '../checks/names.js'
-import { checkClient, checkCodec } from '../checks/values.js'
-import { findLentSessions } from '../session/lent-sessions.js'
+import { checkSegment } from '../core/checks/names.js'
+import { checkClient, checkCodec } from '../core/checks/values.js'
+import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   type SessionOptions,
-} from '../session/options.js'
+} from '../core/session/options.js'
 import {
   pickReleaseOptions,
   RELEASE_NAMES,
   type ReleaseOptions,
-} from '../session/release-options.js'
-import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
+} from '../core/session/release-options.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { type ConsumeOptions, Consumer, readDrainMs } from './consumer.js'
 import { DeadLetters } from './dead-letters.js'
 import { createClosedError } from './errors.js'

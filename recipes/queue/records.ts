@@ -1,7 +1,7 @@
 /** The values of a queue's keys, encoded as JSON. Values in any other format are ignored. */
 
 import { json, type Keyspace, type KeyValue, type OpResult } from '../../client/index.js'
-import { type Failure, formatFailure } from '../failure-record.js'
+import { type Failure, formatFailure } from '../core/failure-record.js'
 
 /**
  * Record of an item that is ready, delayed or claimed. Consumers of every version keep the fields

@@ -10,9 +10,9 @@ import {
   invalidArgument,
   messageOf,
 } from '../../client/internal.js'
-import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
-import { recordFailure } from '../failure-record.js'
-import { FailureReporter } from '../failure-reporter.js'
+import { type BackoffOptions, resolveBackoff } from '../core/checks/backoff.js'
+import { recordFailure } from '../core/failure-record.js'
+import { FailureReporter } from '../core/failure-reporter.js'
 import { toReturnedRecord } from './attempts.js'
 import { isUnrecoverable } from './errors.js'
 import type { NackOptions } from './item.js'

@@ -1,10 +1,10 @@
 /** The time limit and the order of calls on a queue that wait only for the cluster. */
 
 import type { Keyspace } from '../../client/index.js'
-import { onAbort } from '../retry/abort.js'
-import { type OperationInfo, runOperation } from '../waiting/operation.js'
-import { SharedBatches } from '../waiting/shared-batches.js'
-import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
+import { SharedBatches } from '../core/merging/shared-batches.js'
+import { onAbort } from '../core/retry/abort.js'
+import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
+import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 
 /** When each client last got a response to such a call, on its monotonic clock. */
 const respondedAtMs = new WeakMap<Keyspace, number>()

@@ -7,8 +7,8 @@ import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
 import { runInBatches } from '../../test/support/batches.js'
 import { ProcessCluster } from '../../test/support/processes/process-cluster.js'
+import { SortedList } from '../core/sorted-list.js'
 import { type ItemHandler, Queue, UnrecoverableError } from '../index.js'
-import { SortedList } from '../sorted-list.js'
 
 let cluster: ProcessCluster
 let client: Client

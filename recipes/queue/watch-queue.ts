@@ -2,8 +2,8 @@
 
 import { ConclaveError, type Keyspace, type RangeResult } from '../../client/index.js'
 import { nextTurn } from '../../client/internal.js'
-import { hasCode, isTransient } from '../errors.js'
-import { BackOff } from '../retry/back-off.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import { BackOff } from '../core/retry/back-off.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import type { KnownItems } from './known-items.js'

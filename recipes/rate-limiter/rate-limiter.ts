@@ -10,12 +10,16 @@ import {
   type Known,
   sleep,
 } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { type OperationInfo, runOperation } from '../waiting/operation.js'
-import { RequestQueue } from '../waiting/request-queue.js'
-import { type WaitContext, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
+import { checkName } from '../core/checks/names.js'
+import { checkClient } from '../core/checks/values.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
+import { RequestQueue } from '../core/waiting/request-queue.js'
+import {
+  type WaitContext,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/wait-context.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
 import { type Demand, TokenBucket } from './token-bucket.js'
 

@@ -7,11 +7,11 @@
  */
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
+import { hasCode } from '../core/errors.js'
+import { SharedBatches } from '../core/merging/shared-batches.js'
+import { ExpiringLeases } from '../core/session/expiring-leases.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
-import { hasCode } from '../errors.js'
-import { ExpiringLeases } from '../session/expiring-leases.js'
-import { SharedBatches } from '../waiting/shared-batches.js'
-import type { WaitContext } from '../waiting/wait-context.js'
 import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
 
 /** A request for tokens, and its answer from the latest attempt to update the bucket. */

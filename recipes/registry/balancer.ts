@@ -20,7 +20,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { compareStrings, SortedList } from '../sorted-list.js'
+import { compareStrings, SortedList } from '../core/sorted-list.js'
 import { BalancerTarget } from './balancer-target.js'
 import {
   Ejection,

@@ -20,7 +20,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { type BackoffOptions, resolveBackoff } from '../checks/backoff.js'
+import { type BackoffOptions, resolveBackoff } from '../core/checks/backoff.js'
 
 /** When instances are ejected after failures. */
 export interface EjectionOptions extends BackoffOptions {

@@ -26,8 +26,8 @@ import {
   runInCleanContext,
   sleep,
 } from '../../client/internal.js'
-import { formatFailure, recordFailure } from '../failure-record.js'
-import { FailureReporter } from '../failure-reporter.js'
+import { formatFailure, recordFailure } from '../core/failure-record.js'
+import { FailureReporter } from '../core/failure-reporter.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import type { Registration } from './registration.js'
 import type { Service } from './service.js'

@@ -8,7 +8,7 @@
 
 import { domainToUnicode } from 'node:url'
 import { ConclaveError, type Timer } from '../../client/index.js'
-import { hasCode } from '../errors.js'
+import { hasCode } from '../core/errors.js'
 import { findSpellings } from './find-spellings.js'
 import type { Registry } from './registry.js'
 import type { Service } from './service.js'

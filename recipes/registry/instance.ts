@@ -9,7 +9,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkSegment } from '../checks/names.js'
+import { checkSegment } from '../core/checks/names.js'
 import { parseAddress } from './address.js'
 
 /**

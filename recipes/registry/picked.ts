@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../client/index.js'
 import { messageOf, readProperty } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
+import { checkInternalCall } from '../core/checks/values.js'
 import { BalancerTarget } from './balancer-target.js'
 import { hostPort, type Instance } from './instance.js'
 import type { ResponseHistory } from './response-history.js'

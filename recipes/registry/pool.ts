@@ -1,6 +1,6 @@
 /** The targets that a load-balancing policy picks from, sorted by id and grouped by weight. */
 
-import { compareStrings, findFirst, SortedList } from '../sorted-list.js'
+import { compareStrings, findFirst, SortedList } from '../core/sorted-list.js'
 import type { BalancerTarget } from './balancer-target.js'
 
 /** Targets sorted by id. */

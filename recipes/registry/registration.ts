@@ -23,13 +23,13 @@ import {
   randomId,
   sleep,
 } from '../../client/internal.js'
-import { checkInternalCall } from '../checks/values.js'
-import { formatFailure, recordFailure } from '../failure-record.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { formatFailure, recordFailure } from '../core/failure-record.js'
+import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
+import { SessionSource } from '../core/session/source.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
-import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
-import { SessionSource } from '../session/source.js'
-import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
 import {
   checkChange,
   createInstance,

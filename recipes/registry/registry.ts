@@ -10,13 +10,17 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { checkObject, checkOptionNames, type Known, sleep } from '../../client/internal.js'
-import { checkName, checkSegment } from '../checks/names.js'
-import { checkClient } from '../checks/values.js'
-import { waitWithCloseTimeout } from '../session/closing.js'
-import { defaultToExit, RELEASE_NAMES, type ReleaseOptions } from '../session/release-options.js'
-import { SessionSource } from '../session/source.js'
-import { runOperation } from '../waiting/operation.js'
-import { WAIT_NAMES, type WaitOptions } from '../waiting/wait-context.js'
+import { checkName, checkSegment } from '../core/checks/names.js'
+import { checkClient } from '../core/checks/values.js'
+import { waitWithCloseTimeout } from '../core/session/closing.js'
+import {
+  defaultToExit,
+  RELEASE_NAMES,
+  type ReleaseOptions,
+} from '../core/session/release-options.js'
+import { SessionSource } from '../core/session/source.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { findAddressProblem } from './address.js'
 import type { Instance, NewInstance } from './instance.js'
 import { checkDrainOptions, type DrainOptions, Registration } from './registration.js'

@@ -25,13 +25,13 @@ import {
   TypedEvents,
   toError,
 } from '../../client/internal.js'
-import { createPromiseError, discardPromise } from '../checks/promises.js'
+import { createPromiseError, discardPromise } from '../core/checks/promises.js'
 import {
   createFailureReporter,
   type FailureReporter,
   logListenerErrors,
-} from '../failure-reporter.js'
-import type { WaitOptions } from '../waiting/wait-context.js'
+} from '../core/failure-reporter.js'
+import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
 import { readInstance } from './instance-format.js'

@@ -8,9 +8,9 @@ import {
   type Listener,
   toError,
 } from '../../client/internal.js'
-import { checkNotEmpty } from '../checks/names.js'
-import { checkInternalCall } from '../checks/values.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../waiting/wait-context.js'
+import { checkNotEmpty } from '../core/checks/names.js'
+import { checkInternalCall } from '../core/checks/values.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import type { Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'

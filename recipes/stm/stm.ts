@@ -31,20 +31,20 @@ import {
   recognizeCopies,
   sleep,
 } from '../../client/internal.js'
-import { checkName } from '../checks/names.js'
-import { isPromise } from '../checks/promises.js'
-import { checkClient } from '../checks/values.js'
+import { checkName } from '../core/checks/names.js'
+import { isPromise } from '../core/checks/promises.js'
+import { checkClient } from '../core/checks/values.js'
 import {
   type CommitResult,
   ConfirmedCommits,
   commitWithoutMarker,
   MARKER_OPS,
   type TransactionSpec,
-} from '../commits/confirmed-commits.js'
-import { FailureReporter } from '../failure-reporter.js'
-import { runOperation } from '../waiting/operation.js'
-import { Turn } from '../waiting/turn.js'
-import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
+} from '../core/commits/confirmed-commits.js'
+import { FailureReporter } from '../core/failure-reporter.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { Turn } from '../core/waiting/turn.js'
+import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
 import { type Prefetch, type ReadBase, ReadSet } from './read-set.js'

@@ -17,7 +17,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { checkCodec, checkInternalCall } from '../checks/values.js'
+import { checkCodec, checkInternalCall } from '../core/checks/values.js'
 import { keyRange } from './key-range.js'
 import type { ReadSet } from './read-set.js'
 import type { WriteSet } from './write-set.js'

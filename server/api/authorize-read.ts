@@ -12,8 +12,8 @@ import { RpcError } from '../../client/wire/status.js'
 import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
 import { runInTurns } from '../mvcc/steps.js'
-import { type Caller, findRejection, findRejectionSteps } from '../state/authorize.js'
-import { type Effect, USER } from '../state/effects.js'
+import { type Caller, findRejection, findRejectionSteps } from '../state/auth/authorize.js'
+import { type Effect, USER } from '../state/auth/effects.js'
 
 /** Permission for one read. */
 export class ReadPermit {

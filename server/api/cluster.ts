@@ -3,7 +3,7 @@
 import type { ServiceTable } from '../../client/host/service.js'
 import { Cluster } from '../../client/wire/methods.js'
 import type { Member } from '../member/member.js'
-import { memberToWire } from '../state/apply-member.js'
+import { memberToWire } from '../state/members/apply-member.js'
 import { createCheckedUnaryRoute } from './checked-routes.js'
 
 /** Creates the routes for the Cluster service. */

@@ -19,7 +19,7 @@ import { runInTurns } from '../mvcc/steps.js'
 import type { Store } from '../mvcc/store.js'
 import { storeAt } from '../mvcc/store-at.js'
 import type { StoreView } from '../mvcc/store-view.js'
-import { selectRanges } from '../state/txn.js'
+import { selectRanges } from '../state/kv/txn.js'
 
 /** Number of the field `responses` in TxnResponse. */
 const RESPONSES_FIELD = 3

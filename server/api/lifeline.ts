@@ -11,7 +11,7 @@ import { Lifeline } from '../../client/wire/methods.js'
 import { LIFELINE_LEASES_MAX } from '../config/limits.js'
 import type { BoundLease } from '../member/lifelines.js'
 import type { Member } from '../member/member.js'
-import { ANONYMOUS, type Caller } from '../state/authorize.js'
+import { ANONYMOUS, type Caller } from '../state/auth/authorize.js'
 import { identifyUser } from './authorize-read.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
 

@@ -24,7 +24,7 @@ import {
   type PipelineClient,
   type ServerPipelineStream,
 } from '../member/pipeline/server-pipeline-stream.js'
-import { ANONYMOUS, type Caller, isRevoked } from '../state/authorize.js'
+import { ANONYMOUS, type Caller, isRevoked } from '../state/auth/authorize.js'
 import { identifyUser } from './authorize-read.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
 import { createCallMeters, PipelineMeter } from './metering/pipeline-meter.js'

@@ -5,7 +5,7 @@ import type { Command } from '../../client/wire/generated/command.js'
 import type { ResponseHeader } from '../../client/wire/generated/rpc.js'
 import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
-import { ANONYMOUS } from '../state/authorize.js'
+import { ANONYMOUS } from '../state/auth/authorize.js'
 import { identifyUser } from './authorize-read.js'
 
 /**

@@ -21,8 +21,8 @@ import { RpcError, Status } from '../../client/wire/status.js'
 import type { Member } from '../member/member.js'
 import { canLimitEarly, RangePages } from '../mvcc/range-query.js'
 import { toWire } from '../mvcc/store.js'
-import { checkRange } from '../state/check.js'
-import { callEffects } from '../state/effects.js'
+import { callEffects } from '../state/auth/effects.js'
+import { checkRange } from '../state/kv/check.js'
 import { authorizeRead } from './authorize-read.js'
 
 type RangeMessageStream = MessageStream<RangeRequest, Init<RangeStreamResponse>>

@@ -8,9 +8,9 @@
 import type { Method } from '../../client/wire/method.js'
 import * as services from '../../client/wire/methods.js'
 import type { Member } from '../member/member.js'
-import { checkRange, checkTxn } from '../state/check.js'
-import { ADMIN, callEffects, type Effect, USER } from '../state/effects.js'
-import { isReadOnly } from '../state/txn.js'
+import { ADMIN, callEffects, type Effect, USER } from '../state/auth/effects.js'
+import { checkRange, checkTxn } from '../state/kv/check.js'
+import { isReadOnly } from '../state/kv/txn.js'
 
 /** When and how the calls of a method are authorized. */
 type AccessRule<Request> =

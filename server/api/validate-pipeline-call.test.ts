@@ -5,8 +5,8 @@ import fc from 'fast-check'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { compare, del, op, put, txn } from '../../test/support/model/requests.js'
-import { decodeCall } from '../state/apply-pipeline.js'
-import { CheckedTxns } from '../state/checked-txns.js'
+import { CheckedTxns } from '../state/kv/checked-txns.js'
+import { decodeCall } from '../state/pipeline/apply-pipeline.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 
 const member = {

@@ -14,8 +14,8 @@ import {
   checkRange,
   checkTxn,
   prepareLeaseGrant,
-} from '../state/check.js'
-import { isReadOnly } from '../state/txn.js'
+} from '../state/kv/check.js'
+import { isReadOnly } from '../state/kv/txn.js'
 
 /** The parts of a member that validation needs. */
 export type ValidationContext = Pick<

@@ -15,7 +15,7 @@ import { Watch } from '../../client/wire/methods.js'
 import { formatStatus, type RpcError } from '../../client/wire/status.js'
 import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
-import { ANONYMOUS, type Caller, findRejection, renewCaller } from '../state/authorize.js'
+import { ANONYMOUS, type Caller, findRejection, renewCaller } from '../state/auth/authorize.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
 
 /** Creates the route for the Watch service. */

@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { Role, User } from '../../client/wire/generated/auth.js'
 import { AuthStateRecord, RoleRecord, UserRecord } from '../../client/wire/generated/command.js'
-import { AUTH_RECORDS } from '../state/auth-store.js'
+import { AUTH_RECORDS } from '../state/auth/auth-store.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
 import type { BatchWriter } from './batch-writer.js'
 import type { BoltReader } from './bolt-reader.js'

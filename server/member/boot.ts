@@ -28,7 +28,7 @@ import { ConfigError, checkInitialCluster, type MemberConfig } from '../config/c
 import { formatInitialCluster } from '../config/initial-cluster.js'
 import type { Tuning } from '../config/tuning.js'
 import type { Host } from '../host/host.js'
-import type { Members } from '../state/members.js'
+import type { Members } from '../state/members/members.js'
 import { DataDirectory, findEtcdData } from '../storage/data-directory.js'
 import { findSnapshots, removeSnapshots } from '../storage/snapshot-file.js'
 import { installSnapshot, toNextPath } from '../storage/snapshot-install.js'

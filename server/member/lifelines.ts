@@ -12,8 +12,8 @@ import type { Command } from '../../client/wire/generated/command.js'
 import { Peer } from '../../client/wire/methods.js'
 import type { Peers } from '../cluster/peers.js'
 import * as limits from '../config/limits.js'
-import type { AuthStore } from '../state/auth-store.js'
-import { type Caller, isRevoked, renewCaller } from '../state/authorize.js'
+import type { AuthStore } from '../state/auth/auth-store.js'
+import { type Caller, isRevoked, renewCaller } from '../state/auth/authorize.js'
 import type { AuditLog } from './monitoring/audit-log.js'
 
 /** Dependencies of {@link Lifelines}. */

@@ -4,7 +4,7 @@ import type { PeerBatch } from '../../client/wire/generated/peer.js'
 import { type Message, MessageType } from '../../client/wire/generated/raft.js'
 import type { PeerTarget } from '../cluster/peer-service.js'
 import { CONCLAVE_VERSION } from '../config/version.js'
-import { memberToWire } from '../state/apply-member.js'
+import { memberToWire } from '../state/members/apply-member.js'
 import type { MemberComponents } from './components.js'
 import { createHashHandler } from './corruption/hash-handler.js'
 

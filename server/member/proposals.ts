@@ -24,9 +24,9 @@ import { Command } from '../../client/wire/generated/command.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
 import { PROPOSALS_WAITING_MAX, REQUEST_BYTES_LIMIT } from '../config/limits.js'
 import { ProposalDropped } from '../raft/raft.js'
-import { ANONYMOUS, type Caller } from '../state/authorize.js'
+import { ANONYMOUS, type Caller } from '../state/auth/authorize.js'
 import type { AppliedEntry, ApplyResult } from '../state/machine.js'
-import type { ChangeOrigin } from '../state/member-change.js'
+import type { ChangeOrigin } from '../state/members/member-change.js'
 
 /** Options for {@link Proposals}. */
 export interface ProposalsOptions {

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals'
 import { compare, op, put, range, txn } from '../../test/support/model/requests.js'
 import { MachineBed } from '../../test/support/state/machine-bed.js'
-import { readTxn } from '../state/txn.js'
+import { readTxn } from '../state/kv/txn.js'
 import { executeRange } from './range-query.js'
 import { storeAt } from './store-at.js'
 

@@ -7,7 +7,7 @@ import type { MemberAddResponse } from '../../client/wire/generated/rpc.js'
 import type { Member } from '../member/member.js'
 import type { Server } from '../start-server.js'
 import type { ApplicationResponse } from '../state/applied.js'
-import { ANONYMOUS } from '../state/authorize.js'
+import { ANONYMOUS } from '../state/auth/authorize.js'
 import type { Replica, ReplicaMember, ReplicaStatus } from './replica.js'
 import { encodeCommand, type Outcome } from './state-machine.js'
 

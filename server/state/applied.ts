@@ -12,8 +12,8 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import type { RpcError } from '../../client/wire/status.js'
-import type { AppliedLogin, AuthCommandResponse } from './apply-auth.js'
-import type { MembershipResponse } from './apply-member.js'
+import type { AppliedLogin, AuthCommandResponse } from './auth/apply-auth.js'
+import type { MembershipResponse } from './members/apply-member.js'
 
 /**
  * Response to a batch of writes from one session: the answers to the calls that ran. Skipped calls

@@ -7,11 +7,11 @@ import { encodeBytes } from '../../client/wire/codec.js'
 import { RoleRecord, UserRecord } from '../../client/wire/generated/command.js'
 import type { Store } from '../mvcc/store.js'
 import { crc32c } from '../storage/crc32c.js'
-import type { Alarms } from './alarms.js'
-import type { AuthStore } from './auth-store.js'
-import type { Lessor } from './lessor.js'
-import type { Members } from './members.js'
-import type { Sessions } from './sessions.js'
+import type { AuthStore } from './auth/auth-store.js'
+import type { Lessor } from './leases/lessor.js'
+import type { Members } from './members/members.js'
+import type { Sessions } from './pipeline/sessions.js'
+import type { Alarms } from './space/alarms.js'
 
 /** State that a fingerprint covers. */
 export interface FingerprintSource {

@@ -26,7 +26,7 @@ import { SeededRandom } from '../../test/support/random.js'
 import { MachineBed } from '../../test/support/state/machine-bed.js'
 import { executeRange } from '../mvcc/range-query.js'
 import { toWire } from '../mvcc/store.js'
-import { checkDeleteRange, checkLeaseGrant, checkPut, checkRange, checkTxn } from './check.js'
+import { checkDeleteRange, checkLeaseGrant, checkPut, checkRange, checkTxn } from './kv/check.js'
 
 /** Validates the request the way a server does. */
 function check(call: Call): void {

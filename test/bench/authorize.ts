@@ -5,8 +5,8 @@
 
 import { Command } from '../../client/wire/generated/command.js'
 import { runAtOnce } from '../../server/mvcc/steps.js'
-import { authorizeWrite, toCaller } from '../../server/state/authorize.js'
-import { commandEffects } from '../../server/state/effects.js'
+import { authorizeWrite, toCaller } from '../../server/state/auth/authorize.js'
+import { commandEffects } from '../../server/state/auth/effects.js'
 import { parseFlags, printUsage, wholeNumber, wholeNumbers } from '../support/command-line.js'
 import { SeededRandom } from '../support/random.js'
 import { AuthBed } from '../support/state/auth-bed.js'

@@ -6,7 +6,7 @@
  */
 
 import { connect } from '../../client/index.js'
-import { scheduleOn } from '../../recipes/host/node-cron.js'
+import { scheduleOn } from '../../recipes/adapters/node-cron/node-cron.js'
 
 const client = connect({ endpoints: process.argv[2]! })
 scheduleOn(

@@ -11,7 +11,7 @@ import { resolve } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { type Greeter, GreeterClient, startGreeter } from '../../examples/registry/greeter.js'
-import { registerConclaveResolver } from '../../recipes/host/grpc-resolver.js'
+import { registerConclaveResolver } from '../../recipes/adapters/grpc/grpc-resolver.js'
 import { type Registration, Registry, type Service } from '../../recipes/index.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
 

@@ -1,7 +1,7 @@
 /** Lists the versions of a key, by reading it again just before each change. */
 
 import type { KeyValue } from '../../../client/index.js'
-import { hasCode } from '../../../recipes/errors.js'
+import { hasCode } from '../../../recipes/core/errors.js'
 import type { Context } from '../context.js'
 import { encode, VALUE_BYTES_MAX } from './bytes.js'
 import { diffLines } from './line-diff.js'

@@ -1,7 +1,7 @@
 /** Why a handler failed, and the dialog that shows such details. */
 
 import type { ComponentChildren } from 'preact'
-import type { Failure, FailureCause } from '../../../recipes/failure-record.js'
+import type { Failure, FailureCause } from '../../../recipes/core/failure-record.js'
 import { escapeText } from '../text/format.js'
 import { Code } from './code.js'
 import { Dialog } from './dialog.js'

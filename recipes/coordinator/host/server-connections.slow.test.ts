@@ -14,7 +14,7 @@ import { startTestCoordinator } from '../../../server/testing/index.js'
 import { testWithTools } from '../../../test/support/skip.js'
 import { makeCertificates } from '../../../test/support/tools/certificates.js'
 import { findTool } from '../../../test/support/tools/find-tool.js'
-import { fastifyConclave } from '../../host/fastify.js'
+import { fastifyConclave } from '../../adapters/fastify/fastify.js'
 
 const HOST = '127.0.0.1'
 const openssl = findTool('openssl', 'OPENSSL_BIN')

@@ -2,7 +2,7 @@
 
 import { type Clock, ConclaveError } from '../../../client/index.js'
 import { readProperty, sleep } from '../../../client/internal.js'
-import { hasCode, isTransient } from '../../errors.js'
+import { hasCode, isTransient } from '../../core/errors.js'
 import {
   type AttemptFailure,
   type AttemptOptions,

@@ -13,7 +13,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../../client/internal.js'
-import { checkNotEmpty } from '../../checks/names.js'
+import { checkNotEmpty } from '../../core/checks/names.js'
 import { DAY_SECONDS, daysFromCivil, YEAR_MAX } from './civil-time.js'
 import { CronSchedule, type DstRule } from './cron-schedule.js'
 import {

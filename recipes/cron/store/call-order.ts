@@ -6,7 +6,7 @@
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { checkPositive } from '../../../client/internal.js'
-import { WaitContext } from '../../waiting/wait-context.js'
+import { WaitContext } from '../../core/waiting/wait-context.js'
 
 /** The unfinished calls for one key. */
 interface Line {

@@ -10,8 +10,8 @@ import {
   invalidArgument,
   type Known,
 } from '../../../client/internal.js'
-import { checkSegment } from '../../checks/names.js'
-import { checkJson } from '../../checks/values.js'
+import { checkSegment } from '../../core/checks/names.js'
+import { checkJson } from '../../core/checks/values.js'
 import { toPlainSchedule } from '../schedule/schedule.js'
 import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'

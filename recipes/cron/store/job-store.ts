@@ -10,8 +10,8 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { checkInteger, invalidArgument, pickRequestOptions } from '../../../client/internal.js'
-import { hasCode } from '../../errors.js'
-import { explainNoRoom, markBacklog } from '../../no-room.js'
+import { hasCode } from '../../core/errors.js'
+import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkJobZone } from './check-job.js'
 import { type CronJob, jobCodec } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'

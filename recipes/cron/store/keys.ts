@@ -22,7 +22,7 @@
  */
 
 import type { Range } from '../../../client/index.js'
-import { checkName, checkSegment } from '../../checks/names.js'
+import { checkName, checkSegment } from '../../core/checks/names.js'
 
 /** Kinds of keys that nodes watch: all except the history. */
 export type LiveKind = 'jobs' | 'members' | 'open' | 'paused' | 'runs' | 'states'

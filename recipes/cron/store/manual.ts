@@ -12,8 +12,8 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
-import { checkJson } from '../../checks/values.js'
-import { explainNoRoom, markBacklog } from '../../no-room.js'
+import { checkJson } from '../../core/checks/values.js'
+import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkOverlap } from './check-job.js'
 import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'

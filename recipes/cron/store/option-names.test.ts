@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { optionPlaces } from '../../../test/support/docs/option-places.js'
 import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
-import { distribute, scheduleOn } from '../../host/node-cron.js'
+import { distribute, scheduleOn } from '../../adapters/node-cron/node-cron.js'
 import { Cron, newGoJob, parseSchedule, RunCoordinator } from '../../index.js'
 
 let sim: CronSimulation

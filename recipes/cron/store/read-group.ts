@@ -9,7 +9,7 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { pickRequestOptions } from '../../../client/internal.js'
-import { hasCode } from '../../errors.js'
+import { hasCode } from '../../core/errors.js'
 import type { CronKeys } from './keys.js'
 import { type IndexedJob, LiveIndex } from './live-index.js'
 import { Slices } from './slices.js'

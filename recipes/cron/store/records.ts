@@ -1,7 +1,7 @@
 /** Records that are stored for a group, as JSON. Times are milliseconds since 1970. */
 
 import { json } from '../../../client/index.js'
-import type { Failure } from '../../failure-record.js'
+import type { Failure } from '../../core/failure-record.js'
 import type { NodeTags, OverlapPolicy } from './job.js'
 import type { LaneId } from './keys.js'
 

@@ -2,7 +2,7 @@
 
 import { type Keyspace, type Op, op, type RequestOptions } from '../../../client/index.js'
 import { pickRequestOptions, sleep } from '../../../client/internal.js'
-import { isOutcomeUnknown } from '../../errors.js'
+import { isOutcomeUnknown } from '../../core/errors.js'
 
 const ATTEMPTS_MAX = 10
 const RETRY_MS = 100

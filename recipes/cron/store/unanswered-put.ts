@@ -13,7 +13,7 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
-import { runOperation } from '../../waiting/operation.js'
+import { runOperation } from '../../core/waiting/operation.js'
 
 /** A conditional put of a job. */
 export interface JobPut {

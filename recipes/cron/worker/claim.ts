@@ -16,8 +16,8 @@
 
 import { type Compare, compare, type Op, op } from '../../../client/index.js'
 import { randomId, sleep } from '../../../client/internal.js'
-import { hasCode, isOutcomeUnknown, isTransient } from '../../errors.js'
-import type { Session } from '../../session/session.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
+import type { Session } from '../../core/session/session.js'
 import { WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
 import { nestOps } from '../store/requests.js'

@@ -2,7 +2,7 @@
 
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import type { TypedEvents } from '../../../client/internal.js'
-import { type FailureListener, FailureReporter } from '../../failure-reporter.js'
+import { type FailureListener, FailureReporter } from '../../core/failure-reporter.js'
 import type { LaneId } from '../store/keys.js'
 import type { RunOutcome, RunRecord } from '../store/records.js'
 import type { CronEvents } from './events.js'

@@ -13,7 +13,7 @@
 
 import { createHash } from 'node:crypto'
 import { compare, op } from '../../../client/index.js'
-import { isTransient } from '../../errors.js'
+import { isTransient } from '../../core/errors.js'
 import type { CronJob } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
 import { computeCountedUpToMs } from '../store/job-times.js'

@@ -9,7 +9,7 @@
 
 import { compare, type Op, op } from '../../../client/index.js'
 import { computeBackoffMs, sleep } from '../../../client/internal.js'
-import { isOutcomeUnknown } from '../../errors.js'
+import { isOutcomeUnknown } from '../../core/errors.js'
 import { isUnrecoverable } from '../../queue/errors.js'
 import { DEFAULTS, type JobRecord } from '../store/job.js'
 import { createPauseRecord } from '../store/pause-record.js'

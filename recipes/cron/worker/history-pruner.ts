@@ -7,7 +7,7 @@
  */
 
 import { Fifo } from '../../../client/internal.js'
-import { isOutcomeUnknown, isTransient } from '../../errors.js'
+import { isOutcomeUnknown, isTransient } from '../../core/errors.js'
 import {
   type DoneJob,
   PRUNED_RUNS_MAX,

@@ -7,7 +7,7 @@
  * so on. None of them waits for a slow node's lease to expire.
  */
 
-import type { Session } from '../../session/session.js'
+import type { Session } from '../../core/session/session.js'
 import { describeZoneRisk } from '../schedule/zone-names.js'
 import type { NodeTags } from '../store/job.js'
 import { computeCountedUpToMs } from '../store/job-times.js'

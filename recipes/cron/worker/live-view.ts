@@ -7,7 +7,7 @@
 
 import type { Keyspace, WatchEvent } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { hasCode, isTransient } from '../../errors.js'
+import { hasCode, isTransient } from '../../core/errors.js'
 import type { CronKeys, KeyParts } from '../store/keys.js'
 import { LiveIndex } from '../store/live-index.js'
 import { readGroup } from '../store/read-group.js'

@@ -1,6 +1,6 @@
 /** The part of a job's state that a node keeps in memory. */
 
-import type { Session } from '../../session/session.js'
+import type { Session } from '../../core/session/session.js'
 
 /** Local state of a lane in which a step is possible or being written. */
 export interface LocalLane {

@@ -8,10 +8,10 @@
 
 import { compare, op } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { waitForAbort } from '../../retry/abort.js'
-import { retryUntilSettled } from '../../retry/retry-until-settled.js'
-import type { Session } from '../../session/session.js'
-import type { SessionSource } from '../../session/source.js'
+import { waitForAbort } from '../../core/retry/abort.js'
+import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
+import type { Session } from '../../core/session/session.js'
+import type { SessionSource } from '../../core/session/source.js'
 import type { CronKeys } from '../store/keys.js'
 import type { MemberRecord } from '../store/records.js'
 

@@ -5,7 +5,7 @@
 
 import { type Compare, type Keyspace, op, type Timer } from '../../../client/index.js'
 import { invalidArgument } from '../../../client/internal.js'
-import { checkJson } from '../../checks/values.js'
+import { checkJson } from '../../core/checks/values.js'
 import type { MarkerRecord } from '../store/records.js'
 import type { TaskQueue } from './task-queue.js'
 

@@ -1,7 +1,7 @@
 /** Starts the runs that a node has claimed, and tracks them until their end has been written. */
 
 import { ConclaveError } from '../../../client/index.js'
-import type { Session } from '../../session/session.js'
+import type { Session } from '../../core/session/session.js'
 import type { LaneId } from '../store/keys.js'
 import type { LaneRecords } from '../store/live-index.js'
 import type { OpenRunRecord } from '../store/records.js'

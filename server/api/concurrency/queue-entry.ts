@@ -11,7 +11,7 @@ import {
   type TxnResponse,
 } from '../../../client/wire/generated/rpc.js'
 import { decodeKey, toInterval, toPointInterval } from '../../mvcc/interval.js'
-import type { Effect } from '../../state/effects.js'
+import type { Effect } from '../../state/auth/effects.js'
 import type { CallerStore } from './caller-store.js'
 import { toQueueRange, toRemoval } from './queue-keys.js'
 

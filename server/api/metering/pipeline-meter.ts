@@ -5,8 +5,8 @@ import { KV, Lease } from '../../../client/wire/methods.js'
 import { Status } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import type { Monitor } from '../../member/monitoring/monitor.js'
-import { decodeCall } from '../../state/apply-pipeline.js'
-import { readAnswerStatus } from '../../state/pipeline-answer.js'
+import { decodeCall } from '../../state/pipeline/apply-pipeline.js'
+import { readAnswerStatus } from '../../state/pipeline/pipeline-answer.js'
 import { RequestMeter } from './request-meter.js'
 
 /** The calls of one message. */

@@ -5,9 +5,9 @@
 
 import type { RangeResponse } from '../../../client/wire/generated/rpc.js'
 import { KV } from '../../../client/wire/methods.js'
+import { Session } from '../../../recipes/core/session/session.js'
 import { Election } from '../../../recipes/leadership/election.js'
 import { ElectionObserver } from '../../../recipes/leadership/observer.js'
-import { Session } from '../../../recipes/session/session.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import { createInterruptSignal, waitForAnyAbort } from '../interruption.js'

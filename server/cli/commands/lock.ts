@@ -1,8 +1,8 @@
 /** `conclave lock`: holds a lock until it is interrupted, or while a command runs. */
 
 import { KV } from '../../../client/wire/methods.js'
+import { Session } from '../../../recipes/core/session/session.js'
 import { type Lock, Mutex } from '../../../recipes/locks/mutex.js'
-import { Session } from '../../../recipes/session/session.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import { createInterruptSignal, createTerminationSignal, waitForAnyAbort } from '../interruption.js'

@@ -2,7 +2,7 @@
 
 import type { Client, KeyValue } from '../../../client/index.js'
 import { prefixEnd } from '../../../client/kv/range.js'
-import { hasCode } from '../../../recipes/errors.js'
+import { hasCode } from '../../../recipes/core/errors.js'
 import { countOf } from '../../../recipes/inspect/wording.js'
 import { formatByteSize } from '../output/byte-size.js'
 import type { Inspection } from './inspection.js'

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import type { MemberRecord } from '../../../client/wire/generated/command.js'
 import { LmdbDatabases } from '../../host/database/lmdb.js'
-import { Members } from '../../state/members.js'
+import { Members } from '../../state/members/members.js'
 import { Backend } from '../../storage/backend.js'
 import { TABLES } from '../../storage/tables.js'
 

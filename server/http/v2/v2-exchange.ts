@@ -3,7 +3,7 @@
 import type { RpcError } from '../../../client/wire/status.js'
 import { escapeJsonLikeGo } from '../../config/go-values.js'
 import type { Member } from '../../member/member.js'
-import { authErrors } from '../../state/auth-errors.js'
+import { authErrors } from '../../state/auth/auth-errors.js'
 import { findFailureName, type V3Store } from '../../v2/v3-store.js'
 import { type HttpResponse, JSON_HEADERS, send } from '../responses.js'
 import type { HttpExchange } from '../router.js'

@@ -7,9 +7,9 @@
 
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { JwtClaims, JwtKeys } from '../../host/auth/jwt.js'
-import { checkLogin } from '../../state/apply-auth.js'
-import { authErrors } from '../../state/auth-errors.js'
-import { type Caller, isRevoked } from '../../state/authorize.js'
+import { checkLogin } from '../../state/auth/apply-auth.js'
+import { authErrors } from '../../state/auth/auth-errors.js'
+import { type Caller, isRevoked } from '../../state/auth/authorize.js'
 import type { TokenProvider, TokenProviderOptions } from './token-provider.js'
 
 /** Maximum number of verified tokens that are remembered. The oldest is dropped first. */

@@ -12,8 +12,8 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { Command } from '../../../client/wire/generated/command.js'
 import type { AuthenticateResponse } from '../../../client/wire/generated/rpc.js'
 import { SIMPLE_TOKENS_MAX } from '../../config/limits.js'
-import type { AppliedLogin } from '../../state/apply-auth.js'
-import type { Caller } from '../../state/authorize.js'
+import type { AppliedLogin } from '../../state/auth/apply-auth.js'
+import type { Caller } from '../../state/auth/authorize.js'
 import type { TokenProvider, TokenProviderOptions } from './token-provider.js'
 
 /** Options for {@link SimpleTokens}. Each use of a token restarts its `ttlMs`. */

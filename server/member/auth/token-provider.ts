@@ -2,9 +2,9 @@
 
 import type { Clock } from '../../../client/host/clock.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
-import type { AppliedLogin } from '../../state/apply-auth.js'
-import type { AuthStore } from '../../state/auth-store.js'
-import type { Caller } from '../../state/authorize.js'
+import type { AppliedLogin } from '../../state/auth/apply-auth.js'
+import type { AuthStore } from '../../state/auth/auth-store.js'
+import type { Caller } from '../../state/auth/authorize.js'
 
 /** Issues tokens, and finds their users. */
 export interface TokenProvider {

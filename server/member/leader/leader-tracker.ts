@@ -8,7 +8,7 @@ import type { Log } from '../../../client/host/log.js'
 import type { RpcError } from '../../../client/wire/status.js'
 import type { Peers } from '../../cluster/peers.js'
 import type { RaftStatus } from '../../raft/raft.js'
-import type { Lessor } from '../../state/lessor.js'
+import type { Lessor } from '../../state/leases/lessor.js'
 import { LeaderHistory } from './leader-history.js'
 import type { LeaseDuty } from './lease-duty.js'
 

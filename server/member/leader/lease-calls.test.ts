@@ -5,7 +5,7 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { VirtualClock } from '../../../test/support/clock/virtual-clock.js'
 import type { Peers } from '../../cluster/peers.js'
-import type { Lessor } from '../../state/lessor.js'
+import type { Lessor } from '../../state/leases/lessor.js'
 import { LeaseCalls } from './lease-calls.js'
 
 const SELF = 1n

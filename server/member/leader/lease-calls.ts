@@ -15,7 +15,7 @@ import { Peer } from '../../../client/wire/methods.js'
 import type { RpcError } from '../../../client/wire/status.js'
 import type { Peers } from '../../cluster/peers.js'
 import { PEER_CALL_TIMEOUT_MS } from '../../config/limits.js'
-import type { LeaseView, Lessor } from '../../state/lessor.js'
+import type { LeaseView, Lessor } from '../../state/leases/lessor.js'
 import { LeaderForwarder } from './leader-forwarder.js'
 
 /** Options for {@link LeaseCalls}. */

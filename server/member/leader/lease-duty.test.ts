@@ -8,7 +8,7 @@ import {
   LEASE_EXPIRY_INTERVAL_MS,
   LEASE_REVOKES_MAX,
 } from '../../config/limits.js'
-import type { Lessor } from '../../state/lessor.js'
+import type { Lessor } from '../../state/leases/lessor.js'
 import { LeaseDuty } from './lease-duty.js'
 
 function setup() {

@@ -15,7 +15,7 @@ import {
   LEASE_CHECKPOINTS_MAX,
   LEASE_EXPIRY_INTERVAL_MS,
 } from '../../config/limits.js'
-import type { Lessor } from '../../state/lessor.js'
+import type { Lessor } from '../../state/leases/lessor.js'
 
 /** Options for {@link LeaseDuty}. */
 export interface LeaseDutyOptions {

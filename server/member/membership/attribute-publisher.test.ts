@@ -7,7 +7,7 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { MemberRecord } from '../../../client/wire/generated/command.js'
 import { VirtualClock } from '../../../test/support/clock/virtual-clock.js'
 import { resolveConfig } from '../../config/config.js'
-import type { Members } from '../../state/members.js'
+import type { Members } from '../../state/members/members.js'
 import { AttributePublisher } from './attribute-publisher.js'
 
 /** Limit on proposals, so that the test ends even if retries have no delay. */

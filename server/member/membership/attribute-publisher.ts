@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../../client/host/clock.js'
 import type { Init } from '../../../client/wire/codec.js'
 import type { Command } from '../../../client/wire/generated/command.js'
 import type { MemberConfig } from '../../config/config.js'
-import type { Members } from '../../state/members.js'
+import type { Members } from '../../state/members/members.js'
 
 /** Options for {@link AttributePublisher}. */
 export interface AttributePublisherOptions {

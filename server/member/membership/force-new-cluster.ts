@@ -10,8 +10,11 @@ import { encodeBytes, NO_BYTES } from '../../../client/wire/codec.js'
 import { ConfigChange, type Entry, EntryType, Kind } from '../../../client/wire/generated/raft.js'
 import { changeConfig } from '../../raft/config-change.js'
 import { computeForcedTerm } from '../../raft/term-fence.js'
-import { createPromoteMemberChange, createRemoveMemberChange } from '../../state/member-change.js'
-import type { Members } from '../../state/members.js'
+import {
+  createPromoteMemberChange,
+  createRemoveMemberChange,
+} from '../../state/members/member-change.js'
+import type { Members } from '../../state/members/members.js'
 import type { Wal, WalContents } from '../../storage/wal.js'
 import type { MemberState } from '../member-state.js'
 

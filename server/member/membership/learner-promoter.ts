@@ -8,7 +8,7 @@
 import type { Clock, Timer } from '../../../client/host/clock.js'
 import type { Log } from '../../../client/host/log.js'
 import type { RaftStatus } from '../../raft/raft.js'
-import type { Members } from '../../state/members.js'
+import type { Members } from '../../state/members/members.js'
 
 /** Options for {@link LearnerPromoter}. */
 export interface LearnerPromoterOptions {

@@ -9,7 +9,7 @@ import { VirtualClock } from '../../../test/support/clock/virtual-clock.js'
 import { computeMemberId } from '../../cluster/identity.js'
 import type { Peers } from '../../cluster/peers.js'
 import type { RaftStatus } from '../../raft/raft.js'
-import type { Members } from '../../state/members.js'
+import type { Members } from '../../state/members/members.js'
 import type { LeaderTransfer } from '../leader/leader-transfer.js'
 import { MembershipService } from './membership-service.js'
 

@@ -17,15 +17,15 @@ import { computeMemberId } from '../../cluster/identity.js'
 import type { Peers } from '../../cluster/peers.js'
 import { PEER_ANNOUNCE_INTERVAL_MS, PEER_HEALTHY_AFTER_MS } from '../../config/limits.js'
 import type { RaftStatus } from '../../raft/raft.js'
-import type { MembershipResponse } from '../../state/apply-member.js'
+import type { MembershipResponse } from '../../state/members/apply-member.js'
 import {
   type ChangeOrigin,
   createAddMemberChange,
   createPromoteMemberChange,
   createRemoveMemberChange,
   createUpdateMemberChange,
-} from '../../state/member-change.js'
-import type { Members } from '../../state/members.js'
+} from '../../state/members/member-change.js'
+import type { Members } from '../../state/members/members.js'
 import { LeaderForwarder, type LeaderForwarderOptions } from '../leader/leader-forwarder.js'
 import { chooseSuccessor } from '../leader/leader-tracker.js'
 import type { LeaderTransfer } from '../leader/leader-transfer.js'

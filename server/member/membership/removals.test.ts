@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import { VirtualClock } from '../../../test/support/clock/virtual-clock.js'
 import { REMOVED_STOP_DELAY_MS } from '../../config/limits.js'
-import type { Members } from '../../state/members.js'
+import type { Members } from '../../state/members/members.js'
 import { MemberRemoved, Removals } from './removals.js'
 
 const SELF = 1n

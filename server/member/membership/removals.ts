@@ -13,7 +13,7 @@ import type { Clock, Timer } from '../../../client/host/clock.js'
 import { LinkedList } from '../../../client/host/linked-list.js'
 import type { Log } from '../../../client/host/log.js'
 import { REMOVED_STOP_DELAY_MS } from '../../config/limits.js'
-import type { Members } from '../../state/members.js'
+import type { Members } from '../../state/members/members.js'
 
 /** The member has been removed from its cluster. It is otherwise intact. */
 export class MemberRemoved extends ConclaveError {

@@ -14,7 +14,7 @@
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { Command } from '../../../client/wire/generated/command.js'
 import { PIPELINE_BATCH_CALLS_MAX } from '../../config/limits.js'
-import type { Caller } from '../../state/authorize.js'
+import type { Caller } from '../../state/auth/authorize.js'
 
 /** Options for {@link PipelineWrites}. */
 export interface PipelineWritesOptions {

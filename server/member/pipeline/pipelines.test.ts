@@ -14,7 +14,7 @@ import {
 } from '../../config/limits.js'
 import { DEFAULT_TUNING } from '../../config/tuning.js'
 import { type DropReason, ProposalDropped } from '../../raft/raft.js'
-import type { SessionObserver, Sessions } from '../../state/sessions.js'
+import type { SessionObserver, Sessions } from '../../state/pipeline/sessions.js'
 import { InFlightCalls } from '../in-flight-calls.js'
 import { createQueuedCall, type QueuedCall } from './pipeline-call-queue.js'
 import { Pipelines } from './pipelines.js'

@@ -32,8 +32,8 @@ import {
   SESSION_ANSWERS_MAX,
 } from '../../config/limits.js'
 import type { Tuning } from '../../config/tuning.js'
-import { encodeRefusal } from '../../state/pipeline-answer.js'
-import type { SessionObserver, SessionView } from '../../state/sessions.js'
+import { encodeRefusal } from '../../state/pipeline/pipeline-answer.js'
+import type { SessionObserver, SessionView } from '../../state/pipeline/sessions.js'
 import { PipelineCallQueue, type QueuedCall, type RangePart } from './pipeline-call-queue.js'
 import type { PipelineWrites } from './pipeline-writes.js'
 

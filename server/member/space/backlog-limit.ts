@@ -16,7 +16,7 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { TxnRequest } from '../../../client/wire/generated/rpc.js'
 import { decodeKey } from '../../mvcc/interval.js'
 import type { StateMachine } from '../../state/machine.js'
-import { cost } from '../../state/quota.js'
+import { cost } from '../../state/space/quota.js'
 import type { MemberState } from '../member-state.js'
 import type { SpaceManager } from './space-manager.js'
 

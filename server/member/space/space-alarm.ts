@@ -6,7 +6,7 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { Command } from '../../../client/wire/generated/command.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import type { StateMachine } from '../../state/machine.js'
-import type { CostlyRequest } from '../../state/quota.js'
+import type { CostlyRequest } from '../../state/space/quota.js'
 
 /** Options for {@link SpaceAlarm}. */
 export interface SpaceAlarmOptions {

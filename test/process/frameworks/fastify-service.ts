@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import Fastify from 'fastify'
-import { fastifyConclave } from '../../../recipes/host/fastify.js'
+import { fastifyConclave } from '../../../recipes/adapters/fastify/fastify.js'
 
 const [service, other] = process.argv.slice(2) as [string, string]
 const WORK_MS = 20

@@ -5,7 +5,7 @@
 
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
-import { ConclaveModule, Cron, currentRun } from '../../../recipes/host/nestjs/index.js'
+import { ConclaveModule, Cron, currentRun } from '../../../recipes/adapters/nestjs/index.js'
 
 const stepSeconds = process.argv[2]
 

@@ -23,7 +23,7 @@ export const AUTH_CANARIES: readonly Canary[] = [
     description: 'A member keeps the merged permissions of a user after one of them is revoked.',
     patches: [
       {
-        file: 'server/state/auth-store.js',
+        file: 'server/state/auth/auth-store.js',
         find: 'throw etcdErrors.permissionNotGranted.error();',
         replace:
           'throw etcdErrors.permissionNotGranted.error();\n        this.#putRole({ ...role, permissions });\n        return this.#putState({ ...this.#state, revision: this.revision + 1 });',
@@ -47,7 +47,7 @@ export const AUTH_CANARIES: readonly Canary[] = [
     description: 'Tokens remain valid after the password of their user has been changed.',
     patches: [
       {
-        file: 'server/state/auth-store.js',
+        file: 'server/state/auth/auth-store.js',
         find: '{ ...user, passwordHash, revision: this.revision + 1 }',
         replace: '{ ...user, passwordHash }',
       },

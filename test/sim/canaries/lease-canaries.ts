@@ -11,7 +11,7 @@ export const LEASE_CANARIES: readonly Canary[] = [
       'etcd #15247 and #12528: a leader that was blocked by a sync did not notice its successor, and revoked leases that clients kept alive there.',
     patches: [
       {
-        file: 'server/state/apply-lease.js',
+        file: 'server/state/leases/apply-lease.js',
         find: 'if (leaderTerm !== 0 && leaderTerm !== term)',
         replace: 'if (false)',
       },
@@ -35,7 +35,7 @@ export const LEASE_CANARIES: readonly Canary[] = [
       'etcd PR #20615: a lease was checked and renewed in separate steps, so a keep-alive succeeded even though the revocation of the lease had already been proposed.',
     patches: [
       {
-        file: 'server/state/lessor.js',
+        file: 'server/state/leases/lessor.js',
         find: 'if (lease === undefined || lease.revoking)',
         replace: 'if (lease === undefined)',
       },
@@ -54,7 +54,7 @@ export const LEASE_CANARIES: readonly Canary[] = [
       'A risk of lease checkpoints: a renewal does not clear the remaining time that an earlier checkpoint stored, so the next leader gives the lease only that time.',
     patches: [
       {
-        file: 'server/state/lessor.js',
+        file: 'server/state/leases/lessor.js',
         find: 'return lease !== undefined && (lease.remainingSeconds > 0 || lease.proposedCheckpoint > 0);',
         replace: 'return false;',
       },

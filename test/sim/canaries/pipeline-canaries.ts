@@ -29,7 +29,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'Similar to etcd #14571: a member that restarts or installs a snapshot forgets the sessions and which of their writes have been applied, so it treats a resent write as a gap.',
     patches: [
       {
-        file: 'server/state/sessions.js',
+        file: 'server/state/pipeline/sessions.js',
         find: 'of backend.entries(TABLE)',
         replace: 'of []',
       },
@@ -43,7 +43,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'Raft dissertation, 6.3: a batch that is proposed or sent a second time is also applied a second time.',
     patches: [
       {
-        file: 'server/state/apply-pipeline.js',
+        file: 'server/state/pipeline/apply-pipeline.js',
         find: 'const next = open.session.applied + 1 - first;',
         replace: 'const next = Math.min(0, open.session.applied + 1 - first);',
       },
@@ -60,7 +60,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'A batch is applied even though the batch before it was lost on the way to the leader. The earlier batch is applied after it, once it has been resent.',
     patches: [
       {
-        file: 'server/state/apply-pipeline.js',
+        file: 'server/state/pipeline/apply-pipeline.js',
         find: 'const next = open.session.applied + 1 - first;',
         replace: 'const next = Math.max(0, open.session.applied + 1 - first);',
       },
@@ -77,7 +77,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'The stored responses of a session are dropped when its next batch is applied, even if the client has not acknowledged them.',
     patches: [
       {
-        file: 'server/state/sessions.js',
+        file: 'server/state/pipeline/sessions.js',
         find: 'Math.min(acknowledged, session.applied)',
         replace: 'session.applied',
       },
@@ -91,7 +91,7 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
       'Similar to etcd #15247: a batch that was in flight when its lease expired is applied for a new lease with the same id.',
     patches: [
       {
-        file: 'server/state/sessions.js',
+        file: 'server/state/pipeline/sessions.js',
         find: 'if (this.#lessor.grantedIndex(id) !== grantedIndex)',
         replace: 'if (this.#lessor.grantedIndex(id) === undefined)',
       },

@@ -10,19 +10,19 @@ export const STATE_CANARIES: readonly Canary[] = [
     description: 'etcd PR #18799: a transaction whose second write failed kept the first one.',
     patches: [
       {
-        file: 'server/state/txn.js',
+        file: 'server/state/kv/txn.js',
         find: 'checkPutState(state, requestPut);',
         replace:
           'try { checkPutState(state, requestPut); } catch (error) { if (error.details !== etcdErrors.leaseNotFound.text) throw error; }',
       },
       {
-        file: 'server/state/txn.js',
+        file: 'server/state/kv/txn.js',
         find: 'if (requestPut)\n        return { responsePut',
         replace:
           'if (requestPut && requestPut.lease !== 0n && !lessor.has(requestPut.lease)) throw etcdErrors.leaseNotFound.error();\n    if (requestPut)\n        return { responsePut',
       },
       {
-        file: 'server/state/txn.js',
+        file: 'server/state/kv/txn.js',
         find: 'const responses = runWhileSmall(path, running);\n    if (responses.length < path.steps.length)\n        yield* runRest(path, running, responses);',
         replace:
           'const responses = []; try { yield* runRest(path, running, responses); } catch (error) { transaction.end(); throw error; }',
@@ -68,7 +68,7 @@ export const STATE_CANARIES: readonly Canary[] = [
       'Similar to etcd #14571: an index is not rebuilt from a snapshot. The member does not know the keys of a lease, and keeps them when the lease expires.',
     patches: [
       {
-        file: 'server/state/lessor.js',
+        file: 'server/state/leases/lessor.js',
         find: 'for (const { key, lease } of keys)',
         replace: 'for (const { key, lease } of [])',
       },
@@ -123,7 +123,7 @@ export const STATE_CANARIES: readonly Canary[] = [
       "etcd PR #21736: an update to a learner's peer URLs replaced its whole record, and the defaults of the new record made it a voter.",
     patches: [
       {
-        file: 'server/state/members.js',
+        file: 'server/state/members/members.js',
         find: 'this.#store({ ...this.#known(id), peerUrls: [...peerUrls] });',
         replace: 'this.#store({ ...this.#known(id), isLearner: false, peerUrls: [...peerUrls] });',
       },
@@ -137,7 +137,7 @@ export const STATE_CANARIES: readonly Canary[] = [
       'etcd #13196 and #20967: one of two copies of the membership kept a removed member, which reappeared after a restart.',
     patches: [
       {
-        file: 'server/state/members.js',
+        file: 'server/state/members/members.js',
         find: 'this.#backend.delete(TABLE, MEMBER + idKey(id));',
         replace: '',
       },

@@ -7,7 +7,7 @@ import { Command, type PipelineBatch } from '../../../client/wire/generated/comm
 import { PipelineCall } from '../../../client/wire/generated/pipeline.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import type { ApplyResult, BatchResponse } from '../../../server/state/applied.js'
-import { checkTxn } from '../../../server/state/check.js'
+import { checkTxn } from '../../../server/state/kv/check.js'
 import type { Call } from '../model/call.js'
 import { generateCalls } from '../model/generate.js'
 import { del, op, put, txn } from '../model/requests.js'

@@ -10,7 +10,7 @@
 import { PipelineAnswer } from '../../../client/wire/generated/pipeline.js'
 import { SESSION_ANSWERS_MAX, SESSION_REFUSALS_MAX } from '../../../server/config/limits.js'
 import type { BatchResponse } from '../../../server/state/applied.js'
-import type { SessionView } from '../../../server/state/sessions.js'
+import type { SessionView } from '../../../server/state/pipeline/sessions.js'
 import type { Call, Outcome } from '../model/call.js'
 import { ModelSessions } from '../model/sessions.js'
 import type { CommittedEntry } from './committed.js'

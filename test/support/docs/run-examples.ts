@@ -38,11 +38,11 @@ const STAND_INS: Readonly<Record<string, string>> = {
   'conclave/server': 'test/support/docs/server.ts',
   'conclave/raft': 'server/replica/index.ts',
   'conclave/testing': 'server/testing/index.ts',
-  'conclave/grpc': 'recipes/host/grpc-resolver.ts',
-  'conclave/undici': 'recipes/host/undici-dispatcher.ts',
-  'conclave/node-cron': 'recipes/host/node-cron.ts',
-  'conclave/nestjs': 'recipes/host/nestjs/index.ts',
-  'conclave/fastify': 'recipes/host/fastify.ts',
+  'conclave/grpc': 'recipes/adapters/grpc/grpc-resolver.ts',
+  'conclave/undici': 'recipes/adapters/undici/undici-dispatcher.ts',
+  'conclave/node-cron': 'recipes/adapters/node-cron/node-cron.ts',
+  'conclave/nestjs': 'recipes/adapters/nestjs/index.ts',
+  'conclave/fastify': 'recipes/adapters/fastify/fastify.ts',
   'conclave/opentelemetry': 'client/opentelemetry.ts',
 }
 

@@ -7,7 +7,7 @@ import { findEtcdErrorName } from '../../../client/wire/etcd-errors.js'
 import type { Command, PipelineBatch } from '../../../client/wire/generated/command.js'
 import { PipelineAnswer, PipelineCall } from '../../../client/wire/generated/pipeline.js'
 import type { AppliedEntry } from '../../../server/state/applied.js'
-import type { SessionView } from '../../../server/state/sessions.js'
+import type { SessionView } from '../../../server/state/pipeline/sessions.js'
 import type { MachineBed } from './machine-bed.js'
 
 /**

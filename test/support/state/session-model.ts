@@ -9,7 +9,7 @@ import { encodeBytes } from '../../../client/wire/codec.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import { PipelineAnswer } from '../../../client/wire/generated/pipeline.js'
 import type { TxnRequest } from '../../../client/wire/generated/rpc.js'
-import { sessionErrors } from '../../../server/state/pipeline-answer.js'
+import { sessionErrors } from '../../../server/state/pipeline/pipeline-answer.js'
 import type { Call } from '../model/call.js'
 import { Model } from '../model/model.js'
 

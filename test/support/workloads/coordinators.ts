@@ -4,8 +4,8 @@
  */
 
 import { ConclaveError } from '../../../client/index.js'
+import { waitForAbort } from '../../../recipes/core/retry/abort.js'
 import { Coordinator, type LeaderTerm, type QueueItem } from '../../../recipes/index.js'
-import { waitForAbort } from '../../../recipes/retry/abort.js'
 import type { SeededRandom } from '../random.js'
 import { HoldRecorder } from './hold-recorder.js'
 import { QUEUE_ATTEMPTS_MAX } from './queue.js'

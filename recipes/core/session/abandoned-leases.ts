@@ -1,0 +1,90 @@
+/**
+ * Revokes the leases of lost sessions that may still exist on the server.
+ *
+ * A restart or a change of leader restarts the TTL of every lease, so the keys of a lost session
+ * can outlive it and block the next session of the same process.
+ */
+
+import type { Keyspace } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
+import { retryUntilSettled } from '../retry/retry-until-settled.js'
+
+/** Upper bound on abandoned leases per client. */
+const LEASES_MAX = 64
+/** Maximum time to retry a revocation, in milliseconds. */
+const REVOKE_TIMEOUT_MS = 30_000
+/** Maximum time that a revocation waits for keys to move to another lease, in milliseconds. */
+const MOVE_TIMEOUT_MS = 5_000
+
+interface AbandonedLease {
+  /** End of its TTL, on the client's monotonic clock. */
+  readonly endsAtMs: number
+  /** Promises that settle once keys that must outlive the lease have moved to another one. */
+  readonly moves: Promise<void>[]
+}
+
+const abandonedLeases = new WeakMap<Keyspace, Map<bigint, AbandonedLease>>()
+
+/** Records a lease that is no longer renewed but may still exist. */
+export function abandonLease(client: Keyspace, id: bigint, endsAtMs: number): void {
+  const leases = abandonedLeases.get(client) ?? new Map<bigint, AbandonedLease>()
+  abandonedLeases.set(client, leases)
+  if (leases.size >= LEASES_MAX) leases.delete(leases.keys().next().value!)
+  leases.set(id, { endsAtMs, moves: [] })
+}
+
+/**
+ * Delays the revocation of an abandoned lease until one of its keys has moved to another lease, but
+ * for at most 5 s. Other clients then see the key updated, not deleted.
+ *
+ * @returns a function to call once the key has moved.
+ */
+export function delayRevocation(client: Keyspace, id: bigint): () => void {
+  let finish = () => {}
+  const move = new Promise<void>((resolve) => {
+    finish = resolve
+  })
+  abandonedLeases.get(client)?.get(id)?.moves.push(move)
+  return finish
+}
+
+/** Forgets an abandoned lease after it was revoked or a session has resumed it. */
+export function reclaimLease(client: Keyspace, id: bigint): void {
+  abandonedLeases.get(client)?.delete(id)
+}
+
+/**
+ * Revokes the abandoned leases of a client in the background, each at the end of its TTL. Call this
+ * when the cluster has responded.
+ */
+export function revokeAbandonedLeases(client: Keyspace): void {
+  for (const [id, lease] of abandonedLeases.get(client) ?? []) void revoke(client, id, lease)
+}
+
+async function revoke(
+  client: Keyspace,
+  id: bigint,
+  { endsAtMs, moves }: AbandonedLease,
+): Promise<void> {
+  const { clock } = client
+  const isAbandoned = () => abandonedLeases.get(client)?.has(id) === true
+  if (clock.now() < endsAtMs) await sleep(client.clock, endsAtMs - clock.now())
+  if (moves.length > 0) await waitForMoves(client, moves)
+  const untilMs = clock.now() + REVOKE_TIMEOUT_MS
+  const shouldStop = () => client.closed || !isAbandoned() || clock.now() >= untilMs
+  if (shouldStop()) return
+  try {
+    // After a timeout, the next session tries again.
+    if ((await retryUntilSettled(client, shouldStop, () => client.lease.revoke(id))) === undefined)
+      return
+  } catch {
+    // The lease has expired, or will expire because the client is not allowed to revoke it.
+  }
+  reclaimLease(client, id)
+}
+
+async function waitForMoves(client: Keyspace, moves: readonly Promise<void>[]): Promise<void> {
+  const moved = new AbortController()
+  await Promise.race([Promise.all(moves), sleep(client.clock, MOVE_TIMEOUT_MS, moved.signal)])
+  moved.abort()
+}

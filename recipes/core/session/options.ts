@@ -1,0 +1,68 @@
+/** Options for sessions and their validation. */
+
+import type { Keyspace, RequestOptions } from '../../../client/index.js'
+import {
+  checkInteger,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../../client/internal.js'
+import { checkNotEmpty } from '../checks/names.js'
+import { pickReleaseOptions, RELEASE_NAMES, type ReleaseOptions } from './release-options.js'
+
+/** Options for a `Session`. */
+export interface SessionOptions extends RequestOptions, ReleaseOptions {
+  /** TTL of the lease, in whole seconds. Default: 10. */
+  readonly ttlSeconds?: number
+  /**
+   * Time between the abort of `signal` and the earliest time at which the lease can expire on the
+   * server, in milliseconds. Covers clock drift and the time it takes to stop the work. Default: a
+   * tenth of the TTL; maximum: half of it.
+   */
+  readonly marginMs?: number
+  /** Name of this process in the values of its keys, for operators. Default: a random id. */
+  readonly owner?: string
+}
+
+/** Names of the {@link RequestOptions}. */
+export const REQUEST_NAMES: Known<keyof RequestOptions> = {
+  signal: true,
+  timeoutMs: true,
+  metadata: true,
+  requireLeader: true,
+}
+
+/** Names of the {@link SessionOptions}. */
+export const SESSION_NAMES: Known<keyof SessionOptions> = {
+  ttlSeconds: true,
+  marginMs: true,
+  owner: true,
+  ...RELEASE_NAMES,
+  ...REQUEST_NAMES,
+}
+
+export const DEFAULT_TTL_SECONDS = 10
+const TTL_SECONDS_MAX = Number.MAX_SAFE_INTEGER
+const OWNER_BYTES = 8
+
+/**
+ * Checks the options of a session.
+ *
+ * @param ttlSeconds TTL of the lease, if it is known. It limits `marginMs`.
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function checkSessionOptions(options: SessionOptions, ttlSeconds = TTL_SECONDS_MAX): void {
+  const { marginMs = 0, owner } = options
+  pickReleaseOptions(options)
+  checkInteger(ttlSeconds, 'ttlSeconds', 1)
+  if (!(typeof marginMs === 'number' && marginMs >= 0 && marginMs <= ttlSeconds * 500))
+    throw invalidArgument(
+      `marginMs must be from 0 to half of the TTL, not ${describeValue(marginMs)}.`,
+    )
+  if (owner !== undefined) checkNotEmpty(owner, 'owner')
+}
+
+/** Returns a random owner. */
+export function generateOwner(client: Keyspace): string {
+  return Buffer.from(client.random.bytes(OWNER_BYTES)).toString('hex')
+}

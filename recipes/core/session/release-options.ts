@@ -1,0 +1,75 @@
+/** The options that free a session's keys as soon as its process has ended. */
+
+import {
+  checkInteger,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../../client/internal.js'
+
+/**
+ * What frees the keys of a process that has died. The TTL applies in every case.
+ *
+ * - `expiry`: only the TTL.
+ * - `exit`: also the end of the process, if it has a direct connection to a member.
+ * - `disconnect`: also broken connections through a proxy. `signal` can then abort too late.
+ */
+export type ReleaseOn = 'expiry' | 'exit' | 'disconnect'
+
+/** When the keys of a process that has died are freed. */
+export interface ReleaseOptions {
+  /**
+   * `exit` frees the keys as soon as the process has ended, and `disconnect` also does so through a
+   * proxy; see {@link ReleaseOn}. Default: `expiry`, which waits for the TTL; `exit` for a registry
+   * and for group membership.
+   */
+  readonly releaseOn?: ReleaseOn
+  /**
+   * Time from the end of the connection to the release, in whole milliseconds up to 60,000. Default:
+   * 0, or 50 through a proxy.
+   */
+  readonly releaseDelayMs?: number
+}
+
+/** Names of the {@link ReleaseOptions}. */
+export const RELEASE_NAMES: Known<keyof ReleaseOptions> = { releaseOn: true, releaseDelayMs: true }
+
+/** Marks options whose `releaseOn` is a recipe's default, which the program has not asked for. */
+export const IS_DEFAULT = Symbol.for('conclave.release-by-default')
+
+/**
+ * Like {@link pickReleaseOptions}, for recipes whose keys return by themselves if they are removed
+ * by mistake.
+ */
+export function defaultToExit(options: ReleaseOptions): ReleaseOptions {
+  const picked = pickReleaseOptions(options)
+  return { ...(!picked.releaseOn && { releaseOn: 'exit', [IS_DEFAULT]: true }), ...picked }
+}
+
+const DELAY_MS_MAX = 60_000
+
+/**
+ * Checks the release options among a recipe's options, and returns those that are set.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function pickReleaseOptions({ releaseOn, releaseDelayMs }: ReleaseOptions): ReleaseOptions {
+  if (![undefined, 'expiry', 'exit', 'disconnect'].includes(releaseOn))
+    throw invalidArgument(
+      `releaseOn must be 'expiry', 'exit' or 'disconnect', not ${describeValue(releaseOn)}.`,
+    )
+  if (releaseDelayMs !== undefined) checkInteger(releaseDelayMs, 'releaseDelayMs', 0, DELAY_MS_MAX)
+  return {
+    ...(releaseOn !== undefined && { releaseOn }),
+    ...(releaseDelayMs !== undefined && { releaseDelayMs }),
+  }
+}
+
+/** @throws {ConclaveError} `invalid-argument` if a release option is set for an existing session. */
+export function rejectReleaseOptions(options: ReleaseOptions): void {
+  const [name] = Object.keys(pickReleaseOptions(options))
+  if (name !== undefined)
+    throw invalidArgument(
+      `${name} cannot be set for an existing session or session source. Pass it to Session.create() or new SessionSource() instead.`,
+    )
+}

@@ -1,0 +1,372 @@
+/** A lease that is kept alive, with a signal that aborts when it is lost. */
+
+import { setMaxListeners } from 'node:events'
+import { ConclaveError, type KeepAlive, type Keyspace } from '../../../client/index.js'
+import {
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  type LeaseBinding,
+  LinkedList,
+  runInCleanContext,
+  shareWithCopies,
+  sleep,
+} from '../../../client/internal.js'
+import { checkClient } from '../checks/values.js'
+import { type LossReason, LostError } from '../errors.js'
+import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
+import { CLOSE_TIMEOUT_MS } from './closing.js'
+import { type ActiveLease, assertTransferable, grantLease, renewLease } from './lease.js'
+import { LeaseDeadline } from './lease-deadline.js'
+import { LocalLock } from './local-lock.js'
+import {
+  checkSessionOptions,
+  DEFAULT_TTL_SECONDS,
+  generateOwner,
+  SESSION_NAMES,
+  type SessionOptions,
+} from './options.js'
+import { IS_DEFAULT, pickReleaseOptions, type ReleaseOn } from './release-options.js'
+
+/** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
+const BIND_TIMEOUT_MS = 1_000
+/** The same if the program has not asked for `releaseOn`, and may have short time limits. */
+const DEFAULT_BIND_TIMEOUT_MS = 250
+
+/** Number of keys that a session must hold or wait for before it merges their requests. */
+const MERGED_KEYS_MIN = 16
+
+/** Leases that the live sessions of a client renew. */
+const renewedLeases = shareWithCopies('renewed-leases', new WeakMap<Keyspace, Set<bigint>>())
+
+/**
+ * A lease that is kept alive. Everything that recipes hold depends on a session.
+ *
+ * `signal` aborts before the server can expire the lease and free its keys: the deadline is
+ * `marginMs` before the end of the TTL, counted from when the last acknowledged renewal was sent.
+ * The server counts from when it received that renewal, which is later.
+ *
+ *     sent            received                              signal aborts    lease expires
+ *      |--- network ----|                                        |              |
+ *      |<---------------- TTL - margin ------------------------->|              |
+ *                       |<------------------- TTL ----------------------------->|
+ *
+ * Timers run late in a process that was paused, so `alive` and {@link check} read the clock. The
+ * session can still be lost right after such a check, so writes to other systems need a fencing
+ * token.
+ *
+ * A lost session stays lost. Use a `SessionSource` to get the next one.
+ *
+ * @example
+ * const session = await Session.create(client, { ttlSeconds: 10 })
+ * session.signal.addEventListener('abort', () => console.log(session.signal.reason.message))
+ */
+export class Session implements AsyncDisposable {
+  readonly client: Keyspace
+  /** Lease id. */
+  readonly id: bigint
+  /** TTL that the server granted, in seconds. May exceed the requested one. */
+  readonly ttlSeconds: number
+  /** Name of this process in the values of its keys; see {@link SessionOptions.owner}. */
+  readonly owner: string
+  /** @internal Whether an earlier session used the lease and may have left keys on it. */
+  readonly isResumed: boolean
+  /** Resolves with the reason when the session is lost. Never rejects. */
+  readonly done: Promise<LostError>
+  #resolveDone: (error: LostError) => void = () => {}
+  readonly #controller = new AbortController()
+  readonly #deadline: LeaseDeadline
+  readonly #keySuffix: string
+  readonly #keepAlive: KeepAlive
+  readonly #lossListeners = new LinkedList<(error: LostError) => void>()
+  readonly #binding: LeaseBinding | undefined
+  readonly #localLocks = new Map<string, LocalLock>()
+  #lost: LostError | undefined
+  #closing: Promise<void> | undefined
+  /** After a reset of the store, other clients may hold this session's keys. */
+  readonly #onReset = () => this.lose('store-reset')
+
+  private constructor(client: Keyspace, lease: ActiveLease, options: SessionOptions) {
+    if (typeof lease?.id !== 'bigint')
+      throw invalidArgument(
+        'The constructor of Session is private. Call await Session.create(client) instead.',
+      )
+    this.client = client
+    this.id = lease.id
+    this.#keySuffix = `/${lease.id.toString(16)}`
+    this.ttlSeconds = lease.ttlSeconds
+    this.isResumed = lease.isResumed
+    this.owner = options.owner ?? generateOwner(client)
+    const marginMs = options.marginMs ?? lease.ttlSeconds * 100
+    this.#deadline = new LeaseDeadline(client.clock, marginMs, () =>
+      this.lose('expired', this.#createExpiredError()),
+    )
+    this.done = new Promise((resolve) => {
+      this.#resolveDone = resolve
+    })
+    // Every lock of the session adds a listener.
+    setMaxListeners(0, this.#controller.signal)
+    getRenewedLeases(client).add(this.id)
+    this.#keepAlive = client.lease.keepAlive(lease, {
+      onRenewed: (sentAtMs, ttlSeconds) => this.#deadline.extend(sentAtMs, ttlSeconds),
+      onLost: (error) => this.lose(toLossReason(error), error),
+    })
+    // The client may come from an older copy of the package.
+    if (isBound(options))
+      this.#binding = client.lease.bind?.(this.id, {
+        allowsProxies: options.releaseOn === 'disconnect',
+        isExplicit: !(IS_DEFAULT in options),
+        delayMs: options.releaseDelayMs,
+        onLost: () => this.lose('disconnected'),
+      })
+    client.on?.('store-reset', this.#onReset)
+    this.#deadline.extend(lease.grantedAtMs, lease.ttlSeconds)
+  }
+
+  /**
+   * Creates a session: grants a lease and keeps it alive. 1 round trip. With `releaseOn`, it also
+   * waits up to a second until a member has bound the lease to this process.
+   *
+   * @throws {ConclaveError} `invalid-argument`, `unavailable`, `deadline-exceeded`, ….
+   */
+  static async create(client: Keyspace, options: SessionOptions = {}): Promise<Session> {
+    checkClient(client)
+    checkOptionNames(options, SESSION_NAMES)
+    const { ttlSeconds = DEFAULT_TTL_SECONDS } = options
+    checkSessionOptions(options, ttlSeconds)
+    // Programs that have not asked for `releaseOn` may resume any lease.
+    const isTransferable = !isBound(options) || IS_DEFAULT in options
+    const lease = await grantLease(client, ttlSeconds, options, isTransferable)
+    revokeAbandonedLeases(client)
+    const session = new Session(client, lease, options)
+    if (session.#binding !== undefined) await waitForBinding(client, session.#binding, options)
+    return session
+  }
+
+  /**
+   * Continues the lease of an earlier process that crashed or called {@link orphan}. 1 round trip.
+   * That process must no longer be running. Call `resume()` on each recipe to get back what it
+   * held.
+   *
+   * @throws {LostError} if the lease has expired.
+   * @throws {ConclaveError} `failed-precondition`: a session of this client already renews it, or
+   *   the lease's session was created with `releaseOn`.
+   */
+  static async resume(
+    client: Keyspace,
+    leaseId: bigint,
+    options: Omit<SessionOptions, 'ttlSeconds' | 'releaseOn' | 'releaseDelayMs'> = {},
+  ): Promise<Session> {
+    checkClient(client)
+    if (typeof leaseId !== 'bigint')
+      throw invalidArgument(`leaseId must be a bigint, not ${describeValue(leaseId)}.`)
+    checkOptionNames(options, SESSION_NAMES)
+    checkSessionOptions(options)
+    if (Object.keys(pickReleaseOptions(options as SessionOptions)).length > 0)
+      throw invalidArgument(
+        'A resumed session takes neither releaseOn nor releaseDelayMs: only its TTL frees its keys.',
+      )
+    assertTransferable(leaseId)
+    const assertFree = () => {
+      if (!getRenewedLeases(client).has(leaseId)) return
+      const text = `A session of this client already renews the lease ${leaseId.toString(16)}.`
+      throw new ConclaveError('failed-precondition', text)
+    }
+    assertFree()
+    const lease = await renewLease(client, leaseId, options)
+    assertFree()
+    checkSessionOptions(options, lease.ttlSeconds)
+    reclaimLease(client, leaseId)
+    return new Session(client, lease, options)
+  }
+
+  /** Returns the fields for `JSON.stringify`. */
+  toJSON(): Record<string, unknown> {
+    const { id, owner, ttlSeconds, alive } = this
+    return { id: id.toString(), owner, ttlSeconds, alive }
+  }
+
+  /** Aborts when the session is lost, with the {@link LostError} as its reason. */
+  get signal(): AbortSignal {
+    return this.#controller.signal
+  }
+
+  /**
+   * What would free the keys if the process died now. `expiry` unless a member has confirmed more:
+   * on etcd, on older members, through a proxy with `exit`, and while the client changes members.
+   * On a direct connection, `disconnect` is the same as `exit`, and is reported as that.
+   */
+  get releaseOn(): ReleaseOn {
+    return this.#binding?.releaseOn ?? 'expiry'
+  }
+
+  /** Whether the session is alive. False as soon as the clock has reached {@link aliveUntilMs}. */
+  get alive(): boolean {
+    this.#deadline.check()
+    return this.#lost === undefined
+  }
+
+  /** Time at which `signal` aborts unless the lease is renewed, on the client's monotonic clock. */
+  get aliveUntilMs(): number {
+    return this.#deadline.atMs
+  }
+
+  /** Throws if the session is lost. @throws {LostError} */
+  check(): void {
+    if (!this.alive) throw this.#lost
+  }
+
+  /**
+   * Stops renewing the lease without revoking it: another process can {@link resume} it within its
+   * TTL. In this process, the session counts as lost.
+   *
+   * @throws {ConclaveError} `failed-precondition`: the session was created with `releaseOn`.
+   */
+  orphan(): void {
+    assertTransferable(this.id)
+    this.lose('orphaned')
+  }
+
+  /**
+   * Aborts `signal` and revokes the lease, which deletes all keys on it. Idempotent.
+   *
+   * Resolves after 3 s if the cluster does not respond; the lease then expires within its TTL. Does
+   * not revoke the lease after {@link orphan}.
+   *
+   * @throws {ConclaveError} if the server rejects the revocation, for example with
+   *   `permission-denied`.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /**
+   * @internal Adds a listener that runs before `signal` aborts. Returns a function that removes it.
+   */
+  onLost(listener: (error: LostError) => void): () => void {
+    const link = this.#lossListeners.add(listener)
+    return () => link.remove()
+  }
+
+  /**
+   * @internal Returns the lock for callers in this process that need the same key on this session.
+   */
+  getLocalLock(key: string): LocalLock {
+    let localLock = this.#localLocks.get(key)
+    if (localLock === undefined) {
+      localLock = new LocalLock(this, key, () => this.#localLocks.delete(key))
+      this.#localLocks.set(key, localLock)
+    }
+    return localLock
+  }
+
+  /** @internal @deprecated Use {@link getLocalLock}. */
+  seat(key: string): LocalLock {
+    return this.getLocalLock(key)
+  }
+
+  /** @internal Whether no object holds or waits for a key of the session. */
+  get isIdle(): boolean {
+    return this.#localLocks.size === 0
+  }
+
+  /** @internal Whether so many keys are in use that merging their requests is worthwhile. */
+  get shouldMergeWrites(): boolean {
+    return this.#localLocks.size >= MERGED_KEYS_MIN
+  }
+
+  /**
+   * @internal Returns `<name>/<lease id>`, in lower-case hex without padding, as etcd's clients do.
+   */
+  keyUnder(name: string): string {
+    return name + this.#keySuffix
+  }
+
+  /** Creates the error for a deadline that passed without a response from the server. */
+  #createExpiredError(): ConclaveError {
+    const text = `No request to renew the lease got a response for ${this.ttlSeconds} s.`
+    return new ConclaveError('lease-expired', text)
+  }
+
+  /** @internal Marks the session as lost. */
+  lose(reason: LossReason, cause?: ConclaveError): void {
+    if (this.#lost !== undefined) return
+    this.#lost = new LostError(`The session ${this.id.toString(16)}`, reason, cause)
+    this.#deadline.stop()
+    this.#keepAlive.close()
+    this.#binding?.close()
+    this.client.off?.('store-reset', this.#onReset)
+    getRenewedLeases(this.client).delete(this.id)
+    if (reason === 'expired') abandonLease(this.client, this.id, this.#deadline.leaseEndsAtMs)
+    // A restored backup may contain the lease and its keys. After a disconnection, the members may
+    // have seen no hang-up.
+    if (reason === 'store-reset' || reason === 'disconnected')
+      abandonLease(this.client, this.id, this.client.clock.now() + this.#deadline.marginMs)
+    const lost = this.#lost
+    // Any request may be the first to notice the loss, and the listeners belong to others.
+    runInCleanContext(() => {
+      for (const listener of [...this.#lossListeners.drain()]) listener(lost)
+      this.#controller.abort(lost)
+    })
+    this.#resolveDone(lost)
+  }
+
+  async #close(): Promise<void> {
+    this.lose('closed')
+    if (this.#lost?.reason === 'orphaned' || this.client.closed) return
+    const { clock } = this.client
+    const untilMs = clock.now() + CLOSE_TIMEOUT_MS
+    const shouldStop = () => clock.now() >= untilMs
+    let isRevoked = false
+    try {
+      await retryUntilSettled(this.client, shouldStop, async () => {
+        const timeoutMs = Math.max(1, untilMs - clock.now())
+        await this.client.lease.revoke(this.id, { timeoutMs })
+        isRevoked = true
+      })
+      if (!isRevoked) abandonLease(this.client, this.id, clock.now())
+    } catch (error) {
+      const { code } = error as ConclaveError
+      if (code !== 'lease-not-found' && code !== 'closed') throw error
+    }
+  }
+}
+
+function isBound({ releaseOn = 'expiry' }: SessionOptions): boolean {
+  return releaseOn !== 'expiry'
+}
+
+/** Waits for the first attempt, so that it covers the keys that the caller puts next. */
+async function waitForBinding(
+  { clock }: Keyspace,
+  { attempted }: LeaseBinding,
+  options: SessionOptions,
+): Promise<void> {
+  const limitMs = IS_DEFAULT in options ? DEFAULT_BIND_TIMEOUT_MS : BIND_TIMEOUT_MS
+  const { signal, timeoutMs = limitMs } = options
+  const done = new AbortController()
+  const end = () => done.abort()
+  void attempted.then(end)
+  signal?.addEventListener('abort', end, { signal: done.signal })
+  if (!signal?.aborted) await sleep(clock, Math.min(timeoutMs, limitMs), done.signal)
+  end()
+}
+
+function getRenewedLeases(client: Keyspace): Set<bigint> {
+  const known = renewedLeases.get(client)
+  if (known !== undefined) return known
+  const leases = new Set<bigint>()
+  renewedLeases.set(client, leases)
+  return leases
+}
+
+function toLossReason({ code }: ConclaveError): LossReason {
+  if (code === 'lease-expired' || code === 'lease-not-found') return 'expired'
+  return code === 'closed' ? 'client-closed' : 'refused'
+}

@@ -1,0 +1,62 @@
+/** The session sources that recipes share if they are created with a client. */
+
+import type { Keyspace } from '../../../client/index.js'
+import type { ReleaseOptions } from './release-options.js'
+import type { Session } from './session.js'
+import { SessionSource } from './source.js'
+
+/** Time between checks of whether a shared session is still in use, in milliseconds. */
+const IDLE_CHECK_INTERVAL_MS = 60_000
+
+const NO_OPTIONS: ReleaseOptions = {}
+
+/** The sources of each client, by their options. */
+const sharedSources = new WeakMap<Keyspace, Map<string, SessionSource>>()
+
+/**
+ * A source whose session is closed when no recipe uses it. A call that starts while the session is
+ * closing uses the next one.
+ */
+class IdleClosingSource extends SessionSource {
+  #watched: Session | undefined
+
+  /** Every session is read through this property before it is used. */
+  override get current(): Session | undefined {
+    const session = super.current
+    if (session !== undefined) this.#closeWhenIdle(session)
+    return session
+  }
+
+  #closeWhenIdle(session: Session): void {
+    if (this.#watched === session) return
+    this.#watched = session
+    const { clock } = this.client
+    const check = () => {
+      if (session.isIdle) void session.close().catch(() => {})
+      else timer = clock.after(IDLE_CHECK_INTERVAL_MS, check)
+    }
+    let timer = clock.after(IDLE_CHECK_INTERVAL_MS, check)
+    session.onLost(() => timer.cancel())
+  }
+}
+
+/** Returns the source that all recipes with this client and these options share. */
+export function getSharedSource(
+  client: Keyspace,
+  release = NO_OPTIONS,
+  closesWhenIdle = true,
+): SessionSource {
+  let sources = sharedSources.get(client)
+  if (sources === undefined) {
+    sources = new Map()
+    sharedSources.set(client, sources)
+  }
+  const isDefault = release === NO_OPTIONS
+  const key = isDefault ? '' : JSON.stringify([release, closesWhenIdle])
+  let source = sources.get(key)
+  if (source === undefined) {
+    source = new (closesWhenIdle ? IdleClosingSource : SessionSource)(client, release)
+    sources.set(key, source)
+  }
+  return source
+}

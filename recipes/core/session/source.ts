@@ -1,0 +1,148 @@
+/** Provides a live session, and creates a new one if the last one was lost. */
+
+import { ConclaveError, type Keyspace } from '../../../client/index.js'
+import {
+  checkOptionNames,
+  checkSignal,
+  type Known,
+  recognizeCopies,
+} from '../../../client/internal.js'
+import { checkClient } from '../checks/values.js'
+import { FailureReporter } from '../failure-reporter.js'
+import { BackOff } from '../retry/back-off.js'
+import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import {
+  checkSessionOptions,
+  DEFAULT_TTL_SECONDS,
+  generateOwner,
+  SESSION_NAMES,
+  type SessionOptions,
+} from './options.js'
+import { Session } from './session.js'
+
+const GET_NAMES: Known<'signal'> = { signal: true }
+const BACKOFF = { minMs: 100, maxMs: 5_000 }
+
+/**
+ * A sequence of sessions with the same options, for work that must survive the loss of a session.
+ *
+ * All callers share the current session, even if they ask for it while it is being created. If the
+ * cluster is unavailable, the creation is retried with a growing delay until the source is closed.
+ */
+export class SessionSource implements AsyncDisposable {
+  readonly client: Keyspace
+  /** @internal Reports failures to create a session. */
+  readonly failureReporter: FailureReporter
+  readonly #options: SessionOptions
+  readonly #controller = new AbortController()
+  #session: Session | undefined
+  #pendingSession: Promise<Session> | undefined
+  #owner: string | undefined
+  /** Delays a new session if the previous ones were lost soon after they were created. */
+  readonly #backOff: BackOff
+
+  /** @throws {ConclaveError} `invalid-argument`. */
+  constructor(client: Keyspace, options: SessionOptions = {}) {
+    checkClient(client)
+    checkOptionNames(options, SESSION_NAMES)
+    checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
+    this.client = client
+    this.#options = options
+    this.#backOff = new BackOff(client, this.#controller.signal)
+    this.failureReporter = new FailureReporter(client, 'Creating a session')
+  }
+
+  /** Owner of all its sessions; see {@link SessionOptions.owner}. */
+  get owner(): string {
+    this.#owner ??= this.#options.owner ?? generateOwner(this.client)
+    return this.#owner
+  }
+
+  /** The live session. Undefined if there is none. */
+  get current(): Session | undefined {
+    return this.#session?.alive ? this.#session : undefined
+  }
+
+  /**
+   * Returns the live session, or creates one.
+   *
+   * @throws {ConclaveError} `cancelled`: the signal aborted; `closed`, `permission-denied`, ….
+   */
+  async get(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<Session> {
+    checkOptionNames(options, GET_NAMES)
+    const { signal } = options
+    checkSignal(signal)
+    for (;;) {
+      this.#checkOpen()
+      if (signal?.aborted) throw createCancelledError(signal)
+      // Read once: the session's deadline may pass between two reads.
+      const session = this.current
+      if (session !== undefined) return session
+      this.#pendingSession ??= this.#createSession().finally(() => {
+        this.#pendingSession = undefined
+      })
+      await raceWithAbort(signal, this.#pendingSession)
+    }
+  }
+
+  /** Closes the session, and stops creating new ones. Idempotent. */
+  async close(): Promise<void> {
+    this.#controller.abort()
+    await this.#pendingSession?.catch(() => {})
+    await this.#session?.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #createSession(): Promise<Session> {
+    const { signal } = this.#controller
+    const { owner } = this
+    const create = () => Session.create(this.client, { ...this.#options, owner, signal })
+    await this.#backOff.wait(0)
+    const session = await retryUntilSettled(
+      this.client,
+      () => this.#isClosed(),
+      create,
+      signal,
+      BACKOFF,
+      this.failureReporter,
+    )
+    if (session === undefined) throw createClosedError()
+    this.#session = session
+    return session
+  }
+
+  #isClosed(): boolean {
+    return this.#controller.signal.aborted || this.client.closed
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed()) throw createClosedError()
+  }
+}
+recognizeCopies({ SessionSource })
+
+function createClosedError(): ConclaveError {
+  return new ConclaveError('closed', 'The session source is closed. Create a new one.')
+}
+
+function createCancelledError({ reason }: AbortSignal): ConclaveError {
+  return new ConclaveError('cancelled', 'The wait for a session was aborted.', { cause: reason })
+}
+
+/** Awaits a promise until the signal aborts. */
+async function raceWithAbort<T>(signal: AbortSignal | undefined, promise: Promise<T>): Promise<T> {
+  if (signal === undefined) return promise
+  let onAbort = () => {}
+  const aborted = new Promise<never>((_resolve, reject) => {
+    onAbort = () => reject(createCancelledError(signal))
+    signal.addEventListener('abort', onAbort, { once: true })
+  })
+  try {
+    return await Promise.race([promise, aborted])
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+  }
+}

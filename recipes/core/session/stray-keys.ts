@@ -1,0 +1,93 @@
+/** Deletes a key that no caller holds: a late request has created it, or its deletion has failed. */
+
+import { ConclaveError } from '../../../client/index.js'
+import { runInCleanContext, sleep } from '../../../client/internal.js'
+import { deleteLeftoverKey } from './own-key.js'
+import type { SessionLease } from './session-lease.js'
+
+/** Delay before a failed deletion of a stray key is retried, in milliseconds. */
+const SWEEP_RETRY_DELAY_MS = 1_000
+
+/** The `LocalLock` of the key. No caller uses the key while it is being deleted. */
+interface KeyLock {
+  readonly session: SessionLease
+  readonly key: string
+  acquire(waiting: undefined): Promise<unknown>
+  release(): void
+}
+
+/** Cleans up one key of a session. */
+export class StrayKeys {
+  readonly #lock: KeyLock
+  #isWatching = false
+  #isSweeping = false
+
+  constructor(lock: KeyLock) {
+    this.#lock = lock
+  }
+
+  get isActive(): boolean {
+    return this.#isWatching || this.#isSweeping
+  }
+
+  /** Sweeps whenever the key is put, until the session is lost. */
+  watch(startRevision: number): void {
+    if (this.#isWatching || !this.#lock.session.alive) return
+    this.#isWatching = true
+    void runInCleanContext(() => this.#watch(startRevision))
+  }
+
+  async #watch(startRevision: number): Promise<void> {
+    const { client, signal } = this.#lock.session
+    let from = startRevision
+    while (this.#lock.session.alive) {
+      try {
+        const watcher = client.watch(this.#lock.key, {
+          startRevision: from,
+          filters: ['no-delete'],
+          signal,
+        })
+        for await (const { kv } of watcher) {
+          from = kv.modRevision + 1
+          void this.sweep()
+        }
+      } catch (error) {
+        if (!this.#lock.session.alive || client.closed) return
+        if (error instanceof ConclaveError && error.code === 'compacted')
+          from = error.compactRevision + 1
+        void this.sweep()
+        await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
+      }
+    }
+  }
+
+  /**
+   * Deletes a stray key when the lock is free. Retries until it succeeds or the session is lost.
+   */
+  async sweep(): Promise<void> {
+    if (this.#isSweeping) return
+    this.#isSweeping = true
+    const { client, signal } = this.#lock.session
+    while (!(await this.#trySweep()) && this.#lock.session.alive)
+      await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
+  }
+
+  /** Returns false if a stray key may remain. */
+  async #trySweep(): Promise<boolean> {
+    try {
+      await this.#lock.acquire(undefined)
+    } catch {
+      return false
+    }
+    this.#isSweeping = false
+    try {
+      await deleteLeftoverKey(this.#lock.session, this.#lock.key)
+      return true
+    } catch {
+      this.#isSweeping = true
+      return false
+    } finally {
+      this.#lock.release()
+    }
+  }
+}

@@ -1,0 +1,49 @@
+/** Runs a recipe's operation within the caller's time limit. */
+
+import type { Keyspace } from '../../../client/index.js'
+import { readProperty } from '../../../client/internal.js'
+import { WaitContext, type WaitOptions } from './wait-context.js'
+
+/** What an operation waits for, as described in its timeout error. */
+export interface OperationInfo {
+  /** Completes "waiting for …", such as "an item from the queue 'a'". */
+  readonly label: string
+  /**
+   * Returns why the operation has not finished, such as "the queue is full". Undefined if it was
+   * waiting for the cluster.
+   */
+  readonly getObstacle?: () => string | undefined
+}
+
+/**
+ * Runs an operation until it settles. When the caller's time is up, `run` must reject with the
+ * reason of the signal passed to it, or with an error caused by that reason.
+ *
+ * @throws {ConclaveError} `deadline-exceeded`, `cancelled`, or any other error that `run` throws.
+ */
+export async function runOperation<T>(
+  client: Keyspace,
+  { label, getObstacle }: OperationInfo,
+  options: WaitOptions,
+  run: (waiting: WaitContext) => Promise<T>,
+): Promise<T> {
+  const waiting = new WaitContext(client, options, label)
+  waiting.setObstacle(getObstacle)
+  try {
+    return await run(waiting)
+  } catch (error) {
+    // The client wraps the signal's reason in an error of its own.
+    throw isAbortedBy(waiting, error) ? waiting.endError : error
+  } finally {
+    waiting.close()
+  }
+}
+
+/**
+ * Whether the error only reports that the wait was aborted. False if a write may have been applied,
+ * because the caller must be told.
+ */
+function isAbortedBy({ signal }: WaitContext, error: unknown): boolean {
+  const isCause = signal.aborted && readProperty(error, 'cause') === signal.reason
+  return isCause && readProperty(error, 'outcomeUnknown') !== true
+}

@@ -1,0 +1,155 @@
+/**
+ * Lease deadlines. Only the leader tracks them, in memory and with its monotonic clock.
+ *
+ * When a log entry is applied, only `add` and `remove` are called, which do not read the clock. The
+ * TTL of a new lease therefore starts the next time that the leader uses the deadlines. A lease can
+ * expire up to one check interval late, but never early.
+ */
+
+import type { Clock } from '../../../client/host/clock.js'
+import type { LeaseCheckpoint } from '../../../client/wire/generated/rpc.js'
+import { DeadlineHeap } from './deadline-heap.js'
+import type { Lease } from './lease.js'
+
+/** Time in milliseconds after which the revocation of an expired lease is retried, as in etcd. */
+export const REVOKE_RETRY_MS = 3_000
+
+/** The deadlines of all leases while this member leads. */
+export class LeaseDeadlines {
+  readonly #clock: Clock
+  readonly #checkpointIntervalMs: number
+  /** Ordered by deadline, or by the next retry of a revocation. */
+  readonly #expiry = new DeadlineHeap<Lease>()
+  /** Ordered by the next checkpoint, which saves the remaining TTL for the next leader. */
+  readonly #checkpoints = new DeadlineHeap<Lease>()
+  /** Granted leases whose deadline has not been set yet. */
+  readonly #notStarted = new Set<Lease>()
+  #renewals = 0
+  #checkpointCount = 0
+
+  constructor(clock: Clock, checkpointIntervalMs: number) {
+    this.#clock = clock
+    this.#checkpointIntervalMs = checkpointIntervalMs
+  }
+
+  /**
+   * Restarts all leases with the remaining TTL from their last checkpoint, or else their full TTL,
+   * plus `extendMs`.
+   */
+  start(leases: ReadonlyMap<bigint, Lease>, extendMs: number): void {
+    this.stop(leases)
+    const now = this.#clock.now()
+    for (const lease of leases.values()) this.#setDeadline(lease, now, extendMs)
+  }
+
+  /** Clears all deadlines. Called if this member is not the leader. */
+  stop(leases: ReadonlyMap<bigint, Lease>): void {
+    this.#expiry.clear()
+    this.#checkpoints.clear()
+    this.#notStarted.clear()
+    for (const lease of leases.values()) {
+      lease.deadlineMs = Number.POSITIVE_INFINITY
+      lease.proposedCheckpoint = 0
+      lease.revoking = false
+    }
+  }
+
+  /** Adds a granted lease. */
+  add(lease: Lease): void {
+    this.#notStarted.add(lease)
+  }
+
+  /** Removes a revoked lease. */
+  remove(lease: Lease): void {
+    this.#notStarted.delete(lease)
+    this.#expiry.remove(lease.expiry)
+    this.#checkpoints.remove(lease.checkpoint)
+  }
+
+  /** Sets the deadlines of leases that were granted since the last check. */
+  startNewLeases(): void {
+    this.#now()
+  }
+
+  /** Milliseconds until the lease expires; 0 if it has expired. */
+  remainingMs(lease: Lease): number {
+    const now = this.#now()
+    return Math.max(0, lease.deadlineMs - now)
+  }
+
+  /**
+   * Renews a lease for its full TTL. Keeps the existing deadline if it is later: a new leader
+   * extends all deadlines when it starts, and may have reported the extended one to the client. An
+   * expired lease can be renewed until {@link takeExpired} returns it, so keep-alives that were
+   * queued during a stall of this process still count.
+   *
+   * @returns false if the lease is being revoked.
+   */
+  renew(lease: Lease): boolean {
+    const now = this.#now()
+    if (lease.revoking) return false
+    this.#setDeadline(lease, now, 0, lease.deadlineMs)
+    return true
+  }
+
+  /** Returns expired leases, oldest first, each at most once per {@link REVOKE_RETRY_MS}. */
+  takeExpired(limit: number): bigint[] {
+    const now = this.#now()
+    const ids: bigint[] = []
+    while (ids.length < limit) {
+      const node = this.#expiry.peek()
+      if (node === undefined || node.dueMs > now) break
+      node.item.revoking = true
+      ids.push(node.item.id)
+      this.#expiry.set(node, now + REVOKE_RETRY_MS)
+    }
+    return ids
+  }
+
+  /** Returns the checkpoints that are due. Remaining times are rounded up to full seconds. */
+  takeDueCheckpoints(limit: number): LeaseCheckpoint[] {
+    const now = this.#now()
+    const checkpoints: LeaseCheckpoint[] = []
+    while (checkpoints.length < limit) {
+      const node = this.#checkpoints.peek()
+      if (node === undefined || node.dueMs > now) break
+      const lease = node.item
+      const remainingMs = lease.deadlineMs - now
+      if (remainingMs <= 0) {
+        this.#checkpoints.remove(node)
+        continue
+      }
+      lease.proposedCheckpoint = ++this.#checkpointCount
+      // A new leader may have extended the lease beyond its TTL. Checkpoints must not exceed it.
+      const seconds = Math.min(lease.ttlSeconds, Math.ceil(remainingMs / 1000))
+      checkpoints.push({ ID: lease.id, remaining_TTL: seconds })
+      this.#scheduleCheckpoint(lease, now)
+    }
+    return checkpoints
+  }
+
+  /** Returns the current time, after starting new leases at that time. */
+  #now(): number {
+    const now = this.#clock.now()
+    if (this.#notStarted.size > 0) {
+      for (const lease of this.#notStarted) this.#setDeadline(lease, now, 0)
+      this.#notStarted.clear()
+    }
+    return now
+  }
+
+  #setDeadline(lease: Lease, now: number, extendMs: number, earliestMs = 0): void {
+    const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : lease.ttlSeconds
+    lease.deadlineMs = Math.max(earliestMs, now + seconds * 1000 + extendMs)
+    lease.renewal = ++this.#renewals
+    this.#expiry.set(lease.expiry, lease.deadlineMs)
+    this.#scheduleCheckpoint(lease, now)
+  }
+
+  /** Schedules a checkpoint, but only if the lease has more than one interval left. */
+  #scheduleCheckpoint(lease: Lease, now: number): void {
+    if (lease.deadlineMs - now > this.#checkpointIntervalMs)
+      this.#checkpoints.set(lease.checkpoint, now + this.#checkpointIntervalMs)
+    else this.#checkpoints.remove(lease.checkpoint)
+  }
+}
