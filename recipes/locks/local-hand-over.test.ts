@@ -69,3 +69,21 @@ test('a caller that gives up does not let a later one delete the key of the hold
   await sim.settle(released)
   expect((await sim.settle(next)).held).toBe(true)
 })
+
+test('a caller does not adopt a key that the late deletion of a waiter will remove', async () => {
+  const { lock } = await createHolder()
+  const { mutex, worker } = await sim.createContestant('b')
+  const controller = new AbortController()
+  mutex.acquire({ signal: controller.signal }).catch(() => {})
+  const next = mutex.acquire()
+  await sim.run(100)
+  const deletion = worker.injectFault('Txn', 'arrivesLate')
+  // The retry of the deletion, and the join of the next caller.
+  for (const fault of ['refused', 'answerLost'] as const) void worker.injectFault('Txn', fault)
+  controller.abort()
+  await sim.run(1_000)
+  await sim.settle(lock.release())
+  const { key, fencingToken } = await sim.settle(next)
+  await sim.settle((await deletion)())
+  expect((await sim.settle(worker.client.kv.get(key)))?.createRevision).toBe(fencingToken)
+})

@@ -12,13 +12,15 @@
  * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
  *    session is lost before its lease can expire (lease-deadline.ts).
  * 3. A late or repeated request never affects a later holder: a join requires that the key is
- *    missing, and a deletion names the create revision (own-key.ts).
+ *    missing, a deletion names the create revision (own-key.ts), and no caller adopts a key for
+ *    which a deletion has been sent.
  * 4. One caller at a time uses a session's key: it has the local lock (local-lock.ts) from before
- *    the join until after the deletion.
+ *    the join until the deletion has succeeded or failed.
  *
  * By 1, a second holder needs the key of the first to be gone; by 2 to 4, the first no longer holds
  * the lock by then. Only the fencing token helps if a process pauses after it has checked its lock,
- * or if another program deletes the key or revokes the lease.
+ * if another program deletes the key or revokes the lease, or if `resume` takes over a key whose
+ * deletion by the earlier process is still on its way.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -37,7 +39,7 @@ import { isTransient, type LossReason, LostError, NotHeldError } from '../core/e
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import type { LocalLock } from '../core/session/local-lock.js'
-import { deleteKey, readKey } from '../core/session/own-key.js'
+import { deleteKey, mayBeDeleted, readKey } from '../core/session/own-key.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { commitJoin, type JoinResult } from './commit-join.js'
@@ -206,11 +208,12 @@ export class LockAttempt {
   }
 
   /**
-   * Takes a key as this attempt's own, unless an earlier holder may have used it, or the late request
+   * Takes a key as this attempt's own, unless an earlier caller has given it up, or the late request
    * of an earlier attempt has created it with another value, such as another number of permits.
    */
   #adopt({ createRevision, value }: KeyValue): boolean {
-    if (this.#session.isResumed || createRevision === this.#localLock.lastToken) return false
+    const { session, key } = this.#localLock
+    if (session.isResumed || mayBeDeleted(session, key, createRevision)) return false
     if (!Buffer.from(this.#request.value).equals(value)) return false
     this.#token = createRevision
     return true
@@ -305,7 +308,6 @@ export class KeyOwnership {
     this.#label = label
     this.fencingToken = fencingToken
     localLock.setConfirmed(true)
-    localLock.lastToken = fencingToken
     this.#removeLossListener = this.session.onLost((error) => this.lose(error.reason, error))
     this.#timer = this.session.client.clock.after(WATCH_AFTER_MS, () => void this.#watchKey())
   }

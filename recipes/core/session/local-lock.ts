@@ -33,8 +33,6 @@ const QUEUED_CALLERS_MAX = 100_000
 export class LocalLock {
   readonly session: SessionLease
   readonly key: string
-  /** Fencing token of the last holder, whose key still exists if its deletion is late or failed. */
-  lastToken: number | undefined
   readonly #onUnused: () => void
   readonly #queue: QueuedCaller[] = []
   #isLocked = false

@@ -6,6 +6,13 @@ import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import type { SessionLease } from './session-lease.js'
 
 const deletions = new MergedWrites()
+/** For each session, the create revisions of keys whose deletion has no response yet. */
+const unconfirmed = new WeakMap<SessionLease, Map<string, number>>()
+
+/** Whether a deletion of this key was sent and may still be applied, even if its call has failed. */
+export function mayBeDeleted(session: SessionLease, key: string, createRevision: number): boolean {
+  return unconfirmed.get(session)?.get(key) === createRevision
+}
 
 /** Reads a key. Returns undefined if the session is lost before a member responds. */
 export function readKey(
@@ -31,6 +38,8 @@ export function deleteKey(
   createRevision: number,
 ): Promise<{ readonly deleted: boolean; readonly sure: boolean } | undefined> {
   const { client } = session
+  const sent = unconfirmed.get(session) ?? new Map<string, number>()
+  unconfirmed.set(session, sent.set(key, createRevision))
   let tries = 0
   const remove = async () => {
     tries++
@@ -40,6 +49,7 @@ export function deleteKey(
     const deleted =
       (isMerged && !!(await deletions.tryCommit(client, { prefix: key, condition, write }))) ||
       (await client.txn().if(condition).then(write).commit()).succeeded
+    sent.delete(key)
     return { deleted, sure: tries === 1 }
   }
   return retryUntilSettled(client, () => !session.alive, remove, session.signal)
