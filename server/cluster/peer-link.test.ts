@@ -300,4 +300,4 @@ test('a silent connection is detected, and the link reconnects', async () => {
   for (const socket of sockets) socket.destroy()
   proxy.close()
   await listening.close(0)
-}, 15_000)
+})

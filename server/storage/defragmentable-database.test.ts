@@ -3,7 +3,7 @@
 import { linkSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { nodeClock } from '../../client/host/clock-node.js'
 import { SeededRandom } from '../../test/support/random.js'
 import type { DatabaseReader, Databases, DatabaseWrite } from '../host/database/database.js'
@@ -12,8 +12,6 @@ import { MemoryDatabases } from '../host/database/memory.js'
 import { DiskError } from '../host/disk/disk-error.js'
 import { DefragmentableDatabase } from './defragmentable-database.js'
 import { TABLES } from './tables.js'
-
-jest.setTimeout(60_000)
 
 let directory: string
 let path: string

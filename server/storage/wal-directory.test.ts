@@ -3,11 +3,10 @@
 import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { connect } from '../../client/index.js'
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { connectPatiently } from '../../test/support/client/patient.js'
 import { startCluster } from '../start-cluster.js'
 
-jest.setTimeout(60_000)
 let root: string
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'wal-dir-'))
@@ -27,7 +26,7 @@ function start(data: string, wal?: string) {
 /** Starts a member, writes a key and stops the member. Returns the number of such writes. */
 async function run(data: string, wal?: string): Promise<number> {
   const cluster = await start(data, wal)
-  const client = connect({ endpoints: [...cluster.members[0]!.clientUrls], env: {} })
+  const client = connectPatiently({ endpoints: [...cluster.members[0]!.clientUrls], env: {} })
   try {
     await client.kv.put('key', '')
     return (await client.kv.get('key'))!.version

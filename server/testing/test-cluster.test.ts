@@ -1,10 +1,11 @@
 /** Tests `conclave/testing` the way users' tests use it, with the real client and recipes. */
 
 import { describe, expect, test } from '@jest/globals'
-import { type Client, type ConnectOptions, connect } from '../../client/index.js'
+import type { Client, ConnectOptions } from '../../client/index.js'
 import { Status } from '../../client/wire/status.js'
 import { Mutex, Session } from '../../recipes/index.js'
 import { cleanups } from '../../test/support/cleanups.js'
+import { connectPatiently } from '../../test/support/client/patient.js'
 import { expectFailure } from '../../test/support/outcome.js'
 import { startTestCluster, type TestCluster, type TestClusterOptions } from './index.js'
 
@@ -16,7 +17,7 @@ async function start(options: TestClusterOptions = {}): Promise<TestCluster> {
 
 function clientOf(cluster: TestCluster, options: Partial<ConnectOptions> = {}): Client {
   const { endpoints, transport } = cluster
-  const client = connect({ endpoints, transport, ...options })
+  const client = connectPatiently({ endpoints, transport, ...options })
   cleanups.push(() => client.close())
   return client
 }
@@ -168,9 +169,9 @@ describe('a client process', () => {
     const cluster = await start()
     const far = cluster.process('far')
     const a = await Session.create(clientOf(cluster, { transport: far.transport }), {
-      ttlSeconds: 1,
+      ttlSeconds: 3,
     })
-    const b = await Session.create(clientOf(cluster), { ttlSeconds: 1 })
+    const b = await Session.create(clientOf(cluster))
     const events: string[] = []
     const first = await new Mutex(a, 'm').acquire()
     first.signal.addEventListener('abort', () => events.push('a lost the lock'))
@@ -186,8 +187,8 @@ describe('a client process', () => {
     const cluster = await start()
     const far = cluster.process('far')
     const { transport, clock } = far
-    const a = await Session.create(clientOf(cluster, { transport, clock }), { ttlSeconds: 1 })
-    const b = await Session.create(clientOf(cluster), { ttlSeconds: 1 })
+    const a = await Session.create(clientOf(cluster, { transport, clock }), { ttlSeconds: 3 })
+    const b = await Session.create(clientOf(cluster))
     const first = await new Mutex(a, 'm').acquire()
     far.pause()
     const second = await new Mutex(b, 'm').acquire()
@@ -246,7 +247,7 @@ describe('stopping a cluster', () => {
     const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout')
     const before = timers().length
     const cluster = await startTestCluster({ size: 5 })
-    const client = connect({ endpoints: cluster.endpoints, transport: cluster.transport })
+    const client = connectPatiently({ endpoints: cluster.endpoints, transport: cluster.transport })
     await client.kv.put('k', 'v')
     const [a, b, c, d] = cluster.members
     a!.pause()

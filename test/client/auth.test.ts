@@ -95,7 +95,7 @@ subject(
 
     describe('a token that is no longer valid', () => {
       test('is replaced for calls, watches and lease renewals once the server has forgotten it', async () => {
-        const one = server.connect({ auth: ROOT, timeoutMs: 20_000 })
+        const one = server.connect({ auth: ROOT })
         const { id } = await one.lease.grant(60)
         await one.kv.put('open/a', 'before')
         const watcher = one.watch('open/a')
@@ -106,7 +106,7 @@ subject(
         await one.kv.put('open/a', 'after')
         expect((await takeEvents(watcher, 1))[0]?.kv.text()).toBe('after')
         expect(await one.lease.keepAliveOnce(id)).toBe(60)
-      }, 60_000)
+      })
 
       test('is replaced once users have changed', async () => {
         const reader = as(READER)

@@ -6,15 +6,15 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { type Client, connect } from '../../client/index.js'
+import type { Client } from '../../client/index.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
+import { connectPatiently } from '../support/client/patient.js'
 import { takeEvents } from '../support/outcome.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { etcdServer, ProcessCluster } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 
-const START_MS = 60_000
 const etcd = findEtcd()
 
 describeWithTools({ etcd }, 'through a grpc-proxy', () => {
@@ -31,9 +31,9 @@ describeWithTools({ etcd }, 'through a grpc-proxy', () => {
     const flags = [`--endpoints=${cluster.endpoints[0]}`, `--listen-addr=${address}`]
     proxy = spawn(etcd!, ['grpc-proxy', 'start', ...flags], { stdio: 'ignore' })
     endWithParent(proxy)
-    client = connect({ endpoints: [`http://${address}`] })
-    await client.ready({ timeoutMs: START_MS })
-  }, START_MS)
+    client = connectPatiently({ endpoints: [`http://${address}`] })
+    await client.ready()
+  })
 
   afterAll(async () => {
     client?.close()
@@ -58,5 +58,5 @@ describeWithTools({ etcd }, 'through a grpc-proxy', () => {
       .filter(({ closed }) => !closed)
       .map((watcher) => takeEvents(watcher, 1))
     expect((await Promise.all(reported)).map(([event]) => event?.kv.text())).toEqual(open)
-  }, 30_000)
+  })
 })

@@ -4,10 +4,10 @@
  */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { connect } from '../../client/index.js'
 import type { Method } from '../../client/wire/method.js'
 import { Auth } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
+import { connectPatiently } from '../support/client/patient.js'
 import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunningPair, startPair } from './pair-of-servers.js'
@@ -41,7 +41,7 @@ describeWithTools({ etcd }, 'the Auth service without users', () => {
   let pair: RunningPair
   beforeAll(async () => {
     pair = await startPair(etcd!, 'memory')
-  }, 60_000)
+  })
   afterAll(() => pair?.stop())
 
   test.each(CALLS)('%s %j', async (name, request = {}) => {
@@ -62,7 +62,7 @@ describeWithTools({ etcd }, 'the Auth service without users', () => {
   })
 
   test('a client with a user can read and write', async () => {
-    const client = connect({
+    const client = connectPatiently({
       endpoints: pair.addresses.ours,
       auth: { username: 'app', password: 'secret' },
       env: {},

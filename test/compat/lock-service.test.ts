@@ -189,7 +189,7 @@ describeWithTools({ etcd }, 'the Lock and Election services', () => {
   beforeAll(async () => {
     pair = await startPair(etcd!, 'memory')
     etcdVersion = (await pair.etcd.call(Maintenance.status, {})).version
-  }, 60_000)
+  })
   afterAll(() => pair?.stop())
 
   test.each(Object.entries(SCENARIOS))(

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { connect as connectSocket } from 'node:net'
-import { describe, expect, jest, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { SESSION_HEADER } from '../../dashboard/api/protocol.js'
 import { ACTIONS, QUERIES } from '../../dashboard/api/table.js'
 import { createDashboard, type DashboardOptions } from '../../dashboard/index.js'
@@ -11,8 +11,6 @@ import { cleanups } from '../support/cleanups.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { connectTo, startMember } from '../support/processes/tool-commands.js'
 import { addUsers, call, listen } from './call.js'
-
-jest.setTimeout(60_000)
 
 const ROOT = { username: 'root', password: 'root-pw' }
 

@@ -1,6 +1,6 @@
 /** The corruption checks, on members whose stored records are altered. */
 
-import { afterEach, describe, expect, jest, test } from '@jest/globals'
+import { afterEach, describe, expect, test } from '@jest/globals'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Cluster, KV, Lease, Maintenance, Peer } from '../../client/wire/methods.js'
 import { createPeerService } from '../../server/cluster/peer-service.js'
@@ -13,8 +13,6 @@ import {
   ClusterSimulation,
   type MemberMachine,
 } from '../support/simulated-cluster/cluster-simulation.js'
-
-jest.setTimeout(60_000)
 
 const PERIODIC = { corruptCheckTimeMs: 10_000 }
 let sim: ClusterSimulation

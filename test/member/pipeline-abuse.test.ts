@@ -191,4 +191,4 @@ test('buffers for a client that never reads are limited, and a hundred other cli
   stalled.stream.resume()
   await answered(stalled, messages * size)
   expect(await version(leader!, 'stalled')).toBe(messages * size)
-}, 60_000)
+})

@@ -6,8 +6,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { connect } from '../../client/index.js'
 import { type Server, startServer } from '../../server/index.js'
+import { connectPatiently } from '../support/client/patient.js'
 
 let directory: string
 const servers: Server[] = []
@@ -39,7 +39,7 @@ async function start(name: string, names: readonly string[]): Promise<Server> {
 test('a cluster serves requests, and its socket files are deleted when it stops', async () => {
   const members = await Promise.all(['a', 'b'].map((name) => start(name, ['a', 'b'])))
   await Promise.all(members.map((member) => member.ready()))
-  const client = connect({ endpoints: [url('b.client')] })
+  const client = connectPatiently({ endpoints: [url('b.client')] })
   try {
     await client.kv.put('k', 'v')
     expect(await client.kv.get('k').then((kv) => kv?.value.toString())).toBe('v')

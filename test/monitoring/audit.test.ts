@@ -72,7 +72,7 @@ test('records unary, pipeline, gateway and administrative calls with their users
     expect(records).toContainEqual(expect.objectContaining(expected))
   for (const absent of ['secret', btoa('secret'), btoa('$2b'), 'Buffer', root, guest, 'Range'])
     expect(JSON.stringify(records)).not.toContain(absent)
-}, 30_000)
+})
 
 test('every member records the writes that a transaction has run, with any key', async () => {
   const { cluster, channel, read } = await startAudited(3)
@@ -95,7 +95,7 @@ test('every member records the writes that a transaction has run, with any key',
       { operation: 'DeleteRange', key: 'key', rangeEnd: 'kez', deleted: 0 },
     ])
   }
-}, 30_000)
+})
 
 test('a member does not start if it cannot open the file', async () => {
   const auditLog = await createDirectory()

@@ -110,4 +110,4 @@ test('counts watches and the life of a lease', async () => {
       'grpc_server_handled_total{grpc_code="Canceled",grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"}': 1,
     },
   )
-}, 30_000)
+})

@@ -5,9 +5,10 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { type Client, connect } from '../../client/index.js'
+import type { Client } from '../../client/index.js'
 import { Config, Counter, Cron, Queue, Sequence, Topic } from '../../recipes/index.js'
 import { type Server, startServer } from '../../server/index.js'
+import { connectPatiently } from '../support/client/patient.js'
 import { storedKeys } from './stored-keys.js'
 
 let directory: string
@@ -24,8 +25,8 @@ beforeAll(async () => {
     listenPeerUrls: [],
   })
   await server.ready()
-  client = connect({ endpoints: 'http://released', transport: server.transport })
-}, 60_000)
+  client = connectPatiently({ endpoints: 'http://released', transport: server.transport })
+})
 afterAll(async () => {
   client?.close()
   await server?.stop()

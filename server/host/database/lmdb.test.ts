@@ -123,7 +123,7 @@ describe('a database file can be opened', () => {
       await again.close()
     }
     await database.close()
-  }, 120_000)
+  })
 
   test('if only unused pages are missing at its end', async () => {
     const path = await createDatabase(300)

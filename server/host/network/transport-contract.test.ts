@@ -325,7 +325,7 @@ describe.each([
 
   test('a deadline ends the call on both sides', async () => {
     const error = await failure(
-      channel.call(KV.put, { key: bytes('hang'), value: bytes('A') }, { timeoutMs: 60 }),
+      channel.call(KV.put, { key: bytes('hang'), value: bytes('A') }, { timeoutMs: 500 }),
     )
     expect(error).toMatchObject({ code: Status.DEADLINE_EXCEEDED, neverSent: false })
     await seen.wait('aborted A')

@@ -1,6 +1,6 @@
 /** Tests which JSON web tokens a member accepts, and how often it verifies them. */
 
-import { afterAll, beforeEach, expect, jest, test } from '@jest/globals'
+import { afterAll, beforeEach, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
@@ -15,8 +15,6 @@ import { MachineBed } from '../../../test/support/state/machine-bed.js'
 import type { JwtKeys } from '../../host/auth/jwt.js'
 import { loadJwtKeys } from '../../host/auth/jwt-jose.js'
 import { JwtTokens, VERIFIED_TOKENS_MAX, WAITING_TOKENS_MAX } from './jwt-tokens.js'
-
-jest.setTimeout(60_000)
 
 const files = new JwtFiles()
 afterAll(() => files.remove())

@@ -11,8 +11,6 @@ import { SIGN_METHODS } from '../../host/auth/jwt.js'
 import { loadJwtKeys } from '../../host/auth/jwt-jose.js'
 import { loadTokenSettings } from './token-settings.js'
 
-jest.setTimeout(60_000)
-
 const files = new JwtFiles()
 afterAll(() => files.remove())
 const ec = files.createPair('ES256')

@@ -67,7 +67,7 @@ onServers((server) => {
 
   test('300 jobs follow one job, and 300 others remove themselves when they are done', async () => {
     // On a busy machine, the last of 600 concurrent calls takes longer than the default timeout.
-    const client = server.client({ timeoutMs: 30_000 })
+    const client = server.client()
     const cron = new Cron(client, 'g', { prefix: 'many', concurrency: 20 })
     const errors: unknown[] = []
     const ran: string[] = []

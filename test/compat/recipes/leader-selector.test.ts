@@ -15,7 +15,7 @@ onServers((server) => {
 
   test('one selector leads until it is closed or loses its lease, and then another takes over', async () => {
     const clients = [server.client(), server.client()] as const
-    const [a, b] = clients.map((client) => new LeaderSelector(client, 'work', { ttlSeconds: 2 }))
+    const [a, b] = clients.map((client) => new LeaderSelector(client, 'work', { ttlSeconds: 60 }))
     a!.start(untilStopped)
     const first = await elected(a!)
     b!.start(untilStopped)

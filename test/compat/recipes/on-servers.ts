@@ -4,8 +4,9 @@
  */
 
 import { afterAll, afterEach, beforeAll, describe } from '@jest/globals'
-import { type Client, connect } from '../../../client/index.js'
+import type { Client } from '../../../client/index.js'
 import { startCluster } from '../../../server/index.js'
+import { connectPatiently } from '../../support/client/patient.js'
 import {
   etcdServer,
   ProcessCluster,
@@ -18,7 +19,7 @@ import { findEtcd } from '../../support/tools/find-tool.js'
 export interface OnServer {
   readonly endpoints: readonly string[]
   /** Creates a client, which is closed after the test. */
-  client(options?: { timeoutMs: number }): Client
+  client(): Client
 }
 
 async function startOurs(): Promise<RunningCluster> {
@@ -59,8 +60,8 @@ function suite(
       get endpoints() {
         return cluster.endpoints
       },
-      client(options) {
-        const client = connect({ endpoints: cluster.endpoints, pipeline, ...options })
+      client() {
+        const client = connectPatiently({ endpoints: cluster.endpoints, pipeline })
         clients.push(client)
         return client
       },

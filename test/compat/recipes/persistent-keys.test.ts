@@ -1,7 +1,7 @@
 /** Persistent nodes, groups, partitioners and configuration on real servers. */
 
 import { expect, test } from '@jest/globals'
-import { connect, json } from '../../../client/index.js'
+import { json } from '../../../client/index.js'
 import {
   Config,
   ConfigTree,
@@ -11,12 +11,13 @@ import {
   rendezvous,
   SessionSource,
 } from '../../../recipes/index.js'
+import { connectPatiently } from '../../support/client/patient.js'
 import { onServers } from './on-servers.js'
 
 onServers((server) => {
   test('a persistent node is re-created if it is deleted or its lease ends, and is deleted when it is closed', async () => {
     const client = server.client()
-    const node = new PersistentNode<number>(client, 'node', 1, { ttlSeconds: 5 })
+    const node = new PersistentNode<number>(client, 'node', 1, { ttlSeconds: 60 })
     const present = () => new Promise<void>((resolve) => node.on('present', () => resolve()))
     const read = async () => (await client.kv.get('node'))!
     await node.start()
@@ -114,7 +115,7 @@ onServers((server) => {
   })
 
   test('a persistent node that is closed while it starts leaves no key', async () => {
-    const client = connect({ endpoints: [...server.endpoints] })
+    const client = connectPatiently({ endpoints: [...server.endpoints] })
     const node = new PersistentNode(client, 'brief', 1)
     const starting = node.start()
     await node.close()

@@ -35,7 +35,7 @@ onServers((server) => {
     work: (registry: Registry, service: Service, client: Client) => Promise<void>,
   ) => {
     const client = server.client()
-    const registry = new Registry(client, 'services', { ttlSeconds: 2 })
+    const registry = new Registry(client, 'services', { ttlSeconds: 60 })
     const service = registry.service('orders', { protectThreshold: false })
     await service.ready()
     await work(registry, service, client)

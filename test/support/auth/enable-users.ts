@@ -1,6 +1,7 @@
 /** Fixture: two users on a real server. */
 
-import { type ConnectOptions, connect } from '../../../client/index.js'
+import type { ConnectOptions } from '../../../client/index.js'
+import { connectPatiently } from '../client/patient.js'
 
 /** The administrator. */
 export const ROOT = { username: 'root', password: 'password-of-root' }
@@ -9,7 +10,7 @@ export const USER = { username: 'client', password: 'password-of-client' }
 
 /** Adds both users and enables authentication. {@link USER} may read and write one prefix. */
 export async function enableUsers(options: ConnectOptions, prefix = 'app/'): Promise<void> {
-  const client = connect({ env: {}, timeoutMs: 30_000, ...options })
+  const client = connectPatiently({ env: {}, ...options })
   const { users, roles } = client.auth
   try {
     for (const { username, password } of [ROOT, USER]) {

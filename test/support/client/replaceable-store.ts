@@ -1,8 +1,9 @@
 /** A member in this process whose store can be replaced while its clients stay connected. */
 
-import { type Client, connect } from '../../../client/index.js'
+import type { Client } from '../../../client/index.js'
 import type { ConnectOptions } from '../../../client/options/options.js'
 import { type Cluster, startCluster } from '../../../server/index.js'
+import { connectPatiently } from './patient.js'
 
 /** Starts with an empty store; `replace` starts another empty one behind the same endpoint. */
 export class ReplaceableStore implements AsyncDisposable {
@@ -30,7 +31,7 @@ export class ReplaceableStore implements AsyncDisposable {
         }
       },
     }
-    const client = connect({ endpoints: this.#cluster.endpoints, transport, ...options })
+    const client = connectPatiently({ endpoints: this.#cluster.endpoints, transport, ...options })
     this.#clients.push(client)
     return client
   }
@@ -44,7 +45,7 @@ export class ReplaceableStore implements AsyncDisposable {
     await this.#cluster.stop()
     const next = await start()
     const { endpoints, transport } = next
-    const writer = connect({ endpoints, transport })
+    const writer = connectPatiently({ endpoints, transport })
     await fill?.(writer)
     writer.close()
     this.#cluster = next

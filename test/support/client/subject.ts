@@ -7,12 +7,11 @@
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from '@jest/globals'
-import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
+import type { Client, ConnectOptions } from '../../../client/index.js'
 import { ProcessCluster, type ServerProgram } from '../processes/process-cluster.js'
 import { describeWithTools } from '../skip.js'
+import { connectPatiently } from './patient.js'
 import { type Difference, type ServerKind, selectServerKinds } from './server-kind.js'
-
-const START_TIMEOUT_MS = 60_000
 
 /** How the servers of a subject are started. */
 export interface SubjectOptions {
@@ -55,7 +54,7 @@ export class ServerUnderTest {
 
   /** Creates another client, which is closed after the test. */
   connect(options: Partial<ConnectOptions> = {}): Client {
-    const one = connect({ endpoints: this.endpoints, ...this.kind.options, ...options })
+    const one = connectPatiently({ endpoints: this.endpoints, ...this.kind.options, ...options })
     this.#extraClients.push(one)
     return one
   }
@@ -88,7 +87,7 @@ export class ServerUnderTest {
   /** @internal */
   begin(cluster: ProcessCluster): void {
     this.#cluster = cluster
-    this.#client = connect({ endpoints: cluster.endpoints, ...this.kind.options })
+    this.#client = connectPatiently({ endpoints: cluster.endpoints, ...this.kind.options })
   }
 
   /** @internal */
@@ -133,13 +132,13 @@ export function subject(
     afterAll(async () => {
       const clusters = await Promise.allSettled(running.values())
       for (const started of clusters) if (started.status === 'fulfilled') await started.value.stop()
-    }, START_TIMEOUT_MS)
+    })
 
     for (const kind of selectServerKinds()) {
       const { program } = kind
       describeWithTools({ [kind.name]: program }, `on ${kind.name}`, () => {
         const server = new ServerUnderTest(kind)
-        beforeAll(async () => server.begin(await clusterOf(kind, program!)), START_TIMEOUT_MS)
+        beforeAll(async () => server.begin(await clusterOf(kind, program!)))
         beforeEach(() => server.beginTest())
         afterEach(() => server.endTest())
         afterAll(() => server.end())

@@ -4,8 +4,9 @@
  */
 
 import { afterAll, afterEach, beforeAll } from '@jest/globals'
-import { type Client, connect } from '../../../client/index.js'
+import type { Client } from '../../../client/index.js'
 import { type Cluster, startCluster } from '../../../server/index.js'
+import { connectPatiently } from './patient.js'
 
 /**
  * Starts the member before the tests and stops it after them. @param take receives the client and
@@ -15,7 +16,7 @@ export function useSingleMember(take: (client: Client, cluster: Cluster) => void
   let [client, cluster]: [Client | undefined, Cluster | undefined] = [undefined, undefined]
   beforeAll(async () => {
     cluster = await startCluster({ size: 1, storage: 'memory', sockets: false })
-    client = connect({ endpoints: cluster.endpoints, transport: cluster.transport })
+    client = connectPatiently({ endpoints: cluster.endpoints, transport: cluster.transport })
     take(client, cluster)
   })
   afterEach(() => client?.kv.delete({ all: true }))

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Channel } from '../../../client/host/transport.js'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
-import { connect } from '../../../client/index.js'
 import { Auth } from '../../../client/wire/methods.js'
 import { type ClusterOptions, startCluster } from '../../../server/start-cluster.js'
 import { cleanups } from '../cleanups.js'
+import { connectPatiently } from '../client/patient.js'
 
 /** Creates a directory that is removed after the test. */
 export async function createDirectory(): Promise<string> {
@@ -29,7 +29,7 @@ export async function start(options: ClusterOptions = {}) {
   )
   const createClient = (username?: string) => {
     const auth = username === undefined ? undefined : { username, password: PASSWORD }
-    const client = connect({ endpoints: [url], env: {}, auth })
+    const client = connectPatiently({ endpoints: [url], env: {}, auth })
     cleanups.push(() => client.close())
     return client
   }

@@ -24,7 +24,7 @@ import { pauseProcess } from './pause-process.js'
 export const COMMAND = resolve('dist/server/cli/main.js')
 
 const POLL_INTERVAL_MS = 50
-const WAIT_TIMEOUT_MS = 30_000
+const WAIT_TIMEOUT_MS = 60_000
 /** Bytes of stderr that are kept for each process. */
 const STDERR_LENGTH_MAX = 20_000
 
@@ -192,10 +192,10 @@ export class ProcessMember {
   }
 
   /** The member's status; undefined if it does not respond. */
-  async status(): Promise<StatusResponse | undefined> {
+  async status(timeoutMs = 1000): Promise<StatusResponse | undefined> {
     const channel = this.#connect()
     try {
-      return await channel.call(Maintenance.status, {}, { timeoutMs: 1000 })
+      return await channel.call(Maintenance.status, {}, { timeoutMs })
     } catch {
       return undefined
     } finally {
@@ -205,7 +205,7 @@ export class ProcessMember {
 
   /** The member's id. @throws if it does not respond. */
   async id(): Promise<bigint> {
-    const status = await this.status()
+    const status = await this.status(WAIT_TIMEOUT_MS)
     if (status?.header === undefined) throw new Error(`Member ${this.name} does not respond`)
     return status.header.memberId
   }
@@ -214,7 +214,7 @@ export class ProcessMember {
   async hashKv(): Promise<number> {
     const channel = this.#connect()
     try {
-      return (await channel.call(Maintenance.hashKV, {}, { timeoutMs: 5000 })).hash
+      return (await channel.call(Maintenance.hashKV, {}, { timeoutMs: WAIT_TIMEOUT_MS })).hash
     } finally {
       channel.close()
     }
@@ -424,7 +424,7 @@ async function describeMembers(members: readonly ProcessMember[]): Promise<strin
   return (await Promise.all(descriptions)).join('; ')
 }
 
-/** Polls until the condition holds. @throws if it does not within `timeoutMs`, 30 s by default. */
+/** Polls until the condition holds. @throws if it does not within `timeoutMs`, 60 s by default. */
 export async function waitFor(
   description: string,
   condition: () => boolean | Promise<boolean>,

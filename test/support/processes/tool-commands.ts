@@ -1,16 +1,17 @@
 /** Runs members and commands in the test's process, on loopback ports. */
 
 import { silentLog } from '../../../client/host/log.js'
-import { type ConnectOptions, connect } from '../../../client/index.js'
+import type { ConnectOptions } from '../../../client/index.js'
 import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type ServerOptions, startServer } from '../../../server/start-server.js'
 import { cleanups } from '../cleanups.js'
+import { connectPatiently } from '../client/patient.js'
 import { createTerminal } from '../tools/own-command.js'
 
 /** Creates a client that closes after the test. */
 export function connectTo(url: string, options: ConnectOptions = {}) {
-  const client = connect({ endpoints: [url], env: {}, log: silentLog, ...options })
+  const client = connectPatiently({ endpoints: [url], env: {}, log: silentLog, ...options })
   cleanups.push(() => client.close())
   return client
 }

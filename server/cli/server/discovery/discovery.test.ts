@@ -3,16 +3,14 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, jest, test } from '@jest/globals'
+import { describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../../../client/host/log.js'
-import { connect } from '../../../../client/index.js'
 import { cleanups } from '../../../../test/support/cleanups.js'
+import { connectPatiently } from '../../../../test/support/client/patient.js'
 import { findFreePorts } from '../../../host/network/free-port.js'
 import { type Server, type ServerOptions, startServer } from '../../../start-server.js'
 import { parseServerCommand } from '../server-options.js'
 import { discoverInDns, type SrvResolver } from './dns-discovery.js'
-
-jest.setTimeout(60_000)
 
 async function start(name: string, options: ServerOptions, peerPort?: number): Promise<Server> {
   const peerUrls = [`http://127.0.0.1:${peerPort ?? (await findFreePorts(1))[0]}`]
@@ -30,7 +28,7 @@ async function start(name: string, options: ServerOptions, peerPort?: number): P
 }
 
 function connectTo(server: Server) {
-  const client = connect({ endpoints: [...server.clientUrls], env: {}, timeoutMs: 30_000 })
+  const client = connectPatiently({ endpoints: [...server.clientUrls], env: {} })
   cleanups.push(() => client.close())
   return client
 }
