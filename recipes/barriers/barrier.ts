@@ -10,7 +10,7 @@ import type { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
 import { SessionSource } from '../core/session/source.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
+import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 
 /** Prefix of the marker keys. They show whether a `hold` was applied if its response was lost. */
 const MARKER_PREFIX = 'conclave/marks/barrier'

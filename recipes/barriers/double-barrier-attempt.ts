@@ -7,7 +7,7 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { deleteKey } from '../core/session/own-key.js'
 import type { Session } from '../core/session/session.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
+import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import {
   type DoubleBarrierKeys,
   type DoubleBarrierState,

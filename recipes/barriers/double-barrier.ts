@@ -8,7 +8,7 @@ import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-opti
 import type { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
 import { WAIT_NAMES, WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting, waitForChange } from '../locks/wait-for-change.js'
+import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { DoubleBarrierAttempt, type EnteredRound } from './double-barrier-attempt.js'
 import { DoubleBarrierKeys, decodeParticipant } from './double-barrier-keys.js'
 

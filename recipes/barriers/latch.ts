@@ -10,10 +10,16 @@ import {
 import { checkInteger, checkOptionNames, type Known, sleep } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
-import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { readAndWatch } from '../core/retry/read-and-watch.js'
 import { generateOwner } from '../core/session/options.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../locks/wait-for-change.js'
+import { runOperation } from '../core/waiting/operation.js'
+import {
+  type WaitContext,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/wait-context.js'
+import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 
 /** Options for a {@link Latch}. */
 export interface LatchOptions {
@@ -96,7 +102,7 @@ export class Latch {
     checkOptionNames(options, COUNT_DOWN_NAMES)
     const { id = this.id, ...wait } = options
     checkSegment(id, 'id')
-    return this.#runWithWaitContext(withClientTimeout(this.#client, wait), (waiting) =>
+    return this.#run(withClientTimeout(this.#client, wait), (waiting) =>
       this.#countDown(`${this.#callerRange.prefix}${id}`, waiting),
     )
   }
@@ -113,20 +119,11 @@ export class Latch {
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `failed-precondition`, ….
    */
   wait(options: WaitOptions = {}): Promise<void> {
-    return this.#runWithWaitContext(options, async (waiting) => {
-      for (;;) {
-        const { signal } = waiting
-        const { callerCount, revision } = await retryWhileWaiting(waiting, () =>
-          this.#readCount({ signal }),
-        )
-        waiting.setObstacle(
-          `${this.#countMissing(callerCount)} of ${this.total} callers are missing`,
-        )
-        if (
-          callerCount >= this.total ||
-          (await this.#watchUntilOpen(callerCount, revision, waiting))
-        )
-          return
+    return this.#run(options, async (waiting) => {
+      const pass = () => this.#followCount(waiting)
+      for await (const count of readAndWatch(this.#client, waiting.signal, pass, isTransient)) {
+        if (count >= this.total) return
+        waiting.setObstacle(`${this.#countMissing(count)} of ${this.total} callers are missing`)
       }
     })
   }
@@ -138,7 +135,7 @@ export class Latch {
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, ….
    */
   reset(options: WaitOptions = {}): Promise<void> {
-    return this.#runWithWaitContext(withClientTimeout(this.#client, options), async (waiting) => {
+    return this.#run(withClientTimeout(this.#client, options), async (waiting) => {
       const { signal } = waiting
       const latch = await retryWhileWaiting(waiting, () =>
         this.#client.kv.get(this.#latchKey, { signal }),
@@ -220,30 +217,16 @@ export class Latch {
     return { callerCount: callerCount?.count ?? 0, revision }
   }
 
-  /**
-   * Counts callers as the watch reports their keys. Returns true once enough callers have counted
-   * down, or false if the watch ended and the count must be read again.
-   */
-  async #watchUntilOpen(
-    callerCount: number,
-    revision: number,
-    waiting: WaitContext,
-  ): Promise<boolean> {
+  /** Yields the number of callers that have counted down, and again after each change. */
+  async *#followCount(waiting: WaitContext): AsyncGenerator<number> {
     const { signal } = waiting
-    let counted = callerCount
-    try {
-      const watcher = this.#client.watch(this.#callerRange, { startRevision: revision + 1, signal })
-      for await (const { type, kv } of watcher) {
-        if (type === 'delete') counted--
-        else if (kv.createRevision === kv.modRevision) counted++
-        if (counted >= this.total) return true
-      }
-    } catch (error) {
-      waiting.throwIfEnded()
-      if (!hasCode(error, 'compacted') && !isTransient(error)) throw error
-      await sleep(this.#client.clock, RETRY_MS, signal)
-    }
-    return false
+    const read = () => this.#readCount({ signal })
+    let { callerCount, revision } = await retryWhileWaiting(waiting, read)
+    yield callerCount
+    const watcher = this.#client.watch(this.#callerRange, { startRevision: revision + 1, signal })
+    for await (const { type, kv } of watcher)
+      if (type === 'delete') yield --callerCount
+      else if (kv.createRevision === kv.modRevision) yield ++callerCount
   }
 
   #checkCount(text: string): void {
@@ -256,15 +239,7 @@ export class Latch {
     return `The latch '${this.name}'`
   }
 
-  async #runWithWaitContext<T>(
-    options: WaitOptions,
-    run: (waiting: WaitContext) => Promise<T>,
-  ): Promise<T> {
-    const waiting = new WaitContext(this.#client, options, this.#label)
-    try {
-      return await run(waiting)
-    } finally {
-      waiting.close()
-    }
+  #run<T>(options: WaitOptions, run: (waiting: WaitContext) => Promise<T>): Promise<T> {
+    return runOperation(this.#client, { label: this.#label }, options, run)
   }
 }

@@ -110,11 +110,11 @@ export class Config<T> extends LastValidValue<T> {
       label: `the update of the configuration ${this.key}`,
       getObstacle: () => obstacle,
     }
-    const turn = new Turn(this.client)
+    const turn = new Turn(this.client, 'advisory')
     /** Returns undefined after a conflict that may be retried. */
     const attempt = async (waiting: WaitContext, isLast: boolean): Promise<number | undefined> => {
       obstacle = 'other updates are in front'
-      await turn.take(`config ${this.key}`, waiting.signal)
+      await turn.take(`config ${this.key}`, waiting)
       waiting.throwIfEnded()
       obstacle = 'the callback did not return'
       // There must be no `await` between this line and `get()`, so that the revision belongs to the

@@ -8,7 +8,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
-import { waitAtMost } from '../core/session/closing.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import { checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
 import type { Instance, NewInstance } from '../registry/instance.js'
 import { detectProtocol } from './host/server-connections.js'

@@ -1,7 +1,7 @@
 /** Shuts down the servers of this process when its coordinator closes. */
 
 import type { Keyspace } from '../../client/index.js'
-import { waitAtMost } from '../core/session/closing.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import { ServerConnections } from './host/server-connections.js'
 import type { ClosableServer, RegisterOptions } from './own-registration.js'
 import type { Drain } from './shutdown.js'

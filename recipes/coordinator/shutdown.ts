@@ -11,8 +11,8 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
-import { waitAtMost } from '../core/session/closing.js'
 import type { SessionSource } from '../core/session/source.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { LeaderSelector } from '../leadership/leader-selector.js'
 import type { Registry } from '../registry/registry.js'
 import type { RunningHandlers } from './running-handlers.js'

@@ -3,9 +3,8 @@
 import { type Client, ConclaveError } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
 import { isTransient } from '../core/errors.js'
-import { rejectOnAbort } from '../core/retry/abort.js'
-import { waitAtMost } from '../core/session/closing.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 
 /** How long a start waits for the cluster before the program goes on, in milliseconds. */
@@ -70,10 +69,9 @@ export class Startup {
   ): Promise<void> {
     const limited = withClientTimeout(this.#client, options)
     try {
-      await runOperation(this.#client, { label: 'the cluster' }, limited, async ({ signal }) => {
-        const aborted = rejectOnAbort(signal)
-        await Promise.race([Promise.all([probe(signal), ...this.#pending.keys()]), aborted])
-      })
+      await runOperation(this.#client, { label: 'the cluster' }, limited, (waiting) =>
+        waiting.race(Promise.all([probe(waiting.signal), ...this.#pending.keys()]), 0),
+      )
     } catch (cause) {
       if (!isTransient(cause)) throw cause
       const message = `The coordinator is not ready: ${this.#describeOutage()}`

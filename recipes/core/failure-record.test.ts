@@ -3,7 +3,7 @@
 import { runInNewContext } from 'node:vm'
 import { expect, test } from '@jest/globals'
 import { toError } from '../../client/internal.js'
-import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
+import { ODD_THROWN_VALUES } from '../core/thrown-values.test.fixture.js'
 import { formatFailure, recordFailure } from './failure-record.js'
 
 const refused = Object.assign(new Error('connect ECONNREFUSED 127.0.0.1:1'), {

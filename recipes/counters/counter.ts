@@ -4,7 +4,7 @@ import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/
 import { describeValue, invalidArgument, recognizeCopies } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
-import { SharedBatches } from '../core/merging/shared-batches.js'
+import { CallMerger } from '../core/merging/call-merger.js'
 import { type PendingRequest, RequestQueue } from '../core/waiting/request-queue.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
@@ -52,7 +52,7 @@ type PendingChange = PendingRequest<Change, number>
  * console.log(await visits.add(1))
  */
 export class Counter {
-  static readonly #batches = new SharedBatches<Counter, void>((counters) =>
+  static readonly #batches = new CallMerger<Counter, void>((counters) =>
     counters[0]!.#applyChanges(new Set(counters)),
   )
   readonly client: Keyspace

@@ -10,7 +10,7 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
-import { SharedBatches } from '../core/merging/shared-batches.js'
+import { CallMerger } from '../core/merging/call-merger.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -53,7 +53,7 @@ interface Claim {
  */
 export class Sequence {
   /** Combines the claims of all objects with one name. The result is the first reserved number. */
-  static readonly #claims = new SharedBatches<Claim, number>((claims) =>
+  static readonly #claims = new CallMerger<Claim, number>((claims) =>
     claims[0]!.sequence.#reserve(claims),
   )
   readonly client: Keyspace

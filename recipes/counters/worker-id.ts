@@ -22,15 +22,15 @@ import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-opti
 import { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
 import { runOperation } from '../core/waiting/operation.js'
-import { Turn } from '../core/waiting/turn.js'
+import { runInTurn } from '../core/waiting/turn.js'
 import {
   type WaitContext,
   type WaitOptions,
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
+import { waitForChange } from '../core/waiting/wait-for-change.js'
 import { KeyOwnership } from '../locks/lock-protocol.js'
 import { Mutex } from '../locks/mutex.js'
-import { waitForChange } from '../locks/wait-for-change.js'
 import { WorkerId } from './worker-id-handle.js'
 
 /** Options for {@link WorkerIds}. */
@@ -146,17 +146,13 @@ export class WorkerIds {
    */
   tryAcquire(options: WaitOptions = {}): Promise<WorkerId | undefined> {
     const { client } = this.#sessionRunner
-    return runOperation(client, { label: this.#label }, options, async ({ signal }) => {
-      const turn = new Turn(client)
-      try {
-        await turn.take(`worker-id ${this.name}`, signal)
-        return await this.#runWithSession(
-          withClientTimeout(client, { ...options, signal }),
+    return runOperation(client, { label: this.#label }, options, (outer) => {
+      const acquire = () =>
+        this.#runWithSession(
+          withClientTimeout(client, { ...options, signal: outer.signal }),
           (session, waiting) => this.#acquireId(session, waiting, false),
         )
-      } finally {
-        turn.end()
-      }
+      return runInTurn(outer, `worker-id ${this.name}`, acquire, 'advisory')
     })
   }
 

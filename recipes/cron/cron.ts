@@ -25,7 +25,6 @@ import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
-import { rejectOnAbort } from '../core/retry/abort.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
@@ -40,7 +39,6 @@ import {
 } from '../core/session/release-options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
-import { runInOrder } from './store/call-order.js'
 import { checkJobName, checkJobZone, checkTags, toPlainJob } from './store/check-job.js'
 import { readHistory } from './store/history.js'
 import type { CronJob, NodeTags } from './store/job.js'
@@ -50,6 +48,7 @@ import { CronKeys, WHOLE_GROUP } from './store/keys.js'
 import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js'
 import { checkNoteIsNotJobName, type PauseOptions, writePause } from './store/pauses.js'
 import type { RunRecord } from './store/records.js'
+import { runInOrder } from './store/requests.js'
 import { CronReporter } from './worker/cron-reporter.js'
 import { Declarations } from './worker/declarations.js'
 import type { CronEvents } from './worker/events.js'
@@ -404,8 +403,8 @@ export class Cron implements AsyncDisposable {
     const { tags = {}, ttlSeconds = DEFAULT_TTL_SECONDS, standInMs = STAND_IN_MS } = this.#options
     const { concurrency = Number.POSITIVE_INFINITY } = this.#options
     const label = `the start of the cron group '${this.group}'`
-    await runOperation(this.client, { label }, options, ({ signal }) => {
-      signal.throwIfAborted()
+    await runOperation(this.client, { label }, options, (waiting) => {
+      waiting.throwIfEnded()
       this.#worker ??= new Worker(this.client, this.#keys, {
         ...{ node: this.node, tags, ttlSeconds, standInMs, concurrency },
         release: pickReleaseOptions(this.#options),
@@ -413,8 +412,7 @@ export class Cron implements AsyncDisposable {
         lentSessions: findLentSessions(this.#options),
         ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
       })
-      const aborted = rejectOnAbort(signal)
-      return Promise.race([this.#worker.ready(), aborted])
+      return waiting.race(this.#worker.ready(), 0)
     })
   }
 

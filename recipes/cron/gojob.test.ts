@@ -6,8 +6,8 @@ import {
   RecipeSimulation,
   type Worker,
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { ODD_THROWN_VALUES } from '../core/thrown-values.test.fixture.js'
 import { type GoJob, type GoJobTask, newGoJob, type RunContext } from '../index.js'
-import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
 

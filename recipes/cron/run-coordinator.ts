@@ -3,14 +3,10 @@
  *
  * A run is identified by a key, such as `report:2026-01-01T09:30:00.000Z`. The process that creates
  * the key executes the run. The value contains a nonce, by which a retried request recognizes its
- * own claim.
- *
- * The keys have a lease that is granted for more than twice `ttlMs` and never renewed. Claims use
- * it only during the first half of its lifetime, so each key lives for at least `ttlMs`. In this
- * way, many claims share one lease.
+ * own claim. The keys share leases that keep them for at least `ttlMs`.
  */
 
-import { ConclaveError, compare, type Keyspace, op } from '../../client/index.js'
+import { compare, type Keyspace, op } from '../../client/index.js'
 import {
   checkOptionNames,
   checkPositive,
@@ -21,9 +17,11 @@ import {
 import { checkName, checkNotEmpty } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import { grantLease } from '../core/session/lease.js'
+import { LeasePool } from '../core/session/lease-pool.js'
 import { generateOwner } from '../core/session/options.js'
+import { runOperation } from '../core/waiting/operation.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
+import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 
 /** Options for a {@link RunCoordinator}. */
 export interface RunCoordinatorOptions {
@@ -39,20 +37,6 @@ const OPTION_NAMES: Known<keyof RunCoordinatorOptions> = {
   prefix: true,
   timeoutMs: true,
   owner: true,
-}
-
-/** A lease for claims. */
-interface ClaimLease {
-  readonly id: Promise<bigint>
-  /** On the client's monotonic clock. */
-  readonly usableUntilMs: number
-}
-
-/** Time limit for a claim. */
-interface ClaimDeadline {
-  readonly signal: AbortSignal
-  /** When the time is up, on the client's monotonic clock. */
-  readonly atMs: number
 }
 
 const PREFIX = 'node-cron'
@@ -78,8 +62,6 @@ export class RunCoordinator {
   readonly prefix: string
   readonly owner: string
   readonly #timeoutMs: number
-  /** Keyed by `ttlMs`. */
-  readonly #leases = new Map<number, ClaimLease>()
 
   /** @throws {ConclaveError} `invalid-argument`. */
   constructor(client: Keyspace, options: RunCoordinatorOptions = {}) {
@@ -111,68 +93,33 @@ export class RunCoordinator {
         `ttlMs must be greater than 0 and at most ${TTL_MS_MAX}, not ${describeValue(ttlMs)}.`,
       )
     const random = Buffer.from(this.client.random.bytes(CLAIM_BYTES)).toString('hex')
-    const controller = new AbortController()
-    const deadline = { signal: controller.signal, atMs: this.client.clock.now() + this.#timeoutMs }
-    const { signal } = controller
-    const timer = this.client.clock.after(this.#timeoutMs, () => controller.abort())
-    try {
-      const claim = () =>
-        this.#claim(`${this.prefix}/${key}`, `${this.owner}/${random}`, ttlMs, deadline)
-      const isOwn = await retryUntilSettled(this.client, () => signal.aborted, claim, signal)
-      if (isOwn !== undefined) return isOwn
-    } finally {
-      timer.cancel()
-    }
-    throw new ConclaveError(
-      'deadline-exceeded',
-      `Could not claim the run '${key}' within ${this.#timeoutMs} ms: the cluster did not respond.`,
-      { cause: this.client.connectionError },
+    const timeoutMs = this.#timeoutMs
+    const terms = { openMs: Math.max(ttlMs, timeoutMs), keepMs: ttlMs + timeoutMs }
+    const leases = LeasePool.shared(this.client, terms)
+    const info = { label: `the claim of the run '${key}'` }
+    return runOperation(this.client, info, { timeoutMs }, (waiting) =>
+      retryWhileWaiting(waiting, () =>
+        this.#claim(`${this.prefix}/${key}`, `${this.owner}/${random}`, leases, waiting),
+      ),
     )
   }
 
   /** Sends one request, which can be retried with the same claim. */
-  async #claim(
-    key: string,
-    claim: string,
-    ttlMs: number,
-    deadline: ClaimDeadline,
-  ): Promise<boolean> {
+  async #claim(key: string, claim: string, leases: LeasePool, waiting: WaitContext) {
     for (let tries = 1; ; tries++) {
-      const lease = this.#getLease(ttlMs, deadline)
+      const lease = await waiting.race(leases.get(1), 0)
       try {
         const outcome = await this.client
           .txn()
           .if(compare(key).createRevision('=', 0))
-          .then(op.put(key, claim, { lease: await lease.id }))
+          .then(op.put(key, claim, { lease }))
           .else(op.get(key))
-          .commit({ signal: deadline.signal })
+          .commit({ signal: waiting.signal })
         return outcome.succeeded || outcome.responses[0].kvs[0]?.text() === claim
       } catch (error) {
-        // The lease has expired or was revoked: use a new one.
-        const isGone = hasCode(error, 'lease-not-found')
-        if (!isGone || tries === LEASE_ATTEMPTS_MAX) throw error
-        this.#dropLease(ttlMs, lease)
+        if (!hasCode(error, 'lease-not-found') || tries === LEASE_ATTEMPTS_MAX) throw error
+        leases.reset(lease)
       }
     }
-  }
-
-  /** Returns a lease that lasts for at least `ttlMs` from now. */
-  #getLease(ttlMs: number, deadline: ClaimDeadline): ClaimLease {
-    const nowMs = this.client.clock.now()
-    for (const [ttl, lease] of this.#leases)
-      if (lease.usableUntilMs <= nowMs) this.#dropLease(ttl, lease)
-    const known = this.#leases.get(ttlMs)
-    if (known !== undefined) return known
-    const ttlSeconds = Math.ceil((2 * ttlMs + this.#timeoutMs) / 1_000)
-    const timeoutMs = Math.max(1, deadline.atMs - nowMs)
-    const granted = grantLease(this.client, ttlSeconds, { timeoutMs })
-    const created = { id: granted.then(({ id }) => id), usableUntilMs: nowMs + ttlMs }
-    this.#leases.set(ttlMs, created)
-    created.id.catch(() => this.#dropLease(ttlMs, created))
-    return created
-  }
-
-  #dropLease(ttlMs: number, lease: ClaimLease): void {
-    if (this.#leases.get(ttlMs) === lease) this.#leases.delete(ttlMs)
   }
 }

@@ -2,10 +2,11 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, ConclaveError, type Keyspace } from '../../client/index.js'
-import { readProperty, recognizeCopies, sleep } from '../../client/internal.js'
+import { readProperty, recognizeCopies } from '../../client/internal.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import type { LostError } from '../core/errors.js'
 import { onAbort, waitForAbort } from '../core/retry/abort.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { ElectionValue, Leadership } from './election.js'
 
 /** Callback that runs while this process leads. It must finish when `term.signal` aborts. */
@@ -114,11 +115,13 @@ export async function runTerm(
   const running = startWork(term, work)
   try {
     await Promise.race([running.completion, waitForAbort(term.signal)])
-    if (!running.hasEnded) await waitWithStopTimeout(options, running.completion)
+    if (!running.hasEnded)
+      await waitAtMost(options.client, running.completion, options.stopTimeoutMs)
     if (!running.hasEnded && !options.stopping.aborted) {
       options.onStuck(new WorkStuckError(options.stopTimeoutMs))
       await Promise.race([running.completion, waitForAbort(options.stopping)])
-      if (!running.hasEnded) await waitWithStopTimeout(options, running.completion)
+      if (!running.hasEnded)
+        await waitAtMost(options.client, running.completion, options.stopTimeoutMs)
     }
     if (!running.hasEnded) throw new WorkStuckError(options.stopTimeoutMs)
     await running.completion
@@ -146,19 +149,6 @@ function startWork(term: LeaderTerm, work: LeaderWork): RunningWork {
   }
   const running: RunningWork = { completion: Promise.resolve().then(run), hasEnded: false }
   return running
-}
-
-/** Waits for the callback to finish, for at most `stopTimeoutMs`. */
-async function waitWithStopTimeout(
-  { client, stopTimeoutMs }: TermOptions,
-  ended: Promise<void>,
-): Promise<void> {
-  const controller = new AbortController()
-  try {
-    await Promise.race([ended, sleep(client.clock, stopTimeoutMs, controller.signal)])
-  } finally {
-    controller.abort()
-  }
 }
 
 /** Whether the callback threw the error because its signal was aborted. */

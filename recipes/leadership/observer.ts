@@ -13,14 +13,13 @@ import {
   checkSignal,
   type Known,
   leavable,
-  sleep,
-  toError,
   withToJson,
 } from '../../client/internal.js'
 import { checkClient, checkInternalCall } from '../core/checks/values.js'
-import { hasCode, isTransient } from '../core/errors.js'
-import { FailureReporter, getConnectionReporter } from '../core/failure-reporter.js'
-import { BackOff } from '../core/retry/back-off.js'
+import { isTransient } from '../core/errors.js'
+import { FailureReporter } from '../core/failure-reporter.js'
+import { readAndWatch } from '../core/retry/read-and-watch.js'
+import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { LockQueue } from '../locks/lock-queue.js'
 
 /** The leader of an election, or a waiting candidate. */
@@ -58,14 +57,7 @@ export class Candidate {
   }
 }
 
-/** The leader's key at some revision. */
-interface LeaderSnapshot {
-  readonly kv: KeyValue | undefined
-  readonly revision: number
-}
-
 const OBSERVE_NAMES: Known<'signal'> = { signal: true }
-const RETRY_MS = 500
 
 /** Reads the leader of an election, and watches for changes. Needs no session. */
 export class ElectionObserver {
@@ -119,7 +111,8 @@ export class ElectionObserver {
 
   async *#changes(signal: AbortSignal): AsyncGenerator<Candidate | null, void, undefined> {
     let lastReported: string | undefined
-    for await (const { kv } of this.#states(signal)) {
+    const pass = () => this.#states(signal)
+    for await (const kv of readAndWatch(this.#client, signal, pass, isTransient)) {
       // The revision alone is not enough: a store that has been reset can reach the same one again.
       const current = kv === undefined ? '' : `${kv.modRevision} ${kv.keyString}`
       const changed = lastReported !== current
@@ -128,43 +121,16 @@ export class ElectionObserver {
     }
   }
 
-  async *#states(signal: AbortSignal): AsyncGenerator<LeaderSnapshot, void, undefined> {
-    const backOff = new BackOff(this.#client, signal)
-    let snapshot = await this.#read(undefined, signal)
-    for (;;) {
-      yield snapshot
-      const from = snapshot.revision + 1
-      // Revision for the next read. Undefined to read the current one.
-      let readRevision: number | undefined
-      try {
-        if (snapshot.kv === undefined) readRevision = await this.#waitForFirstPut(from, signal)
-        else readRevision = yield* this.#watchLeader(snapshot.kv, from, signal)
-      } catch (error) {
-        if (isCompacted(error)) await backOff.wait(0)
-        else await this.#pauseIfTransient(error, signal)
-      }
-      snapshot = await this.#read(readRevision, signal)
-    }
-  }
-
-  /**
-   * Reads the oldest key at the given revision, or at the current one if that has been compacted.
-   */
-  async #read(readRevision: number | undefined, signal: AbortSignal): Promise<LeaderSnapshot> {
-    const reporter = getConnectionReporter(this.#client)
-    for (let asOf = readRevision; ; ) {
-      const startedAtMs = this.#client.clock.now()
-      try {
-        const options = { signal, ...(asOf !== undefined && { revision: asOf }) }
-        const { kv, revision } = await this.queue.readFirst(options)
-        reporter.reportRecovery()
-        return { kv, revision: asOf ?? revision }
-      } catch (error) {
-        if (isTransient(error) && !signal.aborted)
-          reporter.reportFailure(toError(error), startedAtMs)
-        if (asOf !== undefined && isCompacted(error)) asOf = undefined
-        else await this.#pauseIfTransient(error, signal)
-      }
+  async *#states(signal: AbortSignal): AsyncGenerator<KeyValue | undefined, void, undefined> {
+    for (let asOf: number | undefined; ; ) {
+      const read = () => this.queue.readFirst({ signal, revision: asOf })
+      const first = await retryUntilSettled(this.#client, () => signal.aborted, read, signal)
+      // After an abort, the read fails with the client's error for that.
+      const { kv, revision } = first ?? (await read())
+      yield kv
+      const from = (asOf ?? revision) + 1
+      if (kv === undefined) asOf = await this.#waitForFirstPut(from, signal)
+      else asOf = yield* this.#watchLeader(kv, from, signal)
     }
   }
 
@@ -176,10 +142,10 @@ export class ElectionObserver {
     leader: KeyValue,
     startRevision: number,
     signal: AbortSignal,
-  ): AsyncGenerator<LeaderSnapshot, number | undefined, undefined> {
+  ): AsyncGenerator<KeyValue, number | undefined, undefined> {
     for await (const { type, kv } of this.#watch(leader.key, { startRevision, signal })) {
       if (type === 'delete') return kv.modRevision
-      yield { kv, revision: kv.modRevision }
+      yield kv
     }
     return undefined
   }
@@ -200,18 +166,8 @@ export class ElectionObserver {
       .on('reconnected', () => reporter.reportRecovery())
       .on('end', () => reporter.close())
   }
-
-  /** Waits before a retry. @throws the error, if it is not transient. */
-  async #pauseIfTransient(error: unknown, signal: AbortSignal): Promise<void> {
-    if (signal.aborted || !isTransient(error)) throw error
-    await sleep(this.#client.clock, RETRY_MS, signal)
-  }
 }
 
 function toCandidate(kv: KeyValue | undefined): Candidate | null {
   return kv === undefined ? null : new Candidate(kv, true)
-}
-
-function isCompacted(error: unknown): boolean {
-  return hasCode(error, 'compacted')
 }

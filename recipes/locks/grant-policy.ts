@@ -1,23 +1,8 @@
 /** The rule that decides when a queued key gets the lock. Each kind of lock has its own rule. */
 
-import type {
-  Compare,
-  Holder,
-  Op,
-  OpResult,
-  Range,
-  RequestOptions,
-  WatchEvent,
-} from '../../client/index.js'
+import type { Compare, Holder, Op, OpResult, RequestOptions } from '../../client/index.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-
-/** A key or range that may unblock a waiting key when it changes. */
-export interface WatchTarget {
-  readonly keyOrRange: string | Uint8Array | Range
-  readonly filters: readonly ('no-put' | 'no-delete')[]
-  /** Whether the event can unblock the key. Default: any event can. */
-  readonly matters?: ((event: WatchEvent) => boolean) | undefined
-}
+import type { WatchTarget } from '../core/waiting/wait-for-change.js'
 
 /** Why a key has not been granted yet. */
 export interface Blockers {

@@ -32,19 +32,19 @@ import {
   type OpResult,
   op,
   type Timer,
-  type Watcher,
 } from '../../client/index.js'
 import { type Activity, sleep } from '../../client/internal.js'
 import { isTransient, type LossReason, LostError, NotHeldError } from '../core/errors.js'
+import { keepWatching } from '../core/retry/read-and-watch.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import type { LocalLock } from '../core/session/local-lock.js'
 import { deleteKey, mayBeDeleted, readKey } from '../core/session/own-key.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
+import { waitForChange } from '../core/waiting/wait-for-change.js'
 import { commitJoin, type JoinResult } from './commit-join.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
-import { waitForChange } from './wait-for-change.js'
 
 /** The key to create. */
 export interface AcquireRequest {
@@ -297,7 +297,7 @@ export class KeyOwnership {
    */
   #handleCount = 1
   #timer: Timer | undefined
-  #watcher: Watcher | undefined
+  #watch: AbortController | undefined
   readonly #removeLossListener: () => void
 
   /** @param label subject of error messages, such as "The lock 'a'". */
@@ -407,26 +407,19 @@ export class KeyOwnership {
     this.#state = state
     this.#removeLossListener()
     this.#timer?.cancel()
-    this.#watcher?.close()
+    this.#watch?.abort()
   }
 
-  async #watchKey(): Promise<void> {
-    let startRevision = this.fencingToken + 1
-    while (this.#state === 'held') {
-      try {
-        const { client } = this.session
-        this.#watcher = client.watch(this.key, { startRevision, filters: ['no-put'] })
-        for await (const _deletion of this.#watcher) this.lose('deleted')
-      } catch {
-        if (this.#state !== 'held' || this.session.client.closed) return
-        // No caller awaits this. After a failed read, the next watch leads to another one.
-        const found = await readKey(this.session, this.key).catch(() => undefined)
-        if (found !== undefined) {
-          if (found.kv?.createRevision !== this.fencingToken) this.lose('deleted')
-          startRevision = found.revision + 1
-        }
-        await sleep(this.session.client.clock, WATCH_AFTER_MS, this.signal)
-      }
-    }
+  #watchKey(): Promise<void> {
+    const { session, key, fencingToken } = this
+    this.#watch = new AbortController()
+    const { signal } = this.#watch
+    return keepWatching(session.client, signal, async (isRestart) => {
+      const found = isRestart ? await readKey(session, key) : undefined
+      if (found && found.kv?.createRevision !== fencingToken) return void this.lose('deleted')
+      const startRevision = (found?.revision ?? fencingToken) + 1
+      const watcher = session.client.watch(key, { startRevision, filters: ['no-put'], signal })
+      for await (const _deletion of watcher) this.lose('deleted')
+    })
   }
 }

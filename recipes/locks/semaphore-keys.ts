@@ -11,11 +11,11 @@ import {
 import { withToJson } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { LimitError } from '../core/errors.js'
-import { SharedBatches } from '../core/merging/shared-batches.js'
+import { CallMerger } from '../core/merging/call-merger.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
+import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import { SemaphoreLimit } from './semaphore-limit.js'
 import { decodeClaim, decodeLimit, LIMIT_MAX, sumPermits } from './semaphore-value.js'
-import { retryWhileWaiting } from './wait-for-change.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */
 const CLAIMS_MAX = LIMIT_MAX + 1
@@ -118,7 +118,7 @@ export function toPermitParticipants(claims: readonly KeyValue[], limit: number)
   })
 }
 
-const roomReads = new SharedBatches(
+const roomReads = new CallMerger(
   async (callers: readonly { readonly keys: SemaphoreKeys; readonly permits: number }[]) => {
     const { claims, limit } = await callers[0]!.keys.read({})
     let free = (limit ?? 0) - sumPermits(claims)

@@ -7,12 +7,13 @@
  */
 
 import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
+import { ClientMap } from '../core/client-map.js'
 import { hasCode, LimitError } from '../core/errors.js'
-import { SharedBatches } from '../core/merging/shared-batches.js'
-import { ExpiringLeases } from '../core/session/expiring-leases.js'
+import { CallMerger } from '../core/merging/call-merger.js'
+import { LeasePool } from '../core/session/lease-pool.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
+import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import { decodeLimit } from './semaphore-value.js'
-import { retryWhileWaiting } from './wait-for-change.js'
 
 /** How long a limit stays after it was written, in milliseconds. */
 const KEEP_MS = 3_600_000
@@ -22,11 +23,9 @@ const REFRESH_AFTER_MS = 600_000
 const SEEN_LEASES_MAX = 1_000
 
 /** When each client first saw a limit on a lease, on its monotonic clock. */
-const seenLeases = new WeakMap<Keyspace, Map<bigint, number>>()
+const seenLeases = new ClientMap<number>(SEEN_LEASES_MAX)
 /** Concurrent callers share the first one's write. */
-const writes = new SharedBatches(([write]: readonly (() => Promise<number | undefined>)[]) =>
-  write!(),
-)
+const writes = new CallMerger(([write]: readonly (() => Promise<number | undefined>)[]) => write!())
 
 /** The stored limit of one semaphore. */
 export class SemaphoreLimit {
@@ -68,9 +67,9 @@ export class SemaphoreLimit {
 
   /** Puts the limit if the key has this mod revision. Returns the limit that is stored then. */
   async #put(modRevision: number, limit: number, expires: boolean): Promise<number | undefined> {
-    const leases = ExpiringLeases.forClient(this.#client)
+    const leases = LeasePool.keeping(this.#client, KEEP_MS)
     for (let isRetry = false; ; isRetry = true) {
-      const lease = expires ? await leases.get(this.key, KEEP_MS) : 0n
+      const lease = expires ? await leases.get(this.key) : 0n
       try {
         const outcome = await this.#client
           .txn()
@@ -87,13 +86,7 @@ export class SemaphoreLimit {
   }
 
   #ageMs(lease: bigint): number {
-    const nowMs = this.#client.clock.now()
-    const seen = seenLeases.get(this.#client) ?? new Map<bigint, number>()
-    seenLeases.set(this.#client, seen)
-    if (!seen.has(lease)) {
-      if (seen.size >= SEEN_LEASES_MAX) seen.clear()
-      seen.set(lease, nowMs)
-    }
-    return nowMs - seen.get(lease)!
+    const [client, id, nowMs] = [this.#client, String(lease), this.#client.clock.now()]
+    return nowMs - (seenLeases.get(client, id) ?? seenLeases.set(client, id, nowMs))
   }
 }

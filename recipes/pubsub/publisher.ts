@@ -16,7 +16,7 @@ import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
-import { SharedBatches } from '../core/merging/shared-batches.js'
+import { CallMerger } from '../core/merging/call-merger.js'
 import { explainNoRoom, isNoRoom, markBacklog } from '../core/no-room.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import {
@@ -49,7 +49,7 @@ const ROUNDS_MAX = 50
 /** Publishes the messages of one {@link Topic} object. */
 export class Publisher {
   /** Runs one cleanup for all publishers of a client that have the same topic and retention. */
-  static readonly #cleanups = new SharedBatches<Publisher, Floor | undefined>(([first]) =>
+  static readonly #cleanups = new CallMerger<Publisher, Floor | undefined>(([first]) =>
     first!.#drop(),
   )
   readonly #store: TopicStore

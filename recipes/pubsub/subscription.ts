@@ -12,12 +12,11 @@
 import { KeyValue, op, type ValueCodec } from '../../client/index.js'
 import { toError } from '../../client/internal.js'
 import { checkInternalCall } from '../core/checks/values.js'
-import { hasCode, isTransient } from '../core/errors.js'
+import { isTransient } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
-import { BackOff } from '../core/retry/back-off.js'
+import { readAndWatch } from '../core/retry/read-and-watch.js'
 import { parsePublishedMs, type TopicStore } from './topic-store.js'
 
-const RETRY_MS = 200
 /** Keys per list request. */
 const KEYS_AT_ONCE = 10_000
 /** Values per request; each may be up to 1 MiB. */
@@ -78,7 +77,6 @@ export class Subscription<T> {
   readonly #codec: Pick<ValueCodec<T, never>, 'decode'>
   readonly #signal: AbortSignal
   readonly #failureReporter: FailureReporter
-  readonly #backOff: BackOff
   /** Messages before this revision have been delivered or were not requested. */
   #nextRevision: number
   /**
@@ -100,7 +98,6 @@ export class Subscription<T> {
     this.#codec = codec
     this.#nextRevision = from
     this.#signal = signal
-    this.#backOff = new BackOff(store.client, signal)
     this.#failureReporter = new FailureReporter(store.client, `A subscription to '${store.name}'`)
   }
 
@@ -115,8 +112,12 @@ export class Subscription<T> {
       this.#isReset = true
     }
     client.on?.('store-reset', onReset)
+    const onFailure = (error: unknown, startedAtMs: number) => {
+      if (isTransient(error)) this.#failureReporter.reportFailure(toError(error), startedAtMs)
+      return isTransient(error)
+    }
     try {
-      yield* this.#messages()
+      yield* readAndWatch(client, this.#signal, () => this.#messages(), onFailure)
     } finally {
       client.off?.('store-reset', onReset)
       this.#failureReporter.close()
@@ -124,22 +125,11 @@ export class Subscription<T> {
   }
 
   async *#messages(): AsyncGenerator<TopicMessage<T>, void, undefined> {
-    for (;;) {
-      const startedAtMs = this.#store.client.clock.now()
-      // A replaced store has different messages and revisions, so deliver all of its messages.
-      if (this.#isReset) this.#nextRevision = 0
-      this.#isReset = false
-      try {
-        yield* this.#readExistingMessages()
-        yield* this.#watchNewMessages()
-      } catch (error) {
-        const isCompacted = hasCode(error, 'compacted')
-        const isOver = this.#signal.aborted || this.#store.client.closed
-        if (isOver || !(isCompacted || isTransient(error))) throw error
-        if (!isCompacted) this.#failureReporter.reportFailure(toError(error), startedAtMs)
-        await this.#backOff.wait(isCompacted ? 0 : RETRY_MS)
-      }
-    }
+    // A replaced store has different messages and revisions, so deliver all of its messages.
+    if (this.#isReset) this.#nextRevision = 0
+    this.#isReset = false
+    yield* this.#readExistingMessages()
+    yield* this.#watchNewMessages()
   }
 
   async *#readExistingMessages(): AsyncGenerator<TopicMessage<T>, void, undefined> {

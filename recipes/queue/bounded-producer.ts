@@ -8,10 +8,13 @@
 
 import { type Keyspace, op, type TxnResult } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
+import { ClientMap } from '../core/client-map.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { markBacklog } from '../core/no-room.js'
 import { onAbort } from '../core/retry/abort.js'
+import type { LeasePool } from '../core/session/lease-pool.js'
 import { SortedList } from '../core/sorted-list.js'
+import { noteResponse } from '../core/waiting/run-requests.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { QueueFullError } from './errors.js'
 import { createDoubtError } from './guarded.js'
@@ -23,20 +26,19 @@ import {
   type Insert,
   ITEMS_PER_TXN,
   isInserted,
-  MERGED_BYTES_MAX,
+  takeFittingCalls,
 } from './insert-op.js'
 import type { QueueKeys } from './keys.js'
-import type { MarkerLease } from './marker-lease.js'
 import type { NewItem } from './new-item.js'
 import { QueueRoom } from './queue-room.js'
 import { createNonce } from './records.js'
-import { noteResponse } from './run-requests.js'
 
 const RETRY_MS = 50
 
 /** A call that enqueues all of its items or none. */
 interface Call {
   readonly sequence: number
+  readonly items: readonly NewItem[]
   readonly inserts: readonly Insert[]
   /** `sent`: a request may have enqueued its items. */
   state: 'waiting' | 'sent' | 'ended'
@@ -45,7 +47,7 @@ interface Call {
 }
 
 /** The producers that have calls, by queue and options. */
-const busyProducers = new WeakMap<Keyspace, Map<string, BoundedProducer>>()
+const busyProducers = new ClientMap<BoundedProducer>()
 
 const bySequence = (a: Call, b: Call) => a.sequence - b.sequence
 
@@ -55,7 +57,7 @@ export class BoundedProducer {
   isFull = false
   readonly #client: Keyspace
   readonly #keys: QueueKeys
-  readonly #markerLease: MarkerLease
+  readonly #markerLease: LeasePool
   readonly #lengthMax: number
   readonly #room: QueueRoom
   readonly #id: string
@@ -70,18 +72,18 @@ export class BoundedProducer {
   /** Aborts the watch that waits for room. */
   #watchController: AbortController | undefined
 
-  constructor(client: Keyspace, keys: QueueKeys, markers: MarkerLease, lengthMax: number) {
+  constructor(client: Keyspace, keys: QueueKeys, markers: LeasePool, lengthMax: number) {
     this.#client = client
     this.#keys = keys
     this.#markerLease = markers
     this.#lengthMax = lengthMax
     this.#room = new QueueRoom(client.clock, keys, lengthMax)
-    this.#id = `${lengthMax} ${markers.dedupSeconds} ${keys.name}`
+    this.#id = `${lengthMax} ${markers.terms.keepMs} ${keys.name}`
   }
 
   /** The producer to use now: the one for the same queue that has calls, or else this one. */
   get shared(): BoundedProducer {
-    return busyProducers.get(this.#client)?.get(this.#id) ?? this
+    return busyProducers.get(this.#client, this.#id) ?? this
   }
 
   /** @param items at most {@link ITEMS_PER_TXN} and `lengthMax`, with different ids. */
@@ -97,6 +99,7 @@ export class BoundedProducer {
       }
       const call: Call = {
         sequence: ++this.#lastSequence,
+        items,
         inserts: items.map((item) => ({ item, nonce })),
         state: 'waiting',
         resolve: (results) => {
@@ -123,16 +126,15 @@ export class BoundedProducer {
 
   async #runUnlessBusy(): Promise<void> {
     const client = this.#client
-    const busy = busyProducers.get(client) ?? new Map<string, BoundedProducer>()
-    if (busy.has(this.#id)) return
-    busyProducers.set(client, busy.set(this.#id, this))
+    if (busyProducers.get(client, this.#id)) return
+    busyProducers.set(client, this.#id, this)
     for (let failures = 0; this.#calls.first !== undefined; ) {
       failures = (await this.#step()) ? 0 : failures + 1
       if (failures > 1) await sleep(client.clock, applyJitter(RETRY_MS, 'full', client.random))
     }
     this.#countedSequence = 0
     this.isFull = false
-    busy.delete(this.#id)
+    busyProducers.delete(client, this.#id)
   }
 
   /** Serves the first calls, or waits until that is possible. Returns false if it has to retry. */
@@ -166,21 +168,7 @@ export class BoundedProducer {
   /** Returns the first calls whose items fit into the queue and into one transaction. */
   #chooseBatch(calls: Iterable<Call>): Call[] {
     const itemsMax = Math.min(ITEMS_PER_TXN, this.#room.free)
-    const batch: Call[] = []
-    const ids = new Set<string>()
-    let bytes = 0
-    for (const call of calls) {
-      const items = call.inserts.map(({ item }) => item)
-      // A transaction must not write a key twice.
-      if (ids.size + items.length > itemsMax || items.some(({ id }) => ids.has(id))) break
-      for (const { id, record } of items) {
-        ids.add(id)
-        bytes += record.bytes
-      }
-      if (batch.length > 0 && bytes > MERGED_BYTES_MAX) break
-      if (batch.push(call) === this.#callsMax) break
-    }
-    return batch
+    return takeFittingCalls(calls, itemsMax).slice(0, this.#callsMax)
   }
 
   /** Enqueues the items of the calls. Returns false if other producers may have taken the room. */

@@ -6,8 +6,8 @@ import {
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
+import { ODD_THROWN_VALUES } from '../core/thrown-values.test.fixture.js'
 import { Cron, type ItemHandler } from '../index.js'
-import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: QueueSimulation
 

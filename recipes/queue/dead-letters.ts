@@ -18,13 +18,14 @@ import { checkSegment } from '../core/checks/names.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { isOutcomeUnknown } from '../core/errors.js'
 import type { Failure } from '../core/failure-record.js'
+import { runRequests } from '../core/waiting/run-requests.js'
+import { runInTurn } from '../core/waiting/turn.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 import { createDoubtError, retryRequest } from './guarded.js'
 import { type Decoder, tryDecodeItemValue } from './item-value.js'
 import { changeAll, toRangeAfter } from './key-batches.js'
 import { parseId, QueueKeys } from './keys.js'
 import { type DeadRecord, encodeRecord, getFirstKeyValue, parseDeadRecord } from './records.js'
-import { runAfterEarlierChanges, runRequests } from './run-requests.js'
 
 /** An item whose last attempt failed. */
 export interface DeadLetter<T> {
@@ -167,7 +168,7 @@ export class DeadLetters<T> {
     const key = this.#keys.deadItem(id)
     const info = { label: `the removal of the dead letter '${key}'` }
     return runRequests(this.#client, info, options, (waiting) =>
-      runAfterEarlierChanges(waiting, this.#keys.item(id), async () => {
+      runInTurn(waiting, this.#keys.item(id), async () => {
         const { signal } = waiting
         const kv = await retryRequest(waiting, () => this.#client.kv.get(key, { signal }))
         return kv !== null && (await this.#remove([kv], waiting, removal)) > 0

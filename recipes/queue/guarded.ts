@@ -5,8 +5,8 @@ import { messageOf } from '../../client/internal.js'
 import { isOutcomeUnknown } from '../core/errors.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import type { Session } from '../core/session/session.js'
+import { noteResponse } from '../core/waiting/run-requests.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { noteResponse } from './run-requests.js'
 
 /**
  * Result of the transaction:

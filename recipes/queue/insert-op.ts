@@ -27,7 +27,7 @@ import { encodeRecord, getFirstKeyValue } from './records.js'
 export const ITEMS_PER_TXN = 31
 
 /** Upper bound on the values of several calls in one transaction, in bytes. */
-export const MERGED_BYTES_MAX = 256 * 1024
+const MERGED_BYTES_MAX = 256 * 1024
 
 /** Start of the message for an enqueue whose outcome is unknown. */
 export const DOUBT_TEXT = 'The items may have been enqueued'
@@ -43,6 +43,27 @@ export interface Enqueued {
 export interface Insert {
   readonly item: NewItem
   readonly nonce: string
+}
+
+/** Returns the first calls that can share a transaction of at most `itemsMax` items. */
+export function takeFittingCalls<Call extends { readonly items: readonly NewItem[] }>(
+  calls: Iterable<Call>,
+  itemsMax: number,
+): Call[] {
+  const batch: Call[] = []
+  const ids = new Set<string>()
+  let bytes = 0
+  for (const call of calls) {
+    // A transaction must not write a key twice.
+    if (ids.size + call.items.length > itemsMax || call.items.some(({ id }) => ids.has(id))) break
+    for (const { id, record } of call.items) {
+      ids.add(id)
+      bytes += record.bytes
+    }
+    if (batch.length > 0 && bytes > MERGED_BYTES_MAX) break
+    batch.push(call)
+  }
+  return batch
 }
 
 /** @param place position of the item in its transaction. */

@@ -16,13 +16,15 @@ import {
 } from '../../client/index.js'
 import { hasCode, isOutcomeUnknown } from '../core/errors.js'
 import { isNoRoom, markBacklog } from '../core/no-room.js'
+import type { LeasePool } from '../core/session/lease-pool.js'
+import { runRequests } from '../core/waiting/run-requests.js'
+import { runInTurn } from '../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { findLostAttempt } from './attempts.js'
 import { explainFullStore } from './errors.js'
 import { createDoubtError, retryRequest } from './guarded.js'
 import { changeAll } from './key-batches.js'
 import { parseId, type QueueKeys } from './keys.js'
-import type { MarkerLease } from './marker-lease.js'
 import type { NewItem } from './new-item.js'
 import type { Producer } from './producer.js'
 import {
@@ -33,7 +35,6 @@ import {
   parseItemRecord,
 } from './records.js'
 import { createDelay } from './retry-rule.js'
-import { runAfterEarlierChanges, runRequests } from './run-requests.js'
 
 /** What to change about a waiting item. Fields that are undefined stay as they are. */
 export interface ItemChanges {
@@ -58,9 +59,9 @@ type Change = (stored: StoredItem, lease: Lease | undefined) => Op[] | undefined
 export class ItemEditor {
   readonly #client: Keyspace
   readonly #keys: QueueKeys
-  readonly #markerLease: MarkerLease
+  readonly #markerLease: LeasePool
 
-  constructor(client: Keyspace, keys: QueueKeys, markerLease: MarkerLease) {
+  constructor(client: Keyspace, keys: QueueKeys, markerLease: LeasePool) {
     this.#client = client
     this.#keys = keys
     this.#markerLease = markerLease
@@ -173,7 +174,7 @@ export class ItemEditor {
   ): Promise<T> {
     const info = { label: `the change of the item ${id} in the queue '${this.#keys.name}'` }
     return runRequests(this.#client, info, options, (waiting) =>
-      runAfterEarlierChanges(waiting, this.#keys.item(id), () => run(waiting)),
+      runInTurn(waiting, this.#keys.item(id), () => run(waiting)),
     )
   }
 

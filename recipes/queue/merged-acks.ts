@@ -17,23 +17,19 @@ const ACKS_PER_TXN = 42
 interface Ack {
   readonly id: string
   readonly token: number
-  resolve(outcome: GuardedOutcome): void
-  reject(error: unknown): void
 }
 
 /** Merges the acknowledgements of one session. */
 export class MergedAcks {
   readonly session: Session
   readonly #keys: QueueKeys
-  readonly #merger: CallMerger<Ack>
+  readonly #merger = new CallMerger((acks: readonly Ack[]) => this.#send(acks), {
+    countFitting: () => ACKS_PER_TXN,
+  })
 
   constructor(session: Session, keys: QueueKeys) {
     this.session = session
     this.#keys = keys
-    this.#merger = new CallMerger(session.client.clock, {
-      countFitting: (acks, from) => Math.min(ACKS_PER_TXN, acks.length - from),
-      send: (acks) => this.#send(acks),
-    })
   }
 
   /**
@@ -42,15 +38,15 @@ export class MergedAcks {
    * @returns `rejected` and `perhaps` may be due to another item.
    */
   tryAck(id: string, token: number): Promise<GuardedOutcome> {
-    return new Promise((resolve, reject) => this.#merger.add({ id, token, resolve, reject }))
+    return this.#merger.add(this.session.client, '', { id, token })
   }
 
   /** Sends the waiting acknowledgements now. */
   flush(): void {
-    this.#merger.flush()
+    this.#merger.flush(this.session.client, '')
   }
 
-  async #send(acks: readonly Ack[]): Promise<void> {
+  async #send(acks: readonly Ack[]): Promise<GuardedOutcome> {
     const { session } = this
     const keys = this.#keys
     let requestCount = 0
@@ -67,17 +63,10 @@ export class MergedAcks {
       return (await txn.commit(limitToSession(session))).succeeded
     }
     try {
-      const outcome = await commitGuarded(
-        session.client,
-        () => !session.alive,
-        commit,
-        session.signal,
-      )
-      for (const ack of acks) ack.resolve(outcome)
+      return await commitGuarded(session.client, () => !session.alive, commit, session.signal)
     } catch (error) {
-      for (const ack of acks)
-        if (acks.length === 1 || isOutcomeUnknown(error)) ack.reject(error)
-        else ack.resolve(requestCount > 1 ? 'perhaps' : 'rejected')
+      if (acks.length === 1 || isOutcomeUnknown(error)) throw error
+      return requestCount > 1 ? 'perhaps' : 'rejected'
     }
   }
 }

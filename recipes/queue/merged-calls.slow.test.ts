@@ -9,7 +9,7 @@ import {
 import { WaitContext } from '../core/waiting/wait-context.js'
 import { LostError, Queue, type QueueItem } from '../index.js'
 import { QueueKeys } from './keys.js'
-import { MarkerLease } from './marker-lease.js'
+import { getMarkerLeases } from './marker-lease.js'
 import { insertItems } from './merged-inserts.js'
 import { createNewItem, type ItemOptions } from './new-item.js'
 
@@ -36,7 +36,7 @@ async function countTxns(run: () => Promise<unknown>): Promise<number> {
 /** Enqueues x, y and z in one transaction. `timeOut` ends only the call for x. */
 function enqueueWithEarlyTimeout(toOptions: (value: string) => ItemOptions) {
   const { client } = user.worker
-  const target = { client, keys: new QueueKeys('q'), markers: MarkerLease.forClient(client, 300) }
+  const target = { client, keys: new QueueKeys('q'), markers: getMarkerLeases(client, 300) }
   const enqueue = (value: string, waiting = new WaitContext(client, {}, value)) =>
     insertItems(target, [createNewItem(client, json(), value, toOptions(value))], waiting)
   const waiting = new WaitContext(client, {}, 'x')

@@ -13,6 +13,8 @@ import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { isNoRoom, markBacklog } from '../core/no-room.js'
 import { waitForAbort } from '../core/retry/abort.js'
+import type { LeasePool } from '../core/session/lease-pool.js'
+import { noteResponse } from '../core/waiting/run-requests.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { createDoubtError } from './guarded.js'
 import {
@@ -22,18 +24,17 @@ import {
   type Enqueued,
   ITEMS_PER_TXN,
   isInserted,
-  MERGED_BYTES_MAX,
+  takeFittingCalls,
 } from './insert-op.js'
 import type { QueueKeys } from './keys.js'
-import type { MarkerLease } from './marker-lease.js'
 import type { NewItem } from './new-item.js'
 import { createNonce } from './records.js'
-import { noteResponse } from './run-requests.js'
 
 const RETRY_MS = 50
 
 /** A call that enqueues all of its items or none. */
 interface Call {
+  readonly target: InsertTarget
   readonly items: readonly NewItem[]
   readonly waiting: WaitContext
   resolve(results: Enqueued[]): void
@@ -44,11 +45,13 @@ interface Call {
 export interface InsertTarget {
   readonly client: Keyspace
   readonly keys: QueueKeys
-  readonly markers: MarkerLease
+  readonly markers: LeasePool
 }
 
-/** The mergers that have calls, by client and `dedupSeconds`, and then by queue. */
-const busyMergers = new WeakMap<MarkerLease, Map<string, CallMerger<Call>>>()
+const merger = new CallMerger<Call, void>(
+  (calls) => new InsertTxn(calls[0]!.target, calls, true).run(),
+  { countFitting: countFittingCalls },
+)
 
 /**
  * Enqueues items atomically and exactly once.
@@ -62,40 +65,19 @@ export function insertItems(
   waiting: WaitContext,
 ): Promise<Enqueued[]> {
   waiting.throwIfEnded()
-  const merger = busyMergers.get(target.markers)?.get(target.keys.name) ?? createMerger(target)
-  return new Promise((resolve, reject) => merger.add({ items, waiting, resolve, reject }))
-}
-
-function createMerger(target: InsertTarget): CallMerger<Call> {
   const { client, keys, markers } = target
-  const busy = busyMergers.get(markers) ?? new Map<string, CallMerger<Call>>()
-  const merger = new CallMerger<Call>(client.clock, {
-    countFitting: countFittingCalls,
-    send: (calls) => new InsertTxn(target, calls, true).run(),
-    onIdle: () => busy.delete(keys.name),
+  return new Promise((resolve, reject) => {
+    const call = { target, items, waiting, resolve, reject }
+    void merger.add(client, `${markers.terms.keepMs} ${keys.name}`, call)
   })
-  busyMergers.set(markers, busy.set(keys.name, merger))
-  return merger
 }
 
 /** Returns how many calls, from this index on, can share one transaction: at least one. */
 function countFittingCalls(calls: readonly Call[], from: number): number {
-  const chosenIds = new Set<string>()
-  let [itemCount, bytes, to] = [0, 0, from]
-  for (; to < calls.length; to++) {
-    const { items, waiting } = calls[to]!
-    // If one call ended before the request is sent, the others would move behind later calls.
-    if (!waiting.hasSameOptions(calls[from]!.waiting)) break
-    itemCount += items.length
-    for (const { id, isIdRandom, record } of items) {
-      // A transaction must not write a key twice.
-      if (chosenIds.has(id)) return to - from
-      if (!isIdRandom) chosenIds.add(id)
-      bytes += record.bytes
-    }
-    if (to > from && (itemCount > ITEMS_PER_TXN || bytes > MERGED_BYTES_MAX)) break
-  }
-  return to - from
+  const fitting = takeFittingCalls(calls.slice(from, from + ITEMS_PER_TXN), ITEMS_PER_TXN)
+  // If one call ended before the request is sent, the others would move behind later calls.
+  const other = fitting.findIndex(({ waiting }) => !waiting.hasSameOptions(calls[from]!.waiting))
+  return other < 0 ? fitting.length : other
 }
 
 /** The transaction for a batch of calls, with its retries. */

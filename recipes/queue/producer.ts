@@ -3,16 +3,17 @@
 import type { Keyspace } from '../../client/index.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { isNoRoom } from '../core/no-room.js'
+import type { LeasePool } from '../core/session/lease-pool.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { noteResponse, runRequests } from '../core/waiting/run-requests.js'
+import { runInTurn } from '../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { BoundedProducer } from './bounded-producer.js'
 import { explainFullStore } from './errors.js'
 import { type Enqueued, ITEMS_PER_TXN } from './insert-op.js'
 import type { QueueKeys } from './keys.js'
-import type { MarkerLease } from './marker-lease.js'
 import { type InsertTarget, insertItems } from './merged-inserts.js'
 import { type NewItem, splitIntoBatches } from './new-item.js'
-import { noteResponse, runAfterEarlierChanges, runRequests } from './run-requests.js'
 
 /** Interval at which the first call that waits for room in the store tries again. */
 const NO_ROOM_RETRY_MS = 500
@@ -26,7 +27,7 @@ export class Producer {
   /** Number of calls that wait for room in the store. */
   #waitingCalls = 0
 
-  constructor(client: Keyspace, keys: QueueKeys, markers: MarkerLease, lengthMax?: number) {
+  constructor(client: Keyspace, keys: QueueKeys, markers: LeasePool, lengthMax?: number) {
     this.#target = { client, keys, markers }
     this.#itemsMax = Math.min(ITEMS_PER_TXN, lengthMax ?? ITEMS_PER_TXN)
     if (lengthMax !== undefined)
@@ -110,7 +111,7 @@ export class Producer {
       }
     }
     this.#waitingCalls++
-    return runAfterEarlierChanges(waiting, keys.tail, retry).finally(() => this.#waitingCalls--)
+    return runInTurn(waiting, keys.tail, retry).finally(() => this.#waitingCalls--)
   }
 
   #send(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {

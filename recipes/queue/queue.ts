@@ -55,7 +55,7 @@ import { ItemClaimer } from './item-claimer.js'
 import { ItemEditor } from './item-editor.js'
 import { encodeItemValue } from './item-value.js'
 import { QueueKeys } from './keys.js'
-import { MarkerLease } from './marker-lease.js'
+import { getMarkerLeases } from './marker-lease.js'
 import {
   checkPriority,
   createNewItem,
@@ -199,7 +199,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = options.codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#rule = new RetryRule(client, name, options)
-    const markerLease = MarkerLease.forClient(client, dedupSeconds)
+    const markerLease = getMarkerLeases(client, dedupSeconds)
     this.#producer = new Producer(client, this.#keys, markerLease, lengthMax)
     this.#editor = new ItemEditor(client, this.#keys, markerLease)
     this.dead = new DeadLetters(client, this.#keys, this.#codec)

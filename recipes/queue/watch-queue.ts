@@ -2,13 +2,12 @@
 
 import { ConclaveError, type Keyspace, type RangeResult } from '../../client/index.js'
 import { nextTurn } from '../../client/internal.js'
-import { hasCode, isTransient } from '../core/errors.js'
-import { BackOff } from '../core/retry/back-off.js'
+import { isTransient } from '../core/errors.js'
+import { keepWatching } from '../core/retry/read-and-watch.js'
 import type { QueueKeys } from './keys.js'
 import type { KnownItem } from './known-item.js'
 import type { KnownItems } from './known-items.js'
 
-const RETRY_MS = 200
 /** Upper bound on the keys under `live/` that a consumer keeps. */
 const KEYS_MAX = 500_000
 /** Keys per request. For each request, the server counts all keys that are left. */
@@ -35,20 +34,16 @@ export async function watchQueue(
   listener: QueueWatchListener,
   signal: AbortSignal,
 ): Promise<void> {
-  const backOff = new BackOff(client, signal)
-  while (!signal.aborted) {
-    try {
-      await listQueue(client, keys, items, signal)
-      listener.onChange(undefined)
-      const watcher = client.watch(keys.live, { startRevision: items.revision + 1, signal })
-      for await (const { events } of watcher.batches()) listener.onChange(items.apply(events))
-    } catch (error) {
-      if (signal.aborted) return
-      const isCompacted = hasCode(error, 'compacted')
-      if (!isCompacted && !isTransient(error)) return listener.onFailure(error)
-      await backOff.wait(isCompacted ? 0 : RETRY_MS)
-    }
+  const pass = async () => {
+    await listQueue(client, keys, items, signal)
+    listener.onChange(undefined)
+    const watcher = client.watch(keys.live, { startRevision: items.revision + 1, signal })
+    for await (const { events } of watcher.batches()) listener.onChange(items.apply(events))
   }
+  await keepWatching(client, signal, pass, (error) => {
+    if (!isTransient(error) || client.closed) listener.onFailure(error)
+    return isTransient(error)
+  })
 }
 
 async function listQueue(

@@ -8,8 +8,8 @@
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import { hasCode } from '../core/errors.js'
-import { SharedBatches } from '../core/merging/shared-batches.js'
-import { ExpiringLeases } from '../core/session/expiring-leases.js'
+import { CallMerger } from '../core/merging/call-merger.js'
+import { LeasePool } from '../core/session/lease-pool.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
 import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
@@ -42,7 +42,7 @@ const LOST_LEASES_MAX = 3
 
 /** Reads and changes the bucket of one rate limiter. */
 export class TokenBucket {
-  static readonly #batches = new SharedBatches((requests: readonly Request[]) =>
+  static readonly #batches = new CallMerger((requests: readonly Request[]) =>
     requests[0]!.bucket.#serve(requests),
   )
   /** The rate in effect when the bucket was last read. */
@@ -114,26 +114,25 @@ export class TokenBucket {
   /** @param spend returns the tokens that are left. May be called several times. */
   async #update(spend: (tokens: number) => number): Promise<void> {
     const { key } = this.#value
-    const leases = ExpiringLeases.forClient(this.#client)
     for (let lostLeases = 0; ; ) {
-      let missingLeaseMs: number | undefined
+      let leases: LeasePool | undefined
+      let needsLease = false
       try {
         await this.#value.update((state) => {
           const bucket = this.#refill(state)
           const tokens = spend(bucket.tokens)
-          missingLeaseMs = undefined
+          needsLease = false
           if (tokens === bucket.tokens) return undefined
-          const keepMs = this.#computeKeepMs(bucket)
-          const lease = leases.find(key, keepMs)
-          if (lease !== undefined) return { text: this.#encode(bucket, tokens), lease }
-          missingLeaseMs = keepMs
-          return undefined
+          leases = LeasePool.keeping(this.#client, this.#computeKeepMs(bucket))
+          const lease = leases.find(key)
+          needsLease = lease === undefined
+          return lease && { text: this.#encode(bucket, tokens), lease: lease.id }
         })
-        if (missingLeaseMs === undefined) return
-        await leases.get(key, missingLeaseMs)
+        if (!needsLease) return
+        await leases?.get(key)
       } catch (error) {
         if (!hasCode(error, 'lease-not-found') || ++lostLeases > LOST_LEASES_MAX) throw error
-        leases.reset()
+        leases?.reset()
       }
     }
   }

@@ -4,8 +4,8 @@ import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { ODD_THROWN_VALUES } from '../core/thrown-values.test.fixture.js'
 import { checkAll, checkOwn, type HealthCheck, Registry } from '../index.js'
-import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
 let registry: Registry

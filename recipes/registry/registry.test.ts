@@ -6,6 +6,7 @@ import {
   RecipeSimulation,
   type Worker,
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { ODD_THROWN_VALUES } from '../core/thrown-values.test.fixture.js'
 import {
   type Instance,
   type NewInstance,
@@ -14,7 +15,6 @@ import {
   type Service,
   type ServiceOptions,
 } from '../index.js'
-import { ODD_THROWN_VALUES } from '../thrown-values.test.fixture.js'
 
 let sim: RecipeSimulation
 let watcher: Worker

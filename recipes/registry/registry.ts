@@ -9,7 +9,7 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkObject, checkOptionNames, type Known, sleep } from '../../client/internal.js'
+import { checkObject, checkOptionNames, type Known } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
@@ -20,6 +20,7 @@ import {
 } from '../core/session/release-options.js'
 import { SessionSource } from '../core/session/source.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { findAddressProblem } from './address.js'
 import type { Instance, NewInstance } from './instance.js'
@@ -110,9 +111,7 @@ export class Registry implements AsyncDisposable {
       this.#forget(registration)
       // Report the first error soon, even if the cleanup takes longer.
       const closed = registration.close().catch(() => {})
-      const done = new AbortController()
-      await Promise.race([closed, sleep(this.client.clock, WITHDRAW_TIMEOUT_MS, done.signal)])
-      done.abort()
+      await waitAtMost(this.client, closed, WITHDRAW_TIMEOUT_MS)
       throw error
     }
     return registration

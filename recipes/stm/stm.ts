@@ -188,7 +188,7 @@ class TransactionRunner<T> {
     this.#opsMax = options.opsMax ?? OPS_MAX
     this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
-    this.#turn = new Turn(client)
+    this.#turn = new Turn(client, 'advisory')
   }
 
   /**
@@ -220,7 +220,7 @@ class TransactionRunner<T> {
       const isFresh = prefetch === undefined
       prefetch = isFresh ? outcome.prefetch : undefined
       if (prefetch === undefined) await this.#backOff(attempt)
-      const hasWaited = await this.#turn.take(`stm ${outcome.changed}`, this.#waiting.signal)
+      const hasWaited = await this.#turn.take(`stm ${outcome.changed}`, this.#waiting)
       if (hasWaited) prefetch = undefined
     }
   }

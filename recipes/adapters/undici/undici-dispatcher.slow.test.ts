@@ -17,8 +17,8 @@ import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type Cluster, startCluster } from '../../../server/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
 import { describeTls } from '../../../test/support/tools/tls-setup.js'
+import { ODD_THROWN_VALUES } from '../../core/thrown-values.test.fixture.js'
 import { type NewInstance, Registry } from '../../index.js'
-import { ODD_THROWN_VALUES } from '../../thrown-values.test.fixture.js'
 import { type RegistryDispatcherOptions, registryDispatcher } from './undici-dispatcher.js'
 
 let cluster: Cluster

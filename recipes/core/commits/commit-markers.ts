@@ -1,8 +1,7 @@
 /** Marker keys that tell {@link ConfirmedCommits} whether a transaction was applied. */
 
 import type { Keyspace, Lease } from '../../../client/index.js'
-import { grantLease } from '../session/lease.js'
-import { RotatingLease } from '../session/rotating-lease.js'
+import { LeasePool } from '../session/lease-pool.js'
 
 /** A marker key. Only one transaction at a time uses it. */
 export interface CommitMarker {
@@ -14,12 +13,8 @@ export interface CommitMarker {
   uses: number
 }
 
-const LEASE_TTL_SECONDS = 60
-/**
- * How long new transactions use a lease, in milliseconds. The lease lasts 30 s longer, so that the
- * last of these transactions can still find out their outcome.
- */
-const LEASE_USE_MS = 30_000
+/** A lease outlasts its use, so that the last transactions can still find out their outcome. */
+const LEASE_TERMS = { openMs: 30_000, keepMs: 30_000 }
 
 /**
  * Hands out the marker keys of a client.
@@ -29,21 +24,21 @@ const LEASE_USE_MS = 30_000
  */
 export class CommitMarkers {
   readonly #prefix: string
-  readonly #leases: RotatingLease<{ readonly free: CommitMarker[]; createdCount: number }>
+  readonly #leases: LeasePool
+  #newest: { readonly lease: Lease; readonly free: CommitMarker[] } | undefined
+  #createdCount = 0
 
   constructor(client: Keyspace, prefix: string) {
     this.#prefix = prefix
-    this.#leases = new RotatingLease(client.clock, LEASE_USE_MS, async () => ({
-      lease: await grantLease(client, LEASE_TTL_SECONDS, {}),
-      keys: { free: [], createdCount: 0 },
-    }))
+    this.#leases = new LeasePool(client, LEASE_TERMS)
   }
 
   /** Returns a marker that no other transaction uses until {@link release}. */
   async acquire(): Promise<CommitMarker> {
-    const { lease, keys } = await (this.#leases.open ?? this.#leases.rotate())
-    const marker = keys.free.pop() ?? {
-      key: `${this.#prefix}/${lease.id.toString(16)}/${++keys.createdCount}`,
+    const lease = await this.#leases.get(0)
+    if (this.#newest?.lease !== lease) this.#newest = { lease, free: [] }
+    const marker = this.#newest.free.pop() ?? {
+      key: `${this.#prefix}/${lease.id.toString(16)}/${++this.#createdCount}`,
       lease,
       revision: 0,
       uses: 0,
@@ -54,12 +49,11 @@ export class CommitMarkers {
 
   /** Makes a marker available again. `marker.revision` must be its current mod revision. */
   release(marker: CommitMarker): void {
-    const { newest } = this.#leases
-    if (newest?.lease === marker.lease) newest.keys.free.push(marker)
+    if (this.#newest?.lease === marker.lease) this.#newest.free.push(marker)
   }
 
   /** Forgets an expired lease and its markers. */
   discardLease(lease: Lease): void {
-    if (this.#leases.newest?.lease === lease) this.#leases.newest = undefined
+    this.#leases.reset(lease)
   }
 }

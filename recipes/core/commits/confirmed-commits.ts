@@ -12,6 +12,7 @@ import {
   type OpResult,
   op,
 } from '../../../client/index.js'
+import { ClientMap } from '../client-map.js'
 import { createOutcomeUnknownError, hasCode, isOutcomeUnknown } from '../errors.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
@@ -49,7 +50,7 @@ const DENIED_MARKERS_SKIP_MS = 60_000
 /** Upper bound on the marker prefixes whose leases a client reuses. Each counter has its own. */
 const PREFIXES_MAX = 10_000
 
-const instances = new WeakMap<Keyspace, Map<string, ConfirmedCommits>>()
+const instances = new ClientMap<ConfirmedCommits>(PREFIXES_MAX)
 
 /**
  * Commits transactions exactly once, or reports that the outcome is unknown.
@@ -88,18 +89,8 @@ export class ConfirmedCommits {
 
   /** Returns the instance for a client and a prefix of marker keys. */
   static forClient(client: Keyspace, prefix: string): ConfirmedCommits {
-    let byPrefix = instances.get(client)
-    if (byPrefix === undefined) {
-      byPrefix = new Map()
-      instances.set(client, byPrefix)
-    }
-    let commits = byPrefix.get(prefix)
-    if (commits === undefined) {
-      if (byPrefix.size >= PREFIXES_MAX) byPrefix.clear()
-      commits = new ConfirmedCommits(client, prefix)
-      if (commits.#needsMarker) byPrefix.set(prefix, commits)
-    }
-    return commits
+    const commits = instances.get(client, prefix) ?? new ConfirmedCommits(client, prefix)
+    return commits.#needsMarker ? instances.set(client, prefix, commits) : commits
   }
 
   /**

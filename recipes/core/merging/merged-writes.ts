@@ -16,12 +16,6 @@ export interface ConditionalWrite {
   readonly write: Op
 }
 
-interface Call {
-  readonly request: ConditionalWrite
-  resolve(revision: number | undefined): void
-  reject(error: unknown): void
-}
-
 /** Upper bound on the writes in a transaction. etcd allows 128 by default. */
 const WRITES_MAX = 50
 /**
@@ -30,14 +24,18 @@ const WRITES_MAX = 50
  */
 const PAUSE_MS = 1_000
 
-interface ClientState {
-  readonly merger: CallMerger<Call>
-  pausedUntilMs: number
-}
-
 /** One kind of write, such as the acquisition of a free lock. Each client merges its own. */
 export class MergedWrites {
-  readonly #states = new WeakMap<Keyspace, ClientState>()
+  readonly #pausedUntilMs = new WeakMap<Keyspace, number>()
+  readonly #merger = new CallMerger(
+    async (writes: readonly ConditionalWrite[], client) => {
+      if (writes.length === 1 || !areIndependent(writes)) return undefined
+      const revision = await commitTogether(client, writes)
+      if (revision === undefined) this.#pausedUntilMs.set(client, client.clock.now() + PAUSE_MS)
+      return revision
+    },
+    { callsMax: WRITES_MAX },
+  )
 
   /**
    * Applies the write together with concurrent ones, if all of their conditions hold.
@@ -47,49 +45,25 @@ export class MergedWrites {
    * @throws {ConclaveError} a transient error, or one with `outcomeUnknown`.
    */
   tryCommit(client: Keyspace, request: ConditionalWrite): Promise<number | undefined> | undefined {
-    const { merger, pausedUntilMs } = this.#states.get(client) ?? this.#createState(client)
-    if (client.clock.now() < pausedUntilMs) return undefined
-    return new Promise((resolve, reject) => merger.add({ request, resolve, reject }))
-  }
-
-  #createState(client: Keyspace): ClientState {
-    const send = async (calls: readonly Call[]) => {
-      let revision: number | undefined
-      try {
-        if (calls.length > 1 && areIndependent(calls)) {
-          revision = await commitTogether(client, calls)
-          if (revision === undefined) state.pausedUntilMs = client.clock.now() + PAUSE_MS
-        }
-        for (const call of calls) call.resolve(revision)
-      } catch (error) {
-        for (const call of calls) call.reject(error)
-      }
-    }
-    const merger = new CallMerger(client.clock, {
-      countFitting: () => WRITES_MAX,
-      waitingMax: WRITES_MAX,
-      send,
-    })
-    const state = { merger, pausedUntilMs: Number.NEGATIVE_INFINITY }
-    this.#states.set(client, state)
-    return state
+    const untilMs = this.#pausedUntilMs.get(client) ?? Number.NEGATIVE_INFINITY
+    return client.clock.now() < untilMs ? undefined : this.#merger.add(client, '', request)
   }
 }
 
 /** The conditions of a transaction do not see its writes, so no prefix may contain another. */
-function areIndependent(calls: readonly Call[]): boolean {
-  const prefixes = calls.map(({ request }) => request.prefix).sort()
+function areIndependent(writes: readonly ConditionalWrite[]): boolean {
+  const prefixes = writes.map(({ prefix }) => prefix).sort()
   return prefixes.every((prefix, i) => i === 0 || !prefix.startsWith(prefixes[i - 1]!))
 }
 
 /** Returns undefined if a condition failed, or if the server rejected the transaction. */
-async function commitTogether(client: Keyspace, calls: readonly Call[]) {
+async function commitTogether(client: Keyspace, writes: readonly ConditionalWrite[]) {
   const settle = trackRequest(client)
   try {
     const { succeeded, revision } = await client
       .txn()
-      .if(...calls.map(({ request }) => request.condition))
-      .then(...calls.map(({ request }) => request.write))
+      .if(...writes.map(({ condition }) => condition))
+      .then(...writes.map(({ write }) => write))
       .commit()
     return succeeded ? revision : undefined
   } catch (error) {

@@ -14,8 +14,3 @@ export function onAbort(signal: AbortSignal, listener: () => void): () => void {
 export function waitForAbort(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => onAbort(signal, resolve))
 }
-
-/** Rejects with the signal's reason when it aborts. For a race with work that cannot be aborted. */
-export function rejectOnAbort(signal: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => onAbort(signal, () => reject(signal.reason)))
-}

@@ -8,6 +8,7 @@
 import type { Keyspace } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { waitAtMost } from '../waiting/time-limit.js'
 
 /** Upper bound on abandoned leases per client. */
 const LEASES_MAX = 64
@@ -69,7 +70,7 @@ async function revoke(
   const { clock } = client
   const isAbandoned = () => abandonedLeases.get(client)?.has(id) === true
   if (clock.now() < endsAtMs) await sleep(client.clock, endsAtMs - clock.now())
-  if (moves.length > 0) await waitForMoves(client, moves)
+  if (moves.length > 0) await waitAtMost(client, Promise.all(moves), MOVE_TIMEOUT_MS)
   const untilMs = clock.now() + REVOKE_TIMEOUT_MS
   const shouldStop = () => client.closed || !isAbandoned() || clock.now() >= untilMs
   if (shouldStop()) return
@@ -81,10 +82,4 @@ async function revoke(
     // The lease has expired, or will expire because the client is not allowed to revoke it.
   }
   reclaimLease(client, id)
-}
-
-async function waitForMoves(client: Keyspace, moves: readonly Promise<void>[]): Promise<void> {
-  const moved = new AbortController()
-  await Promise.race([Promise.all(moves), sleep(client.clock, MOVE_TIMEOUT_MS, moved.signal)])
-  moved.abort()
 }

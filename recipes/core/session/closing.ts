@@ -1,7 +1,7 @@
 /** The time limit for `close()` and `release()` if the cluster does not respond. */
 
-import type { Keyspace, Timer } from '../../../client/index.js'
-import { onAbort } from '../retry/abort.js'
+import type { Keyspace } from '../../../client/index.js'
+import { waitAtMost } from '../waiting/time-limit.js'
 
 /** Maximum time that one step of closing waits for a response, in milliseconds. */
 export const CLOSE_TIMEOUT_MS = 3_000
@@ -20,35 +20,4 @@ export function waitWithCloseTimeout(
   from?: AbortSignal,
 ): Promise<boolean> {
   return waitAtMost(client, cleanup, CLOSE_TIMEOUT_MS, from)
-}
-
-/** Same as {@link waitWithCloseTimeout}, with a time limit in milliseconds. */
-export function waitAtMost(
-  client: Keyspace,
-  cleanup: Promise<unknown>,
-  timeoutMs: number,
-  from?: AbortSignal,
-): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    let timer: Timer | undefined
-    const startTimer = () => {
-      timer = client.clock.after(timeoutMs, () => resolve(false))
-    }
-    if (from === undefined) startTimer()
-    const removeListener = from && onAbort(from, startTimer)
-    const finish = () => {
-      removeListener?.()
-      timer?.cancel()
-    }
-    cleanup.then(
-      () => {
-        finish()
-        resolve(true)
-      },
-      (error: unknown) => {
-        finish()
-        reject(error)
-      },
-    )
-  })
 }

@@ -1,6 +1,7 @@
 /** The session sources that recipes share if they are created with a client. */
 
 import type { Keyspace } from '../../../client/index.js'
+import { ClientMap } from '../client-map.js'
 import type { ReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
 import { SessionSource } from './source.js'
@@ -11,7 +12,7 @@ const IDLE_CHECK_INTERVAL_MS = 60_000
 const NO_OPTIONS: ReleaseOptions = {}
 
 /** The sources of each client, by their options. */
-const sharedSources = new WeakMap<Keyspace, Map<string, SessionSource>>()
+const sharedSources = new ClientMap<SessionSource>()
 
 /**
  * A source whose session is closed when no recipe uses it. A call that starts while the session is
@@ -46,17 +47,9 @@ export function getSharedSource(
   release = NO_OPTIONS,
   closesWhenIdle = true,
 ): SessionSource {
-  let sources = sharedSources.get(client)
-  if (sources === undefined) {
-    sources = new Map()
-    sharedSources.set(client, sources)
-  }
-  const isDefault = release === NO_OPTIONS
-  const key = isDefault ? '' : JSON.stringify([release, closesWhenIdle])
-  let source = sources.get(key)
-  if (source === undefined) {
-    source = new (closesWhenIdle ? IdleClosingSource : SessionSource)(client, release)
-    sources.set(key, source)
-  }
-  return source
+  const key = release === NO_OPTIONS ? '' : JSON.stringify([release, closesWhenIdle])
+  const Source = closesWhenIdle ? IdleClosingSource : SessionSource
+  return (
+    sharedSources.get(client, key) ?? sharedSources.set(client, key, new Source(client, release))
+  )
 }

@@ -11,6 +11,7 @@ import { checkClient } from '../checks/values.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { BackOff } from '../retry/back-off.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { waitAtMost } from '../waiting/time-limit.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
@@ -81,7 +82,8 @@ export class SessionSource implements AsyncDisposable {
       this.#pendingSession ??= this.#createSession().finally(() => {
         this.#pendingSession = undefined
       })
-      await raceWithAbort(signal, this.#pendingSession)
+      const pending = this.#pendingSession
+      await (signal ? waitAtMost(this.client, pending, 0, signal) : pending)
     }
   }
 
@@ -130,19 +132,4 @@ function createClosedError(): ConclaveError {
 
 function createCancelledError({ reason }: AbortSignal): ConclaveError {
   return new ConclaveError('cancelled', 'The wait for a session was aborted.', { cause: reason })
-}
-
-/** Awaits a promise until the signal aborts. */
-async function raceWithAbort<T>(signal: AbortSignal | undefined, promise: Promise<T>): Promise<T> {
-  if (signal === undefined) return promise
-  let onAbort = () => {}
-  const aborted = new Promise<never>((_resolve, reject) => {
-    onAbort = () => reject(createCancelledError(signal))
-    signal.addEventListener('abort', onAbort, { once: true })
-  })
-  try {
-    return await Promise.race([promise, aborted])
-  } finally {
-    signal.removeEventListener('abort', onAbort)
-  }
 }

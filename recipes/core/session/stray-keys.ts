@@ -1,8 +1,8 @@
 /** Deletes a key that no caller holds: a late request has created it, or its deletion has failed. */
 
-import { ConclaveError } from '../../../client/index.js'
 import { runInCleanContext, sleep } from '../../../client/internal.js'
-import { deleteLeftoverKey } from './own-key.js'
+import { keepWatching } from '../retry/read-and-watch.js'
+import { deleteLeftoverKey, readKey } from './own-key.js'
 import type { SessionLease } from './session-lease.js'
 
 /** Delay before a failed deletion of a stray key is retried, in milliseconds. */
@@ -37,28 +37,16 @@ export class StrayKeys {
     void runInCleanContext(() => this.#watch(startRevision))
   }
 
-  async #watch(startRevision: number): Promise<void> {
-    const { client, signal } = this.#lock.session
-    let from = startRevision
-    while (this.#lock.session.alive) {
-      try {
-        const watcher = client.watch(this.#lock.key, {
-          startRevision: from,
-          filters: ['no-delete'],
-          signal,
-        })
-        for await (const { kv } of watcher) {
-          from = kv.modRevision + 1
-          void this.sweep()
-        }
-      } catch (error) {
-        if (!this.#lock.session.alive || client.closed) return
-        if (error instanceof ConclaveError && error.code === 'compacted')
-          from = error.compactRevision + 1
+  #watch(from: number): Promise<void> {
+    const { session, key } = this.#lock
+    const { client, signal } = session
+    return keepWatching(client, signal, async (isRestart) => {
+      const found = isRestart ? await readKey(session, key) : undefined
+      if (found?.kv !== undefined) void this.sweep()
+      const startRevision = found ? found.revision + 1 : from
+      for await (const _put of client.watch(key, { startRevision, filters: ['no-delete'], signal }))
         void this.sweep()
-        await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
-      }
-    }
+    })
   }
 
   /**

@@ -1,89 +1,112 @@
-/** Lets the callers of one client that would conflict with each other run one after another. */
+/** Runs the calls of one client that concern one key in the order in which they were made. */
 
 import type { Keyspace, Timer } from '../../../client/index.js'
+import { ClientMap } from '../client-map.js'
+import type { WaitContext } from './wait-context.js'
 
 /**
- * How long one attempt may make the others wait, in milliseconds. After that they all continue, so
- * a callback that hangs or a cluster that is down delays them only once.
+ * An `exclusive` call waits for all earlier calls, and a `shared` one for all but shared ones. An
+ * `advisory` turn only avoids wasted requests: if one attempt takes a second, all callers continue,
+ * so a callback that hangs or a cluster that is down delays them only once.
  */
-const ATTEMPT_MS_MAX = 1_000
+export type TurnMode = 'exclusive' | 'shared' | 'advisory'
 
-/** The holder of the turn for one name, and the callers behind it. */
+const ADVISORY_MS = 1_000
+
+/** The callers for one name. */
 interface Line {
-  holder: Turn | undefined
+  readonly name: string
+  readonly holders: Set<Turn>
   /** Functions that wake the waiting callers, oldest first. */
   readonly waiting: Map<Turn, () => void>
-  timer: Timer | undefined
+  timer?: Timer | undefined
 }
 
-const linesOfClients = new WeakMap<Keyspace, Map<string, Line>>()
+const lines = new ClientMap<Line>()
 
-/**
- * One caller's place in a line. Turns only avoid wasted requests: they guarantee no exclusion, so
- * the caller's writes need their conditions all the same. Call {@link end} when done.
- */
+/** One caller's place in a line. Call {@link end} when done. */
 export class Turn {
   readonly #client: Keyspace
-  /** Name of the line that this caller has joined. */
-  #name: string | undefined
+  readonly #mode: TurnMode
+  #line: Line | undefined
 
-  constructor(client: Keyspace) {
+  constructor(client: Keyspace, mode: TurnMode) {
     this.#client = client
+    this.#mode = mode
   }
 
-  /**
-   * Waits for the turn, or keeps it for another attempt. Also resolves when the signal aborts.
-   *
-   * @returns whether the caller had to wait.
-   */
-  async take(name: string, signal: AbortSignal): Promise<boolean> {
-    if (name !== this.#name) this.end()
-    this.#name = name
-    const line = this.#lines.get(name) ?? { holder: this, waiting: new Map(), timer: undefined }
-    this.#lines.set(name, line)
-    if (line.holder === this) {
-      this.#restartTimer(name, line)
-      return false
-    }
-    if (signal.aborted) return false
-    await new Promise<void>((resolve) => {
-      const wake = () => {
-        line.waiting.delete(this)
-        signal.removeEventListener('abort', wake)
-        resolve()
-      }
+  /** Takes the turn if that needs no wait, or keeps it for another attempt. */
+  tryTake(name: string): boolean {
+    if (name !== this.#line?.name) this.end()
+    const line =
+      lines.get(this.#client, name) ??
+      lines.set(this.#client, name, { name, holders: new Set(), waiting: new Map() })
+    this.#line = line
+    if (line.waiting.size === 0 && this.#fits(line)) line.holders.add(this)
+    if (line.holders.has(this)) this.#restartTimer(line)
+    return line.holders.has(this)
+  }
+
+  /** Waits for the turn. Returns whether it had to wait. @throws the error that ended the wait. */
+  async take(name: string, waiting: WaitContext): Promise<boolean> {
+    if (this.tryTake(name)) return false
+    const line = this.#line!
+    let removeListener = () => {}
+    await new Promise<void>((wake) => {
       line.waiting.set(this, wake)
-      signal.addEventListener('abort', wake)
-      if (line.timer === undefined) this.#restartTimer(name, line)
+      if (line.timer === undefined) this.#restartTimer(line)
+      removeListener = waiting.onEnd(() => wake())
     })
+    removeListener()
+    waiting.throwIfEnded()
     return true
   }
 
-  /** Passes the turn on, if this caller has it. Idempotent. */
+  /** Leaves the line, and passes the turn on. Idempotent. */
   end(): void {
-    const name = this.#name
-    const line = name === undefined ? undefined : this.#lines.get(name)
-    this.#name = undefined
-    if (line?.holder !== this) return
-    const [next, wake] = line.waiting.entries().next().value ?? []
-    line.holder = next
-    if (wake === undefined) this.#lines.delete(name!)
-    else wake()
-    this.#restartTimer(name!, line)
+    const line = this.#line
+    this.#line = undefined
+    if (line === undefined || line !== lines.get(this.#client, line.name)) return
+    const hadTurn = line.holders.delete(this)
+    line.waiting.delete(this)
+    for (const [next, wake] of line.waiting) {
+      if (!next.#fits(line)) break
+      line.waiting.delete(next)
+      line.holders.add(next)
+      wake()
+    }
+    if (hadTurn) this.#restartTimer(line)
+    if (line.holders.size === 0) lines.delete(this.#client, line.name)
   }
 
-  get #lines(): Map<string, Line> {
-    if (!linesOfClients.has(this.#client)) linesOfClients.set(this.#client, new Map())
-    return linesOfClients.get(this.#client)!
+  #fits({ holders: [holder] }: Line): boolean {
+    return holder === undefined || (holder.#mode === 'shared' && this.#mode === 'shared')
   }
 
-  #restartTimer(name: string, line: Line): void {
+  #restartTimer(line: Line): void {
     line.timer?.cancel()
     line.timer = undefined
-    if (line.waiting.size === 0) return
-    line.timer = this.#client.clock.after(ATTEMPT_MS_MAX, () => {
-      this.#lines.delete(name)
+    if (this.#mode !== 'advisory' || line.waiting.size === 0) return
+    line.timer = this.#client.clock.after(ADVISORY_MS, () => {
+      lines.delete(this.#client, line.name)
       for (const wake of line.waiting.values()) wake()
     })
+  }
+}
+
+/** Calls `run` in its turn. @throws the error that ended the wait, if it ends first. */
+export async function runInTurn<T>(
+  waiting: WaitContext,
+  name: string,
+  run: () => Promise<T>,
+  mode: TurnMode = 'exclusive',
+): Promise<T> {
+  const turn = new Turn(waiting.client, mode)
+  try {
+    await turn.take(name, waiting)
+    waiting.throwIfEnded()
+    return await run()
+  } finally {
+    turn.end()
   }
 }

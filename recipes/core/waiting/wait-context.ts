@@ -9,6 +9,7 @@ import {
   LinkedList,
   readProperty,
 } from '../../../client/internal.js'
+import { withTimeLimit } from './time-limit.js'
 import {
   confirmBusy,
   createTimeoutError,
@@ -194,28 +195,8 @@ export class WaitContext {
    * wait, rejects with the error that ended it, unless the context has been closed by then.
    */
   race<T>(promise: Promise<T>, graceMs: number): Promise<T> {
-    return new Promise((resolve, reject) => {
-      let timer: Timer | undefined
-      const removeListener = this.onEnd((error) => {
-        if (this.#isClosed) return
-        timer = this.client.clock.after(graceMs, () => reject(error))
-        this.#closers.push(() => timer?.cancel())
-      })
-      const stop = () => {
-        removeListener()
-        timer?.cancel()
-      }
-      promise.then(
-        (value) => {
-          stop()
-          resolve(value)
-        },
-        (error: unknown) => {
-          stop()
-          reject(error)
-        },
-      )
-    })
+    const onTimeout = () => (this.#isClosed ? promise : Promise.reject(this.#endError))
+    return withTimeLimit(this.client, promise, graceMs, onTimeout, (start) => this.onEnd(start))
   }
 
   /**

@@ -3,6 +3,8 @@
 import { type Keyspace, type Op, op, type RequestOptions } from '../../../client/index.js'
 import { pickRequestOptions, sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
+import { noteResponse, runRequests, startTimeLimit } from '../../core/waiting/run-requests.js'
+import { Turn, type TurnMode } from '../../core/waiting/turn.js'
 
 const ATTEMPTS_MAX = 10
 const RETRY_MS = 100
@@ -48,6 +50,37 @@ export async function retryUnknownOutcome<T>(
     if (Number.isFinite(leftMs)) request = { ...request, timeoutMs: leftMs }
   }
   throw unknown
+}
+
+/**
+ * Runs a call after the earlier ones for the same key, so that the last one wins.
+ *
+ * @param call gets the options with the time that is left.
+ * @throws {ConclaveError} `deadline-exceeded`, `cancelled`, or the error of `call`.
+ */
+export async function runInOrder<Options extends RequestOptions, T>(
+  client: Keyspace,
+  key: string,
+  mode: TurnMode,
+  options: Options,
+  call: (options: Options) => Promise<T>,
+): Promise<T> {
+  const turn = new Turn(client, mode)
+  let left = options
+  try {
+    if (!turn.tryTake(key)) {
+      const wait = { signal: options.signal, timeoutMs: options.timeoutMs }
+      const getLeftMs = startTimeLimit(client, wait)
+      const info = { label: `Earlier calls that change '${key}'` }
+      await runRequests(client, info, wait, (waiting) => turn.take(key, waiting))
+      left = { ...options, timeoutMs: Math.max(1, Math.ceil(getLeftMs())) }
+    }
+    const result = await call(left)
+    noteResponse(client)
+    return result
+  } finally {
+    turn.end()
+  }
 }
 
 /** Nests operations, so that up to 2500 of them fit into one transaction. */

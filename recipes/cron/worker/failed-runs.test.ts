@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
+import { ODD_THROWN_VALUES } from '../../core/thrown-values.test.fixture.js'
 import { type CronJob, type JobHandler, type RunRecord, UnrecoverableError } from '../../index.js'
-import { ODD_THROWN_VALUES } from '../../thrown-values.test.fixture.js'
 
 let sim: CronSimulation
 

@@ -6,8 +6,8 @@
  */
 
 import type { Keyspace, WatchEvent } from '../../../client/index.js'
-import { sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../core/errors.js'
+import { keepWatching } from '../../core/retry/read-and-watch.js'
 import type { CronKeys, KeyParts } from '../store/keys.js'
 import { LiveIndex } from '../store/live-index.js'
 import { readGroup } from '../store/read-group.js'
@@ -29,8 +29,7 @@ export interface ViewListener {
   denied(error: unknown): void
 }
 
-/** Delays before the group is read again after a transient and after another failure. */
-const TRANSIENT_RETRY_MS = 500
+/** Delay before the group is read again after a failure that is not transient. */
 const RETRY_MS = 5_000
 /** A revision with more changes than this, such as the expiry of a lease, takes several slices. */
 const UNDIVIDED_EVENTS_MAX = 200
@@ -74,22 +73,21 @@ export class LiveView {
     this.#controller.abort()
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+  #follow(signal: AbortSignal): Promise<void> {
+    const pass = async () => {
       try {
         await this.#load(signal)
         await this.#watch(signal)
-      } catch (error) {
-        if (signal.aborted) return
-        this.revision = 0
-        if (hasCode(error, 'compacted')) continue
-        if (hasCode(error, 'permission-denied') && !this.#wasLoaded) this.#listener.denied(error)
-        // The session reports an outage.
-        else if (!isTransient(error)) this.#listener.retrying(error, RETRY_MS)
-        if (this.#client.closed) return
-        await sleep(this.#client.clock, isTransient(error) ? TRANSIENT_RETRY_MS : RETRY_MS, signal)
+      } finally {
+        if (!signal.aborted) this.revision = 0
       }
     }
+    return keepWatching(this.#client, signal, pass, (error) => {
+      if (hasCode(error, 'permission-denied') && !this.#wasLoaded) this.#listener.denied(error)
+      // The session reports an outage.
+      else if (!isTransient(error)) this.#listener.retrying(error, RETRY_MS)
+      return isTransient(error) || RETRY_MS
+    })
   }
 
   async #load(signal: AbortSignal): Promise<void> {

@@ -5,8 +5,8 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { waitForAbort } from '../../../recipes/core/retry/abort.js'
+import { ODD_THROWN_VALUES } from '../../../recipes/core/thrown-values.test.fixture.js'
 import { Cron, Queue, type QueueItem, type RunContext } from '../../../recipes/index.js'
-import { ODD_THROWN_VALUES } from '../../../recipes/thrown-values.test.fixture.js'
 import type { SeededRandom } from '../random.js'
 import { CRON_GROUP } from './cron.js'
 import { QUEUE_ATTEMPTS_MAX } from './queue.js'

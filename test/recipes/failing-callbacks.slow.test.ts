@@ -1,12 +1,9 @@
 /** Callbacks, codecs and schemas that throw, hang or return the wrong thing. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { silentLog } from '../client/host/log.js'
-import { type Client, json, type ValueCodec } from '../client/index.js'
-import {
-  RecipeSimulation,
-  type Worker,
-} from '../test/support/simulated-cluster/recipe-simulation.js'
+import { silentLog } from '../../client/host/log.js'
+import { type Client, json, type ValueCodec } from '../../client/index.js'
+import { ODD_THROWN_VALUES } from '../../recipes/core/thrown-values.test.fixture.js'
 import {
   Config,
   ConfigTree,
@@ -19,8 +16,8 @@ import {
   stm,
   Topic,
   WorkerIds,
-} from './index.js'
-import { ODD_THROWN_VALUES } from './thrown-values.test.fixture.js'
+} from '../../recipes/index.js'
+import { RecipeSimulation, type Worker } from '../support/simulated-cluster/recipe-simulation.js'
 
 let sim: RecipeSimulation
 let worker: Worker

@@ -5,12 +5,12 @@ import { execFile } from 'node:child_process'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { type Client, connect } from '../client/index.js'
-import { promiseWithResolvers } from '../client/internal.js'
-import { startCluster } from '../server/index.js'
-import { cleanups } from '../test/support/cleanups.js'
-import { testWithNode } from '../test/support/node-versions.js'
-import { Config, Coordinator, RWLock, Semaphore, stm } from './index.js'
+import { type Client, connect } from '../../client/index.js'
+import { promiseWithResolvers } from '../../client/internal.js'
+import { Config, Coordinator, RWLock, Semaphore, stm } from '../../recipes/index.js'
+import { startCluster } from '../../server/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { testWithNode } from '../support/node-versions.js'
 
 const TENANTS = ['red', 'blue']
 const tenant = new AsyncLocalStorage<string>()

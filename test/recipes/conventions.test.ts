@@ -2,9 +2,9 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import type { Client } from '../client/index.js'
-import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
-import * as recipes from './index.js'
+import type { Client } from '../../client/index.js'
+import * as recipes from '../../recipes/index.js'
+import { RecipeSimulation } from '../support/simulated-cluster/recipe-simulation.js'
 
 let sim: RecipeSimulation
 

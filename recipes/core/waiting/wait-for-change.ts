@@ -1,11 +1,18 @@
 /** Waits for changes to keys, for recipes that check a condition after each change. */
 
-import type { Watcher } from '../../client/index.js'
-import { sleep } from '../../client/internal.js'
-import { hasCode, isTransient } from '../core/errors.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import type { WaitContext } from '../core/waiting/wait-context.js'
-import type { WatchTarget } from './grant-policy.js'
+import type { Range, WatchEvent, Watcher } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
+import { hasCode, isTransient } from '../errors.js'
+import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import type { WaitContext } from './wait-context.js'
+
+/** A key or range that may unblock a waiting key when it changes. */
+export interface WatchTarget {
+  readonly keyOrRange: string | Uint8Array | Range
+  readonly filters: readonly ('no-put' | 'no-delete')[]
+  /** Whether the event can unblock the key. Default: any event can. */
+  readonly matters?: ((event: WatchEvent) => boolean) | undefined
+}
 
 /** Delay before a failed watch is retried, in milliseconds. */
 const RETRY_MS = 100

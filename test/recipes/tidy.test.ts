@@ -55,6 +55,18 @@ const RULES: readonly Rule[] = [
     examples: ['RETRY_MS * (0.5 + client.random.next())', 'random.next() * maxMs'],
     except: /^client\/backoff\.ts/,
   },
+  {
+    rule: 'time limits use withTimeLimit()',
+    pattern: /Promise\.race\([^\n]*sleep\(/,
+    examples: ['Promise.race([closed, sleep(clock, 10)])'],
+    except: /^client\//,
+  },
+  {
+    rule: 'state by client and name is in a ClientMap',
+    pattern: /WeakMap<Keyspace, Map<string/,
+    examples: ['new WeakMap<Keyspace, Map<string, Line>>()'],
+    except: /^recipes\/core\/client-map\.ts/,
+  },
 ]
 
 test.each(RULES)('$rule', ({ pattern, examples, except }) => {

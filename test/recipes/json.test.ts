@@ -1,8 +1,8 @@
 /** Objects returned by recipes can be passed to `JSON.stringify`, even if they have a lease id. */
 
 import { expect, test } from '@jest/globals'
-import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
-import { Mutex, Registry, Session } from './index.js'
+import { Mutex, Registry, Session } from '../../recipes/index.js'
+import { RecipeSimulation } from '../support/simulated-cluster/recipe-simulation.js'
 
 test('a session and the holder of its lock can be converted to JSON', async () => {
   const sim = await RecipeSimulation.start()

@@ -1,9 +1,9 @@
 /** A recipe in a namespace is independent of a recipe with the same name outside it. */
 
 import { expect, test } from '@jest/globals'
-import type { Client } from '../client/index.js'
-import { useSingleMember } from '../test/support/client/use-single-member.js'
-import { Mutex, Session } from './index.js'
+import type { Client } from '../../client/index.js'
+import { Mutex, Session } from '../../recipes/index.js'
+import { useSingleMember } from '../support/client/use-single-member.js'
 
 let client: Client
 

@@ -2,12 +2,12 @@
 
 import { expect, test } from '@jest/globals'
 import type { Keyspace } from '../../../client/index.js'
-import { SharedBatches } from './shared-batches.js'
+import { CallMerger } from './call-merger.js'
 
 const client = {} as Keyspace
 
 test('concurrent requests share a batch only if client and key are the same', async () => {
-  const batches = new SharedBatches(async (requests: readonly string[]) => requests.join(''))
+  const batches = new CallMerger(async (requests: readonly string[]) => requests.join(''))
   const results = [
     batches.add(client, 'key', 'a'),
     batches.add(client, 'other key', 'b'),
@@ -20,7 +20,7 @@ test('concurrent requests share a batch only if client and key are the same', as
 
 test('requests during a batch form the next one, which runs even if the first throws', async () => {
   const later: Promise<string>[] = []
-  const batches: SharedBatches<string, string> = new SharedBatches((requests) => {
+  const batches: CallMerger<string, string> = new CallMerger((requests) => {
     if (requests[0] !== 'a') return Promise.resolve(requests.join(''))
     later.push(batches.add(client, 'key', 'b'), batches.add(client, 'key', 'c'))
     throw new Error('the first batch failed')

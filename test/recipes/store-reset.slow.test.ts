@@ -1,10 +1,6 @@
 /** Recipes recover if the cluster loses its data, and report it. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { MemoryDatabases } from '../server/host/database/memory.js'
-import { FaultDisk } from '../test/support/disk/fault-disk.js'
-import type { Worker } from '../test/support/simulated-cluster/recipe-simulation.js'
-import { SessionSimulation } from '../test/support/simulated-cluster/session-simulation.js'
 import {
   Config,
   Counter,
@@ -17,7 +13,11 @@ import {
   RateLimiter,
   Registry,
   Topic,
-} from './index.js'
+} from '../../recipes/index.js'
+import { MemoryDatabases } from '../../server/host/database/memory.js'
+import { FaultDisk } from '../support/disk/fault-disk.js'
+import type { Worker } from '../support/simulated-cluster/recipe-simulation.js'
+import { SessionSimulation } from '../support/simulated-cluster/session-simulation.js'
 
 let sim: SessionSimulation
 

@@ -1,9 +1,8 @@
 /** Many callers in one process do not race each other: the requests per call stay constant. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import type { Client } from '../client/index.js'
-import { sleep } from '../client/internal.js'
-import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
+import type { Client } from '../../client/index.js'
+import { sleep } from '../../client/internal.js'
 import {
   Barrier,
   Config,
@@ -17,7 +16,8 @@ import {
   Topic,
   type Transaction,
   WorkerIds,
-} from './index.js'
+} from '../../recipes/index.js'
+import { RecipeSimulation } from '../support/simulated-cluster/recipe-simulation.js'
 
 const CALLERS = 200
 

@@ -1,9 +1,9 @@
 /** Any number of listeners can be added to recipes' signals without a warning from Node.js. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { listenersMax } from '../test/support/client/listeners-max.js'
-import { SessionSimulation } from '../test/support/simulated-cluster/session-simulation.js'
-import { LeaderSelector, MultiLock, Mutex, Queue } from './index.js'
+import { LeaderSelector, MultiLock, Mutex, Queue } from '../../recipes/index.js'
+import { listenersMax } from '../support/client/listeners-max.js'
+import { SessionSimulation } from '../support/simulated-cluster/session-simulation.js'
 
 let sim: SessionSimulation
 

@@ -1,8 +1,7 @@
 /** Calls that wait only for the cluster give up after the client's `timeoutMs`. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import type { Client, ConclaveError } from '../client/index.js'
-import { RecipeSimulation } from '../test/support/simulated-cluster/recipe-simulation.js'
+import type { Client, ConclaveError } from '../../client/index.js'
 import {
   Barrier,
   Config,
@@ -18,7 +17,8 @@ import {
   stm,
   Topic,
   WorkerIds,
-} from './index.js'
+} from '../../recipes/index.js'
+import { RecipeSimulation } from '../support/simulated-cluster/recipe-simulation.js'
 
 let sim: RecipeSimulation
 

@@ -1,0 +1,30 @@
+/** State that all recipe objects of one client share, by name. */
+
+import type { Keyspace } from '../../client/index.js'
+
+/** A map for each client, which is freed with the client. */
+export class ClientMap<Value> {
+  readonly #maps = new WeakMap<Keyspace, Map<string, Value>>()
+  readonly #sizeMax: number
+
+  /** @param sizeMax for a cache: a map with this many values is cleared. Default: no limit. */
+  constructor(sizeMax = Number.POSITIVE_INFINITY) {
+    this.#sizeMax = sizeMax
+  }
+
+  get(client: Keyspace, name: string): Value | undefined {
+    return this.#maps.get(client)?.get(name)
+  }
+
+  /** Returns the value. */
+  set(client: Keyspace, name: string, value: Value): Value {
+    const map = this.#maps.get(client)
+    if (map !== undefined && map.size < this.#sizeMax) map.set(name, value)
+    else this.#maps.set(client, new Map([[name, value]]))
+    return value
+  }
+
+  delete(client: Keyspace, name: string): void {
+    this.#maps.get(client)?.delete(name)
+  }
+}

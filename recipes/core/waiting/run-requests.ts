@@ -1,0 +1,41 @@
+/** The time limit of calls that wait only for the cluster. */
+
+import type { Keyspace } from '../../../client/index.js'
+import { type OperationInfo, runOperation } from './operation.js'
+import type { WaitContext, WaitOptions } from './wait-context.js'
+
+/** When each client last got a response to such a call, on its monotonic clock. */
+const respondedAtMs = new WeakMap<Keyspace, number>()
+
+/** Records that the cluster has responded to a request, which extends the default time limit. */
+export function noteResponse(client: Keyspace): void {
+  respondedAtMs.set(client, client.clock.now())
+}
+
+/**
+ * Runs an operation. Without `timeoutMs`, it times out when the cluster has not responded for the
+ * client's `timeoutMs`. A call with many requests, or behind many other calls, may thus take longer.
+ */
+export function runRequests<T>(
+  client: Keyspace,
+  info: OperationInfo,
+  options: WaitOptions,
+  run: (waiting: WaitContext) => Promise<T>,
+): Promise<T> {
+  const { timeoutMs } = client
+  if (options.timeoutMs !== undefined || timeoutMs === undefined)
+    return runOperation(client, info, options, run)
+  return runOperation(client, info, options, (waiting) => {
+    waiting.timeOutWhenDue(timeoutMs, startTimeLimit(client, options))
+    return run(waiting)
+  })
+}
+
+/** Returns a function that tells how many milliseconds are left of that time limit. */
+export function startTimeLimit(client: Keyspace, { timeoutMs }: WaitOptions): () => number {
+  const { clock, timeoutMs: defaultMs = Number.POSITIVE_INFINITY } = client
+  const calledAtMs = clock.now()
+  if (timeoutMs !== undefined) return () => calledAtMs + timeoutMs - clock.now()
+  return () =>
+    Math.max(calledAtMs, respondedAtMs.get(client) ?? calledAtMs) + defaultMs - clock.now()
+}

@@ -1,0 +1,42 @@
+/** Limits the wait for work that cannot be aborted. The work continues in the background. */
+
+import type { Keyspace, Timer } from '../../../client/index.js'
+import { onAbort } from '../retry/abort.js'
+
+/** Starts a time limit: an abort, or a function that adds a listener and returns its removal. */
+type Start = AbortSignal | ((listener: () => void) => () => void)
+
+/**
+ * Awaits a promise for at most `timeoutMs` milliseconds.
+ *
+ * @param onTimeout returns the result for the case that the time is up.
+ * @param from Default: the limit starts now.
+ */
+export function withTimeLimit<T>(
+  { clock }: Keyspace,
+  promise: Promise<T>,
+  timeoutMs: number,
+  onTimeout: () => T | Promise<T>,
+  from?: Start,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    let timer: Timer | undefined
+    const start = () => {
+      timer = clock.after(timeoutMs, () => resolve(onTimeout()))
+    }
+    if (from === undefined) start()
+    const removeListener = typeof from === 'function' ? from(start) : from && onAbort(from, start)
+    const stop = () => {
+      removeListener?.()
+      timer?.cancel()
+    }
+    promise.then(stop, stop)
+    promise.then(resolve, reject)
+  })
+}
+
+/** Like {@link withTimeLimit}, but returns whether the work has finished in time. */
+export function waitAtMost(client: Keyspace, work: Promise<unknown>, ms: number, from?: Start) {
+  const finished = work.then(() => true)
+  return withTimeLimit(client, finished, ms, () => false, from)
+}
