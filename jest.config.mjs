@@ -9,6 +9,7 @@ export default {
     '<rootDir>/examples',
     '<rootDir>/test',
   ],
+  runner: '<rootDir>/test/support/jest/pools.mjs',
   testRunner: '<rootDir>/test/support/jest/runner.mjs',
   testSequencer: '<rootDir>/test/support/jest/sequencer.mjs',
   testMatch: ['**/*.test.ts'],

@@ -16,7 +16,7 @@ import {
   type Tool,
 } from '../support/tools/command-run.js'
 import { findTool } from '../support/tools/find-tool.js'
-import { conclave } from '../support/tools/own-command.js'
+import { conclave, runQuickly } from '../support/tools/own-command.js'
 import { type ComparedCluster, ComparedClusters, endpointsFlag } from './compared-clusters.js'
 
 const program = findTool('etcdctl', 'ETCDCTL_BIN')
@@ -50,7 +50,7 @@ beforeEach(() => both.reset(), 60_000)
 
 /** Runs `conclave` alone. */
 function ourRun(args: readonly string[], env?: NodeJS.ProcessEnv): Promise<CommandResult> {
-  return run(conclave, [endpointsFlag(ours.urls), ...args], env === undefined ? {} : { env })
+  return runQuickly(conclave, [endpointsFlag(ours.urls), ...args], env === undefined ? {} : { env })
 }
 
 describeWithTools({ etcdctl: program }, 'the same as etcdctl', () => {
@@ -332,7 +332,10 @@ describeWithTools({ etcdctl: program }, 'the same as etcdctl', () => {
     const reported: string[][] = []
     for (const side of both.all) {
       const ends = async (...args: string[]) => {
-        const { stdout, stderr, code } = await run(side.tool, [endpointsFlag(side.urls), ...args])
+        const { stdout, stderr, code } = await runQuickly(side.tool, [
+          endpointsFlag(side.urls),
+          ...args,
+        ])
         return { text: normalizeOutput(stdout + stderr).replace(/ {2,}/g, ' ') + code, stdout }
       }
       const added = await ends('member', 'add', 'm9', '--learner', urls)
@@ -358,11 +361,11 @@ describeWithTools({ etcdctl: program }, 'the same as etcdctl', () => {
     await same('move-leader', 'move-leader zz', 'move-leader a b', 'move-leader 12ab')
     const texts = []
     for (const side of both.all) {
-      const list = await run(side.tool, [endpointsFlag(side.urls), 'member', 'list'])
+      const list = await runQuickly(side.tool, [endpointsFlag(side.urls), 'member', 'list'])
       const id = /^[0-9a-f]+/.exec(list.stdout)![0]
       for (const format of ['simple', 'json', 'table']) {
         const args = [endpointsFlag(side.urls), 'move-leader', id, '-w', format]
-        const { stdout, stderr, code } = await run(side.tool, args)
+        const { stdout, stderr, code } = await runQuickly(side.tool, args)
         texts.push(normalizeOutput(stdout + stderr) + code)
       }
     }
@@ -548,7 +551,9 @@ describe('conclave only', () => {
     expect((await ourRun([...pings, 'get', 'foo'])).stdout).toBe('foo\nbar\n')
     expect((await ourRun(['get', 'foo'], { ETCDCTL_HEX: 'false' })).stdout).toBe('foo\nbar\n')
     const json = { ETCDCTL_WRITE_OUT: 'json' }
-    expect((await ourRun(['get', 'foo'], json)).stdout).toMatch(/^{"header"/)
+    expect(
+      (await run(conclave, [endpointsFlag(ours.urls), 'get', 'foo'], { env: json })).stdout,
+    ).toMatch(/^{"header"/)
     expect((await ourRun(['get', 'foo', '-w', 'simple'], json)).stdout).toBe('foo\nbar\n')
   })
 

@@ -7,6 +7,7 @@ import { execFile } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { getRegistryEnvironment } from '../support/processes/environment.js'
 import { parseVariables, type Variables } from './local-machine.js'
 
 const STEP_MS_MAX = 300_000
@@ -79,6 +80,6 @@ function copyInto(source: string, directory: string): void {
 async function runStep(script: string, cwd: string): Promise<void> {
   if (/[\s='">]\//.test(script))
     throw new Error(`RUN ${script} could change this machine: use relative paths`)
-  const env = { ...process.env, npm_config_prefer_offline: 'true' }
+  const env = { ...getRegistryEnvironment(), npm_config_prefer_offline: 'true' }
   await promisify(execFile)('sh', ['-c', `exec >&2; ${script}`], { cwd, env, timeout: STEP_MS_MAX })
 }

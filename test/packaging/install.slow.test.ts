@@ -15,6 +15,7 @@ import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
+import { getRegistryEnvironment } from '../support/processes/environment.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
@@ -35,6 +36,10 @@ const TEST_TOOLS = [
   ...['jest@30.5.2', 'ts-jest@29.4.15', 'typescript@5.9.3', 'vitest@4.1.12'],
   ...['@types/jest@30', '@types/node@20', 'undici@7', '@opentelemetry/api@1.9'],
 ]
+/** The oldest versions that our ranges allow, which the project with npm asks for itself. */
+const OLDEST = Object.entries<string>(
+  JSON.parse(await readFile('package.json', 'utf8')).dependencies,
+).map(([name, range]) => `${name}@${/[\d.]+/.exec(range)![0]}`)
 /** The settings of a new NestJS project. */
 const NEST_JEST = {
   moduleFileExtensions: ['js', 'json', 'ts'],
@@ -118,10 +123,13 @@ describeWithTools(REGISTRY, 'installing', () => {
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 'conclave-install-'))
     // npm passes its own settings to the scripts that it runs, such as this test.
-    const variables = Object.entries(process.env).filter(([name]) => !/^npm_(?!config)/.test(name))
+    const variables = Object.entries(getRegistryEnvironment()).filter(
+      ([name]) => !/^npm_(?!config)/.test(name),
+    )
     env = { ...Object.fromEntries(variables), npm_config_prefer_offline: 'true' }
     delete env['npm_config_local_prefix']
     delete env['CI']
+    env['npm_config_audit'] = 'false'
     env['YARN_NPM_REGISTRY_SERVER'] = (await run(ROOT, 'npm', 'config', 'get', 'registry')).trim()
     env['YARN_ENABLE_TELEMETRY'] = '0'
     env['YARN_ENABLE_IMMUTABLE_INSTALLS'] = '0'
@@ -178,7 +186,7 @@ describeWithTools(REGISTRY, 'installing', () => {
     beforeAll(async () => {
       at = await install('npm', 'conclave')
       installedBytes = await measureInstalledBytes(at)
-      await run(at, 'npm', 'install', '--save-dev', ...TEST_TOOLS)
+      await run(at, 'npm', 'install', '--save-dev', ...TEST_TOOLS, ...OLDEST)
       spec = await readFile('test/packaging/project/lock.spec.ts', 'utf8')
     })
 
@@ -190,6 +198,17 @@ describeWithTools(REGISTRY, 'installing', () => {
     }
 
     test('takes less than 60 MB', () => expect(installedBytes).toBeLessThan(60e6))
+
+    test.each(['@grpc/grpc-js', 'node-cron'])(
+      'shares the older %s of the project',
+      async (name) => {
+        const read = async (root: string) =>
+          JSON.parse(await readFile(join(root, 'package-lock.json'), 'utf8')).packages
+        const [theirs, ours, path] = [await read(at), await read(ROOT), `node_modules/${name}`]
+        expect(Object.keys(theirs).filter((one) => one.endsWith(path))).toEqual([path])
+        expect(theirs[path].version).not.toBe(ours[path].version)
+      },
+    )
 
     test('npx conclave up prints an address that serves the dashboard', async () => {
       const args = ['conclave', 'up', '--size=1', `--port=${await findConsecutivePorts(2)}`]
@@ -255,19 +274,21 @@ describeWithTools(REGISTRY, 'installing', () => {
 
   describe('conclave-client alone', () => {
     let cluster: ProcessCluster
+    let withNpm: string
     beforeAll(async () => {
+      withNpm = await install('npm', 'conclave-client')
       cluster = await ProcessCluster.start(1)
     })
     afterAll(() => cluster?.stop())
 
     for (const manager of ['npm', 'pnpm', 'yarn'] as const)
       testWithTools({ [manager]: MANAGERS[manager] }, `takes a lock with ${manager}`, async () => {
-        const at = await install(manager, 'conclave-client')
+        const at = manager === 'npm' ? withNpm : await install(manager, 'conclave-client')
         expect(await runIn(at, manager, LOCKS_WITH_CLIENT, cluster.endpoints[0]!)).toBe('locked\n')
       })
 
     test('takes less than 25 MB, without native modules and install scripts', async () => {
-      const at = await install('npm', 'conclave-client')
+      const at = withNpm
       expect(await measureInstalledBytes(at)).toBeLessThan(25e6)
       expect(await run(at, 'find', '.', '-name', '*.node', '-o', '-name', 'binding.gyp')).toBe('')
       expect(await readFile(join(at, 'package-lock.json'), 'utf8')).not.toContain(

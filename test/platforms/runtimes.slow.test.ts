@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { Packed } from '../support/packed.js'
+import { getRegistryEnvironment } from '../support/processes/environment.js'
 import { describeWithTools } from '../support/skip.js'
 import { findCommand } from '../support/tools/find-tool.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
@@ -40,7 +41,7 @@ describeWithTools({ YARN4_BIN: yarn.program }, "with Yarn Plug'n'Play", () => {
   test('a member keeps its data through defragmentations, a restart and a snapshot', async () => {
     const cwd = createDirectory()
     const env = {
-      ...process.env,
+      ...getRegistryEnvironment(),
       YARN_NPM_REGISTRY_SERVER: String(execFileSync('npm', ['config', 'get', 'registry'])).trim(),
       YARN_ENABLE_TELEMETRY: '0',
       YARN_GLOBAL_FOLDER: createDirectory(),

@@ -1,18 +1,13 @@
 /** Builds released versions from the history of this repository. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { open } from 'node:fs/promises'
-import { createRequire } from 'node:module'
+import { existsSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
+import { buildOnce } from '../support/build-once.js'
 import type { ServerProgram } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
-
-const { waitForLock } = createRequire(import.meta.url)('fs-native-extensions') as {
-  waitForLock(descriptor: number): Promise<void>
-}
 
 /** The released commits. The first two are version 0.1.0, and the third is 0.2.0. */
 export const RELEASES = { first: 'ce6282c', second: 'a67ecdd5', third: 'd486bc8c' } as const
@@ -43,15 +38,7 @@ export function describeReleased(title: string, declare: () => void): void {
 /** Compiles a released commit into `dist/released`, unless it is there. It uses our dependencies. */
 export async function buildRelease(commit: string): Promise<ReleasedBuild> {
   const directory = resolve('dist/released', commit)
-  mkdirSync(directory, { recursive: true })
-  // Test files run in several processes.
-  const lock = await open(join(directory, 'lock'), 'a+')
-  try {
-    await waitForLock(lock.fd)
-    if (!existsSync(join(directory, 'complete'))) await compile(commit, directory)
-  } finally {
-    await lock.close()
-  }
+  await buildOnce(directory, () => compile(commit, directory))
   const importFile = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href)
   // From 0.2.0 on, main.js loads a bundle of start.js.
   const commands = ['start.js', 'main.js'].map((name) => join(directory, 'dist/server/cli', name))
@@ -70,5 +57,4 @@ async function compile(commit: string, directory: string): Promise<void> {
   const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
   const entryPoints = files.filter((path) => path.endsWith('.ts'))
   await build({ absWorkingDir: directory, entryPoints, outdir: 'dist', target: 'node20' })
-  writeFileSync(join(directory, 'complete'), '')
 }

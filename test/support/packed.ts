@@ -11,6 +11,7 @@ import { cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { buildOnce } from './build-once.js'
 
 /** Root of the repository, which is the working directory of tests. */
 export const ROOT = resolve('.')
@@ -56,18 +57,21 @@ export class Packed {
   readonly name: PackageName
   readonly tarball: string
 
-  /** Packs `dist`. @throws if `dist` does not exist. */
+  /** Packs `dist`, once in a run of Jest. @throws if `dist` does not exist. */
   static async make(name: PackageName = 'conclave'): Promise<Packed> {
     if (!existsSync(join(ROOT, 'dist/package')))
       throw new Error('dist is missing: run npm run build first')
     const directory = await mkdtemp(join(tmpdir(), 'conclave-pack-'))
     const [program, command] =
       name === 'conclave' ? ['npm', 'pack'] : [process.execPath, 'scripts/pack-client.mjs']
-    const args = [command, '--ignore-scripts', '--offline', '--pack-destination', directory]
-    await promisify(execFile)(program, args, { cwd: ROOT, timeout: RUN_MS_MAX })
-    const [tarball] = await readdir(directory)
-    await promisify(execFile)('tar', ['xzf', tarball!], { cwd: directory })
-    return new Packed(directory, name, join(directory, tarball!))
+    const out = join(process.env['TEST_RUN_DIR']!, name)
+    const args = [command, '--ignore-scripts', '--offline', '--pack-destination', out]
+    await buildOnce(out, () =>
+      promisify(execFile)(program, args, { cwd: ROOT, timeout: RUN_MS_MAX }),
+    )
+    const tarball = join(out, (await readdir(out)).find((file) => file.endsWith('.tgz'))!)
+    await promisify(execFile)('tar', ['xzf', tarball], { cwd: directory })
+    return new Packed(directory, name, tarball)
   }
 
   private constructor(directory: string, name: PackageName, tarball: string) {
@@ -111,7 +115,7 @@ export class Packed {
     return at
   }
 
-  /** Removes all files. */
+  /** Removes the unpacked package and the projects. */
   remove(): Promise<void> {
     return rm(this.directory, { recursive: true, force: true })
   }

@@ -83,9 +83,9 @@ export const clientPrograms: readonly ClientProgram[] = [
     language: 'rust',
     tools: ['cargo', 'protoc'],
     async build(directory) {
-      // Cargo has no cache of compiled packages, as Go has. Debug information doubles the time.
+      // Cargo has no cache of compiled packages, as Go has. `.ci/run` fills this one.
       const target = join(homedir(), '.cache/conclave/cargo')
-      const env = { CARGO_TARGET_DIR: target, CARGO_PROFILE_DEV_DEBUG: '0' }
+      const env = { CARGO_TARGET_DIR: target }
       await runCommand(['cargo', 'build', '--quiet'], directory, env)
       return [join(target, 'debug/client')]
     },

@@ -1,10 +1,10 @@
 /** Certificates on which Go and OpenSSL disagree, or that break one of their common rules. */
 
-import { execFileSync } from 'node:child_process'
 import { createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Certificate } from '../../support/tools/certificates.js'
+import { runOpenssl } from '../../support/tools/certificates.js'
 
 /** A certificate and its key, in PEM format. */
 interface Issued {
@@ -250,7 +250,7 @@ export class FormWriter {
       ? ['-force_pubkey', own.keyFile, '-CA', issuer.certFile, '-CAkey', issuer.keyFile]
       : ['-key', own.keyFile]
     const args = ['x509', '-new', '-subj', `/CN=${name}`, '-extfile', own.certFile, ...signer]
-    const cert = execFileSync(this.#openssl, [...args, ...flags, ...moreFlags], { stdio: 'pipe' })
+    const cert = runOpenssl(this.#openssl, [...args, ...flags, ...moreFlags])
     return { cert: cert.toString(), key }
   }
 

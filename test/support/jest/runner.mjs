@@ -12,6 +12,7 @@ import { createRequire, register } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { runInContext } from 'node:vm'
+import { isBackgroundFile, moveToBackground } from './background.mjs'
 
 const require = createRequire(import.meta.url)
 const runCircus = require('jest-circus/runner').default
@@ -26,15 +27,19 @@ const CLOSE_POLL_MS = 10
 let filesRun = 0
 
 export default async function runFile(globalConfig, config, environment, runtime, path, report) {
-  const run = ([environment, runtime]) =>
-    runCircus(globalConfig, config, environment, runtime, path, report)
+  const run = ([environment, runtime]) => {
+    const isWorker = process.send !== undefined
+    if (isWorker && isBackgroundFile(path)) moveToBackground(environment)
+    return runCircus(globalConfig, config, environment, runtime, path, report)
+  }
   const source = readFileSync(path, 'utf8')
   if (path.endsWith('.slow.test.ts') && !source.includes('@no-sandbox'))
     return run(prepareSandbox(environment, runtime))
 
   const { collectCoverage, watch, watchAll } = globalConfig
   const usesJestObject = /\bjest\.[a-z]/.test(source)
-  const needsSandbox = collectCoverage || watch || watchAll || usesJestObject
+  const replacesPackages = config.moduleNameMapper.length > 1
+  const needsSandbox = collectCoverage || watch || watchAll || usesJestObject || replacesPackages
   const context = needsSandbox ? prepareSandbox(environment, runtime) : prepareOwnContext(path)
   const before = process.getActiveResourcesInfo()
   const result = await run(context)

@@ -18,6 +18,14 @@ const FILES = [
     'lost',
   ],
   ['leaks', "test('a', () => { setTimeout(() => {}, 60_000) })", 'left these open: Timeout'],
+  [
+    'computes.slow',
+    `// support/simulator/
+    import { getPriority } from 'node:os'
+    test('a', () => expect(getPriority()).toBeGreaterThanOrEqual(10))
+    test('b', () => new Promise((done) => setTimeout(done, 20)), 1)`,
+    'passed',
+  ],
 ] as const
 
 test('each file gets its own result', async () => {
@@ -28,7 +36,10 @@ test('each file gets its own result', async () => {
     const source = `import { expect, test } from '@jest/globals'\n${tests}`
     writeFileSync(join(directory, `${name}.test.ts`), source)
   }
-  const jest = { program: process.execPath, first: ['node_modules/jest/bin/jest.js'] }
+  const jest = {
+    program: process.execPath,
+    first: ['--experimental-vm-modules', 'node_modules/jest/bin/jest.js'],
+  }
   const { stdout } = await run(jest, ['--json', '--roots', directory])
   const results: { name: string; status: string; message: string }[] =
     JSON.parse(stdout).testResults

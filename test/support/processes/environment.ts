@@ -8,3 +8,12 @@ export function getChildEnvironment(): NodeJS.ProcessEnv {
   const { NODE_EXTRA_CA_CERTS: _, ...others } = process.env
   return others
 }
+
+/**
+ * Returns the variables for a package manager, which may need `NODE_EXTRA_CA_CERTS` to reach its
+ * registry. Our Jest runner renames that variable, so that no other process inherits it.
+ */
+export function getRegistryEnvironment(): NodeJS.ProcessEnv {
+  const path = process.env['REGISTRY_CA_CERTS']
+  return { ...process.env, ...(path && { NODE_EXTRA_CA_CERTS: path }) }
+}

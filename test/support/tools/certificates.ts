@@ -8,7 +8,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { devNull, tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 /** A certificate and its key, as files and as bytes. */
@@ -50,11 +50,19 @@ export interface Certificates {
 
 const VALID_DAYS = 1
 
+/** Returns the output of openssl. It runs five times as fast without the system's authorities. */
+export function runOpenssl(openssl: string, args: readonly string[]): Buffer {
+  return execFileSync(openssl, args, {
+    stdio: 'pipe',
+    env: { ...process.env, SSL_CERT_FILE: devNull },
+  })
+}
+
 /** Creates all certificates. @throws if openssl fails. */
 export function makeCertificates(openssl: string): Certificates {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-tls-'))
   const path = (name: string) => join(directory, name)
-  const run = (...args: string[]) => execFileSync(openssl, args, { stdio: 'pipe' })
+  const run = (...args: string[]) => runOpenssl(openssl, args)
   const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
   const load = (name: string): Certificate => ({
     certFile: path(`${name}.pem`),

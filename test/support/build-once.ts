@@ -1,0 +1,24 @@
+/** Shares a build between test files, which run in several processes. */
+
+import { existsSync } from 'node:fs'
+import { mkdir, open, writeFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+
+const { waitForLock } = createRequire(import.meta.url)('fs-native-extensions') as {
+  waitForLock(descriptor: number): Promise<void>
+}
+
+/** Creates a directory and lets `build` fill it, unless an earlier call has completed that. */
+export async function buildOnce(directory: string, build: () => Promise<unknown>): Promise<void> {
+  await mkdir(directory, { recursive: true })
+  const lock = await open(join(directory, 'lock'), 'a+')
+  try {
+    await waitForLock(lock.fd)
+    if (existsSync(join(directory, 'complete'))) return
+    await build()
+    await writeFile(join(directory, 'complete'), '')
+  } finally {
+    await lock.close()
+  }
+}
