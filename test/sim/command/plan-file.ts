@@ -47,7 +47,9 @@ export function readPlan(file: string): Plan {
 const NAMED_MAX = 8
 
 /** Fields that may be null or a partial object. */
-const OPTIONAL_FIELDS = /^(tuning|stutter|beyondPromise|faults\..+)$/
+const NULLABLE_FIELDS = /^(tuning|stutter|beyondPromise|faults\..+)$/
+/** Fields that are off if they are missing, so that a new fault or workload breaks no stored plan. */
+const OPTIONAL_FIELDS = /^(faults\..+|work\.weights\..+|member\.autoCompactionRetention)$/
 
 /** Yields the fields of a drawn plan that are missing in `plan` or have a different type there. */
 function* findMissingFields(
@@ -58,7 +60,8 @@ function* findMissingFields(
   for (const [field, example] of Object.entries(drawn)) {
     const name = path + field
     const value = plan[field]
-    if (OPTIONAL_FIELDS.test(name)) {
+    if (value === undefined && OPTIONAL_FIELDS.test(name)) continue
+    if (NULLABLE_FIELDS.test(name)) {
       if (value === undefined) yield name
     } else if (typeof value !== typeof example) yield name
     else if (isRecord(example))

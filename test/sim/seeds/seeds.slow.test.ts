@@ -9,7 +9,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, describe, expect, test } from '@jest/globals'
-import type { StoredPlan } from '../command/plan-file.js'
+import { readPlan, type StoredPlan } from '../command/plan-file.js'
 import { SeedProcess } from '../command/seed-process.js'
 
 const directory = resolve('test/sim/seeds')
@@ -24,7 +24,7 @@ describe('stored plans', () => {
     const stored: StoredPlan = JSON.parse(readFileSync(join(directory, file), 'utf8'))
 
     test(`${file}: ${stored.description}`, async () => {
-      const outcome = await seedProcess.run({ subject: { plan: stored.plan } })
+      const outcome = await seedProcess.run({ subject: { plan: readPlan(join(directory, file)) } })
       expect(outcome?.result.violation).toBeUndefined()
     }, 200_000)
   }
