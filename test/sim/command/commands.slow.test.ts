@@ -62,7 +62,6 @@ describe('a batch', () => {
     const command = batch(`--seeds 8 --from ${STUB_SEEDS.dies} --jobs 2 --json ${json}`)
     const code = await runBatch(command, {
       program,
-      runTimeoutMs: 3_000,
       execArgv: ['--max-old-space-size=40'],
     })
     expect(code).toBe(1)
@@ -98,7 +97,7 @@ describe('a batch', () => {
       onWrite = undefined
       process.emit('SIGINT')
     }
-    expect(await runBatch(command, { program, runTimeoutMs: 60_000 })).toBe(130)
+    expect(await runBatch(command, { program })).toBe(130)
     expect(written).toMatch(/0 passed, 1 failed/)
     expect(written).toMatch(/interrupted/)
   })

@@ -75,6 +75,17 @@ describe('a report', () => {
     expect(text).toMatch(/kill +6 +rot +2/)
   })
 
+  test('shows the exempt plans, each once, and the steps of the longest run', () => {
+    const tally = new Tally()
+    tally.add(outcome(1, { steps: 5_000 }), false)
+    expect(formatReport(tally.totals(), 1, plain)).toMatch(/exempt plans +0 of 1$/m)
+    for (const isRepeat of [false, true])
+      tally.add(outcome(10, { wasExempt: true, steps: 7 }), isRepeat)
+    const text = formatReport(tally.totals(), 1, plain)
+    expect(text).toMatch(/exempt plans +1 of 2, .*: 10$/m)
+    expect(text).toMatch(/longest run +5,000 steps/)
+  })
+
   test('shows how much input the checkers had, and how many runs had none', () => {
     const tally = new Tally()
     tally.add(outcome(1), false)

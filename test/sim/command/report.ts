@@ -91,6 +91,8 @@ export function formatReport(
     ['membership changes', perSeed(totals.membershipChanges)],
     ['longest unavailable', unavailability(totals)],
     ['locks held by two', overlapText(totals)],
+    ['exempt plans', formatExemptions(totals)],
+    ['longest run', `${formatCount(totals.stepsMax)} steps`],
     ['largest process', `${(totals.memoryBytesMax / 2 ** 20).toFixed(0)} MiB`],
     ['faults', perSeed(countFaults(totals))],
   ]
@@ -111,6 +113,12 @@ export function formatCoverage(folders: readonly FolderCoverage[], withMisses: b
   const misses = withMisses ? folders.flatMap((folder) => folder.misses) : []
   const list = misses.length > 0 ? `not taken:\n${indentLines(misses)}\n` : ''
   return `branches taken\n${alignRows(rows)}${indentLines(BRANCH_DEFINITION.split('\n'))}\n${list}`
+}
+
+function formatExemptions({ exemptSeeds, passed, failed }: Totals): string {
+  const count = `${formatCount(exemptSeeds.length)} of ${formatCount(passed + failed)}`
+  if (exemptSeeds.length === 0) return count
+  return `${count}, in which a slow member got more time: ${formatSeeds(exemptSeeds)}`
 }
 
 function unavailability({ longestUnavailableMs, longestUnavailableSeed }: Totals): string {

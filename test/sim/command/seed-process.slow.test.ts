@@ -44,14 +44,25 @@ describe('a worker process', () => {
     expect(await ruleOf(stub, 1)).toBeUndefined()
   })
 
-  test('that does not respond is killed and replaced', async () => {
-    const stub = startStub({ runTimeoutMs: 1_500 })
+  test('in an endless loop is killed and replaced', async () => {
+    const stub = startStub()
     const outcome = await stub.run({ subject: { seed: STUB_SEEDS.hangs } })
     expect(outcome?.result.violation).toEqual({
       rule: 'hung',
-      message: 'The process did not respond within 1.5 s',
+      message: 'The run made no simulated step in 1 s of CPU time',
     })
     expect(await ruleOf(stub, 1)).toBeUndefined()
+  })
+
+  test('reports a run that waits forever, and continues', async () => {
+    const stub = startStub()
+    expect(await ruleOf(stub, STUB_SEEDS.deadlocks)).toBe('hung')
+    expect(await ruleOf(stub, STUB_SEEDS.deadlocks)).toBe('hung')
+    expect(await ruleOf(stub, 1)).toBeUndefined()
+  })
+
+  test('may wait for a core, and use CPU time for as long as it makes steps', async () => {
+    expect(await ruleOf(startStub(), STUB_SEEDS.isSlow)).toBeUndefined()
   })
 
   test('that runs out of memory is replaced, and its seed violates the rule `memory`', async () => {

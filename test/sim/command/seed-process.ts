@@ -2,7 +2,7 @@
  * A worker process that runs one seed at a time.
  *
  * It is started on demand and replaced after a failure. If the process exits, runs out of memory or
- * times out, its seed violates the rule `died`, `memory` or `hung`.
+ * is ended by its watchdog, its seed violates the rule `died`, `memory` or `hung`.
  */
 
 import { type ChildProcess, fork } from 'node:child_process'
@@ -11,6 +11,7 @@ import type { Job, JobOutcome, WorkerRequest, WorkerResponse } from './job.js'
 import { createFailedResult } from './job.js'
 import type { ScriptCoverage } from './precise-coverage.js'
 import { COVERAGE_FLAG } from './serve.js'
+import { WATCHDOG_MESSAGE } from './watchdog.js'
 
 /** Options for worker processes. */
 export interface SeedProcessOptions {
@@ -20,8 +21,6 @@ export interface SeedProcessOptions {
   readonly execArgv?: readonly string[]
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>
-  /** Timeout for a run in real time. Default 30 minutes. */
-  readonly runTimeoutMs?: number
   /** Whether to measure branch coverage. */
   readonly coverage?: boolean
   /** A process that uses more memory is replaced after its run. Default 1.5 GiB. */
@@ -30,8 +29,6 @@ export interface SeedProcessOptions {
   readonly printsTrace?: boolean
 }
 
-/** The heaviest plans can take more than ten minutes on a shared core. */
-const RUN_TIMEOUT_MS = 1_800_000
 const MEMORY_BYTES_MAX = 1.5 * 2 ** 30
 /** Timeout for the start of a process. */
 const START_TIMEOUT_MS = 60_000
@@ -67,9 +64,9 @@ export class SeedProcess {
     if (this.#isKilled) return undefined
     if (this.#child === undefined) await this.#start()
     if (this.#isKilled) return undefined
-    const response = await this.#request({ job }, this.#options.runTimeoutMs ?? RUN_TIMEOUT_MS)
+    const response = await this.#request({ job })
     if (this.#isKilled) return undefined
-    if (typeof response === 'string') return this.#createFailedOutcome(job, response)
+    if (typeof response === 'string') return this.#createFailedOutcome(job)
     if (!('result' in response)) throw new Error('Unexpected response from the worker process')
     if (response.cost.memoryBytes > (this.#options.memoryBytesMax ?? MEMORY_BYTES_MAX))
       await this.end()
@@ -108,8 +105,8 @@ export class SeedProcess {
       throw new StartError(`The worker process failed to start: ${this.#getErrorOutput()}`)
   }
 
-  /** Sends a request. @returns the response, or how the process failed. */
-  #request(request: WorkerRequest, timeoutMs: number): Promise<WorkerResponse | 'hung' | 'died'> {
+  /** Sends a request. @returns the response, or `died` if the process exited or timed out. */
+  #request(request: WorkerRequest, timeoutMs?: number): Promise<WorkerResponse | 'died'> {
     const child = this.#child
     if (child === undefined) throw new Error('The worker process is not running')
     child.send(request, (error) => {
@@ -119,22 +116,17 @@ export class SeedProcess {
     return this.#waitForResponse(child, timeoutMs)
   }
 
-  #waitForResponse(
-    child: ChildProcess,
-    timeoutMs: number,
-  ): Promise<WorkerResponse | 'hung' | 'died'> {
+  #waitForResponse(child: ChildProcess, timeoutMs?: number): Promise<WorkerResponse | 'died'> {
     return new Promise((resolve) => {
-      const settle = (response: WorkerResponse | 'hung' | 'died') => {
+      const settle = (response: WorkerResponse | 'died') => {
         clearTimeout(timeout)
         child.off('message', settle).off('close', died)
         if (typeof response === 'string') this.#child = undefined
         resolve(response)
       }
       const died = () => settle('died')
-      const timeout = setTimeout(() => {
-        child.kill('SIGKILL')
-        settle('hung')
-      }, timeoutMs)
+      const kill = () => child.kill('SIGKILL')
+      const timeout = timeoutMs === undefined ? undefined : setTimeout(kill, timeoutMs)
       child.on('message', settle).on('close', died)
     })
   }
@@ -162,15 +154,13 @@ export class SeedProcess {
     return this.#stderr.trim() || 'no output'
   }
 
-  #createFailedOutcome(job: Job, failure: 'hung' | 'died'): JobOutcome {
+  #createFailedOutcome(job: Job): JobOutcome {
     const seed = 'plan' in job.subject ? job.subject.plan.seed : job.subject.seed
-    const limitSeconds = (this.#options.runTimeoutMs ?? RUN_TIMEOUT_MS) / 1000
+    const hung = this.#stderr.split('\n').find((line) => line.startsWith(WATCHDOG_MESSAGE))
     const isMemory = /heap out of memory|Allocation failed/.test(this.#stderr)
-    const rule = failure === 'died' && isMemory ? 'memory' : failure
-    const message =
-      failure === 'hung'
-        ? `The process did not respond within ${limitSeconds} s`
-        : `The process exited: ${this.#getErrorOutput()}`
+    const exitRule = isMemory ? 'memory' : 'died'
+    const rule = hung === undefined ? exitRule : 'hung'
+    const message = hung ?? `The process exited: ${this.#getErrorOutput()}`
     return { result: createFailedResult(seed, rule, message), cost: { cpuMs: 0, memoryBytes: 0 } }
   }
 }

@@ -11,6 +11,7 @@ import type { Job, WorkerRequest, WorkerResponse } from './job.js'
 import { createFailedResult } from './job.js'
 import { startCoverage } from './precise-coverage.js'
 import { openTrace } from './trace.js'
+import { Watchdog } from './watchdog.js'
 
 /** The module that runs seeds: the simulation, or a stub in tests. */
 export interface SimulationModule {
@@ -22,15 +23,23 @@ export interface SimulationModule {
 /** Command-line argument that tells the process to measure coverage. */
 export const COVERAGE_FLAG = '--coverage'
 
+/** CPU time that one step may take. The checkers at the end of a run count as one step. */
+const STEP_CPU_MS_MAX = 300_000
+
 /**
  * Serves requests until the parent process kills this process or exits.
  *
  * @param open imports the module. Called after coverage has been enabled.
+ * @param stepCpuMsMax CPU time without a step after which the process ends. Default 5 minutes.
  */
-export async function serve(open: () => Promise<SimulationModule>): Promise<void> {
+export async function serve(
+  open: () => Promise<SimulationModule>,
+  stepCpuMsMax = STEP_CPU_MS_MAX,
+): Promise<void> {
   const cpuUsage = process.cpuUsage.bind(process)
   const memoryUsage = process.memoryUsage.rss.bind(process.memoryUsage)
   const coverage = process.argv.includes(COVERAGE_FLAG) ? startCoverage() : undefined
+  const watchdog = new Watchdog(stepCpuMsMax)
   const simulation = await open()
   simulation.banGlobals()
 
@@ -40,7 +49,7 @@ export async function serve(open: () => Promise<SimulationModule>): Promise<void
   process.on('message', (request: WorkerRequest) => {
     if ('end' in request) return sendResponse({ coverage: coverage?.() ?? [] })
     const before = cpuUsage()
-    void runJob(simulation, request.job).then((result) => {
+    void runJob(simulation, request.job, watchdog).then((result) => {
       const { user, system } = cpuUsage(before)
       sendResponse({ result, cost: { cpuMs: (user + system) / 1000, memoryBytes: memoryUsage() } })
     })
@@ -49,15 +58,30 @@ export async function serve(open: () => Promise<SimulationModule>): Promise<void
 }
 
 /** Runs one job. An uncaught error counts as a violation. */
-async function runJob(simulation: SimulationModule, job: Job): Promise<SimulationResult> {
+async function runJob(
+  simulation: SimulationModule,
+  job: Job,
+  watchdog: Watchdog,
+): Promise<SimulationResult> {
   const trace = job.trace === undefined ? undefined : openTrace(job.trace)
   const seed = 'plan' in job.subject ? job.subject.plan.seed : job.subject.seed
+  watchdog.reset()
+  // Without the channel, the event loop becomes empty if the run waits for nothing that can happen.
+  process.channel?.unref()
+  const deadlock = new Promise<SimulationResult>((resolve) => {
+    const message = 'The run waits for a promise while nothing advances the simulated clock'
+    process.once('beforeExit', () => resolve(createFailedResult(seed, 'hung', message)))
+  })
   try {
     const plan = 'plan' in job.subject ? job.subject.plan : simulation.drawPlan(job.subject.seed)
-    return await simulation.runPlan(plan, trace === undefined ? {} : { onLine: trace.write })
+    const options = { onStep: () => watchdog.reset(), ...(trace && { onLine: trace.write }) }
+    return await Promise.race([simulation.runPlan(plan, options), deadlock])
   } catch (error) {
     return createFailedResult(seed, 'crash', String((error as Error).stack ?? error))
   } finally {
+    process.removeAllListeners('beforeExit')
+    process.channel?.ref()
+    watchdog.suspend()
     trace?.close()
   }
 }

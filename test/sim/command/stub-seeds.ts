@@ -4,7 +4,7 @@
 export const STUB_SEEDS = {
   /** Exits the process. */
   dies: 13,
-  /** Never responds. */
+  /** Loops endlessly. */
   hangs: 14,
   /** Runs out of memory. */
   eats: 15,
@@ -14,6 +14,10 @@ export const STUB_SEEDS = {
   breaks: 17,
   /** Has a different log in each run. A multiple of ten, so that it runs twice. */
   differs: 20,
+  /** Waits for a promise that never settles. */
+  deadlocks: 1_000_001,
+  /** Passes, after exceeding the limit for one step both in real time and in total CPU time. */
+  isSlow: 1_000_002,
 } as const
 
 /**

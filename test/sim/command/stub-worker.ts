@@ -9,16 +9,20 @@ import { createFailedResult } from './job.js'
 import { serve } from './serve.js'
 import { STUB_BUG_SEED, STUB_SEEDS } from './stub-seeds.js'
 
+const STEP_CPU_MS_MAX = 1_000
+
 /** Number of runs in this process. Part of the log of the seed whose runs differ. */
 let runs = 0
 
-await serve(async () => ({ drawPlan, runPlan, banGlobals: () => {} }))
+await serve(async () => ({ drawPlan, runPlan, banGlobals: () => {} }), STEP_CPU_MS_MAX)
 
 async function runPlan({ seed }: Plan, options: SimulationOptions = {}): Promise<SimulationResult> {
   runs++
   if (seed === STUB_SEEDS.dies) process.exit(3)
   if (seed === STUB_SEEDS.hangs) for (;;) runs++
-  if (seed === STUB_SEEDS.eats) exhaustMemory()
+  if (seed === STUB_SEEDS.deadlocks) await new Promise(() => {})
+  if (seed === STUB_SEEDS.isSlow) runSlowly(options)
+  if (seed === STUB_SEEDS.eats) exhaustMemory(options)
   if (seed === STUB_SEEDS.throws) throw new Error('simulated crash')
   const word = seed === STUB_SEEDS.differs ? `${process.pid} ${runs}` : `seed ${seed}`
   const lines = ['0 simulation starts', `1 m1 ${word}`, '2 simulation ends']
@@ -42,7 +46,18 @@ function hasBugFor(seed: number): boolean {
   return String(seed) === process.env[STUB_BUG_SEED]
 }
 
+/** Blocks without using CPU time, as on a busy machine, and then makes many steps. */
+function runSlowly({ onStep }: SimulationOptions): void {
+  const ms = 1.6 * STEP_CPU_MS_MAX
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+  const start = process.cpuUsage()
+  for (let used = { user: 0, system: 0 }; used.user + used.system < ms * 1000; ) {
+    onStep?.()
+    used = process.cpuUsage(start)
+  }
+}
+
 /** Allocates memory until the process fails. */
-function exhaustMemory(): never {
-  for (const eaten: number[][] = []; ; ) eaten.push(new Array<number>(100_000).fill(runs))
+function exhaustMemory({ onStep }: SimulationOptions): never {
+  for (const eaten: number[][] = []; ; onStep?.()) eaten.push(new Array<number>(100_000).fill(runs))
 }

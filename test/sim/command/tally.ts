@@ -26,6 +26,10 @@ export interface Totals {
   readonly failed: number
   /** Number of seeds that ran a second time, so that their logs could be compared. */
   readonly repeated: number
+  /** Seeds in which a slow member got more time to recover, in ascending order. */
+  readonly exemptSeeds: readonly number[]
+  /** Largest number of simulated steps in a run. */
+  readonly stepsMax: number
   readonly simulatedMs: number
   readonly cpuMs: number
   readonly operations: number
@@ -56,6 +60,8 @@ export class Tally {
   readonly #failedSeeds = new Set<number>()
   readonly #faults = new Map<string, number>()
   readonly #material = new Map<MaterialKind, { sum: number; runs: number }>()
+  readonly #exemptSeeds: number[] = []
+  #stepsMax = 0
   #lockOverlaps = 0
   #lockOverlapMsMax = 0
   #runs = 0
@@ -97,6 +103,8 @@ export class Tally {
       passed: this.#runs - this.#failedSeeds.size,
       failed: this.#failedSeeds.size,
       repeated: this.#repeated,
+      exemptSeeds: [...this.#exemptSeeds].sort((a, b) => a - b),
+      stepsMax: this.#stepsMax,
       simulatedMs: this.#simulatedMs,
       cpuMs: this.#cpuMs,
       operations: this.#operations,
@@ -131,6 +139,8 @@ export class Tally {
 
   #addOnce(result: SimulationResult): void {
     this.#runs++
+    if (result.wasExempt) this.#exemptSeeds.push(result.seed)
+    this.#stepsMax = Math.max(this.#stepsMax, result.steps ?? 0)
     this.#operations += result.operations
     this.#commands += result.commands
     this.#leasesExpired += result.leasesExpired

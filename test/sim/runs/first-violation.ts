@@ -8,6 +8,9 @@ export interface BrokenRule {
   readonly message: string
 }
 
+/** Thrown if a run exceeds its number of steps. */
+export class StepLimitError extends Error {}
+
 /** Keeps the first violation that is reported and ignores later ones. */
 export class FirstViolation {
   readonly #log: EventLog
@@ -31,6 +34,7 @@ export class FirstViolation {
   /** Reports an unexpected error. */
   reportCrash(error: unknown): void {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    this.report({ rule: 'crash', message: text })
+    if (error instanceof StepLimitError) this.report({ rule: 'hung', message: error.message })
+    else this.report({ rule: 'crash', message: text })
   }
 }

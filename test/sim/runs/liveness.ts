@@ -9,6 +9,10 @@
  *
  * This applies to the core: the members that still have their data. If the core does not include a
  * majority of the voters, nothing has to recover.
+ *
+ * Reduced limits can keep a member behind for as long as the load lasts. Such a member is exempt from
+ * the deadlines for reads and watchers while it keeps applying entries: the load stops, and the
+ * deadline starts once the member has caught up or is stuck.
  */
 
 import { PutRequest, RangeRequest } from '../../../client/wire/generated/rpc.js'
@@ -22,6 +26,7 @@ import type { Workloads } from '../../support/workloads/workloads.js'
 import { clockRates } from '../faults/clocks.js'
 import { listClientEndpoints } from '../plans/client-endpoints.js'
 import type { Plan } from '../plans/plan.js'
+import { ApplyProgress } from './apply-progress.js'
 import type { Fleet } from './fleet.js'
 import type { ManagedMachine } from './managed-machine.js'
 import { isReadable, type MembershipView, readMembership } from './membership-view.js'
@@ -38,8 +43,6 @@ const LEASE_BOUND_MS = 3_000
 const STEP_MS = 50
 /** Timeout for one attempt at an operator's request, in milliseconds. */
 const REQUEST_MS = 5_000
-/** Flow control window with which a distant member must keep up with small values. */
-const AMPLE_WINDOW_BYTES = 16_000
 /** Key that is written and read to test the recovery. */
 const MARKER = 'operator/calm'
 
@@ -52,7 +55,9 @@ export class LivenessCheck {
   readonly #plan: Plan
   readonly #workloads: Workloads
   readonly #hasViolation: () => boolean
+  readonly #progress = new ApplyProgress()
   #writes = 0
+  #wasExempt = false
 
   /** @param hasViolation whether another rule is violated, which ends the check early. */
   constructor(fleet: Fleet, plan: Plan, workloads: Workloads, hasViolation: () => boolean) {
@@ -80,6 +85,11 @@ export class LivenessCheck {
     }
   }
 
+  /** Whether a slow member missed a deadline and got more time. */
+  get wasExempt(): boolean {
+    return this.#wasExempt
+  }
+
   async #checkRecovery(): Promise<CalmPeriod> {
     const { simulation } = this.#fleet
     const settlingMs = ELECTIONS_MAX * this.#plan.member.electionTimeoutMs + SETTLING_MS
@@ -96,12 +106,19 @@ export class LivenessCheck {
       () => this.#allHaveRevision(revision),
       endMs,
     )
-    await this.#readFromVoters(endMs).catch((error) => {
-      if (!(error instanceof LivenessError && mayOverloadFollowers(this.#plan))) throw error
-      this.#workloads.stop()
-      return this.#readFromVoters(simulation.clock.now() + settlingMs + this.#estimateCatchUpMs())
-    })
+    const slow: ManagedMachine[] = []
+    for (const managed of this.#voters())
+      await this.#read(managed, endMs).catch((error: unknown) => {
+        const isSlow = this.#hasReducedLimits && this.#progress.isSlow(managed.name)
+        if (!(error instanceof LivenessError && isSlow)) throw error
+        slow.push(managed)
+      })
     this.#workloads.stop()
+    for (const managed of slow) {
+      this.#wasExempt = true
+      await this.#waitForCatchUp()
+      await this.#read(managed, simulation.clock.now() + settlingMs)
+    }
     await this.#waitFor(
       'the workloads to end',
       this.#workloads.settled,
@@ -174,18 +191,20 @@ export class LivenessCheck {
       const answer = await this.#sendRequest({ kind: 'put', request }, endMs)
       if (answer?.kind === 'ok') return answer.response.header!.revision
       if (this.#shouldStop(endMs)) throw this.#createError('a new write')
-      await this.#fleet.simulation.run(STEP_MS)
+      await this.#advance(STEP_MS)
     }
   }
 
-  /** Returns the time that the slowest voter needs if it gets one entry per round trip. */
-  #estimateCatchUpMs(): number {
-    const indexes = this.#voters().flatMap(({ machine }) => machine.member?.raft.lastIndex ?? [])
-    return (Math.max(...indexes) - Math.min(...indexes)) * 2 * this.#plan.links.far.meanMs
+  /** With the default limits, every member must keep up with the load. */
+  get #hasReducedLimits(): boolean {
+    return Object.keys(this.#plan.tuning).length > 0
   }
 
-  async #readFromVoters(endMs: number): Promise<void> {
-    for (const managed of this.#voters()) await this.#read(managed, endMs)
+  /** Waits until each voter has applied the entries that are committed now, or is stuck. */
+  async #waitForCatchUp(): Promise<void> {
+    const index = this.#progress.commitIndex
+    const isApproaching = ({ name }: ManagedMachine) => this.#progress.isApproaching(name, index)
+    await this.#runUntil(() => !this.#voters().some(isApproaching), Infinity)
   }
 
   /**
@@ -201,7 +220,7 @@ export class LivenessCheck {
       if (answer?.kind === 'ok') return
       if (this.#shouldStop(endMs))
         throw this.#createError(`a linearizable read from ${managed.name}`)
-      await this.#fleet.simulation.run(STEP_MS)
+      await this.#advance(STEP_MS)
     }
   }
 
@@ -232,10 +251,15 @@ export class LivenessCheck {
     // With a tiny budget for uncommitted entries, the leader drops most forwarded writes, as under
     // overload. A client's backlog then drains slowly, and the reads of its caches wait behind it.
     const backlogMs = this.#plan.tuning.uncommittedBytesMax === undefined ? 0 : SETTLING_MS
-    // A watcher cannot be ahead of its member, which may have fallen behind under the load.
-    const catchUpMs = mayOverloadFollowers(this.#plan) ? this.#estimateCatchUpMs() : 0
-    const timeoutMs = WATCHERS_MS + backlogMs + catchUpMs + estimateWatchDrainMs(this.#plan)
-    if (await this.#runUntil(level, simulation.clock.now() + timeoutMs)) return
+    const timeoutMs = WATCHERS_MS + backlogMs + estimateWatchDrainMs(this.#plan)
+    const dueMs = simulation.clock.now() + timeoutMs
+    if (level()) return
+    // A watcher cannot be ahead of its member.
+    if (this.#hasReducedLimits) await this.#waitForCatchUp()
+    if (await this.#runUntil(level, simulation.clock.now() + timeoutMs)) {
+      this.#wasExempt ||= simulation.clock.now() > dueMs + STEP_MS
+      return
+    }
     const endpoints = listClientEndpoints(this.#plan)
     if (!this.#voters().some(({ machine }) => endpoints.includes(machine.clientUrl)))
       return simulation.log.add('simulation', 'the clients know no voter: no watch has to recover')
@@ -291,13 +315,21 @@ export class LivenessCheck {
 
   /** Advances time until the condition holds. @returns false if it does not hold in time. */
   async #runUntil(condition: () => boolean, untilMs: number): Promise<boolean> {
-    const { simulation } = this.#fleet
-    await simulation.run(0)
+    await this.#advance(0)
     while (!condition()) {
       if (this.#shouldStop(untilMs)) return false
-      await simulation.run(STEP_MS)
+      await this.#advance(STEP_MS)
     }
     return true
+  }
+
+  async #advance(ms: number): Promise<void> {
+    const { simulation } = this.#fleet
+    await simulation.run(ms)
+    const positions = this.#core.flatMap(({ name, machine: { member } }) =>
+      member ? [{ name, commit: member.raft.commit, applied: member.raft.applied }] : [],
+    )
+    this.#progress.observe(simulation.clock.now(), positions)
   }
 
   #shouldStop(untilMs: number): boolean {
@@ -334,19 +366,4 @@ function estimateWatchDrainMs({ links, tuning }: Plan): number {
   if (links.farShare === 0) return 0
   const { watchQueueResponses } = { ...DEFAULT_TUNING, ...tuning }
   return (watchQueueResponses / UNREAD_MESSAGES_MAX) * 2 * links.far.meanMs
-}
-
-/** Whether the plan's limits can keep a follower behind for as long as the load lasts. */
-function mayOverloadFollowers({ disks, links, tuning, work }: Plan): boolean {
-  const limits = { ...DEFAULT_TUNING, ...tuning }
-  const { inflightBytesMax, inflightMessagesMax, appendBytesMax } = limits
-  // Applying waits for the database, which needs a sync for each batch.
-  const recordsPerSecond = (limits.backendCommitWritesMax * 1_000) / disks.syncMsMean
-  if (recordsPerSecond < work.stepsPerSecond) return true
-  // If one message fills the window, the next append waits for the follower's disk.
-  if (work.valueBytes > inflightBytesMax) return true
-  if (links.farShare === 0) return inflightMessagesMax === 1
-  // A snapshot takes seconds, and a reduced log cannot hold the entries that are written meanwhile.
-  if (tuning.logBytesMax !== undefined) return true
-  return Math.min(inflightBytesMax, inflightMessagesMax * appendBytesMax) < AMPLE_WINDOW_BYTES
 }

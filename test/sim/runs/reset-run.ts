@@ -68,6 +68,7 @@ export class ResetRun {
       observer: (machine) => this.#checkers?.createObserver(machine) ?? {},
     })
     this.#simulation.log.onLine = options.onLine
+    this.#simulation.clock.onStep = options.onStep
     this.#random = this.#simulation.fork('resets')
     this.#firstViolation = new FirstViolation(this.#simulation.log)
   }

@@ -3,7 +3,8 @@
  * hold.
  */
 
-import { describe, expect, test } from '@jest/globals'
+import { afterEach, describe, expect, jest, test } from '@jest/globals'
+import type { Machine, Simulation } from '../../support/simulator/simulation.js'
 import {
   FAULT_KINDS,
   type FaultKind,
@@ -12,6 +13,7 @@ import {
 } from '../plans/fault-kinds.js'
 import { drawBasePlan, type Plan } from '../plans/plan.js'
 import { REVOCATIONS } from '../users/auth-plan.js'
+import { Fleet } from './fleet.js'
 import { runPlan } from './run-plan.js'
 
 const NONE = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, null])) as Faults
@@ -146,6 +148,70 @@ test('a cluster that cannot elect a leader violates liveness', async () => {
   expect(result.violation?.rule).toBe('liveness')
   expect(result.violation?.message).toContain('a leader that all members follow')
 }, 60_000)
+
+test('a run that exceeds its steps is hung', async () => {
+  const result = await runPlan(shortPlan(1, []), { stepsMax: 500 })
+  expect(result.violation).toEqual({
+    rule: 'hung',
+    message: 'The run did not end within 500 steps',
+  })
+  expect(result.lastEvents.length).toBeGreaterThan(1)
+})
+
+describe('a follower that serves no read under load', () => {
+  /** Each fault outlasts the first deadline for reads, and ends before a second one would. */
+  const FAULT_MS = 35_000
+  const reduced = { inflightMessagesMax: 1 }
+  type Fault = (simulation: Simulation, follower: Machine) => void
+
+  const slowDown: Fault = ({ clock, network, leader }, { name }) => {
+    const link = network.link(leader!.name, name)
+    const setLatency = (ms: number) => Object.assign(link, { latencyMsMin: ms, latencyMsMean: ms })
+    setLatency(1_500)
+    // A latency that makes reads time out by itself would also stop the replication.
+    network.cutClients(name)
+    clock.after(FAULT_MS, () => setLatency(1))
+  }
+  const isolate: Fault = ({ network }, { name }) => network.isolate(name)
+  const cutClients: Fault = ({ network }, { name }) => network.cutClients(name)
+
+  /** Starts the fault when the liveness check first connects to a follower to read from it. */
+  function runWith(fault: Fault, tuning: Plan['tuning']) {
+    const { operatorClient } = Fleet.prototype
+    const spy = jest.spyOn(Fleet.prototype, 'operatorClient')
+    spy.mockImplementation(function (this: Fleet, endpoints) {
+      const { simulation } = this
+      const machine = simulation.machines.find(({ clientUrl }) => clientUrl === endpoints?.[0])
+      if (machine !== undefined && machine !== simulation.leader) {
+        spy.mockRestore()
+        fault(simulation, machine)
+        simulation.clock.after(FAULT_MS, () => simulation.network.healAll())
+      }
+      return operatorClient.call(this, endpoints)
+    })
+    const { member, work, ...plan } = shortPlan(1, [], { tuning })
+    const weights = { registers: 1 } as typeof work.weights
+    return runPlan({ ...plan, member: { ...member, preVote: true }, work: { ...work, weights } })
+  }
+
+  afterEach(() => void jest.restoreAllMocks())
+
+  test('is exempt if it is behind with reduced limits, and keeps applying entries', async () => {
+    const result = await runWith(slowDown, reduced)
+    expect(result.violation).toBeUndefined()
+    expect(result.wasExempt).toBe(true)
+  })
+
+  test.each([
+    ['makes no progress', isolate, reduced],
+    ['is not behind', cutClients, reduced],
+    ['is behind with the default limits', slowDown, {}],
+  ])('violates liveness if it %s', async (_, fault, tuning) => {
+    const { violation } = await runWith(fault, tuning)
+    expect(violation?.rule).toBe('liveness')
+    expect(violation?.message).toContain('a linearizable read from')
+  })
+})
 
 describe('faults beyond the guarantees', () => {
   test.each(['lyingDisks', 'majorityWiped', 'rotEverywhere'] as const)(

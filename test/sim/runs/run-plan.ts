@@ -2,19 +2,27 @@
 
 import type { HoldOverlap } from '../../support/checkers/lock-rules.js'
 import type { Plan } from '../plans/plan.js'
+import { StepLimitError } from './first-violation.js'
 import type { MaterialCounts } from './material-counts.js'
 import { ResetRun } from './reset-run.js'
 import { RunawayRun } from './runaway-run.js'
 import { SimulationRun } from './simulation-run.js'
 
+/** Most plans take fewer than a million steps. The report of a batch shows its longest run. */
+const STEPS_MAX = 20_000_000
+
 /** Result of a run. */
 export interface SimulationResult {
   readonly seed: number
   /**
-   * The first violation. The rule comes from a checker, or is `liveness`, `banned global`, or, for
-   * an unexpected error, `crash`.
+   * The first violation. The rule comes from a checker, or is `liveness`, `hung`, `banned global`,
+   * or, for an unexpected error, `crash`.
    */
   readonly violation?: { readonly rule: string; readonly message: string }
+  /** Whether a slow member got more time to recover. Default false. */
+  readonly wasExempt?: boolean
+  /** Number of timers and turns that the simulated clock ran. Missing if the process failed. */
+  readonly steps?: number
   /** The last lines of the event log. */
   readonly lastEvents: readonly string[]
   /** Hash and number of all lines in the event log. They are the same for each run of a plan. */
@@ -44,6 +52,10 @@ export interface SimulationResult {
 export interface SimulationOptions {
   /** Called with every line of the event log. */
   readonly onLine?: (line: string) => void
+  /** Called before every step: a timer or a turn of the simulated clock. */
+  readonly onStep?: () => void
+  /** A run with more steps violates the rule `hung`. Default {@link STEPS_MAX}. */
+  readonly stepsMax?: number
 }
 
 /** Runs a plan. Never rejects: an unexpected error counts as a violation. */
@@ -51,6 +63,17 @@ export async function runPlan(
   plan: Plan,
   options: SimulationOptions = {},
 ): Promise<SimulationResult> {
+  const { stepsMax = STEPS_MAX } = options
+  let steps = 0
+  const onStep = () => {
+    if (++steps > stepsMax) throw new StepLimitError(`The run did not end within ${stepsMax} steps`)
+    options.onStep?.()
+  }
+  const result = await startRun(plan, { ...options, onStep })
+  return { ...result, steps }
+}
+
+function startRun(plan: Plan, options: SimulationOptions): Promise<SimulationResult> {
   const { resets, runaway } = plan
   if (runaway && !resets) return new RunawayRun(plan, runaway, options).run()
   return (resets ? new ResetRun(plan, resets, options) : new SimulationRun(plan, options)).run()

@@ -71,6 +71,7 @@ export class RunawayRun {
       observer: (machine) => this.#checkers.createObserver(machine),
     })
     this.#simulation.log.onLine = options.onLine
+    this.#simulation.clock.onStep = options.onStep
     this.#random = this.#simulation.fork('runaway')
     this.#firstViolation = new FirstViolation(this.#simulation.log)
   }

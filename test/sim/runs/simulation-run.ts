@@ -63,6 +63,7 @@ export class SimulationRun {
   #users: Promise<void> | undefined
   #workloads: Workloads | undefined
   #episodes: Episodes | undefined
+  #liveness: LivenessCheck | undefined
   #longestUnavailableMs = 0
   #pipeline: PipelineResult | undefined
 
@@ -79,6 +80,7 @@ export class SimulationRun {
       observer: (machine) => this.#checkers.createObserver(machine),
     })
     this.#simulation.log.onLine = options.onLine
+    this.#simulation.clock.onStep = options.onStep
     this.#firstViolation = new FirstViolation(this.#simulation.log)
     this.#clocks = new ClockSetup(this.#simulation, plan)
     this.#fleet = new Fleet(this.#simulation, {
@@ -154,10 +156,10 @@ export class SimulationRun {
   }
 
   async #checkLiveness(workloads: Workloads): Promise<CalmPeriod | undefined> {
-    const liveness = new LivenessCheck(this.#fleet, this.#plan, workloads, () =>
+    this.#liveness = new LivenessCheck(this.#fleet, this.#plan, workloads, () =>
       this.#hasViolation(),
     )
-    return liveness.run()
+    return this.#liveness.run()
   }
 
   /**
@@ -286,6 +288,7 @@ export class SimulationRun {
     return {
       seed: this.#plan.seed,
       ...(violation && { violation: violation }),
+      ...(this.#liveness?.wasExempt && { wasExempt: true }),
       lastEvents: log.lines,
       logHash: log.hash,
       logLines: log.count,

@@ -40,6 +40,8 @@ const runJobs = (process as { _tickCallback?: () => void })._tickCallback
 
 /** A {@link Clock} for tests. */
 export class VirtualClock implements Clock {
+  /** Called before each timer and each turn. If it throws, so does the call that ran the clock. */
+  onStep: (() => void) | undefined
   readonly #timers = new TimerHeap()
   #soon: (() => void)[] = []
   #turnArmed = false
@@ -85,6 +87,7 @@ export class VirtualClock implements Clock {
 
   /** Runs the pending `soon` callbacks. Callbacks that they schedule wait for the next turn. */
   turn(): void {
+    this.onStep?.()
     const work = this.#soon
     this.#soon = []
     for (const run of work) {
@@ -171,6 +174,7 @@ export class VirtualClock implements Clock {
     const next = this.#timers.take(endMs)
     if (next === undefined) return false
     this.#nowMs = Math.max(this.#nowMs, next.dueMs)
+    this.onStep?.()
     next.run()
     return true
   }
