@@ -54,6 +54,7 @@ export class Txn<
   readonly #success: Op[] = []
   readonly #failure: Op[] = []
   #backlogPrefix: string | undefined
+  #rebase: string | undefined
 
   /** @internal Created by `Client.txn`. */
   constructor(calls: Calls) {
@@ -87,6 +88,11 @@ export class Txn<
     return this
   }
 
+  /** @internal Lets the leader compute the first put from a newer value; see wire/rebase.ts. */
+  allowRebase(rebase: string): void {
+    this.#rebase = rebase
+  }
+
   /** The conditions and operations added so far. */
   get parts(): Required<TxnParts> {
     return { compare: this.#compares, success: this.#success, failure: this.#failure }
@@ -100,6 +106,7 @@ export class Txn<
   async commit(options: RequestOptions = {}): Promise<TxnResult<Then, Else>> {
     const request = createTxnRequest(this.#compares, this.#success, this.#failure)
     if (this.#backlogPrefix !== undefined) request.backlogPrefix = Buffer.from(this.#backlogPrefix)
+    if (this.#rebase !== undefined) request.rebase = this.#rebase
     const response = await this.#calls.call(
       KV.txn,
       request,

@@ -98,8 +98,11 @@ export class StoreFingerprint {
     } else if (path === KV.put.path)
       this.#rememberPut(request as Init<PutRequest>, (response as PutResponse).header)
     else if (path === KV.txn.path) {
-      const { success = [], failure = [] } = request as Init<TxnRequest>
-      const { succeeded, header } = response as TxnResponse
+      const { success = [], failure = [], rebase } = request as Init<TxnRequest>
+      const { succeeded, header, responses } = response as TxnResponse
+      // A rebased put has written another value than the request has.
+      const replaced = rebase ? responses[0]?.responsePut?.prevKv : undefined
+      if (replaced !== undefined) return this.remember(replaced)
       const ops = succeeded ? success : failure
       const put = ops.find((one) => one.requestPut !== undefined)?.requestPut
       if (put !== undefined && !ops.some(mayUndoPut)) this.#rememberPut(put, header)

@@ -168,6 +168,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 2, name: 'success', type: 'etcdserverpb.RequestOp', isRepeated: true },
     { id: 3, name: 'failure', type: 'etcdserverpb.RequestOp', isRepeated: true },
     { id: 1000, name: 'backlog_prefix', type: 'bytes' },
+    { id: 1001, name: 'rebase', type: 'string' },
   ],
   'etcdserverpb.TxnResponse': [
     { id: 1, name: 'header', type: 'etcdserverpb.ResponseHeader' },

@@ -10,7 +10,13 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { computeBackoffMs, sleep } from '../../client/internal.js'
+import {
+  applyChange,
+  computeBackoffMs,
+  encodeRebase,
+  type RelativeChange,
+  sleep,
+} from '../../client/internal.js'
 import {
   awaitCommit,
   type CommitResult,
@@ -18,6 +24,7 @@ import {
   commitWithoutMarker,
 } from '../core/commits/confirmed-commits.js'
 import { MergedWrites } from '../core/merging/merged-writes.js'
+import { type TurnParts, Turns } from '../core/turns/turns.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
 import { ConflictError } from '../stm/stm.js'
 
@@ -43,8 +50,16 @@ export interface AtomicValueChange {
   readonly after: AtomicValueState
 }
 
-/** A new value. As a string, it has no lease. */
-export type NextValue = string | { readonly text: string; readonly lease: bigint }
+/** A new value. */
+export interface NextValue {
+  readonly text: string
+  /** Default: none. */
+  readonly lease?: bigint
+  /** The same change in a form that the server may apply to a newer value. */
+  readonly relative?: RelativeChange | undefined
+  /** More writes for the same transaction. */
+  readonly also?: readonly Op[]
+}
 
 const ATTEMPTS_MAX = 100
 const BACKOFF = { minMs: 2, maxMs: 200 }
@@ -55,14 +70,14 @@ const updates = new MergedWrites()
  * Reads and changes one key.
  *
  * The last known state is cached, so a change without conflicts takes 1 round trip. After a
- * conflict, the response contains the current state for the next attempt. After every second
- * conflict, the next attempt waits for a random time, whose limit doubles, and then reads the key
- * again.
+ * conflict, the response contains the current state for the next attempt. After a second one, the
+ * client takes turns with the others.
  */
 export class AtomicValue {
   readonly client: Keyspace
   readonly key: string
   readonly #label: string
+  readonly #turnPrefix: string
   readonly #markerPrefix: string | undefined
   #lastState: AtomicValueState | undefined
 
@@ -75,6 +90,7 @@ export class AtomicValue {
     this.client = client
     this.key = key
     this.#label = label
+    this.#turnPrefix = `${key.slice(0, key.lastIndexOf('/'))}/turns/`
     this.#markerPrefix = markerPrefix
   }
 
@@ -85,8 +101,13 @@ export class AtomicValue {
     return this.#recordResponse(responses, previousState)
   }
 
+  /** Caches the result of `op.get(key)` in another request. */
+  learn(results: readonly OpResult[]): AtomicValueState {
+    return this.#recordResponse(results, this.#lastState)
+  }
+
   /**
-   * Changes the value.
+   * Changes the value. After a relative change, `before` may be a state that `next` has not seen.
    *
    * @param next returns the new value, or undefined to leave it unchanged. May be called several
    *   times.
@@ -96,31 +117,43 @@ export class AtomicValue {
    */
   async update(
     next: (state: AtomicValueState) => NextValue | undefined,
-    waiting?: WaitContext,
+    waiting = new WaitContext(this.client, {}, this.#label),
   ): Promise<AtomicValueChange> {
-    const read = () => this.read({ signal: waiting?.signal })
+    const turns = Turns.of(this.client, this.#turnPrefix)
+    const read = () => this.read({ signal: waiting.signal })
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
-    for (let attempt = 1; ; ) {
-      waiting?.throwIfEnded()
-      const value = this.#computeNext(next, before, isFresh)
-      if (value === undefined) {
-        if (isFresh) return { before, after: before }
-        before = await read()
-      } else {
+    try {
+      for (let attempt = 1; ; ) {
+        waiting.throwIfEnded()
+        const value = this.#computeNext(next, before, isFresh)
+        if (value === undefined && isFresh) return { before, after: before }
+        isFresh = true
+        if (value === undefined) {
+          before = await read()
+          continue
+        }
         const previousState = this.#lastState
-        const { text, lease } = typeof value === 'string' ? { text: value, lease: 0n } : value
-        const result = await this.#commit(before, op.put(this.key, text, { lease }), waiting)
-        if (result.succeeded) return { before, after: this.#recordWrite(text, result.revision) }
+        const needsMarker = this.#markerPrefix && this.client.guarantees.writes !== 'exactly-once'
+        const isRelative = value.relative !== undefined && !needsMarker
+        const result = await turns.commit(
+          waiting,
+          { looks: turns.mustLook(), isRelative },
+          (parts) => this.#commit(before, value, parts, !turns.isContended, waiting),
+        )
+        if (result.succeeded) return this.#recordChange(before, value, result)
         if (attempt >= ATTEMPTS_MAX) throw new ConflictError(this.#label, attempt)
         before = this.#recordResponse(result.responses, previousState)
-        if (attempt++ % 2 === 0) {
-          await this.#backOff(attempt, waiting)
-          // The state may be outdated after the delay.
-          before = await read()
-        }
+        const isSecond = attempt++ % 2 === 0
+        if (!isSecond && turns.lastFound !== 'others') continue
+        // A call that the new state refuses has nothing to wait for.
+        if (this.#computeNext(next, before, true) === undefined) return { before, after: before }
+        const results = await turns.take(waiting, { reads: [op.get(this.key)], isRelative })
+        if (results !== undefined) [before, isFresh] = [this.learn(results), false]
+        else if (isSecond) before = await this.#backOff(attempt, waiting).then(read)
       }
-      isFresh = true
+    } finally {
+      turns.end(waiting)
     }
   }
 
@@ -142,19 +175,34 @@ export class AtomicValue {
     }
   }
 
-  async #commit(before: AtomicValueState, put: Op, waiting?: WaitContext): Promise<CommitResult> {
+  async #commit(
+    before: AtomicValueState,
+    { text, lease = 0n, relative, also = [] }: NextValue,
+    turn: TurnParts,
+    mayMerge: boolean,
+    waiting: WaitContext,
+  ): Promise<CommitResult> {
     const { client, key } = this
     const markerPrefix = this.#markerPrefix
     const condition = compare(key).modRevision('=', before.modRevision)
+    const writes = [op.put(key, text, { lease }), ...turn.writes, ...also]
+    const [guard] = turn.conditions
     try {
-      if (markerPrefix === undefined) {
-        const merged = updates.tryCommit(client, { prefix: key, condition, write: put })
-        const revision = merged && (await (waiting ? awaitCommit(merged, waiting) : merged))
+      if (markerPrefix === undefined && mayMerge && writes.length === 1) {
+        const merged = updates.tryCommit(client, {
+          prefix: key,
+          condition,
+          guard,
+          write: writes[0]!,
+        })
+        const revision = merged && (await awaitCommit(merged, waiting))
         if (revision !== undefined) return { succeeded: true, responses: [], revision }
-        waiting?.throwIfEnded()
+        waiting.throwIfEnded()
       }
-      waiting ??= new WaitContext(client, {}, this.#label)
-      const transaction = { conditions: [condition], writes: [put], reads: [op.get(key)] }
+      const conditions = [condition, ...turn.conditions]
+      // A change that the leader rebases cannot make another relative change fail.
+      const rebase = relative && encodeRebase(guard ? 2 : 1, relative)
+      const transaction = { conditions, writes, reads: [op.get(key)], rebase }
       if (markerPrefix === undefined) return await commitWithoutMarker(client, transaction, waiting)
       return await ConfirmedCommits.forClient(client, markerPrefix).commit(transaction, waiting)
     } catch (error) {
@@ -180,13 +228,19 @@ export class AtomicValue {
     return this.#updateLastState(state)
   }
 
-  #recordWrite(text: string, modRevision: number): AtomicValueState {
-    return this.#updateLastState({
-      kv: undefined,
-      modRevision,
-      text,
-      receivedAtMs: this.client.clock.now(),
-    })
+  #recordChange(
+    known: AtomicValueState,
+    { text, relative }: NextValue,
+    { responses: [put], revision }: CommitResult,
+  ): AtomicValueChange {
+    const receivedAtMs = this.client.clock.now()
+    // Only a transaction that the leader has rebased returns the previous value.
+    const kv = put?.type === 'put' ? put.prev : undefined
+    const before = kv ? { kv, modRevision: kv.modRevision, text: kv.text(), receivedAtMs } : known
+    const written = kv && relative ? applyChange(relative, before.text!, text) : text
+    const after = { kv: undefined, modRevision: revision, text: written, receivedAtMs }
+    this.#updateLastState(after)
+    return { before, after }
   }
 
   /**
@@ -198,10 +252,10 @@ export class AtomicValue {
     return this.#lastState ?? state
   }
 
-  async #backOff(attempt: number, waiting?: WaitContext): Promise<void> {
+  async #backOff(attempt: number, waiting: WaitContext): Promise<void> {
     const { clock, random } = this.client
-    await sleep(clock, computeBackoffMs(BACKOFF, attempt, 'full', random), waiting?.signal)
-    waiting?.throwIfEnded()
+    await sleep(clock, computeBackoffMs(BACKOFF, attempt, 'full', random), waiting.signal)
+    waiting.throwIfEnded()
   }
 }
 

@@ -1,12 +1,17 @@
 /** A distributed counter. */
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
-import { describeValue, invalidArgument, recognizeCopies } from '../../client/internal.js'
+import {
+  ADDITION_MAX,
+  describeValue,
+  invalidArgument,
+  recognizeCopies,
+} from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { type PendingRequest, RequestQueue } from '../core/waiting/request-queue.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /**
@@ -34,8 +39,12 @@ export class CounterOverflowError extends RangeError implements ConclaveError {
 }
 recognizeCopies({ CounterOverflowError })
 
-/** Returns the new value, or undefined to leave the value as it is. */
-type Change = (current: number) => number | undefined
+interface Change {
+  /** Returns the new value, or undefined to leave the value as it is. */
+  next(current: number): number | undefined
+  /** Undefined if the change is not an addition. */
+  readonly amount?: number
+}
 
 /** A call that waits for its change, and is granted the value before it. */
 type PendingChange = PendingRequest<Change, number>
@@ -91,7 +100,7 @@ export class Counter {
       if (Number.isSafeInteger(current + amount)) return current + amount
       throw new CounterOverflowError(this.#label, current, amount)
     }
-    return (await this.#change(next, options)) + amount
+    return (await this.#change({ next, amount }, options)) + amount
   }
 
   /** Returns the value; 0 if the counter has never been used. */
@@ -107,7 +116,7 @@ export class Counter {
    */
   async set(value: number, options: WaitOptions = {}): Promise<number> {
     checkSafeInteger(value, 'value')
-    return this.#change(() => value, options)
+    return this.#change({ next: () => value }, options)
   }
 
   /**
@@ -124,12 +133,12 @@ export class Counter {
     checkSafeInteger(expected, 'expected')
     checkSafeInteger(value, 'value')
     const next = (current: number) => (current === expected ? value : undefined)
-    return (await this.#change(next, options)) === expected
+    return (await this.#change({ next }, options)) === expected
   }
 
   /** Returns the value before the change. */
-  #change(next: Change, options: WaitOptions): Promise<number> {
-    const before = this.#pendingChanges.enqueue(next, withClientTimeout(this.client, options))
+  #change(change: Change, options: WaitOptions): Promise<number> {
+    const before = this.#pendingChanges.enqueue(change, withClientTimeout(this.client, options))
     void Counter.#batches.add(this.client, this.name, this)
     return before
   }
@@ -141,8 +150,10 @@ export class Counter {
     if (requested.size === 0) return
     let batch: PendingChange[] | undefined
     let results: (number | Error)[] = []
+    let start = 0
     const next = (state: AtomicValueState) => {
-      let value = this.#parseNumber(state)
+      start = this.#parseNumber(state)
+      let value = start
       let isChanged = false
       // Callers that gave up during the first read are certain that their change was not sent.
       batch ??= listWaiting().filter((pending) => requested.has(pending))
@@ -150,7 +161,7 @@ export class Counter {
         const before = value
         pending.markSent()
         try {
-          const after = pending.request(before)
+          const after = pending.request.next(before)
           isChanged ||= after !== undefined
           value = after ?? before
           return before
@@ -158,19 +169,20 @@ export class Counter {
           return error as Error
         }
       })
-      return isChanged ? String(value) : undefined
+      const reach = batch.reduce(
+        (sum, { request }) => sum + Math.abs(request.amount ?? ADDITION_MAX),
+        Math.abs(start),
+      )
+      const relative = reach < ADDITION_MAX ? { add: value - start } : undefined
+      return isChanged ? { text: String(value), relative } : undefined
     }
-    let waiting: WaitContext | undefined
     try {
-      waiting = new WaitContext(this.client, {}, this.#label)
-      await this.#atomicValue.update(next, waiting)
+      const shift = this.#parseNumber((await this.#atomicValue.update(next)).before) - start
       for (const [i, result] of results.entries())
-        if (typeof result === 'number') batch![i]!.grant(result)
+        if (typeof result === 'number') batch![i]!.grant(result + shift)
         else batch![i]!.reject(result)
     } catch (error) {
       for (const pending of requested) pending.reject(error)
-    } finally {
-      waiting?.close()
     }
   }
 

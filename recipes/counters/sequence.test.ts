@@ -99,7 +99,7 @@ describe('misuse and failures', () => {
     const sent = worker.injectFault('Txn', 'arrivesLate')
     expect(await next(sequence)).toBe(4)
     await sim.settle((await sent)())
-    expect(await next(sequence)).toBe(5)
+    expect(await next(sequence)).toBe(6)
   })
 
   test('next() keeps waiting during an outage, until its timeout', async () => {

@@ -13,7 +13,7 @@ import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /** Options for a {@link Sequence}. */
@@ -148,13 +148,11 @@ export class Sequence {
       claim.offset = count
       count += claim.count
     }
-    const waiting = new WaitContext(this.client, {}, this.#label)
-    try {
-      const next = (state: AtomicValueState) => this.#valueAfterClaim(state, count)
-      return this.#parseStart((await this.#atomicValue.update(next, waiting)).before)
-    } finally {
-      waiting.close()
-    }
+    const next = (state: AtomicValueState) => ({
+      text: this.#valueAfterClaim(state, count),
+      relative: { add: count },
+    })
+    return this.#parseStart((await this.#atomicValue.update(next)).before)
   }
 
   #valueAfterClaim(state: AtomicValueState, count: number): string {

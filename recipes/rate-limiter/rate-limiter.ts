@@ -13,13 +13,11 @@ import {
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { getKeepMs } from '../core/turns/line.js'
+import { Turns } from '../core/turns/turns.js'
 import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
-import {
-  type WaitContext,
-  type WaitOptions,
-  withClientTimeout,
-} from '../core/waiting/wait-context.js'
+import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
 import { type Demand, TokenBucket } from './token-bucket.js'
 
@@ -67,6 +65,7 @@ export interface RateLimitResult {
 }
 
 const WAITERS_MAX = 10_000
+const PLENTY_TOKENS = 10
 /** Bounds on the time between two reads of a bucket that has too few tokens, in milliseconds. */
 const POLL_INTERVAL_MS_MIN = 5
 const POLL_INTERVAL_MS_MAX = 1_000
@@ -104,6 +103,8 @@ export class RateLimiter {
   #isServing = false
   /** Whether the bucket had too few tokens for the waiting calls when it was last read. */
   #isExhausted = false
+  /** Ends when no `acquire` call waits any more. Undefined while none needs tokens. */
+  #refill: WaitContext | undefined
 
   /**
    * @param name must not be empty or end in `/`. The limiter owns all keys under `<name>/`.
@@ -159,7 +160,10 @@ export class RateLimiter {
     if (permits > this.burst) await this.#checkBurst(permits, wait)
     const granted = this.#requests.enqueue(permits, wait)
     if (!this.#isServing) void this.#serve()
-    return granted
+    return granted.catch((error: unknown) => {
+      if (this.#requests.size === 0) this.#refill?.timeOut(0)
+      throw error
+    })
   }
 
   /**
@@ -281,7 +285,7 @@ export class RateLimiter {
     this.#dropStaleTokens()
     try {
       for (let next = this.#requests.first; next !== undefined; next = this.#requests.first) {
-        if (this.#spareTokens < next.request) await this.#waitForTokens(next.request)
+        if (this.#spareTokens < next.request) await this.#waitForTokens()
         else {
           this.#spend(next.request)
           next.grant()
@@ -295,25 +299,77 @@ export class RateLimiter {
     }
   }
 
-  /** Takes the tokens that waiting calls need. Pauses if there are too few for the first call. */
-  async #waitForTokens(firstPermits: number): Promise<void> {
+  /**
+   * Takes tokens until the first waiting call has enough. Processes that find too few take turns, so
+   * that only one of them waits for the next token.
+   */
+  async #waitForTokens(): Promise<void> {
+    const turns = Turns.of(this.client, `${this.name}/waiters/`)
+    const waiting = new WaitContext(this.client, {}, this.#label)
+    this.#refill = waiting
+    try {
+      if (!this.#expectsLine(turns)) await this.#takeForWaiters(turns, waiting)
+      for (let losses = 0; this.#missingTokens > 0 && !waiting.hasEnded; losses++) {
+        this.#isExhausted = true
+        if (losses > 0 || turns.lastFound !== 'nobody') {
+          const request = { holdMs: this.#holdMs, reads: this.#bucket.createReadOps() }
+          const results = await turns.take(waiting, request)
+          if (results !== undefined) this.#bucketTokens = this.#bucket.countIn(results)
+        }
+        await this.#waitForRefill(turns.isHeldBy(waiting), waiting)
+        if (!waiting.hasEnded) await this.#takeForWaiters(turns, waiting)
+      }
+      this.#isExhausted = false
+    } catch (error) {
+      if (error !== waiting.endError) throw error
+    } finally {
+      this.#refill = undefined
+      turns.end(waiting)
+    }
+  }
+
+  /** Whether taking tokens at once would probably overtake processes that wait. */
+  #expectsLine({ lastFound }: Turns): boolean {
+    const isRecent = this.client.clock.now() - this.#usedAtMs < POLL_INTERVAL_MS_MAX
+    if (lastFound === 'nobody' || !isRecent) return false
+    // Tokens that pile up show that the line is slower than the rate.
+    const plenty = lastFound === 'others' ? Math.min(this.burst - 1, PLENTY_TOKENS) : 0
+    return this.#bucketTokens < Math.max(this.#missingTokens, plenty)
+  }
+
+  async #waitForRefill(hasTurn: boolean, { signal }: WaitContext): Promise<void> {
+    const { clock, random } = this.client
+    const dueMs = Math.ceil(this.#computeWaitMs(this.#requests.first?.request ?? 0))
+    const ms = hasTurn ? dueMs : Math.max(POLL_INTERVAL_MS_MIN, applyJitter(dueMs, 'above', random))
+    // A timer may fire a fraction of a millisecond early.
+    if (ms > 0) await sleep(clock, Math.min(POLL_INTERVAL_MS_MAX, ms + 1), signal)
+  }
+
+  /** Takes what the bucket has, up to the need of all waiting calls. */
+  async #takeForWaiters(turns: Turns, waiting: WaitContext): Promise<void> {
     const isAbandoned = () => this.#requests.size === 0
-    const taken = await retryUntilSettled(this.client, isAbandoned, () => {
+    await retryUntilSettled(this.client, isAbandoned, async () => {
       const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
-      const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize))
-      const max = Math.max(wanted, firstPermits) - this.#spareTokens
-      const demand = { min: 1, max: Math.max(1, max), isAbandoned, taken: 0, left: 0 }
-      return this.#bucket.take(demand).then(() => this.#recordAnswer(demand))
+      const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize)) - this.#spareTokens
+      const [missing, leaveOps] = [Math.max(1, this.#missingTokens), turns.createLeaveOps(waiting)]
+      const also = (taken: number) => (taken >= missing ? leaveOps : [])
+      const keepMs = turns.isHeldBy(waiting) ? getKeepMs(this.#holdMs) : 0
+      const max = Math.max(wanted, missing)
+      const demand = { min: 1, max, isAbandoned, also, keepMs, taken: 0, left: 0 }
+      await this.#bucket.take(demand)
+      this.#spareTokens += this.#recordAnswer(demand)
+      if (also(demand.taken).length > 0) turns.end(waiting, true)
     })
-    if (taken === undefined) return
-    this.#spareTokens += taken
-    this.#isExhausted = this.#spareTokens < firstPermits
-    if (!this.#isExhausted || isAbandoned()) return
-    const pollMs = applyJitter(this.#computeWaitMs(firstPermits), 'above', this.client.random)
-    await sleep(
-      this.client.clock,
-      Math.min(POLL_INTERVAL_MS_MAX, Math.max(POLL_INTERVAL_MS_MIN, pollMs)),
-    )
+  }
+
+  /** Tokens that the first waiting call still needs. */
+  get #missingTokens(): number {
+    return (this.#requests.first?.request ?? 0) - this.#spareTokens
+  }
+
+  /** Time in which they accrue in an empty bucket, in milliseconds. */
+  get #holdMs(): number {
+    return this.#missingTokens * msPerToken(this.#bucket.rate)
   }
 
   /** Returns how many tokens were taken from the bucket. */

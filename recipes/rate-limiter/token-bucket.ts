@@ -6,7 +6,14 @@
  * equals a missing one, so the key expires once the bucket must have refilled.
  */
 
-import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
+import {
+  ConclaveError,
+  type Keyspace,
+  type Op,
+  type OpResult,
+  op,
+  type RequestOptions,
+} from '../../client/index.js'
 import { hasCode } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { LeasePool } from '../core/session/lease-pool.js'
@@ -22,6 +29,10 @@ export interface Demand {
   readonly max: number
   /** Whether the caller has stopped waiting. It then takes no tokens. */
   isAbandoned(): boolean
+  /** Returns more writes for the transaction that takes this many tokens. */
+  also?(taken: number): readonly Op[]
+  /** Minimum time for which the key stays, in milliseconds, to share the lease of another key. */
+  readonly keepMs?: number
   taken: number
   /** Tokens left after this demand and the earlier ones, including a fraction. */
   left: number
@@ -37,6 +48,7 @@ interface Request {
  * the other version must not find it re-created with this one's rate during a deployment.
  */
 const OTHER_RATE_KEEP_MS = 3_600_000
+const SAME_BUCKET_MS = 1_000
 /** Upper bound on leases that the server may report missing during one update. */
 const LOST_LEASES_MAX = 3
 
@@ -71,6 +83,16 @@ export class TokenBucket {
     return this.#refill(await this.#value.read(options)).tokens
   }
 
+  /** Returns the reads whose results {@link countIn} needs. */
+  createReadOps(): Op[] {
+    return [op.get(this.#value.key)]
+  }
+
+  /** Like {@link count}, from the results of another request. */
+  countIn(results: readonly OpResult[]): number {
+    return this.#refill(this.#value.learn(results)).tokens
+  }
+
   /** Deletes the key. */
   async reset(options: RequestOptions): Promise<void> {
     await this.#client.kv.delete(this.#value.key, options)
@@ -84,7 +106,7 @@ export class TokenBucket {
       // An idle bucket is full at any rate.
       const isFull = bucket.tokens === this.rate.burst
       const tokens = isFull ? override.burst : Math.min(bucket.tokens, override.burst)
-      return JSON.stringify({ ...bucket, tokens, override })
+      return { text: JSON.stringify({ ...bucket, tokens, override }) }
     }, waiting)
     this.rate = override
   }
@@ -97,37 +119,37 @@ export class TokenBucket {
     return TokenBucket.#batches.add(this.#client, this.#batchKey, { bucket: this, demand })
   }
 
-  #serve(requests: readonly Request[]): Promise<void> {
-    return this.#update((tokens) => {
-      let left = tokens
-      for (const { bucket, demand } of requests) {
-        const { min, max, isAbandoned } = demand
-        demand.taken = left < min || isAbandoned() ? 0 : Math.min(Math.floor(left), max)
-        left -= demand.taken
-        demand.left = left
-        bucket.rate = this.rate
-      }
-      return left
-    })
-  }
-
-  /** @param spend returns the tokens that are left. May be called several times. */
-  async #update(spend: (tokens: number) => number): Promise<void> {
+  async #serve(requests: readonly Request[]): Promise<void> {
     const { key } = this.#value
+    const demands = requests.map(({ demand }) => demand)
+    const keepMs = demands.reduce((ms, demand) => Math.max(ms, demand.keepMs ?? 0), 0)
     for (let lostLeases = 0; ; ) {
       let leases: LeasePool | undefined
       let needsLease = false
       try {
-        await this.#value.update((state) => {
+        const { before, after } = await this.#value.update((state) => {
           const bucket = this.#refill(state)
-          const tokens = spend(bucket.tokens)
+          const take = distribute(bucket.tokens, demands)
           needsLease = false
-          if (tokens === bucket.tokens) return undefined
-          leases = LeasePool.keeping(this.#client, this.#computeKeepMs(bucket))
+          if (take === 0) return undefined
+          leases = LeasePool.keeping(this.#client, Math.max(keepMs, this.#computeKeepMs(bucket)))
           const lease = leases.find(key)
           needsLease = lease === undefined
-          return lease && { text: this.#encode(bucket, tokens), lease: lease.id }
+          return (
+            lease && {
+              text: this.#encode(bucket, bucket.tokens - take),
+              lease: lease.id,
+              relative: this.#describeWithdrawal(take, bucket, state),
+              also: demands.flatMap((demand) => demand.also?.(demand.taken) ?? []),
+            }
+          )
         })
+        const shift =
+          before === after ? 0 : this.#decode(after.text!)!.tokens - demands.at(-1)!.left
+        for (const { bucket, demand } of requests) {
+          bucket.rate = this.rate
+          demand.left = Math.max(0, demand.left + shift)
+        }
         if (!needsLease) return
         await leases?.get(key)
       } catch (error) {
@@ -135,6 +157,13 @@ export class TokenBucket {
         leases?.reset()
       }
     }
+  }
+
+  #describeWithdrawal(take: number, refilled: Bucket, { receivedAtMs }: AtomicValueState) {
+    const { clock } = this.#client
+    // An old state may be from a bucket that has expired, and whose time was ahead.
+    const atMs = clock.now() - receivedAtMs < SAME_BUCKET_MS ? refilled.atMs : clock.wall()
+    return { take, atMs, msPerToken: msPerToken(this.rate), burst: this.rate.burst }
   }
 
   #encode(refilled: Bucket, tokens: number): string {
@@ -189,4 +218,17 @@ export class TokenBucket {
     refilled.atMs += elapsedMs
     return refilled
   }
+}
+
+/** Sets the answers of the demands, oldest first. Returns how many tokens they take. */
+function distribute(tokens: number, demands: readonly Demand[]): number {
+  let total = 0
+  for (const demand of demands) {
+    const left = tokens - total
+    demand.taken =
+      left < demand.min || demand.isAbandoned() ? 0 : Math.min(Math.floor(left), demand.max)
+    demand.left = left - demand.taken
+    total += demand.taken
+  }
+  return total
 }

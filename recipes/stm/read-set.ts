@@ -198,14 +198,15 @@ export class ReadSet {
     return { revision, position, found }
   }
 
-  /** Returns the id of the first target that differs in a prefetch; undefined if none does. */
+  /** Returns the first key that differs in a prefetch; undefined if none does. */
   findChanged({ found }: Prefetch): string | undefined {
-    const isChanged = ({ id, keys, isRange }: ReadTarget): boolean => {
+    for (const { id, keys, isRange } of this.#targets) {
       const kvs = found.get(id) ?? []
-      if (!isRange) return this.#isChanged(keys as Bytes, kvs[0])
-      return kvs.some((kv) => this.#isChanged(kv.key, kv))
+      if (!isRange && this.#isChanged(keys as Bytes, kvs[0])) return keyToText(keys as Bytes)
+      const kv = isRange && kvs.find((one) => this.#isChanged(one.key, one))
+      if (kv) return keyToText(kv.key)
     }
-    return this.#targets.find(isChanged)?.id
+    return undefined
   }
 
   #isChanged(key: Bytes, kv: KeyValue | undefined): boolean {

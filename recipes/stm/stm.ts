@@ -8,8 +8,8 @@
  *    Comparing with the lowest mod revision of the keys that were read would be wrong: a written
  *    key that was last changed after that revision would always count as a conflict.
  * 3. A commit that fails because of a conflict also reads everything again, so the body can run on
- *    those results at once. If the next commit fails too, wait for a random time and start with new
- *    reads.
+ *    those results at once. If the next commit fails too, take turns with the other clients
+ *    (contention.ts).
  *
  * Transactions of one client do not conflict with each other: one that reads what another is about
  * to commit runs on the result of that commit (pending-commits.ts). Where that is not possible, as
@@ -45,6 +45,7 @@ import { FailureReporter } from '../core/failure-reporter.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { Turn } from '../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
+import { Contention } from './contention.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
 import { type Prefetch, type ReadBase, ReadSet } from './read-set.js'
@@ -72,7 +73,8 @@ export interface StmOptions extends WaitOptions {
    * Prefix of the marker keys that show whether a commit with a lost response was applied. Clients
    * that use etcd or have `pipeline: 'off'` need these keys, and must be allowed to write under
    * `<markPrefix>/`. If false, such a commit fails with `outcome-unknown`. Default: `stm-marks`,
-   * or false if the user has no permission for that prefix.
+   * or false if the user has no permission for that prefix. Clients that compete for a key also take
+   * turns under this prefix.
    */
   readonly markPrefix?: string | false
   /**
@@ -170,6 +172,8 @@ class TransactionRunner<T> {
   readonly #markPrefix: string | false | undefined
   readonly #onConflict: ((attempt: number) => void) | undefined
   readonly #turn: Turn
+  /** Undefined if the transaction may write no keys of its own. */
+  readonly #contention: Contention | undefined
   /** Reads of the current attempt while its body runs. */
   #bodyReads: ReadSet | undefined
   #conflictCount = 0
@@ -189,6 +193,8 @@ class TransactionRunner<T> {
     this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
     this.#turn = new Turn(client, 'advisory')
+    if (options.markPrefix !== false)
+      this.#contention = new Contention(waiting, options.markPrefix ?? MARK_PREFIX)
   }
 
   /**
@@ -207,20 +213,27 @@ class TransactionRunner<T> {
       return await this.#runAttempts()
     } finally {
       this.#turn.end()
+      this.#contention?.end()
     }
   }
 
   async #runAttempts(): Promise<T> {
     let prefetch: Prefetch | undefined
-    for (let attempt = 1; ; attempt++) {
+    const { clock } = this.#client
+    for (let hasMadeWay = false; ; ) {
+      const startedAtMs = clock.now()
       const outcome = await this.#runAttempt(prefetch)
       if (outcome.done) return outcome.value
-      this.#reportConflict(attempt)
+      const { changed } = outcome
+      // Making way for a line is not a conflict. Counting all but the first time bounds the loop.
+      if (changed === undefined && this.#contention?.hasMadeWay && !hasMadeWay) hasMadeWay = true
+      else this.#reportConflict(this.#conflictCount + 1)
+      const attempt = this.#conflictCount
       if (attempt >= this.#attemptsMax) throw new ConflictError('The transaction', attempt)
-      const isFresh = prefetch === undefined
-      prefetch = isFresh ? outcome.prefetch : undefined
-      if (prefetch === undefined) await this.#backOff(attempt)
-      const hasWaited = await this.#turn.take(`stm ${outcome.changed}`, this.#waiting)
+      const hasTurn = await this.#contention?.wait(changed, attempt > 1, clock.now() - startedAtMs)
+      prefetch = prefetch === undefined && !hasTurn ? outcome.prefetch : undefined
+      if (prefetch === undefined && !hasTurn) await this.#backOff(attempt)
+      const hasWaited = await this.#turn.take(`stm ${changed}`, this.#waiting)
       if (hasWaited) prefetch = undefined
     }
   }
@@ -333,7 +346,11 @@ class TransactionRunner<T> {
   async #commit(reads: ReadSet, writes: WriteSet): Promise<PositionedResult> {
     if (writes.size === 0) return { ...(await this.#confirmReads(reads)), position: 0 }
     const transaction = { ...this.#createTransactionSpec(reads, writes), writes: writes.ops() }
-    const committing = this.#sendCommit(transaction)
+    const { conditions } = transaction
+    const hasRoom = Math.max(conditions.length, writes.size) + MARKER_OPS < this.#opsMax
+    const contended = hasRoom && conditions.length > 0 ? writes.keys : undefined
+    const send = (spec: TransactionSpec) => this.#sendCommit(spec)
+    const committing = this.#contention?.commit(transaction, contended, send) ?? send(transaction)
     const pending = this.#findPendingCommits()
     const settle = pending?.add(writes.keys, (key) => writes.getState(key) ?? reads.getState(key))
     const position = pending?.position ?? 0

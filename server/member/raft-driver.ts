@@ -19,6 +19,7 @@ import type {
   Message,
   SnapshotMetadata,
 } from '../../client/wire/generated/raft.js'
+import { EntryType, MessageType } from '../../client/wire/generated/raft.js'
 import type { MemberConfig } from '../config/config.js'
 import { APPLY_RETRY_MS } from '../config/limits.js'
 import type { Tuning } from '../config/tuning.js'
@@ -27,6 +28,7 @@ import { Raft, type RaftStatus, type Ready } from '../raft/raft.js'
 import { ApplyQueue } from './apply-queue.js'
 import type { BootResult } from './boot.js'
 import { CommitNotices } from './commit-notices.js'
+import { Rebaser } from './leader/rebaser.js'
 import type { MemberObserver } from './observer.js'
 
 /** Handlers for Raft's output. */
@@ -69,6 +71,7 @@ export class RaftDriver {
   readonly #raft: Raft
   readonly #queue: ApplyQueue
   readonly #notices: CommitNotices
+  #rebaser: Rebaser | undefined
   #isPassScheduled = false
   #isApplyScheduled = false
   #isInstalling = false
@@ -107,6 +110,9 @@ export class RaftDriver {
     this.#input(() => {
       for (const message of messages) {
         this.#notices.onReceived(message)
+        if (message.type === MessageType.PROPOSE)
+          for (const [i, entry] of message.entries.entries())
+            if (entry.type === EntryType.NORMAL) entry.data = this.#rebase(entry.data, i)
         this.#raft.step(message)
       }
     })
@@ -132,7 +138,7 @@ export class RaftDriver {
 
   /** Proposes an entry. @throws {ProposalDropped} if there is no leader or a limit is reached. */
   propose(data: Uint8Array, ignoresLimit?: boolean): void {
-    this.#raft.propose(data, ignoresLimit)
+    this.#raft.propose(this.#rebase(data, 0), ignoresLimit)
     this.#schedulePass()
   }
 
@@ -216,6 +222,15 @@ export class RaftDriver {
     }
   }
 
+  /** @param offset number of entries that Raft appends before this one. */
+  #rebase(data: Uint8Array, offset: number): Uint8Array {
+    if (!Rebaser.mayApply(data) || this.#isInstalling || this.#isStopped) return data
+    const { role, lastIndex } = this.#raft.state
+    if (role !== 'leader') return data
+    this.#rebaser ??= new Rebaser(this.#options.booted.state.machine)
+    return this.#rebaser.rewrite(data, lastIndex + 1 + offset)
+  }
+
   // Output.
 
   #schedulePass(): void {
@@ -236,7 +251,10 @@ export class RaftDriver {
     try {
       for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) {
         observer?.ready?.(ready, raft.state)
-        if (ready.leadership !== undefined) events.onLeadershipChanged()
+        if (ready.leadership !== undefined) {
+          this.#rebaser = undefined
+          events.onLeadershipChanged()
+        }
         if (ready.messages.length > 0) this.#notices.send(ready.messages)
         if (ready.persist !== undefined) this.#persist(ready.persist)
         isWriting ||= ready.persist?.mustSync === true

@@ -933,6 +933,8 @@ export interface TxnRequest {
   failure: RequestOp[]
   /** Not in etcd. The transaction adds work under this prefix, and is refused before the store is full. */
   backlogPrefix: Uint8Array
+  /** Not in etcd. JSON that lets the leader compute the first put from a newer value of its key. */
+  rebase: string
 }
 /** Codec for `etcdserverpb.TxnRequest`. */
 export const TxnRequest: Codec<TxnRequest> = {
@@ -943,6 +945,7 @@ export const TxnRequest: Codec<TxnRequest> = {
       success: init.success?.map((item) => RequestOp.create(item)) ?? [],
       failure: init.failure?.map((item) => RequestOp.create(item)) ?? [],
       backlogPrefix: init.backlogPrefix ?? NO_BYTES,
+      rebase: init.rebase ?? '',
     }
   },
   encode(message: Init<TxnRequest>, w: Writer = Writer.create()): Writer {
@@ -953,6 +956,7 @@ export const TxnRequest: Codec<TxnRequest> = {
     if (message.failure)
       for (const item of message.failure) RequestOp.encode(item, w.uint32(26).fork()).ldelim()
     if (message.backlogPrefix?.length) w.uint32(8002).bytes(message.backlogPrefix)
+    if (message.rebase) w.uint32(8010).string(message.rebase)
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: TxnRequest): TxnRequest {
@@ -965,6 +969,7 @@ export const TxnRequest: Codec<TxnRequest> = {
         success: [],
         failure: [],
         backlogPrefix: NO_BYTES,
+        rebase: '',
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -980,6 +985,9 @@ export const TxnRequest: Codec<TxnRequest> = {
             break
           case 8002:
             message.backlogPrefix = readBytes(reader)
+            break
+          case 8010:
+            message.rebase = readString(reader)
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')

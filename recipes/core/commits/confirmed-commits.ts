@@ -26,12 +26,14 @@ export interface TransactionSpec {
   readonly writes: readonly Op[]
   /** Operations to run if a condition fails. */
   readonly reads: readonly Op[]
+  /** See client/wire/rebase.ts. Ignored with a marker, which cannot tell what was written. */
+  readonly rebase?: string | undefined
 }
 
 /** The outcome of a transaction. */
 export interface CommitResult {
   readonly succeeded: boolean
-  /** Results of the reads. Empty if the transaction succeeded. */
+  /** Results of the reads, or of the writes of a transaction without a marker. */
   readonly responses: readonly OpResult[]
   /** Revision of the writes, or of the store at the time of the reads. */
   readonly revision: number
@@ -253,17 +255,17 @@ export class ConfirmedCommits {
  */
 export async function commitWithoutMarker(
   client: Keyspace,
-  { conditions, writes, reads }: TransactionSpec,
+  { conditions, writes, reads, rebase }: TransactionSpec,
   waiting: WaitContext,
 ): Promise<CommitResult> {
-  const running = client
+  const txn = client
     .txn()
     .if(...conditions)
     .then(...writes)
     .else(...reads)
-    .commit()
-  const { succeeded, responses, revision } = await awaitCommit(running, waiting)
-  return { succeeded, responses: succeeded ? [] : responses, revision }
+  // The client may come from an older copy of the package.
+  if (rebase !== undefined) txn.allowRebase?.(rebase)
+  return awaitCommit(txn.commit(), waiting)
 }
 
 /** Awaits a commit until its wait ends. */

@@ -13,6 +13,8 @@ export interface ConditionalWrite {
   /** Prefix of all keys that the condition reads and that the write changes. */
   readonly prefix: string
   readonly condition: Compare
+  /** A second condition, on keys that no merged write changes. */
+  readonly guard?: Compare | undefined
   readonly write: Op
 }
 
@@ -63,6 +65,7 @@ async function commitTogether(client: Keyspace, writes: readonly ConditionalWrit
     const { succeeded, revision } = await client
       .txn()
       .if(...writes.map(({ condition }) => condition))
+      .if(...writes.flatMap(({ guard }) => guard ?? []))
       .then(...writes.map(({ write }) => write))
       .commit()
     return succeeded ? revision : undefined

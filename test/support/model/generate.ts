@@ -180,7 +180,13 @@ export class CallGenerator {
   #txn(store: StoreRevisions, depth: number): TxnRequest {
     const branch = () => this.#list(this.#opsMax, () => this.#op(store, depth))
     const compare = this.#list(2, () => this.#compare(store))
-    return { backlogPrefix: new Uint8Array(), compare, success: branch(), failure: branch() }
+    return {
+      backlogPrefix: new Uint8Array(),
+      rebase: '',
+      compare,
+      success: branch(),
+      failure: branch(),
+    }
   }
 
   #op(store: StoreRevisions, depth: number): RequestOp {

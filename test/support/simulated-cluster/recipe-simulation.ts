@@ -6,6 +6,7 @@
  * counted, so that tests can check the documented costs of recipes.
  */
 
+import { sleep } from '../../../client/host/clock.js'
 import { type Log, silentLog } from '../../../client/host/log.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
 import { type Client, connect } from '../../../client/index.js'
@@ -34,6 +35,8 @@ export interface Worker {
   readonly calls: Map<string, number>
   /** Number of events that the worker's watches have received. */
   readonly events: { count: number }
+  /** Delay of all responses, and whether unary calls lose `TxnRequest.rebase`, as with etcd. */
+  readonly link: { distanceMs: number; dropsRebase: boolean }
   /**
    * Applies a fault to the next call to this method. Resolves once the call has been made, with a
    * function that continues the request.
@@ -71,7 +74,7 @@ export class RecipeSimulation {
    */
   worker(name: string, log: Log = silentLog, pipeline: 'auto' | 'off' = 'off'): Worker {
     const clock = new MemberClock(this.members.clock)
-    const link = new FaultyTransport(this.members.network.createView(name))
+    const link = new FaultyTransport(this.members.network.createView(name), clock)
     const client = connect({
       endpoints: this.members.machines.map(({ clientUrl }) => clientUrl),
       transport: link,
@@ -83,7 +86,7 @@ export class RecipeSimulation {
     const { calls, events } = link
     const injectFault = link.injectFault.bind(link)
     const clearFaults = link.clearFaults.bind(link)
-    const worker = { name, client, clock, calls, events, injectFault, clearFaults }
+    const worker = { name, client, clock, calls, events, link, injectFault, clearFaults }
     this.workers.push(worker)
     return worker
   }
@@ -152,10 +155,14 @@ export class RecipeSimulation {
 class FaultyTransport implements Transport {
   readonly calls = new Map<string, number>()
   readonly events = { count: 0 }
+  distanceMs = 0
+  dropsRebase = false
   readonly #inner: Transport
+  readonly #clock: MemberClock
   #faults: { method: string; fault: RequestFault; sent: (go: () => Promise<void>) => void }[] = []
 
-  constructor(inner: Transport) {
+  constructor(inner: Transport, clock: MemberClock) {
+    this.#clock = clock
     this.#inner = inner
   }
 
@@ -171,21 +178,26 @@ class FaultyTransport implements Transport {
     const inner = this.#inner.connect(address)
     return {
       call: (method, request, options) => {
-        const send = () => inner.call(method, request, options)
-        return this.#callWithFault(nameOf(method.path), send)
+        const sent = this.dropsRebase ? { ...request, rebase: '' } : request
+        const send = () => inner.call(method, sent, options)
+        const result = this.#callWithFault(nameOf(method.path), send)
+        return this.distanceMs ? result.finally(() => sleep(this.#clock, this.distanceMs)) : result
       },
       stream: (method, options) => {
         this.#count(nameOf(method.path))
         const stream = inner.stream(method, options)
-        if (nameOf(method.path) !== 'Watch') return stream
+        const isWatch = nameOf(method.path) === 'Watch'
+        if (!isWatch && !this.distanceMs) return stream
         const receive = stream.receive.bind(stream)
         stream.receive = (receiver) =>
           receive({
             ...receiver,
             message: (message) => {
-              this.events.count += (message as WatchResponse).events.length
-              receiver.message(message)
+              if (isWatch) this.events.count += (message as WatchResponse).events.length
+              this.#deliver(() => receiver.message(message))
             },
+            end: () => this.#deliver(() => receiver.end?.()),
+            close: (error) => this.#deliver(() => receiver.close(error)),
           })
         return stream
       },
@@ -209,6 +221,11 @@ class FaultyTransport implements Transport {
     if (injected.fault === 'refused')
       throw new RpcError(Status.RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded')
     throw new RpcError(Status.UNAVAILABLE, 'the connection broke before the response arrived')
+  }
+
+  #deliver(run: () => void): void {
+    if (this.distanceMs) this.#clock.after(this.distanceMs, run)
+    else run()
   }
 
   #count(method: string): void {

@@ -72,6 +72,9 @@ export const DATA_SCENARIOS: Scenarios = {
     expect(await limiter.tryAcquire()).toBe(false)
     await limiter.reset()
     expect(await limiter.available()).toBe(1)
+    // Waiting and repeated writes use the keys for turns, which are optional.
+    await limiter.setLimit({ limit: 1, intervalMs: 150 })
+    for (let i = 0; i < 4; i++) await limiter.acquire()
   },
   async 'stm: read a key'({ user, root, name }) {
     await root.kv.put(name, '1')

@@ -1,0 +1,83 @@
+/** Lets a transaction that keeps losing on a key take turns with the other writers of that key. */
+
+import { createHash } from 'node:crypto'
+import type { CommitResult, TransactionSpec } from '../core/commits/confirmed-commits.js'
+import { Turns } from '../core/turns/turns.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
+
+/** Upper bound on the time that a slow body can claim for its turn, in milliseconds. */
+const HOLD_MS_MAX = 10_000
+
+/** Other users of the prefix must not learn the key. */
+const toSegment = (key: string) => `${createHash('sha256').update(key).digest('hex').slice(0, 16)}/`
+
+/** The turns of one transaction. It is in one line at a time, so two cannot wait for each other. */
+export class Contention {
+  readonly #waiting: WaitContext
+  readonly #root: string
+  /** The line that the transaction has joined. */
+  #joined: Turns | undefined
+  /** The line that had to be empty for the last commit. */
+  #checked: Turns | undefined
+
+  constructor(waiting: WaitContext, markPrefix: string) {
+    this.#waiting = waiting
+    this.#root = `${markPrefix}/turns/`
+  }
+
+  /** Whether the last commit had the condition that a line is empty. */
+  get hasMadeWay(): boolean {
+    return this.#checked !== undefined
+  }
+
+  /**
+   * Sends a commit, with up to one more condition or write, before it returns.
+   *
+   * @param writtenKeys undefined if the commit is to stay as it is.
+   */
+  commit(
+    spec: TransactionSpec,
+    writtenKeys: Iterable<string> | undefined,
+    send: (spec: TransactionSpec) => Promise<CommitResult>,
+  ): Promise<CommitResult> {
+    const held = this.#joined?.isHeldBy(this.#waiting) ? this.#joined : undefined
+    const lines = held ? [] : Array.from(writtenKeys ?? [], (key) => this.#getTurns(key))
+    this.#checked = lines.find((turns) => turns.mustLook())
+    const turns = held ?? this.#checked ?? lines[0]
+    if (turns === undefined || writtenKeys === undefined) return send(spec)
+    return turns.commit(this.#waiting, { looks: this.hasMadeWay }, ({ conditions, writes }) =>
+      send({
+        conditions: [...spec.conditions, ...conditions],
+        writes: [...spec.writes, ...writes],
+        reads: spec.reads,
+      }),
+    )
+  }
+
+  /**
+   * Waits for a turn after a failed commit, unless an immediate retry is likely to succeed. Returns
+   * whether the transaction has just got one.
+   *
+   * @param changed a key that another client has changed.
+   * @param attemptMs how long the attempt took.
+   */
+  async wait(changed: string | undefined, isRepeated: boolean, attemptMs: number) {
+    const turns = changed === undefined ? this.#checked : this.#getTurns(changed)
+    this.#checked = undefined
+    if (turns === undefined) return false
+    if (changed !== undefined && !isRepeated && turns.lastFound !== 'others') return false
+    if (turns !== this.#joined) this.end()
+    this.#joined = turns
+    const holdMs = Math.min(HOLD_MS_MAX, 2 * attemptMs)
+    return (await turns.take(this.#waiting, { holdMs })) !== undefined
+  }
+
+  /** Leaves the line. */
+  end(): void {
+    this.#joined?.end(this.#waiting)
+  }
+
+  #getTurns(key: string): Turns {
+    return Turns.of(this.#waiting.client, this.#root, key, toSegment)
+  }
+}
