@@ -4,6 +4,7 @@ import { ConclaveError, type Holder } from '../../client/index.js'
 import { checkNotNegative, checkOptionNames, type Known } from '../../client/internal.js'
 import { hasCode, isTransient } from '../core/errors.js'
 import { describeHolder } from '../core/waiting/wait-timeout.js'
+import { describeOwnHold } from '../locks/enclosing-locks.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
 import type { ScopeOptions } from './options.js'
 
@@ -62,6 +63,7 @@ async function acquireSoon(mutex: Mutex, waitMs: number, signal?: AbortSignal): 
 }
 
 function createBusyError({ name }: Mutex, waitMs: number, heldBy?: Holder): ConclaveError {
-  const message = `The lock '${name}' is still held after ${waitMs} ms.${describeHolder(heldBy)} Try again later, or raise waitMs.`
+  const advice = describeOwnHold(heldBy) ?? 'Try again later, or raise waitMs.'
+  const message = `The lock '${name}' is still held after ${waitMs} ms.${describeHolder(heldBy)} ${advice}`
   return new ConclaveError('busy', message, { timeoutReason: 'busy', heldBy })
 }

@@ -1,6 +1,7 @@
 /** The rule that decides when a queued key gets the lock. Each kind of lock has its own rule. */
 
 import type { Compare, Holder, Op, OpResult, RequestOptions } from '../../client/index.js'
+import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { WatchTarget } from '../core/waiting/wait-for-change.js'
 
@@ -12,10 +13,20 @@ export interface Blockers {
   readonly reason: string
 }
 
+/** What a policy sees of a `KeyOwnership`. */
+export interface GrantedKey {
+  readonly session: SessionLease
+  readonly key: string
+  readonly state: 'held' | 'released' | 'lost'
+  readonly signal: AbortSignal
+}
+
 /** Decides whether a key is granted. A policy that keeps state must be created for each attempt. */
 export interface GrantPolicy {
   /** If set, a new key is granted whenever no key has this prefix. It must include the new key. */
   readonly queuePrefix?: string
+  /** Equal for policies of one lock that accept the same keys. Default: all of them do. */
+  readonly variant?: number | undefined
   /** Conditions for creating the key, in addition to the condition that it does not exist yet. */
   joinConditions?(): readonly Compare[]
   /**
@@ -31,6 +42,8 @@ export interface GrantPolicy {
   createReadOps(token: number | undefined): readonly Op[]
   /** Returns what blocks the key with the create revision `token`. Undefined if it is granted. */
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined
+  /** Called once the key is held. */
+  onGranted?(held: GrantedKey): void
   /** Reads the oldest holder, for a timeout error. Undefined if there is none. */
   readHolder(options: RequestOptions): Promise<Holder | undefined>
 }

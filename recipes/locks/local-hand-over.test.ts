@@ -75,12 +75,12 @@ test('a caller does not adopt a key that the late deletion of a waiter will remo
   const { mutex, worker } = await sim.createContestant('b')
   const controller = new AbortController()
   mutex.acquire({ signal: controller.signal }).catch(() => {})
-  const next = mutex.acquire()
   await sim.run(100)
   const deletion = worker.injectFault('Txn', 'arrivesLate')
   // The retry of the deletion, and the join of the next caller.
   for (const fault of ['refused', 'answerLost'] as const) void worker.injectFault('Txn', fault)
   controller.abort()
+  const next = mutex.acquire()
   await sim.run(1_000)
   await sim.settle(lock.release())
   const { key, fencingToken } = await sim.settle(next)

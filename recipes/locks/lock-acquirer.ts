@@ -10,10 +10,12 @@ import {
   type WaitOptions,
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
+import { rethrowNamingOwnHold } from './enclosing-locks.js'
 import type { GrantPolicy } from './grant-policy.js'
 import { type AcquireRequest, KeyOwnership, LockAttempt } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'
 import { type LockSubject, observeAcquisition, observeHold } from './lock-telemetry.js'
+import { waitInSharedPlace } from './shared-places.js'
 
 /** Runs the steps of an acquisition: get a session, get the local lock, queue on the server. */
 export class LockAcquirer {
@@ -44,13 +46,18 @@ export class LockAcquirer {
     request: AcquireRequest,
     options: WaitOptions,
   ): Promise<KeyOwnership> {
-    return this.#runObserved(options, async (localLock, waiting) => {
-      waiting.setHolderReader((read) => policy.readHolder(read))
-      const shared = await localLock.acquire(waiting, request.shareAs)
-      if (shared !== undefined) return shared as KeyOwnership
-      const held = await new LockAttempt(policy, localLock, waiting, this.#label, request).run()
-      return held!
-    })
+    const { value, shareAs } = request
+    const text = typeof value === 'string' ? value : [Buffer.from(value).toString('base64')]
+    const groupId = JSON.stringify([this.#label, policy.variant, shareAs, text])
+    return this.#runObserved(options, (localLock, callerWait, session) => {
+      callerWait.setHolderReader((read) => policy.readHolder(read))
+      return waitInSharedPlace(session, groupId, callerWait, async (waiting) => {
+        const shared = await localLock.acquire(waiting, shareAs)
+        if (shared !== undefined) return shared as KeyOwnership
+        const held = await new LockAttempt(policy, localLock, waiting, this.#label, request).run()
+        return held!
+      })
+    }).catch(rethrowNamingOwnHold)
   }
 
   /**

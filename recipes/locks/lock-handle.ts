@@ -4,6 +4,7 @@ import type { Compare } from '../../client/index.js'
 import type { Activity } from '../../client/internal.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
+import { type EnclosingLock, runHolding } from './enclosing-locks.js'
 import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
@@ -81,8 +82,7 @@ export class LockHandle implements AsyncDisposable {
 }
 
 /** The part of a handle that {@link useHandle} needs. */
-interface Releasable {
-  readonly held: boolean
+interface Releasable extends EnclosingLock {
   readonly released: boolean
   readonly activity?: Activity | undefined
   release(): Promise<void>
@@ -100,9 +100,10 @@ export async function useHandle<H extends Releasable, T>(
   work: (handle: H) => T | Promise<T>,
 ): Promise<T> {
   const { activity } = handle
+  const run = () => runHolding(handle, () => work(handle))
   let result: T
   try {
-    result = await (activity === undefined ? work(handle) : activity.run(() => work(handle)))
+    result = await (activity === undefined ? run() : activity.run(run))
   } catch (error) {
     if (handle.held) activity?.fail(error)
     // The caller gets the error thrown by `work`.

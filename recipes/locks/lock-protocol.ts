@@ -117,6 +117,7 @@ export class LockAttempt {
       return held
     } finally {
       if (held === undefined) await this.#withdraw()
+      else this.#policy.onGranted?.(held)
     }
   }
 
@@ -128,7 +129,8 @@ export class LockAttempt {
     let held: KeyOwnership | undefined
     try {
       this.#token = token
-      const { blockers } = await this.#decide()
+      let { blockers } = await this.#decide()
+      while (blockers?.watched.length === 0) blockers = (await this.#decide()).blockers
       // A granted key must not be deleted, even if the wait has ended.
       if (blockers === undefined) this.#token = undefined
       this.#waiting.throwIfEnded()
@@ -140,6 +142,7 @@ export class LockAttempt {
       throw error
     } finally {
       if (held === undefined) await this.#withdraw()
+      else this.#policy.onGranted?.(held)
     }
   }
 

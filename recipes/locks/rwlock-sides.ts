@@ -1,12 +1,12 @@
 /** The read side and the write side of a read-write lock. */
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import type { KeyValue } from '../../client/index.js'
 import { checkHandler, checkInternalCall } from '../core/checks/values.js'
 import { UpgradeError } from '../core/errors.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionRunner } from '../core/session/session-runner.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
+import { type EnclosingLock, findEnclosingLocks } from './enclosing-locks.js'
 import type { GrantPolicy } from './grant-policy.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
@@ -15,17 +15,8 @@ import { ReadLock, WriteLock } from './rwlock-handles.js'
 import { type RWKind, RWLockKeys } from './rwlock-keys.js'
 import { Slots } from './slots.js'
 
-/**
- * A read lock that `using` acquired in the current asynchronous context, and the read locks of the
- * `using` calls around it.
- */
-interface ReadContext {
-  readonly lock: ReadLock
-  readonly side: RWLockSide
-  readonly outer: ReadContext | undefined
-}
-
-const readContexts = new AsyncLocalStorage<ReadContext | undefined>()
+/** The side whose `using` has acquired each read lock. */
+const readSides = new WeakMap<EnclosingLock, RWLockSide>()
 
 /** Code shared by the read side and the write side. */
 abstract class RWLockSide {
@@ -128,10 +119,9 @@ export class ReadSide extends RWLockSide {
    */
   async using<T>(work: (lock: ReadLock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
     checkHandler(work, 'work')
-    return useHandle(await this.acquire(options), (lock) => {
-      const reading = { lock, side: this, outer: readContexts.getStore() }
-      return readContexts.run(reading, () => work(lock))
-    })
+    const lock = await this.acquire(options)
+    readSides.set(lock, this)
+    return useHandle(lock, work)
   }
 
   /**
@@ -201,11 +191,11 @@ export class WriteSide extends RWLockSide {
   /** Rejects a request that would wait for the caller's own read lock. */
   #rejectUpgrade(): void {
     const { client } = this.sessionRunner
-    for (let reading = readContexts.getStore(); reading !== undefined; reading = reading.outer) {
-      const { lock, side } = reading
+    for (const lock of findEnclosingLocks()) {
+      const side = readSides.get(lock)
       const isSame =
-        side.sessionRunner.client === client && side.keys.queue.name === this.keys.queue.name
-      if (isSame && lock.held) throw new UpgradeError(`The lock '${this.keys.queue.name}'`)
+        side?.sessionRunner.client === client && side.keys.queue.name === this.keys.queue.name
+      if (isSame) throw new UpgradeError(`The lock '${this.keys.queue.name}'`)
     }
   }
 }

@@ -49,17 +49,9 @@ export class SemaphoreKeys {
     this.range = { prefix: `${this.claimsName}/` }
   }
 
-  /**
-   * Returns an operation that reads the oldest claims. With `before`, it reads only claims that
-   * were created before that revision.
-   */
-  createOldestClaimsOp(limit: number, before?: number): Op<GetOpResult> {
-    return op.get(this.range, {
-      sort: 'createRevision',
-      order: 'ascending',
-      limit,
-      ...(before !== undefined && { maxCreateRevision: before - 1 }),
-    })
+  /** Returns an operation that reads the oldest claims. */
+  createOldestClaimsOp(limit: number): Op<GetOpResult> {
+    return op.get(this.range, { sort: 'createRevision', order: 'ascending', limit })
   }
 
   /** Reads the limit and all claims. 1 round trip. */

@@ -14,10 +14,11 @@ import {
 import { withToJson } from '../../client/internal.js'
 import { LimitError } from '../core/errors.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import type { Blockers, GrantPolicy } from './grant-policy.js'
+import type { Blockers, GrantedKey, GrantPolicy } from './grant-policy.js'
 import { createNewestKeysOp, describeKeyInFront, LockQueue, toHolder } from './lock-queue.js'
 import type { SemaphoreKeys } from './semaphore-keys.js'
 import { decodeClaim, decodeLimit, sumPermits } from './semaphore-value.js'
+import { findClaimsToPut, wakeFollowers } from './semaphore-wake.js'
 
 /** Number of claims to read while the limit is unknown. */
 const ASSUMED_LIMIT = 100
@@ -34,8 +35,8 @@ const ASSUMED_LIMIT = 100
  * - The first waiter, whose predecessor has been granted, watches the limit and the deletion of
  *   older claims.
  * - Every other waiter watches its predecessor's key. That key changes when it is deleted, or when
- *   the predecessor gets its permits and puts the key a second time. The predecessor does that only
- *   if another claim is behind it.
+ *   it fits within the limit: the first waiter, once granted, puts its own key and the later keys
+ *   that fit a second time. That wakes all waiters that get permits, and the new first waiter.
  *
  * After the limit has been lowered, the granted claims can exceed it, so the sum of permits does
  * not show which claims were granted. Waiters behind a claim that is older than the last change of
@@ -52,7 +53,8 @@ export class SemaphorePolicy implements GrantPolicy {
   readonly #expected: number | undefined
   /** Last known limit. */
   #limit: number
-  #hasFollower = false
+  /** The claims whose followers this one wakes once it is granted. */
+  #claimsToPut: readonly KeyValue[] = []
 
   constructor(keys: SemaphoreKeys, permits: number, expected: number | undefined) {
     this.#keys = keys
@@ -61,9 +63,12 @@ export class SemaphorePolicy implements GrantPolicy {
     this.#limit = expected ?? ASSUMED_LIMIT
   }
 
-  /** Whether another claim was behind this one when it was granted. */
-  get hasFollower(): boolean {
-    return this.#hasFollower
+  get variant(): number | undefined {
+    return this.#expected
+  }
+
+  onGranted(held: GrantedKey): void {
+    if (this.#claimsToPut.length > 0) void wakeFollowers(held, this.#claimsToPut)
   }
 
   joinConditions(): Compare[] {
@@ -82,7 +87,7 @@ export class SemaphorePolicy implements GrantPolicy {
     const own = token === undefined ? 2 : 1
     return [
       op.get(this.#keys.limit.key),
-      this.#keys.createOldestClaimsOp(count, token),
+      this.#keys.createOldestClaimsOp(count),
       createNewestKeysOp(this.#keys.range, own, token, false),
     ]
   }
@@ -95,14 +100,15 @@ export class SemaphorePolicy implements GrantPolicy {
     if (limit === undefined || this.permits > limit)
       throw new LimitError(this.#keys.name, { permits: this.permits }, limit)
     if (limitKv !== undefined) this.#keys.limit.keep(limitKv, this.#expected !== undefined)
-    const isComplete = oldest!.kvs.length < this.#limit + 2
-    const needsMore = !isComplete && limit > this.#limit
+    const older = oldest!.kvs.filter(({ createRevision }) => createRevision < token)
+    const isComplete = older.length < this.#limit + 2
+    // With a higher limit, the read may lack older claims, or followers that fit.
+    const needsMore = oldest!.kvs.length === this.#limit + 2 && limit > this.#limit
     this.#limit = limit
     if (needsMore) return { watched: [], reason: 'the limit has changed' }
-    const older = oldest!.kvs.filter(({ createRevision }) => createRevision < token)
     const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
     if (taken + this.permits <= limit) {
-      this.#hasFollower = oldest!.count > older.length + 1
+      this.#claimsToPut = findClaimsToPut(oldest!.kvs.slice(older.length), limit - taken)
       return undefined
     }
     const before = last!.kvs.find(({ createRevision }) => createRevision < token)!

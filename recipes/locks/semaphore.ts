@@ -10,9 +10,8 @@ import { type SessionBase, SessionRunner, withRelease } from '../core/session/se
 import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
-import type { KeyOwnership } from './lock-protocol.js'
 import type { Participant } from './mutex.js'
-import { notifyNextWaiter, Permit } from './permit.js'
+import { Permit } from './permit.js'
 import { SemaphoreKeys, toPermitParticipants } from './semaphore-keys.js'
 import { SemaphorePolicy } from './semaphore-policy.js'
 import {
@@ -126,7 +125,7 @@ export class Semaphore {
       { value: encodeClaim(claim) },
       pickWaitOptions(options),
     )
-    return this.#createPermit(held, policy, claim.owner)
+    return new Permit(held, claim.owner, claim.permits)
   }
 
   /**
@@ -146,7 +145,7 @@ export class Semaphore {
         const request = { value: encodeClaim(claim) }
         const rest = { signal: waiting.signal, timeoutMs: Number.POSITIVE_INFINITY }
         const held = await this.#acquirer.tryAcquire(policy, [], request, rest)
-        return held && this.#createPermit(held, policy, claim.owner)
+        return held && new Permit(held, claim.owner, claim.permits)
       },
     )
   }
@@ -182,7 +181,8 @@ export class Semaphore {
       (session, waiting) => this.#slots(session).resume(this.#label, readClaims, policyOf, waiting),
     )
     if (resumed === undefined) return undefined
-    return this.#createPermit(resumed.held, resumed.policy, decodeClaim(resumed.kv).owner)
+    const { owner, permits } = decodeClaim(resumed.kv)
+    return new Permit(resumed.held, owner, permits)
   }
 
   /**
@@ -229,13 +229,6 @@ export class Semaphore {
         `permits must not exceed the limit of ${this.#expected}, but is ${permits}.`,
       )
     return { owner: this.owner, permits }
-  }
-
-  #createPermit(held: KeyOwnership, policy: SemaphorePolicy, owner: string): Permit {
-    // The next waiter watches this key, so a put wakes it.
-    if (policy.hasFollower)
-      void notifyNextWaiter(held, encodeClaim({ owner, permits: policy.permits, granted: true }))
-    return new Permit(held, owner, policy.permits)
   }
 }
 

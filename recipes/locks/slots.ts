@@ -12,9 +12,8 @@ import { LockAttempt } from './lock-protocol.js'
 const SLOTS_MAX = 10_000
 
 /** An ownership that an earlier process left on the lease. */
-export interface ResumedOwnership<L extends GrantPolicy> {
+export interface ResumedOwnership {
   readonly held: KeyOwnership
-  readonly policy: L
   readonly kv: KeyValue
 }
 
@@ -63,12 +62,12 @@ export class Slots {
    * @param policyOf returns the grant policy of a key. Undefined if the key is not part of this
    *   queue.
    */
-  async resume<L extends GrantPolicy>(
+  async resume(
     label: string,
     read: (signal: AbortSignal) => Promise<KeyValue[]>,
-    policyOf: (kv: KeyValue) => L | undefined,
+    policyOf: (kv: KeyValue) => GrantPolicy | undefined,
     waiting: WaitContext,
-  ): Promise<ResumedOwnership<L> | undefined> {
+  ): Promise<ResumedOwnership | undefined> {
     for (const kv of await read(waiting.signal)) {
       waiting.throwIfEnded()
       const policy = kv.lease === this.#session.id ? policyOf(kv) : undefined
@@ -77,7 +76,7 @@ export class Slots {
       await localLock.acquire(waiting)
       const attempt = new LockAttempt(policy, localLock, waiting, label, { value: '' })
       const held = await attempt.resume(kv.createRevision)
-      if (held !== undefined) return { held, policy, kv }
+      if (held !== undefined) return { held, kv }
     }
     return undefined
   }

@@ -132,7 +132,8 @@ export class LocalLock {
       const caller: QueuedCaller = { shareAs, resolve: grant }
       this.#queue.push(caller)
       const removeListener = waiting?.onEnd((error) => {
-        this.#queue.splice(this.#queue.indexOf(caller), 1)
+        // Callers that share their places give up the newest one.
+        this.#queue.splice(this.#queue.at(-1) === caller ? -1 : this.#queue.indexOf(caller), 1)
         reject(error)
       })
     })

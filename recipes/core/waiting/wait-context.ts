@@ -105,10 +105,10 @@ export class WaitContext {
     this.#callerSignal = signal
     this.#timeoutMs = timeoutMs
     this.#outer = outer ?? (signal && contexts.get(signal))
-    const onAbort = () => this.#end(this.#createAbortError(signal?.reason))
+    const onAbort = () => this.end(this.#createAbortError(signal?.reason))
     if (signal?.aborted) onAbort()
     else this.#listen(signal, timeoutMs, onAbort)
-    if (outer !== undefined) this.#closers.push(outer.onEnd((error) => this.#end(error)))
+    if (outer !== undefined) this.#closers.push(outer.onEnd((error) => this.end(error)))
   }
 
   #listen(
@@ -121,7 +121,7 @@ export class WaitContext {
       this.#closers.push(() => signal.removeEventListener('abort', onAbort))
     }
     if (this.#session !== undefined)
-      this.#closers.push(this.#session.onLost((error) => this.#end(error)))
+      this.#closers.push(this.#session.onLost((error) => this.end(error)))
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return
     const timer: Timer = this.client.clock.after(timeoutMs, () => this.timeOut(timeoutMs))
     this.#closers.push(() => timer.cancel())
@@ -165,6 +165,11 @@ export class WaitContext {
     this.#outer?.setObstacle(obstacle)
   }
 
+  /** What blocks the wait now. Undefined if it waits for the cluster. */
+  get obstacle(): Obstacle | undefined {
+    return this.#getObstacle()
+  }
+
   /** Sets how a timeout finds the holder, for this wait and for the outer wait. */
   setHolderReader(read: HolderReader): void {
     this.#readHolder = read
@@ -181,7 +186,7 @@ export class WaitContext {
 
   /** Ends the wait as if its time limit of `timeoutMs` milliseconds had been reached. */
   timeOut(timeoutMs: number): void {
-    this.#end(this.#createTimeoutError(`Timed out after ${timeoutMs} ms`))
+    this.end(this.#createTimeoutError(`Timed out after ${timeoutMs} ms`))
   }
 
   /** Throws if the wait has ended, the session is lost or the client is closed. */
@@ -238,7 +243,8 @@ export class WaitContext {
       throw new ConclaveError('closed', 'The client is closed. Create a new one.')
   }
 
-  #end(error: Error): void {
+  /** Ends the wait with this error, unless it has ended. */
+  end(error: Error): void {
     if (this.#endError !== undefined) return
     this.#endError = error
     for (const listener of this.#endListeners?.drain() ?? []) listener(error)
