@@ -32,6 +32,7 @@ import {
 } from './kv/request-checks.js'
 import { Txn } from './kv/txn.js'
 import { LeaseClient } from './lease/lease.js'
+import { TtlLeases } from './lease/ttl-leases.js'
 import type { Keyspace } from './namespace/keyspace.js'
 import { getNamespace, type Namespace, type NamespaceDependencies } from './namespace/namespace.js'
 import { SERVICE_NAMES } from './options/names.js'
@@ -101,8 +102,8 @@ export class Client implements Keyspace, AsyncDisposable {
     this.#namespaceDeps = this.#createNamespaceDeps()
     if (options.namespace !== undefined)
       this.#namespace = getNamespace(this.#namespaceDeps, options.namespace)
-    const { calls, streams, lease, feeds } = this.#namespaceDeps
-    this.kv = this.#namespace?.kv ?? new KvClient(calls, streams)
+    const { calls, streams, lease, ttlLeases, feeds } = this.#namespaceDeps
+    this.kv = this.#namespace?.kv ?? new KvClient(calls, streams, { leases: ttlLeases, prefix: '' })
     this.lease = this.#namespace?.lease ?? lease
     const sync = new MemberSync(this.#connection, this.#calls)
     this.cluster = new ClusterClient(this.#calls, sync)
@@ -322,12 +323,14 @@ export class Client implements Keyspace, AsyncDisposable {
 
   #createNamespaceDeps(): NamespaceDependencies {
     const connection = this.#connection
-    const { clock, timeoutMs } = connection
+    const { clock, random, timeoutMs } = connection
+    const lease = new LeaseClient(connection, this.#calls)
     return {
       connection,
       calls: this.#calls,
       streams: { clock, timeoutMs, stream: (method, options) => this.stream(method, options) },
-      lease: new LeaseClient(connection, this.#calls),
+      lease,
+      ttlLeases: new TtlLeases({ clock, random, lease }),
       feeds: createFeedSourceProvider(connection),
       namespaces: new WeakValues(),
       guarantees: () => this.guarantees,

@@ -86,6 +86,7 @@ export type {
   RangeOptions,
   RangeResult,
   ReadOptions,
+  TtlOptions,
   UpdateOptions,
 } from './kv/requests.js'
 export type { Txn, TxnParts } from './kv/txn.js'

@@ -34,6 +34,7 @@ export {
 } from './kv/request-checks.js'
 export { encodeValue, schemaCheck } from './kv/value-codec.js'
 export type { LeaseBinding } from './lease/lease-binder.js'
+export { TtlLeases } from './lease/ttl-leases.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'
 export { Fifo } from './pipeline/fifo.js'

@@ -2,6 +2,8 @@
 
 import type { Calls, Streams } from '../calls/calls.js'
 import { checkFunction, checkTimeoutMs, toBoolean, toCount, toPositiveCount } from '../checks.js'
+import { invalidArgument } from '../errors.js'
+import type { TtlLeases } from '../lease/ttl-leases.js'
 import type { Known } from '../options/known-names.js'
 import { KV_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -14,11 +16,17 @@ import {
   type UpdateResult,
   updateKey,
 } from './guarded-writes.js'
+import { toKeyText } from './key-text.js'
 import { type KeyValue, toKeyValue } from './key-value.js'
 import { type Range, toRange, toRangeOrPrefix } from './range.js'
 import { type PagesOptions, type PiecesOptions, RangeCursor } from './range-cursor.js'
 import { RangeReader, readPages } from './range-pieces.js'
-import { checkOptions, checkSignalAndMetadata, pickRequestOptions } from './request-checks.js'
+import {
+  checkOptions,
+  checkSignalAndMetadata,
+  checkTtlSeconds,
+  pickRequestOptions,
+} from './request-checks.js'
 import {
   createDeleteRequest,
   createPutRequest,
@@ -31,6 +39,7 @@ import {
   type RangeOptions,
   type RangeResult,
   type ReadOptions,
+  type TtlOptions,
   toDeleteResult,
   toPutResult,
   toRangeResult,
@@ -40,6 +49,12 @@ import { TypedKv } from './typed-kv.js'
 import type { ValueCodec } from './value-codec.js'
 
 const EMPTY_BYTES = new Uint8Array(0)
+
+/** The client's leases for keys with a TTL, and the prefix of the namespace that uses them. */
+interface Expiry {
+  readonly leases: TtlLeases
+  readonly prefix: string
+}
 
 /** Default number of keys per page. */
 const PAGE_SIZE = 1_000
@@ -59,9 +74,11 @@ const PAGE_SIZE = 1_000
 export class KvClient {
   readonly #calls: Calls
   readonly #reader: RangeReader
+  readonly #expiry: Expiry | undefined
 
   /** @internal Created by the client. Without `streams`, large ranges are read in pages. */
-  constructor(calls: Calls, streams?: Streams) {
+  constructor(calls: Calls, streams?: Streams, expiry?: Expiry) {
+    this.#expiry = expiry
     this.#calls = calls
     this.#reader = new RangeReader(calls, streams)
   }
@@ -153,18 +170,22 @@ export class KvClient {
   }
 
   /**
-   * Puts a key. Without `lease`, the key has no lease afterwards, even if it had one.
+   * Puts a key. Without `lease` or `ttlSeconds`, the key has no lease afterwards, even if it had one.
    *
    * @throws {ConclaveError} `lease-not-found`, `no-space`, `request-too-large`, `outcome-unknown`.
    */
   async put(
     key: Bytes,
     value: Bytes,
-    options: RequestOptions & PutOptions = {},
+    options: RequestOptions & PutOptions & TtlOptions = {},
   ): Promise<PutResult> {
     checkOptions(options, KV_NAMES.put, 'kv.put()')
     const request = createPutRequest(key, value, options)
-    return toPutResult(await this.#calls.call(KV.put, request, 'write', options))
+    if (options.ttlSeconds === undefined)
+      return toPutResult(await this.#calls.call(KV.put, request, 'write', options))
+    const put = (lease: bigint, rest: RequestOptions) =>
+      this.#calls.call(KV.put, { ...request, lease }, 'write', rest)
+    return toPutResult(await this.#writeWithTtl(key, options, put))
   }
 
   /** Deletes a key, or all keys in a range. A string or byte array is a single key. */
@@ -188,10 +209,13 @@ export class KvClient {
   async create(
     key: Bytes,
     value: Bytes,
-    options: RequestOptions & GuardedOptions = {},
+    options: RequestOptions & GuardedOptions & TtlOptions = {},
   ): Promise<GuardedResult<KeyValue>> {
-    checkOptions(options, KV_NAMES.guarded, 'kv.create()')
-    return createKey(this.#calls, key, value, options)
+    checkOptions(options, KV_NAMES.create, 'kv.create()')
+    if (options.ttlSeconds === undefined) return createKey(this.#calls, key, value, options)
+    return this.#writeWithTtl(key, options, (lease, rest) =>
+      createKey(this.#calls, key, value, { ...rest, lease }),
+    )
   }
 
   /**
@@ -261,6 +285,20 @@ export class KvClient {
    */
   withCodec<Out, In = Out>(codec: ValueCodec<Out, In>): TypedKv<Out, In> {
     return new TypedKv(this, codec)
+  }
+
+  #writeWithTtl<T>(
+    key: Bytes,
+    options: RequestOptions & PutOptions & TtlOptions,
+    write: (lease: bigint, options: RequestOptions) => Promise<T>,
+  ): Promise<T> {
+    const ttlMs = 1_000 * checkTtlSeconds(options.ttlSeconds!, 'ttlSeconds')
+    if (options.lease !== undefined || options.ignoreLease)
+      throw invalidArgument(
+        'A key has one lease. Pass only one of ttlSeconds, lease and ignoreLease.',
+      )
+    const { leases, prefix } = this.#expiry!
+    return leases.write(prefix + toKeyText(toKey(key)), ttlMs, options, write)
   }
 }
 

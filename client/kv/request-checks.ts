@@ -99,7 +99,7 @@ export function checkWait(
 }
 
 /** Longest TTL that etcd allows, in seconds. */
-const TTL_SECONDS_MAX = 9_000_000_000
+export const TTL_SECONDS_MAX = 9_000_000_000
 
 /** Checks the TTL of a lease, in seconds. @throws {ConclaveError} `invalid-argument`. */
 export function checkTtlSeconds(ttlSeconds: number, name: string): number {

@@ -74,6 +74,16 @@ export interface PutOptions {
   readonly ignoreLease?: boolean
 }
 
+/** Lets the key of `kv.put` or `kv.create` expire. */
+export interface TtlOptions {
+  /**
+   * Time from the call until the key is deleted, in whole seconds. It may stay a sixteenth and 3 s
+   * longer. The key shares a lease with others, so do not revoke or renew that lease. Not allowed
+   * with `lease` or `ignoreLease`. Default: the key does not expire.
+   */
+  readonly ttlSeconds?: number | undefined
+}
+
 /** Options for `kv.create` and `kv.replace`. */
 export interface GuardedOptions {
   /**

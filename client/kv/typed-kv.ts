@@ -20,6 +20,7 @@ import type {
   RangeOptions,
   RangeResult,
   ReadOptions,
+  TtlOptions,
   UpdateOptions,
 } from './requests.js'
 import { encodeValue, type ValueCodec } from './value-codec.js'
@@ -196,7 +197,7 @@ export class TypedKv<Out, In = Out> {
   async put(
     key: Bytes,
     value: In,
-    options: RequestOptions & Omit<PutOptions, 'ignoreValue'> = {},
+    options: RequestOptions & Omit<PutOptions, 'ignoreValue'> & TtlOptions = {},
   ): Promise<TypedPutResult<Out>> {
     const result = await this.#kv.put(key, encodeValue(this.#codec, value), options)
     const { prev } = result
@@ -216,7 +217,7 @@ export class TypedKv<Out, In = Out> {
   async create(
     key: Bytes,
     value: In,
-    options: RequestOptions & GuardedOptions = {},
+    options: RequestOptions & GuardedOptions & TtlOptions = {},
   ): Promise<GuardedResult<TypedKeyValue<Out>>> {
     const result = await this.#kv.create(key, encodeValue(this.#codec, value), options)
     return result.succeeded ? result : { ...result, existing: this.#decode(result.existing) }

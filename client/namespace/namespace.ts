@@ -15,6 +15,7 @@ import { KvClient } from '../kv/kv.js'
 import type { Range } from '../kv/range.js'
 import { Txn } from '../kv/txn.js'
 import type { LeaseClient } from '../lease/lease.js'
+import type { TtlLeases } from '../lease/ttl-leases.js'
 import type { Guarantees } from '../pipeline/guarantees.js'
 import type { ClientEvents } from '../store/monitor.js'
 import type { Listener } from '../typed-events.js'
@@ -32,6 +33,7 @@ export interface NamespaceDependencies {
   readonly calls: Calls
   readonly streams: Streams
   readonly lease: LeaseClient
+  readonly ttlLeases: TtlLeases
   readonly feeds: FeedSourceProvider
   readonly guarantees: () => Guarantees
   /** The namespaces in use, by prefix. */
@@ -72,7 +74,8 @@ export class Namespace implements Keyspace {
     this.prefix = keys.bytes
     this.#deps = deps
     this.#calls = new NamespacedCalls(deps.calls, keys)
-    this.kv = new KvClient(this.#calls, new NamespacedStreams(deps.streams, keys))
+    const expiry = { leases: deps.ttlLeases, prefix: toKeyText(keys.bytes) }
+    this.kv = new KvClient(this.#calls, new NamespacedStreams(deps.streams, keys), expiry)
     this.lease = deps.lease.withCalls(this.#calls)
     const feeds: FeedSourceProvider = (requireLeader) =>
       new NamespacedFeeds(deps.feeds(requireLeader), keys)

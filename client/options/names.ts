@@ -11,6 +11,7 @@ import type {
   PutOptions,
   RangeOptions,
   ReadOptions,
+  TtlOptions,
   UpdateOptions,
 } from '../kv/requests.js'
 import type { KeepAliveListener } from '../lease/keep-alive.js'
@@ -60,7 +61,8 @@ export const KV_NAMES = Object.freeze({
   read: withRequestNames<ReadOptions>(READ),
   range: withRequestNames<RangeOptions>(RANGE),
   pages: withRequestNames<PagesOptions>({ ...RANGE, pageSize: true }),
-  put: withRequestNames<PutOptions>(PUT),
+  put: withRequestNames<PutOptions & TtlOptions>({ ...PUT, ttlSeconds: true }),
+  create: withRequestNames<{ lease: unknown } & TtlOptions>({ lease: true, ttlSeconds: true }),
   delete: withRequestNames<DeleteOptions>(DELETE),
   guarded: withRequestNames<{ lease: unknown }>({ lease: true }),
   update: withRequestNames<UpdateOptions>({ lease: true, attemptsMax: true, attempts: true }),

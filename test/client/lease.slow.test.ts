@@ -6,6 +6,20 @@ import { subject } from '../support/client/subject.js'
 import { expectFailure } from '../support/outcome.js'
 
 subject('lease', (server) => {
+  test('keys with ttlSeconds share leases, and expire', async () => {
+    const view = server.client.namespace(server.keyPrefix)
+    const keys = Array.from({ length: 50 }, (_, i) => `${i}`)
+    await Promise.all(keys.map((key) => view.kv.put(key, '', { ttlSeconds: 600 })))
+    const { kvs } = await view.kv.getAll({ all: true })
+    expect(new Set(kvs.map(({ lease }) => lease)).size).toBeLessThanOrEqual(2)
+    expect((await view.lease.timeToLive(kvs[0]!.lease)).grantedTtlSeconds).toBeGreaterThanOrEqual(
+      600,
+    )
+    const { revision } = await view.kv.create('short', '', { ttlSeconds: 1 })
+    for await (const _ of view.watch('short', { startRevision: revision + 1 })) break
+    expect(await view.kv.count({ all: true })).toBe(50)
+  })
+
   test('a revoked lease deletes its keys', async () => {
     const lease = await server.client.lease.grant(60)
     expect(lease.ttlSeconds).toBe(60)
