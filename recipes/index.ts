@@ -11,9 +11,13 @@ export type { LockOptions } from './coordinator/acquire-lock.js'
 export { Coordinator, type CoordinatorHealth } from './coordinator/coordinator.js'
 export type { FetchOptions } from './coordinator/host/service-fetch.js'
 export type { Name } from './coordinator/keys.js'
+export type { OnceOptions, OnceRun } from './coordinator/once.js'
 export type {
+  CoordinatorConfigOptions,
+  CoordinatorLimiterOptions,
   CoordinatorOptions,
   CoordinatorQueueOptions,
+  CoordinatorSemaphoreOptions,
   JobOptions,
   LeadOptions,
   ScopeOptions,

@@ -1,10 +1,12 @@
 /** Queries and actions for locks and leaders. */
 
 import { ConclaveError } from '../../client/index.js'
+import { CoordinatorKeys } from '../../recipes/coordinator/keys.js'
 import { hasCode } from '../../recipes/core/errors.js'
 import { listReleasedLocks } from '../../recipes/inspect/deleted.js'
 import { listTerms } from '../../recipes/inspect/lock-history.js'
 import { Reader } from '../../recipes/inspect/reader.js'
+import { toSemaphorePath } from '../../recipes/inspect/semaphores.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 
@@ -22,7 +24,8 @@ export const queries = {
       return { path: held.path, held }
     } catch (error) {
       if (!hasCode(error, 'not-found')) throw error
-      const path = name.startsWith('./') ? name.slice(2) : `${prefix}/${kind}s/${name}`
+      const own = toSemaphorePath(new CoordinatorKeys(prefix), name) ?? `${prefix}/${kind}s/${name}`
+      const path = name.startsWith('./') ? name.slice(2) : own
       await checkReadable(context, path)
       return { path, held: undefined }
     }

@@ -153,6 +153,11 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     return this.#validationError
   }
 
+  /** @internal Why the cluster keeps refusing to read the keys. */
+  describeReadRefusal(): string | undefined {
+    return this.#failureReporter.problem
+  }
+
   /** Time since the connection was lost, in milliseconds; 0 while connected. */
   get staleForMs(): number {
     return this.#staleSinceMs === undefined ? 0 : this.client.clock.now() - this.#staleSinceMs

@@ -6,10 +6,11 @@ import {
   checkOptionNames,
   checkPositiveMs,
   checkString,
-  invalidArgument,
   messageOf,
   recognizeCopies,
+  TtlLeases,
 } from '../../client/internal.js'
+import type { Config } from '../config/config.js'
 import { checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { waitForAbort } from '../core/retry/abort.js'
@@ -25,7 +26,10 @@ import { LeaderSelector } from '../leadership/leader-selector.js'
 import type { LeaderWork } from '../leadership/leader-term.js'
 import { useHandle } from '../locks/lock-handle.js'
 import { type Lock, Mutex } from '../locks/mutex.js'
+import type { Semaphore } from '../locks/semaphore.js'
+import type { Topic, TopicOptions } from '../pubsub/pubsub.js'
 import type { Queue } from '../queue/queue.js'
+import type { RateLimiter } from '../rate-limiter/rate-limiter.js'
 import { checkOwn, type RunningHealthChecks } from '../registry/health.js'
 import type { Registration } from '../registry/registration.js'
 import { Registry } from '../registry/registry.js'
@@ -35,17 +39,35 @@ import { warnOfDuplicate } from './duplicates.js'
 import { findLocalAddress } from './host/local-address.js'
 import { closeOnSignals, createInstanceName } from './host/process-node.js'
 import { type FetchOptions, ServiceFetch } from './host/service-fetch.js'
-import { CoordinatorKeys, DEFAULT_PREFIX, encodeName, type Name, SHARED_SCOPE } from './keys.js'
 import {
+  CoordinatorKeys,
+  DEFAULT_PREFIX,
+  encodeName,
+  type Name,
+  ONCE_SUFFIX,
+  SHARED_SCOPE,
+} from './keys.js'
+import { NamedRecipes } from './named-recipes.js'
+import { checkOnceOptions, OnceCall, type OnceOptions, type OnceRun } from './once.js'
+import {
+  CONFIG_NAMES,
+  type CoordinatorConfigOptions,
+  type CoordinatorLimiterOptions,
   type CoordinatorOptions,
   type CoordinatorQueueOptions,
+  type CoordinatorSemaphoreOptions,
   checkCoordinatorOptions,
+  checkSameOptions,
   chooseScope,
   JOB_NAMES,
   type JobOptions,
   LEAD_NAMES,
   type LeadOptions,
+  LIMITER_NAMES,
   QUEUE_NAMES,
+  type ScopeOptions,
+  SEMAPHORE_NAMES,
+  TOPIC_NAMES,
 } from './options.js'
 import {
   checkRegisterOptions,
@@ -54,6 +76,8 @@ import {
 } from './own-registration.js'
 import { OwnServers } from './own-servers.js'
 import { OwnedQueue } from './owned-queue.js'
+import { OwnedSemaphore } from './owned-recipes.js'
+import type { Owner } from './owner.js'
 import { RunningCallbacks } from './running-callbacks.js'
 import { type Drain, shutDown } from './shutdown.js'
 import { Startup } from './startup.js'
@@ -66,7 +90,7 @@ export interface CoordinatorHealth {
    * - `up`: the cluster responds, and the registration and all jobs are in effect.
    * - `starting`: the cluster responds, but some of them are not in effect yet.
    * - `down`: the cluster does not respond, has an alarm or refuses this user; a registration,
-   *   leader, job or consumer cannot work; or the `health` check fails.
+   *   leader, job, consumer or configuration cannot work; or the `health` check fails.
    * - `closing`: `close()` has been called.
    */
   readonly status: 'up' | 'starting' | 'down' | 'closing'
@@ -79,8 +103,8 @@ const HEALTH_TIMEOUT_MS = 900
 const PROBLEMS_MAX = 20
 
 /**
- * Registers a service, and gives it locks, leaders, jobs and queues. Create one per process. It
- * connects on first use.
+ * Registers a service, and gives it locks, leaders, jobs, queues and other recipes. Create one per
+ * process. It connects on first use.
  *
  * @example
  * const app = new Coordinator({ service: 'orders' })
@@ -110,6 +134,9 @@ export class Coordinator implements AsyncDisposable {
   readonly #leaders = new Map<string, LeaderSelector>()
   readonly #crons = new Map<string, Cron>()
   readonly #queues = new Map<string, OwnedQueue<unknown, never>>()
+  readonly #owner: Owner
+  readonly #named: NamedRecipes
+  readonly #closeListeners = new Set<() => void>()
   readonly #servers: OwnServers
   readonly #forgetIdentity: () => void
   readonly #drained = new AbortController()
@@ -152,6 +179,8 @@ export class Coordinator implements AsyncDisposable {
     const ownPaths = [services, locks, leaders, cron].map((path) => `${path}/${service}`)
     this.#probe = new ClusterProbe(this.client, [this.prefix, ...ownPaths])
     this.#handlers = new RunningCallbacks(this.client.log)
+    this.#owner = this.#createOwner()
+    this.#named = new NamedRecipes(this.#owner)
     this.#servers = new OwnServers(this.client)
     this.#forgetIdentity = warnOfDuplicate(this.client, options)
   }
@@ -306,20 +335,90 @@ export class Coordinator implements AsyncDisposable {
    */
   queue<Out, In = Out>(name: Name, options: CoordinatorQueueOptions<Out, In> = {}): Queue<Out, In> {
     checkOptionNames(options, QUEUE_NAMES)
-    const path = `${this.#keys.queues}/${encodeName(name)}`
-    if (this.#isClosed) throw this.#createClosedError()
+    const path = this.#usePath('queues', name)
     let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
     if (queue === undefined || queue.isClosed) {
       const owner = { handlers: this.#handlers, mayStart: () => this.#mayStart() }
       queue = new OwnedQueue(this.client, path, lendSessions(options, this.#sessions), owner)
-      this.#probe.addPath(path)
       this.#queues.set(path, queue as OwnedQueue<unknown, never>)
-    } else checkSameOptions(path, queue.options, options)
+    } else checkSameOptions(`The queue '${path}'`, queue.options, options)
     return queue
   }
 
   /**
-   * Resolves when the cluster responds, and the registration and the jobs so far are in effect.
+   * Runs `work` on one instance, and stores its result. All other calls with this name, concurrent or
+   * later, return that result. If `work` throws or its process dies, the next caller runs it.
+   *
+   * @returns the result as JSON gives it back, also to the caller that ran the work.
+   * @throws the error thrown by this call's `work`.
+   * @throws {LostError} if the lease was lost before the result was known to be stored.
+   * @throws {ConclaveError} `invalid-value`: the work is done, but its result is not JSON or exceeds
+   *   1 MiB; `busy`: the instance in `heldBy` still runs it after `waitMs`; `unavailable`,
+   *   `cancelled`, `permission-denied`, `closed`, ….
+   */
+  async once<T>(
+    name: Name,
+    work: (run: OnceRun) => T | Promise<T>,
+    options: OnceOptions = {},
+  ): Promise<T> {
+    checkHandler(work, 'work')
+    checkOnceOptions(options)
+    this.#owner.checkMayHold()
+    const mutex = new Mutex(this.#sessions, this.#usePath('locks', name, options) + ONCE_SUFFIX)
+    const key = this.#usePath('once', name, options)
+    return new OnceCall(this.#owner, mutex, key, options).run(work) as Promise<T>
+  }
+
+  /**
+   * Returns a semaphore whose permits this instance holds. `close()` waits for the callbacks of
+   * `using`, and frees other permits without waiting.
+   *
+   * @throws {ConclaveError} `invalid-argument`; `closed`.
+   */
+  semaphore(name: Name, options: CoordinatorSemaphoreOptions = {}): Semaphore {
+    checkOptionNames(options, SEMAPHORE_NAMES)
+    const { shared: _, ...rest } = options
+    return new OwnedSemaphore(this.#owner, this.#usePath('semaphores', name, options), rest)
+  }
+
+  /**
+   * Returns a rate limiter that all instances share. Call it for each request if you like: the
+   * coordinator keeps only the last 1,000 limiters, and the key of an idle one expires.
+   *
+   * @throws {ConclaveError} `invalid-argument`; `closed`.
+   */
+  limiter(name: Name, options: CoordinatorLimiterOptions): RateLimiter {
+    checkOptionNames(options, LIMITER_NAMES)
+    const { shared: _, ...rest } = options
+    return this.#named.getLimiter(this.#usePath('limiters', name, options), rest)
+  }
+
+  /**
+   * Returns a configuration, which follows its key until it or the coordinator is closed. The first
+   * call for a name sets its options, and later ones return the same object.
+   *
+   * @throws {ConclaveError} `invalid-argument`, also if a later call has other options; `closed`.
+   */
+  config<T>(name: Name, options: CoordinatorConfigOptions<T> = {}): Config<T> {
+    checkOptionNames(options, CONFIG_NAMES)
+    const { shared: _, ...rest } = options
+    return this.#named.getConfig(this.#usePath('config', name, options), rest)
+  }
+
+  /**
+   * Returns the topic with this name, which all services share. The first call with options sets
+   * them for later calls. `close()` waits for pending messages, and ends subscriptions without an error.
+   *
+   * @throws {ConclaveError} `invalid-argument`, also if a later call has other options; `closed`.
+   */
+  topic<Out, In = Out>(name: Name, options: TopicOptions<Out, In> = {}): Topic<Out, In> {
+    checkOptionNames(options, TOPIC_NAMES)
+    return this.#named.getTopic(this.#usePath('topics', name), options)
+  }
+
+  /**
+   * Resolves when the cluster responds, the registration and the jobs so far are in effect, and the
+   * configurations have been read.
    *
    * @param options `timeoutMs` defaults to that of the client.
    * @throws {ConclaveError} `unavailable`, `permission-denied`, `cancelled`, `closed`, ….
@@ -330,6 +429,7 @@ export class Coordinator implements AsyncDisposable {
     await this.#startup.waitUntilReady(options, async (signal) => {
       await this.#sessions.get({ signal })
       await this.#probe.read({ signal })
+      await Promise.all(this.#named.configs.map((config) => config.waitUntilRead(signal)))
     })
   }
 
@@ -406,11 +506,45 @@ export class Coordinator implements AsyncDisposable {
     return this.close()
   }
 
+  #createOwner(): Owner {
+    return {
+      client: this.client,
+      sessions: this.#sessions,
+      ttlLeases: new TtlLeases(this.client),
+      handlers: this.#handlers,
+      requests: this.#fetch.pending,
+      checkMayHold: () => {
+        if (this.#refusesLocks) throw this.#createClosedError()
+      },
+      checkOpen: () => {
+        if (this.#isClosed) throw this.#createClosedError()
+      },
+      onClosed: (listener) => {
+        this.#closeListeners.add(listener)
+        return () => this.#closeListeners.delete(listener)
+      },
+    }
+  }
+
+  /** Returns the path for a name, and adds it to the probe. Without `scope`, the path has none. */
+  #usePath(folder: keyof CoordinatorKeys, name: Name, scope?: ScopeOptions): string {
+    const parent = scope ? `/${chooseScope(this.service, scope)}` : ''
+    const path = `${this.#keys[folder]}${parent}/${encodeName(name)}`
+    this.#owner.checkOpen()
+    this.#probe.addPath(path)
+    return path
+  }
+
   /** Describes the background work that has stopped, or that the cluster keeps refusing. */
   #listProblems(): string[] {
     const { registrations } = this.#registry
     const { failure } = this.#startup
-    const parts = [...registrations, ...this.#leaders.values(), ...this.#crons.values()]
+    const parts = [
+      ...registrations,
+      ...this.#leaders.values(),
+      ...this.#crons.values(),
+      ...this.#named.configs,
+    ]
     const isUnhealthy = registrations.some(({ instance }) => instance.status === 'down')
     return [
       failure && messageOf(failure),
@@ -455,6 +589,7 @@ export class Coordinator implements AsyncDisposable {
     }
     await shutDown(this.client, parts, timeoutMs)
     this.#isClosed = true
+    for (const listener of this.#closeListeners) listener()
     this.#servers.end()
     this.#handlers.forgetCallers()
     this.#fetch.close()
@@ -516,16 +651,4 @@ function createJob(name: string, when: string | Date, options: JobOptions): Cron
   const hasRule = (rest.catchUp ?? rest.graceMs ?? rest.windowMs) !== undefined
   const lateness = !hasRule && ({ catchUp: 'all', windowMs: DEFAULTS.graceMs } as const)
   return { name, schedule: when, ...rest, ...lateness }
-}
-
-/** Codecs and functions cannot be compared, so only their presence counts. */
-function checkSameOptions(path: string, first: object, later: object): void {
-  for (const [name, value] of Object.entries(later)) {
-    const set: unknown = Reflect.get(first, name)
-    if (value === undefined || value === set) continue
-    if (typeof value === typeof set && typeof value !== 'number') continue
-    throw invalidArgument(
-      `The queue '${path}' is already open with another ${name}. Pass its options in the first call.`,
-    )
-  }
 }

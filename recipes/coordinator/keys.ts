@@ -6,6 +6,12 @@
  *     <prefix>/leaders/<scope>/<name>/…         election
  *     <prefix>/cron/<scope>/…                   cron group
  *     <prefix>/queues/<name>/…                  queue
+ *     <prefix>/semaphores/<scope>/<name>/…      semaphore
+ *     <prefix>/limiters/<scope>/<name>/…        rate limiter
+ *     <prefix>/config/<scope>/<name>            configuration
+ *     <prefix>/topics/<name>/…                  topic
+ *     <prefix>/once/<scope>/<name>              result of `once`
+ *     <prefix>/locks/<scope>/<name>@once/…      mutex of `once`
  *
  * `<scope>` is a service or `@shared`. `<name>` is one segment, so no name lies under another.
  */
@@ -13,7 +19,7 @@
 import { describeValue, invalidArgument } from '../../client/internal.js'
 
 /**
- * Name of a lock, leader, job or queue. An array is a name in parts: `'a'` is the same as `['a']`,
+ * Name of a lock, job or other recipe. An array is a name in parts: `'a'` is the same as `['a']`,
  * and `['order', 7]` the same as `['order', '7']`.
  */
 export type Name = string | readonly (string | number | bigint)[]
@@ -22,6 +28,9 @@ export const DEFAULT_PREFIX = 'conclave'
 
 /** Scope of what belongs to no service. No service can have this name. */
 export const SHARED_SCOPE = '@shared'
+
+/** Ends the path of the mutex that a running `once` holds. No encoded name contains `@`. */
+export const ONCE_SUFFIX = '@once'
 
 /** Returns the segment for a name. @throws {ConclaveError} `invalid-argument`. */
 export function encodeName(name: Name): string {
@@ -50,6 +59,11 @@ export class CoordinatorKeys {
   readonly leaders: string
   readonly cron: string
   readonly queues: string
+  readonly semaphores: string
+  readonly limiters: string
+  readonly config: string
+  readonly topics: string
+  readonly once: string
 
   constructor(prefix: string) {
     this.services = `${prefix}/services`
@@ -57,5 +71,10 @@ export class CoordinatorKeys {
     this.leaders = `${prefix}/leaders`
     this.cron = `${prefix}/cron`
     this.queues = `${prefix}/queues`
+    this.semaphores = `${prefix}/semaphores`
+    this.limiters = `${prefix}/limiters`
+    this.config = `${prefix}/config`
+    this.topics = `${prefix}/topics`
+    this.once = `${prefix}/once`
   }
 }

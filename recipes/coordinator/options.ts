@@ -1,5 +1,6 @@
 /** Options for a coordinator and its calls. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Client, ConnectOptions } from '../../client/index.js'
 import {
   checkBoolean,
@@ -11,15 +12,19 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
+import type { ConfigOptions } from '../config/config.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkSessionOptions, DEFAULT_TTL_SECONDS } from '../core/session/options.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { CronJob } from '../cron/store/job.js'
 import type { LeaderSelectorOptions } from '../leadership/leader-selector.js'
+import type { SemaphoreOptions } from '../locks/semaphore.js'
+import type { TopicOptions } from '../pubsub/pubsub.js'
 import type { QueueOptions } from '../queue/queue.js'
+import type { RateLimiterOptions } from '../rate-limiter/rate-limiter.js'
 import { SHARED_SCOPE } from './keys.js'
 
-/** Options for a `Coordinator`. `releaseOn` applies to its locks, leaders, runs and items. */
+/** Options for a `Coordinator`. `releaseOn` applies to all that it holds. */
 export interface CoordinatorOptions extends ReleaseOptions {
   /** Name of the service, the same in all its instances. Must not contain `/` or start with `@`. */
   readonly service: string
@@ -68,6 +73,17 @@ export type CoordinatorQueueOptions<Out, In = Out> = Omit<
   QueueOptions<Out, In>,
   keyof ReleaseOptions | 'ttlSeconds' | 'marginMs' | 'owner'
 >
+
+/** Options for `Coordinator.semaphore`. The lease and the owner are those of the coordinator. */
+export interface CoordinatorSemaphoreOptions
+  extends ScopeOptions,
+    Pick<SemaphoreOptions, 'limit'> {}
+
+/** Options for `Coordinator.limiter`. */
+export interface CoordinatorLimiterOptions extends ScopeOptions, RateLimiterOptions {}
+
+/** Options for `Coordinator.config`. */
+export interface CoordinatorConfigOptions<T> extends ScopeOptions, ConfigOptions<T> {}
 
 const COORDINATOR_NAMES: Known<keyof CoordinatorOptions> = {
   service: true,
@@ -123,6 +139,28 @@ export const QUEUE_NAMES: Known<keyof CoordinatorQueueOptions<unknown>> = {
   backoffMs: true,
 }
 
+export const SEMAPHORE_NAMES: Known<keyof CoordinatorSemaphoreOptions> = {
+  shared: true,
+  limit: true,
+}
+
+export const LIMITER_NAMES: Known<keyof CoordinatorLimiterOptions> = {
+  shared: true,
+  limit: true,
+  intervalMs: true,
+  burst: true,
+  blockSize: true,
+  waitersMax: true,
+}
+
+export const CONFIG_NAMES: Known<keyof CoordinatorConfigOptions<unknown>> = {
+  shared: true,
+  codec: true,
+  default: true,
+}
+
+export const TOPIC_NAMES: Known<keyof TopicOptions<unknown>> = { codec: true, retention: true }
+
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkCoordinatorOptions(options: CoordinatorOptions): void {
   checkObject(options, 'The options of a coordinator', "{ service: 'orders' }")
@@ -148,4 +186,23 @@ export function checkCoordinatorOptions(options: CoordinatorOptions): void {
 export function chooseScope(service: string, { shared = false }: ScopeOptions): string {
   checkBoolean(shared, 'shared')
   return shared ? SHARED_SCOPE : service
+}
+
+/**
+ * Refuses options that differ from those of the first call for a name. Codecs and functions cannot
+ * be compared, so only their presence counts.
+ *
+ * @param label such as "The queue 'a'".
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function checkSameOptions(label: string, first: object, later: object): void {
+  for (const [name, value] of Object.entries(later)) {
+    const set: unknown = Reflect.get(first, name)
+    const isOpaque = name === 'codec' || typeof value === 'function'
+    if (value === undefined) continue
+    if (isOpaque ? typeof value === typeof set : isDeepStrictEqual(value, set)) continue
+    throw invalidArgument(
+      `${label} is already open with another ${name}. Pass its options in the first call.`,
+    )
+  }
 }

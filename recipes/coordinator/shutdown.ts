@@ -30,7 +30,7 @@ export interface OpenParts {
   readonly refuseLocks: () => void
   readonly handlers: RunningHandlers
   readonly refuseRequests: () => void
-  /** The pending calls to `fetch`. */
+  /** The pending calls to `fetch` and `publish`. */
   readonly requests: RunningHandlers
   /** Returns the items that the program has claimed by itself. */
   readonly closeQueues: () => Promise<unknown>[]
@@ -81,7 +81,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   if (unanswered.length > 0)
     log?.warn(
       `The coordinator has closed, but a request to ${unanswered.slice(0, 10).join(', ')} is still pending. ` +
-        'Pass fetch() a signal that ends it, or raise closeTimeoutMs.',
+        'Pass it a signal that ends it, or raise closeTimeoutMs.',
     )
 }
 

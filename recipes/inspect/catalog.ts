@@ -2,9 +2,10 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
-import { type CoordinatorKeys, encodeName } from '../coordinator/keys.js'
+import { type CoordinatorKeys, encodeName, ONCE_SUFFIX } from '../coordinator/keys.js'
 import type { Reader } from './reader.js'
 import { type Recognize, recognizeChild, searchPaths } from './search.js'
+import { toSemaphoreName, toSemaphorePath } from './semaphores.js'
 
 /** Which part of a list to read. */
 export interface Slice {
@@ -25,7 +26,7 @@ export interface CatalogSpec {
   readonly folder: keyof CoordinatorKeys
   /** Set if a Coordinator's paths are `<service>/<name>`. Default: they have one segment. */
   readonly recognizeScoped?: Recognize
-  /** Yields the paths of those that were made without a Coordinator. */
+  /** Yields the paths of those that are not in `folder`. */
   readonly searchOthers: (after: string | undefined) => AsyncIterable<string>
   readonly exists: (path: string) => Promise<boolean>
 }
@@ -47,7 +48,8 @@ export class Catalog {
 
   /** Returns the name under which a path is shown. */
   toName(path: string): string {
-    return this.isCoordinated(path) ? path.slice(this.#root.length) : path
+    if (this.isCoordinated(path)) return path.slice(this.#root.length)
+    return toSemaphoreName(this.#reader.coordinatorKeys, path) ?? path
   }
 
   isCoordinated(path: string): boolean {
@@ -79,7 +81,8 @@ export class Catalog {
    * @throws {ConclaveError} `not-found`; `invalid-argument`: the name is ambiguous.
    */
   async resolve(name: string): Promise<string> {
-    const exact = name.startsWith('./') ? [name.slice(2)] : [this.#root + name, name]
+    const own = toSemaphorePath(this.#reader.coordinatorKeys, name) ?? this.#root + name
+    const exact = name.startsWith('./') ? [name.slice(2)] : [own, name]
     let found = await this.#keepExisting(exact)
     if (found.length === 0 && exact.length > 1) found = await this.#findByEnding(name)
     const spell = (path: string) =>
@@ -94,12 +97,12 @@ export class Catalog {
       : []
     const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
     return this.#keepExisting([
-      ...scopes.map((scope) => `${scope}/${name}`),
+      ...scopes.flatMap((scope) => [`${scope}/${name}`, `${scope}/${name}${ONCE_SUFFIX}`]),
       // The name as a program has passed it to its Coordinator.
       ...(this.#spec.recognizeScoped ? scopes : [root.slice(0, -1)]).map(
         (parent) => `${parent}/${encodeName(name)}`,
       ),
-      ...others.filter((path) => path.endsWith(`/${name}`)),
+      ...others.filter((path) => [path, this.toName(path)].some((one) => one.endsWith(`/${name}`))),
     ])
   }
 
@@ -146,7 +149,8 @@ export function toListed<T>(
   return { items, next: all.length > limit ? toCursor(items.at(-1)!) : undefined }
 }
 
-async function take<T>(all: AsyncIterable<T>, count: number): Promise<T[]> {
+/** Returns the first items. */
+export async function take<T>(all: AsyncIterable<T>, count: number): Promise<T[]> {
   const taken: T[] = []
   for await (const one of all) if (taken.push(one) === count) break
   return taken

@@ -6,6 +6,7 @@ import { hasCode } from '../core/errors.js'
 import { CronKeys, parseLaneName } from '../cron/store/keys.js'
 import { markerCodec } from '../cron/store/records.js'
 import { findContenderPath } from './lock-search.js'
+import { LockReader } from './locks.js'
 import type { Reader } from './reader.js'
 
 /** One thing that an instance does. `name` is as the lists of an `Inspector` show it. */
@@ -22,6 +23,7 @@ const KEYS = { limit: 2_000 } as const
 export async function listWork(reader: Reader, service: string): Promise<Work[]> {
   const lists = [service, SHARED_SCOPE].flatMap((scope) => [
     listHeld(reader, 'lock', scope),
+    listPermits(reader, scope),
     listHeld(reader, 'leader', scope),
     listRunning(reader, scope, scope === service ? '' : `${service}:`),
   ])
@@ -46,6 +48,11 @@ async function listHeld(reader: Reader, kind: 'lock' | 'leader', scope: string):
     kind,
     name: path.slice(root.length),
   }))
+}
+
+async function listPermits(reader: Reader, scope: string): Promise<Work[]> {
+  const holders = await new LockReader(reader, 'lock').listPermitHolders(scope)
+  return holders.map(({ name, owner }) => ({ instance: owner, kind: 'lock', name }))
 }
 
 /** @param nodePrefix what the names of the service's nodes start with in this group. */

@@ -2,12 +2,14 @@
 
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
+import { ONCE_SUFFIX } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
-import { Catalog, type Listed, type Slice } from './catalog.js'
+import { Catalog, type Listed, type Slice, take } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'
 import { findContenderPath, searchLocks } from './lock-search.js'
 import { type Found, OLDEST, type Read, type Reader } from './reader.js'
+import { searchSemaphores } from './semaphores.js'
 import type { Contender, LockSummary } from './summaries.js'
 
 interface LockState {
@@ -19,6 +21,7 @@ interface LockState {
 }
 
 const LISTED_CONTENDERS_MAX = 100
+const SEMAPHORES_MAX = 100
 const CONTENDERS_MAX = 1_000
 
 /** The locks, or the elections. */
@@ -34,7 +37,7 @@ export class LockReader {
       noun: kind === 'lock' ? 'held lock' : 'leader',
       folder: `${kind}s`,
       recognizeScoped: findContenderPath,
-      searchOthers: (after) => searchLocks(reader, after),
+      searchOthers: (after) => this.#searchOthers(after),
       exists: async (path) => {
         const { kvs } = await reader.read({ prefix: `${path}/` }, { limit: 16, keysOnly: true })
         return kvs.some((kv) => this.#isContender(path, kv))
@@ -67,6 +70,28 @@ export class LockReader {
     return (await client.txn().if(isSame).then(op.delete(key)).commit(request)).succeeded
   }
 
+  /** Lists who holds permits of the Coordinators' first semaphores in a scope. */
+  async listPermitHolders(scope: string): Promise<{ name: string; owner: string }[]> {
+    const reader = this.#reader
+    const root = `${reader.coordinatorKeys.semaphores}/${scope}/`
+    const paths = await take(searchSemaphores(reader, root), SEMAPHORES_MAX)
+    if (paths.length === SEMAPHORES_MAX) reader.isPartial = true
+    return (await this.#readStates(paths, LISTED_CONTENDERS_MAX)).flatMap(({ path, contenders }) =>
+      contenders
+        .filter(({ state }) => state === 'holding')
+        .map(({ owner }) => ({ name: this.#catalog.toName(path), owner })),
+    )
+  }
+
+  /** Yields the Coordinators' semaphores, and then what was made without a Coordinator. */
+  async *#searchOthers(after: string | undefined): AsyncGenerator<string> {
+    const reader = this.#reader
+    const root = `${reader.coordinatorKeys.semaphores}/`
+    const isPast = after !== undefined && !after.startsWith(root)
+    if (this.#kind === 'lock' && !isPast) yield* searchSemaphores(reader, root, after)
+    yield* searchLocks(reader, isPast ? after : undefined)
+  }
+
   /** Whether a key contends for this lock itself, and not for one with a longer name. */
   #isContender(path: string, kv: KeyValue): boolean {
     const found = findContenderPath(kv)
@@ -83,7 +108,9 @@ export class LockReader {
 
   async #toState(path: string, found: Found): Promise<LockState> {
     const reader = this.#reader
-    const shape = findShape(path, found.kvs)
+    // A semaphore keeps its limit after its last holder has left.
+    const isSemaphore = path.startsWith(`${reader.coordinatorKeys.semaphores}/`)
+    const shape = isSemaphore ? 'semaphore' : findShape(path, found.kvs)
     const limit = shape === 'semaphore' ? await readLimit(reader, path) : 1
     const { kvs, count } =
       shape === 'semaphore'
@@ -96,7 +123,8 @@ export class LockReader {
     if (shape !== 'exclusive') return { path, kind: shape, contenders, count }
     // etcd's own locks have no value, and its elections have one.
     const other = contenders[0]?.owner ? 'lock-or-leader' : 'lock'
-    return { path, kind: this.#catalog.isCoordinated(path) ? this.#kind : other, contenders, count }
+    const own = path.endsWith(ONCE_SUFFIX) ? 'once' : this.#kind
+    return { path, kind: this.#catalog.isCoordinated(path) ? own : other, contenders, count }
   }
 
   async #summarize(states: readonly LockState[]): Promise<LockSummary[]> {

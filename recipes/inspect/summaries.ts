@@ -34,12 +34,15 @@ export interface Contender extends Participant {
 
 /** A lock or an election. */
 export interface LockSummary {
-  /** `<service>/<name>` for a Coordinator's; otherwise the same as `path`. */
+  /**
+   * `<service>/<name>` for a Coordinator's, followed by `@semaphore` or `@once` for those kinds;
+   * otherwise the same as `path`.
+   */
   readonly name: string
   /** Prefix of its keys, without the last `/`. */
   readonly path: string
   /** Without a Coordinator, a mutex and an election have the same keys: `lock-or-leader`. */
-  readonly kind: 'lock' | 'leader' | 'lock-or-leader' | 'rwlock' | 'semaphore'
+  readonly kind: 'lock' | 'leader' | 'lock-or-leader' | 'rwlock' | 'semaphore' | 'once'
   readonly holders: readonly Contender[]
   /** The first waiters, the next one first: about 100 in a list, and 1,000 for a single lock. */
   readonly waiters: readonly Contender[]

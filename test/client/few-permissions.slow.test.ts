@@ -41,6 +41,15 @@ subject(
       expect(await space.kv.count({ fromKey: 'b' })).toBe(1)
     })
 
+    test('puts keys with a TTL although their lease has a key that it may not write', async () => {
+      const [{ kv }, root] = [await connectWith('write'), server.connect({ auth: ROOT })]
+      const [key, ttl] = [`${server.keyPrefix}a`, { ttlSeconds: 3_600 }]
+      await kv.put(key, '1', ttl)
+      await root.kv.put('forbidden', '', { lease: (await root.kv.get(key))!.lease })
+      await kv.put(`${key}b`, '2', ttl)
+      expect((await expectFailure(kv.put('forbidden', '', ttl))).code).toBe('permission-denied')
+    })
+
     // etcd 3.4.23 lets every user renew every lease.
     if (server.kind.name !== 'etcd')
       test('keeps its other leases if it may not renew some', async () => {

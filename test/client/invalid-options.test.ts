@@ -128,7 +128,7 @@ const SLIPS: Readonly<Record<string, [slip: object, message: RegExp]>> = {
   'kv.delete': [{ prevKV: true }, /'prevKV' of \S+\. Did you mean 'prevKv'\?$/],
   'kv.create': [
     { prevKv: true },
-    /'prevKv' of \S+\. Known: lease, signal, timeoutMs, metadata, requireLeader\.$/,
+    /'prevKv' of \S+\. Known: lease, ttlSeconds, signal, timeoutMs, metadata, requireLeader\.$/,
   ],
   'kv.update': [{ attemps: 3 }, /'attemps' of \S+\. Did you mean 'attempts'\?$/],
   'kv.compact': [{ physikal: true }, /'physikal' of \S+\. Did you mean 'physical'\?$/],

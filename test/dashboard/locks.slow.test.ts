@@ -33,6 +33,20 @@ describeShops('locks', ({ shop, open, isEtcd }) => {
     await page.getByRole('button', { name: 'conclave locks orders/ledger' }).waitFor()
   })
 
+  test('shows a running once() and a permit, and its holder after the release', async () => {
+    const app = join('test-1')
+    const permit = await app.semaphore('uploads', { limit: 2 }).acquire()
+    const page = await open('locks')
+    await app.once('migrate', () =>
+      findRow(page, 'Held locks', 'test/migrate@once', 'test-1').waitFor(),
+    )
+    await page.getByRole('link', { name: 'test/uploads@semaphore' }).click()
+    await findRow(page, 'Holder and waiters', 'test-1', '1 permit').waitFor()
+    await permit.release()
+    await page.getByText('The lock has no holder.').waitFor()
+    await findRow(page, 'Earlier holders', 'test-1').waitFor()
+  })
+
   test('asks before it releases a lock, whose name and owner stay text', async () => {
     const lock = await join(MARKUP).lock(MARKUP)
     const page = await open('locks', { colorScheme: 'dark', viewport: { width: 390, height: 800 } })

@@ -99,6 +99,7 @@ test('the callback of a call keeps the context of its caller, also after a wait'
   await config.ready()
   const calls: ((callback: () => number) => Promise<unknown>)[] = [
     (callback) => app.lock('order', callback),
+    (callback) => app.semaphore('permits', { limit: 1 }).using(callback),
     (callback) => new RWLock(client, 'rw').write.using(callback),
     (callback) => new Semaphore(client, 'permits', { limit: 1 }).using(callback),
     (callback) => config.update(callback),

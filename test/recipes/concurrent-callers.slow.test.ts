@@ -6,6 +6,7 @@ import { sleep } from '../../client/internal.js'
 import {
   Barrier,
   Config,
+  Coordinator,
   Counter,
   Election,
   GroupMembership,
@@ -202,6 +203,14 @@ describe.each(['auto', 'off'] as const)("with pipeline: '%s'", (pipeline) => {
       expect(countRequests(client) / CALLERS).toBeLessThanOrEqual(requestsMax)
     })
   })
+})
+
+test('many once() calls for one name run the work once, with a request each', async () => {
+  const { client } = sim.worker('a')
+  const app = new Coordinator({ service: 's', instance: 'a', client })
+  const calls = Array.from({ length: CALLERS }, (_, i) => app.once('a', () => i))
+  expect(countDistinct(await sim.settle(Promise.all(calls)))).toBe(1)
+  expect(countRequests(client) / CALLERS).toBeLessThanOrEqual(1.1)
 })
 
 test('exactly one of many compareAndSet() calls succeeds', async () => {

@@ -50,6 +50,19 @@ export async function runCoordinatorProgram(context: ProgramContext): Promise<vo
   expect(busy).toMatchObject({ code: 'busy', heldBy: { owner: 'a' } })
   for (const value of [1, 2, 3]) await a.queue<number>('mails').enqueue(value)
   await until(() => seen.items.length === 3 && seen.ticks.length > 0)
+  const runners = await Promise.all(
+    [a, b].map((app) => app.once('migrate', () => app.instance, { keepMs: 600_000 })),
+  )
+  expect(new Set(runners).size).toBe(1)
+  await a.semaphore('uploads', { limit: 1 }).acquire()
+  expect(await b.semaphore('uploads').participants()).toMatchObject([{ owner: 'a' }])
+  for (const app of [a, b])
+    expect(await app.limiter('api', { limit: 1, intervalMs: 600_000 }).tryAcquire()).toBe(app === a)
+  await a.config('color', { default: 'blue' }).ready()
+  await a.config('color').set('red')
+  await b.config('color').ready()
+  const from = await a.topic('colors').publish(b.config('color').get())
+  expect((await b.topic('colors').subscribe({ from }).next()).value?.value).toBe('red')
   await a.close()
   const ticksBefore = seen.ticks.length
   await until(() => seen.terms.length === 2 && seen.ticks.length > ticksBefore)
@@ -63,5 +76,9 @@ export async function runCoordinatorProgram(context: ProgramContext): Promise<vo
   expect(seen.ticks).toEqual(seen.ticks.map((_, i) => seen.ticks[0]! + 1_000 * i))
   const { kvs } = await b.client.kv.getAll(`${prefix}/`)
   const left = kvs.map(({ keyString }) => keyString)
-  expect(left.filter((key) => !/\/(jobs|states|history|seen)\//.test(key))).toEqual([])
+  expect(
+    left.filter(
+      (key) => !/\/(jobs|states|history|seen|once|limiters|config|topics)\/|\/limit$/.test(key),
+    ),
+  ).toEqual([])
 }

@@ -147,6 +147,8 @@ const OBJECTS: Readonly<Record<string, () => object | Promise<object>>> = {
   Barrier: () => new recipes.Barrier(client, 'barrier'),
   Config: () => new recipes.Config(client, 'config', { default: 1 }),
   ConfigTree: () => new recipes.ConfigTree(client, 'tree', { default: {} }),
+  Coordinator: () =>
+    new recipes.Coordinator({ service: 's', instance: 'a', client: sim.workers[0]!.client }),
   Counter: () => new recipes.Counter(client, 'counter'),
   DoubleBarrier: () => new recipes.DoubleBarrier(client, 'double', 2),
   Election: () => new recipes.Election(client, 'election'),

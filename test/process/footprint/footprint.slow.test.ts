@@ -7,7 +7,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
-import { type Client, connect, type Keyspace } from '../../../client/index.js'
+import { type Client, connect } from '../../../client/index.js'
 import { ProcessCluster } from '../../support/processes/process-cluster.js'
 import { type RecipeUse, USES } from './uses.js'
 
@@ -33,9 +33,6 @@ beforeAll(async () => {
   setFlagsFromString('--no-flush-bytecode')
   cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
 })
-beforeEach(() => {
-  client = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
-})
 afterEach(() => client.close())
 afterAll(() => {
   setFlagsFromString('--opt')
@@ -44,7 +41,7 @@ afterAll(() => {
 })
 
 /** Uses new names. Returns by how many bytes per name the heap has grown. */
-async function useNames(keys: Keyspace, use: RecipeUse): Promise<number> {
+async function useNames(use: RecipeUse): Promise<number> {
   const measure = async () => {
     await client.kv.get('pending responses')
     collectGarbage()
@@ -53,7 +50,8 @@ async function useNames(keys: Keyspace, use: RecipeUse): Promise<number> {
   const before = await measure()
   const last = serial + NAMES
   const work = async () => {
-    while (serial < last) await use.once(keys, Buffer.alloc(NAME_LENGTH, `${serial++}-`).toString())
+    while (serial < last)
+      await use.once(client, Buffer.alloc(NAME_LENGTH, `${serial++}-`).toString())
   }
   await Promise.all(Array.from({ length: CONCURRENCY }, work))
   return ((await measure()) - before) / NAMES
@@ -70,16 +68,19 @@ async function measureCallers(call: () => Promise<unknown>, callers: number) {
 }
 
 describe.each(Object.entries(USES))('%s', (recipe, use) => {
+  beforeEach(() => {
+    client = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000, namespace: `${recipe}/` })
+  })
+
   test(
     'leaves no key and no memory for names that are gone',
     async () => {
-      const keys = client.namespace(`${recipe}/`)
       // A leak grows in every round; compiled code and tables grow in some.
       let leastBytes = Number.POSITIVE_INFINITY
       for (let round = 0; round < 8 && leastBytes >= BYTES_PER_NAME_MAX; round++)
-        leastBytes = Math.min(leastBytes, await useNames(keys, use))
+        leastBytes = Math.min(leastBytes, await useNames(use))
       expect(leastBytes).toBeLessThan(BYTES_PER_NAME_MAX)
-      const left = (await keys.kv.getAll({ prefix: '' })).kvs
+      const left = (await client.kv.getAll({ prefix: '' })).kvs
         .filter(({ keyString, lease }) => !(lease !== 0n && use.expiring?.test(keyString)))
         .filter(({ keyString }) => !use.stored?.test(keyString))
       expect(left.slice(0, 5).map(({ keyString }) => keyString)).toEqual([])

@@ -1,14 +1,14 @@
 /** One whole use of each recipe, from a new name to the call that ends its work. */
 
-import type { Keyspace } from '../../../client/index.js'
+import type { Client } from '../../../client/index.js'
 import * as recipes from '../../../recipes/index.js'
 
 /** How an application uses a recipe. */
 export interface RecipeUse {
   /** Uses a new name, and finishes with it. */
-  once(client: Keyspace, name: string): Promise<unknown>
+  once(client: Client, name: string): Promise<unknown>
   /** Returns a call that many callers make at once. Absent if each process has one caller. */
-  share?(client: Keyspace, name: string): () => Promise<unknown>
+  share?(client: Client, name: string): () => Promise<unknown>
   /** Keys that may remain on a lease that expires by itself. */
   readonly expiring?: RegExp
   /** Keys that are the recipe's value, and stay until the application deletes them. */
@@ -17,7 +17,14 @@ export interface RecipeUse {
 
 const nothing = () => {}
 const RATE = { limit: 100_000, intervalMs: 60_000 }
-const registries = new WeakMap<Keyspace, recipes.Registry>()
+const registries = new WeakMap<Client, recipes.Registry>()
+const coordinators = new WeakMap<Client, recipes.Coordinator>()
+
+function getCoordinator(client: Client): recipes.Coordinator {
+  if (!coordinators.has(client))
+    coordinators.set(client, new recipes.Coordinator({ service: 's', instance: 'a', client }))
+  return coordinators.get(client)!
+}
 
 /** A recipe whose whole use is one call. */
 function oneCall(share: NonNullable<RecipeUse['share']>, keys: Partial<RecipeUse> = {}): RecipeUse {
@@ -149,6 +156,19 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
       await registration.close()
       service.close()
     },
+  },
+  'Coordinator.once': oneCall(
+    (client, name) => () => getCoordinator(client).once(name, nothing, { keepMs: 60_000 }),
+    { expiring: /\/once\// },
+  ),
+  'other names in a coordinator that stays open': {
+    async once(client, name) {
+      const app = getCoordinator(client)
+      await app.semaphore(name, { limit: 5 }).using(() => app.limiter(name, RATE).acquire())
+      await app.config(name, { default: 1 }).ready()
+      app.config(name).close()
+    },
+    expiring: /\/(limit|bucket)$/,
   },
   Queue: {
     async once(client, name) {

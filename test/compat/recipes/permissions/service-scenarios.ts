@@ -25,7 +25,23 @@ export const SERVICE_SCENARIOS: Scenarios = {
     await app.schedule('job', '@yearly', () => {})
     await app.queue('queue').enqueue(1)
     await (await app.queue('queue').receive()).ack()
+    await app.once('once', () => {})
+    await app.semaphore('semaphore', { limit: 1 }).acquire()
+    await app.limiter('limiter', { limit: 1, intervalMs: 1_000 }).acquire()
+    await app.config('config', { default: 1 }).ready()
+    await app.topic('topic').publish(1)
     expect(await app.health()).toMatchObject({ ok: true })
+    await app.close({ timeoutMs: 1_000 })
+  },
+  async 'coordinator: use `once`'({ user, name }) {
+    const app = new Coordinator({ service: 'service', prefix: name, client: user })
+    let hasRun = false
+    // A refusal counts only if it comes before the work.
+    await app
+      .once('a', () => (hasRun = true), { keepMs: 60_000 })
+      .catch((error) => {
+        if (!hasRun) throw error
+      })
     await app.close({ timeoutMs: 1_000 })
   },
   async 'persistent-node: keep a key'({ user, root, name }) {
