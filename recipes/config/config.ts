@@ -18,6 +18,7 @@ import { REQUEST_NAMES } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { Turn } from '../core/waiting/turn.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
+import { Contention } from '../stm/contention.js'
 import { LastValidValue } from './last-valid-value.js'
 
 /** Options for a {@link Config}. */
@@ -128,17 +129,23 @@ export class Config<T> extends LastValidValue<T> {
       } catch (error) {
         if (!hasCode(error, 'conflict') || isLast) throw error
       }
-      await this.storedKeys.get(this.key, { consistent: true, signal: waiting.signal })
       return undefined
     }
     return runOperation(this.client, info, { signal, timeoutMs }, async (waiting) => {
+      const contention = new Contention(waiting)
       try {
         for (let tries = 1; ; tries++) {
+          const startedAtMs = this.client.clock.now()
           const revision = await attempt(waiting, tries === UPDATE_TRIES_MAX)
           if (revision !== undefined) return revision
+          obstacle = 'other updates are in front'
+          await contention.wait(this.key, tries > 1, this.client.clock.now() - startedAtMs)
+          obstacle = undefined
+          await this.storedKeys.get(this.key, { consistent: true, signal: waiting.signal })
         }
       } finally {
         turn.end()
+        contention.end()
       }
     })
   }

@@ -5,6 +5,8 @@ import type { CommitResult, TransactionSpec } from '../core/commits/confirmed-co
 import { Turns } from '../core/turns/turns.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 
+/** Default prefix of marker keys and lines. */
+export const MARK_PREFIX = 'stm-marks'
 /** Upper bound on the time that a slow body can claim for its turn, in milliseconds. */
 const HOLD_MS_MAX = 10_000
 
@@ -20,7 +22,7 @@ export class Contention {
   /** The line that had to be empty for the last commit. */
   #checked: Turns | undefined
 
-  constructor(waiting: WaitContext, markPrefix: string) {
+  constructor(waiting: WaitContext, markPrefix = MARK_PREFIX) {
     this.#waiting = waiting
     this.#root = `${markPrefix}/turns/`
   }

@@ -45,7 +45,7 @@ import { FailureReporter } from '../core/failure-reporter.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { Turn } from '../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
-import { Contention } from './contention.js'
+import { Contention, MARK_PREFIX } from './contention.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
 import { type Prefetch, type ReadBase, ReadSet } from './read-set.js'
@@ -111,7 +111,6 @@ recognizeCopies({ ConflictError })
 
 const ATTEMPTS_MAX = 64
 const OPS_MAX = 128
-const MARK_PREFIX = 'stm-marks'
 /** How often an attempt runs the body again because of other commits of the same client. */
 const LOCAL_RERUNS_MAX = 3
 const BACKOFF = { minMs: 5, maxMs: 250 }
@@ -193,8 +192,7 @@ class TransactionRunner<T> {
     this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
     this.#turn = new Turn(client, 'advisory')
-    if (options.markPrefix !== false)
-      this.#contention = new Contention(waiting, options.markPrefix ?? MARK_PREFIX)
+    if (options.markPrefix !== false) this.#contention = new Contention(waiting, options.markPrefix)
   }
 
   /**
