@@ -83,3 +83,9 @@ export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b)
   return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2
 }
+
+/** Returns two cells: the median of the ratios, and their range. */
+export function formatRatios(ratios: readonly number[]): string[] {
+  const [lowest, highest] = [Math.min(...ratios), Math.max(...ratios)]
+  return [median(ratios).toFixed(2), `${lowest.toFixed(2)} to ${highest.toFixed(2)}`]
+}

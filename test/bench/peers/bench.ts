@@ -11,10 +11,11 @@ import {
   someOf,
   wholeNumber,
 } from '../../support/command-line.js'
-import { markdown, median } from '../report.js'
+import { formatRatios, markdown, median } from '../report.js'
+import { measureFleets } from './fleet.js'
 import { type Measure, type PeerRow, ROWS } from './rows.js'
 
-const GROUPS = ['lock', 'queue', 'backlog', 'limiter'] as const
+const GROUPS = ['fleet', 'lock', 'queue', 'backlog', 'limiter'] as const
 
 const USAGE = `npm run bench -- peers [options]
 
@@ -31,6 +32,7 @@ const FLAGS = {
   help: { type: 'boolean', short: 'h', default: false },
 } as const
 
+const TITLE = 'One client, which all callers share, with no delay.'
 const HEADER = ['Workload', 'Members', 'Peer', 'conclave, per s', 'peer, per s', 'ratio', 'range']
 const LEGEND = `
 The ratio is the median of the rounds' ratios, and the range has the lowest and the highest.
@@ -48,11 +50,14 @@ export async function benchPeers(argv: readonly string[]): Promise<void> {
   const seconds = positiveNumber('seconds', values.seconds)
   const rows = ROWS.filter(({ group }) => groups.includes(group))
   process.stderr.write(`${cpus().length} cores, Node ${process.version}\n`)
-  process.stderr.write(`  ${HEADER.slice(0, -1).join('  ')}\n`)
+  if (Number.parseInt(process.versions.node, 10) !== 24)
+    process.stderr.write('The figures in docs/benchmarks.md are from Node 24.\n')
+  if (groups.includes('fleet')) process.stdout.write(await measureFleets(roundCount, seconds))
   const rounds: Rates[] = []
   while (rounds.length < roundCount) rounds.push(await measureRound(rows, seconds))
   const lines = rows.map((row) => formatRow(row, rounds))
-  process.stdout.write(markdown(HEADER, lines) + LEGEND)
+  if (rows.length > 0) process.stdout.write(`${TITLE}\n\n${markdown(HEADER, lines)}`)
+  process.stdout.write(LEGEND)
 }
 
 async function measureRound(rows: readonly PeerRow[], seconds: number): Promise<Rates> {
@@ -81,7 +86,6 @@ function formatRow(row: PeerRow, rounds: readonly Rates[]): string[] {
     row.peerName,
     formatRate(row.ours),
     formatRate(row.peer),
-    median(ratios).toFixed(2),
-    `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`,
+    ...formatRatios(ratios),
   ]
 }

@@ -2,6 +2,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { silentLog } from '../../../client/host/log.js'
+import { computeFairness, sum } from '../fairness.js'
 import { RecipeSimulation, type Worker } from './recipe-simulation.js'
 
 /** What a fleet has done. Requests and events are for one operation, of all clients together. */
@@ -70,13 +71,9 @@ export class FleetSimulation extends RecipeSimulation {
     return {
       requests: requests / done,
       events: (countEvents() - eventsBefore) / done,
-      fairness: sum(near) ** 2 / (near.length * sum(near.map((share) => share ** 2))),
+      fairness: computeFairness(near),
       shares,
       elapsedMs: this.now - startMs,
     }
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, one) => total + one, 0)
 }
