@@ -1,7 +1,7 @@
 /** Decides which keys of a mutex, election, read-write lock or semaphore hold it. */
 
 import type { KeyValue } from '../../client/index.js'
-import { toHolder } from '../locks/lock-queue.js'
+import { toHolder } from '../locks/key-descriptions.js'
 import { RWLockKeys } from '../locks/rwlock-keys.js'
 import { SemaphoreKeys, toPermitParticipants } from '../locks/semaphore-keys.js'
 import { decodeLimit } from '../locks/semaphore-value.js'

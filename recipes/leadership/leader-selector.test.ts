@@ -292,14 +292,13 @@ describe('run', () => {
     const [a, b] = [createSelector('a'), createSelector('b')]
     a.selector.start(runUntilAborted)
     await until('a leads', () => a.selector.leads)
+    const joined = b.worker.injectFault('Txn', 'held')
     b.selector.start(runUntilAborted)
     await sim.run(500)
-    const decided = b.worker.injectFault('Txn', 'held')
-    const closing = a.selector.close()
-    const letGo = await decided
+    await sim.settle(a.selector.close())
     const closed = b.selector.close()
-    void letGo()
-    await sim.settle(Promise.all([closing, closed]))
+    void (await joined)()
+    await sim.settle(closed)
     expect(b.events).toEqual([])
     expect(await sim.keys()).toEqual([])
   })

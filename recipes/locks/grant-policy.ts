@@ -9,6 +9,8 @@ import type { WatchTarget } from '../core/waiting/wait-for-change.js'
 export interface Blockers {
   /** The attempt checks again when any of these changes, or immediately if the list is empty. */
   readonly watched: readonly WatchTarget[]
+  /** Set if this is the only older key with the policy's `queuePrefix`. */
+  readonly onlyKey?: Uint8Array | undefined
   /** A clause for the timeout error, such as "the key a/b is in front". */
   readonly reason: string
 }

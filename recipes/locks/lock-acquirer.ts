@@ -73,7 +73,7 @@ export class LockAcquirer {
       this.#withClientTimeout(options),
       async (localLock, waiting, session) => {
         for (; localLock.isLocked; localLock = this.#getLocalLock(session))
-          if (await localLock.isBusy(waiting))
+          if (await localLock.contention.isBusy(waiting))
             return localLock.acquireShared(request.shareAs) as KeyOwnership | undefined
         await localLock.acquire(waiting)
         return new LockAttempt(

@@ -6,16 +6,17 @@
  *
  * Invariants:
  *
- * 1. A caller gets the lock only after one transaction has shown both that its key exists and that
- *    no older key blocks it. An event or a failed request proves neither. Later keys are newer, so
- *    nothing can block the key again.
+ * 1. A caller gets the lock only if, at one revision, its key exists and no older key blocks it.
+ *    Either one transaction shows both, or it shows the key behind a single blocker, and one watch
+ *    of the whole queue then shows that the blocker was deleted first (lock-queue.ts). Later keys
+ *    are newer, so nothing can block the key again.
  * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
  *    session is lost before its lease can expire (lease-deadline.ts).
  * 3. A late or repeated request never affects a later holder: a join requires that the key is
- *    missing, a deletion names the create revision (own-key.ts), and no caller adopts a key for
+ *    missing, a deletion names the create revision (own-key.ts), and no attempt adopts a key for
  *    which a deletion has been sent.
- * 4. One caller at a time uses a session's key: it has the local lock (local-lock.ts) from before
- *    the join until the deletion has succeeded or failed.
+ * 4. One attempt at a time uses a session's key: it has the local lock (local-lock.ts) from before
+ *    the join until the deletion has succeeded or failed. It has one outcome, for one caller.
  *
  * By 1, a second holder needs the key of the first to be gone; by 2 to 4, the first no longer holds
  * the lock by then. Only the fencing token helps if a process pauses after it has checked its lock,
@@ -45,6 +46,7 @@ import type { WaitContext } from '../core/waiting/wait-context.js'
 import { waitForChange } from '../core/waiting/wait-for-change.js'
 import { commitJoin, type JoinResult } from './commit-join.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
+import { HandOver } from './lock-queue.js'
 
 /** The key to create. */
 export interface AcquireRequest {
@@ -102,11 +104,19 @@ export class LockAttempt {
   /** Returns undefined if the key is blocked and the caller does not want to wait. */
   async run(): Promise<KeyOwnership | undefined> {
     let held: KeyOwnership | undefined
+    const handOver = new HandOver(this.#waiting, this.#policy.queuePrefix)
     try {
       let position = await this.#join()
       while (position?.blockers !== undefined) {
-        if (this.#freeConditions && position.blockers.watched.length > 0) return undefined
-        await this.#waitForBlockers(position.blockers, position.revision)
+        const { watched, onlyKey } = position.blockers
+        if (this.#freeConditions && watched.length > 0) return undefined
+        if (onlyKey !== undefined) {
+          if (await handOver.wait(onlyKey, this.#localLock.key, position.revision)) break
+        } else if (watched.length > 0) {
+          handOver.close()
+          await waitForChange(this.#waiting, watched, position.revision)
+          handOver.prepare()
+        }
         position = await this.#decide()
       }
       this.#waiting.throwIfEnded()
@@ -116,6 +126,7 @@ export class LockAttempt {
       if (shareAs !== undefined) this.#localLock.startSharing(held, shareAs)
       return held
     } finally {
+      handOver.close()
       if (held === undefined) await this.#withdraw()
       else this.#policy.onGranted?.(held)
     }
@@ -172,7 +183,7 @@ export class LockAttempt {
         // An earlier caller or process has left the key, and may have used its token.
         await deleteKey(this.#session, this.#localLock.key, existing.createRevision)
       } else if (this.#policy.handleRefusedJoin) await this.#policy.handleRefusedJoin(this.#waiting)
-      else return void this.#localLock.notifyObservers(true)
+      else return void this.#localLock.contention.notifyObservers(true)
     }
   }
 
@@ -222,11 +233,6 @@ export class LockAttempt {
     return true
   }
 
-  /** A mutex watches only the key directly in front, so one release wakes one waiter. */
-  async #waitForBlockers({ watched }: Blockers, revision: number): Promise<void> {
-    if (watched.length > 0) await waitForChange(this.#waiting, watched, revision)
-  }
-
   /** Reads the key's position in the queue, on the condition that the key still exists. */
   async #decide(): Promise<QueuePosition> {
     const { key, session } = this.#localLock
@@ -258,13 +264,13 @@ export class LockAttempt {
   #toPosition(results: readonly OpResult[], token: number, revision: number): QueuePosition {
     const blockers = this.#policy.findBlockers(results, token)
     this.#waiting.setObstacle(blockers?.reason)
-    if (blockers !== undefined) this.#localLock.setConfirmed(true)
+    if (blockers !== undefined) this.#localLock.contention.setConfirmed(true)
     return { blockers, revision }
   }
 
   /** Leaves the queue, and releases the local lock. */
   async #withdraw(): Promise<void> {
-    this.#localLock.setConfirmed(false)
+    this.#localLock.contention.setConfirmed(false)
     try {
       if (this.#token !== undefined && this.#session.alive)
         await deleteKey(this.#session, this.#localLock.key, this.#token)
@@ -310,7 +316,7 @@ export class KeyOwnership {
     this.key = localLock.key
     this.#label = label
     this.fencingToken = fencingToken
-    localLock.setConfirmed(true)
+    localLock.contention.setConfirmed(true)
     this.#removeLossListener = this.session.onLost((error) => this.lose(error.reason, error))
     this.#timer = this.session.client.clock.after(WATCH_AFTER_MS, () => void this.#watchKey())
   }
@@ -380,7 +386,7 @@ export class KeyOwnership {
     this.#end('released')
     this.activity?.end('released')
     this.#localLock.stopSharing()
-    this.#localLock.setConfirmed(false)
+    this.#localLock.contention.setConfirmed(false)
     await waitWithCloseTimeout(this.session.client, this.#delete())
   }
 

@@ -1,4 +1,4 @@
-/** The keys that form the queue for a mutex or an election. */
+/** The keys that form the queue for a mutex or an election, and the wait at its front. */
 
 import {
   type Compare,
@@ -12,11 +12,15 @@ import {
   op,
   type Range,
   type RequestOptions,
+  type Watcher,
 } from '../../client/index.js'
 import { checkOptionNames, withToJson } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
+import type { WaitContext } from '../core/waiting/wait-context.js'
+import { pauseAfterWatchError } from '../core/waiting/wait-for-change.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
+import { describeKeyInFront, toHolder } from './key-descriptions.js'
 
 const FIRST_NAMES = { ...REQUEST_NAMES, revision: true } as const
 
@@ -71,11 +75,11 @@ export class LockQueue implements GrantPolicy {
   }
 
   /**
-   * Returns the operation that reads the key directly in front of the one with the create revision
+   * Returns the operation that reads the two keys in front of the one with the create revision
    * `token`. Without a token, it also reads the key that the same transaction creates.
    */
   createReadOps(token: number | undefined): Op[] {
-    return [createNewestKeysOp(this.range, token === undefined ? 2 : 1, token)]
+    return [createNewestKeysOp(this.range, token === undefined ? 3 : 2, token)]
   }
 
   findBlockers([read]: readonly OpResult[], token: number): Blockers | undefined {
@@ -85,24 +89,69 @@ export class LockQueue implements GrantPolicy {
         'internal',
         'The server returned a key newer than the one it created.',
       )
-    const before = kvs.find(({ createRevision }) => createRevision < token)
+    const older = kvs.filter(({ createRevision }) => createRevision < token)
+    // Watching the second key in front lets a waiter read while the first one holds the lock.
+    const before = older.at(-1)
     if (before === undefined) return undefined
     return {
       watched: [{ keyOrRange: before.key, filters: ['no-put'] }],
+      onlyKey: older.length === 1 ? before.key : undefined,
       reason: describeKeyInFront(before),
     }
   }
 }
 
-/** Describes the client that a key in a queue belongs to. */
-export function toHolder(kv: KeyValue, owner = kv.text()): Holder {
-  return { owner, fencingToken: kv.createRevision, leaseId: kv.lease, key: kv.keyString }
-}
+/** The wait of the second key in a queue. One watch reports all deletions, in order and without gaps. */
+export class HandOver {
+  readonly #waiting: WaitContext
+  readonly #prefix: string | undefined
+  #watcher: Watcher | undefined
 
-/** Returns a clause that names a blocking key, with a warning if that key never expires. */
-export function describeKeyInFront({ keyString, lease }: KeyValue): string {
-  const text = `the key '${keyString}' is in front`
-  return lease === 0n ? `${text} and has no lease, so it blocks until it is deleted` : text
+  constructor(waiting: WaitContext, queuePrefix: string | undefined) {
+    this.#waiting = waiting
+    this.#prefix = queuePrefix
+  }
+
+  /** Starts the watch ahead of a read: etcd delays one that starts in the past by up to 100 ms. */
+  prepare(): void {
+    if (this.#prefix !== undefined) this.#watch({})
+  }
+
+  /**
+   * Waits for the deletion of `blocker`, the only key in front of `ownKey` at `revision`. Returns
+   * whether the events prove that `ownKey` still existed after that.
+   */
+  async wait(blocker: Uint8Array, ownKey: string, revision: number): Promise<boolean> {
+    try {
+      const startedAt = await this.#watcher?.created
+      if (!startedAt || startedAt > revision) this.#watch({ startRevision: revision + 1 })
+      let isQueued = true
+      // A batch has whole revisions, so it shows both keys if one request has deleted them.
+      for await (const { events } of this.#watcher!.batches()) {
+        const isDeleted = (key: Buffer) =>
+          events.some(({ kv }) => kv.modRevision > revision && key.equals(kv.key))
+        if (isDeleted(Buffer.from(ownKey))) isQueued = false
+        if (isDeleted(Buffer.from(blocker))) return isQueued
+      }
+    } catch (error) {
+      await pauseAfterWatchError(this.#waiting, error)
+    } finally {
+      this.close()
+    }
+    return false
+  }
+
+  close(): void {
+    this.#watcher?.close()
+    this.#watcher = undefined
+  }
+
+  #watch(start: { readonly startRevision?: number }): void {
+    this.close()
+    const { client, signal } = this.#waiting
+    const options = { ...start, filters: ['no-put'], signal } as const
+    this.#watcher = client.watch({ prefix: this.#prefix! }, options)
+  }
 }
 
 /**

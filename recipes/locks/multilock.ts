@@ -163,7 +163,9 @@ export class MultiLock {
     const used = mutexes.find(({ localLock }) => localLock.isLocked)
     if (used !== undefined) {
       for (const { localLock } of mutexes) localLock.discardIfUnused()
-      return (await used.localLock.isBusy(waiting)) ? undefined : this.#tryLockAll(session, waiting)
+      return (await used.localLock.contention.isBusy(waiting))
+        ? undefined
+        : this.#tryLockAll(session, waiting)
     }
     const parts = await new MultiLockAttempt(session, mutexes, waiting, this.owner).run()
     for (const [i, name] of this.names.entries()) observeHold(parts?.[i], { kind: 'mutex', name })

@@ -35,6 +35,7 @@ class RandomFaultTest {
   readonly #sim: RecipeSimulation
   readonly #random: SeededRandom
   readonly #workers: Worker[] = []
+  readonly #sessions: Session[] = []
   /** All granted locks, oldest first. */
   readonly locks: Lock[] = []
   /** Descriptions of the invariants that were violated. */
@@ -67,6 +68,7 @@ class RandomFaultTest {
     for (;;) {
       try {
         const session = await Session.create(client, { ttlSeconds: 6, timeoutMs: 2_000 })
+        this.#sessions.push(session)
         const mutex = new Mutex(session, 'm')
         while (this.#injecting && session.alive) await this.#takeTurn(mutex, worker)
         if (session.alive) return await this.#acquireOnceMore(mutex)
@@ -144,6 +146,13 @@ class RandomFaultTest {
       if (request.fault === 'held') this.#deliver(request)
   }
 
+  /** Returns the keys of live sessions. Those of a lost session stay until its lease expires. */
+  async readLeftoverKeys(): Promise<string[]> {
+    const lost = this.#sessions.filter(({ alive }) => !alive).map(({ id }) => id.toString(16))
+    const keys = await this.#sim.keys()
+    return keys.filter((key) => key !== 'resource' && !lost.some((id) => key.endsWith(id)))
+  }
+
   /** Delivers the requests that are still delayed. */
   async deliverLate(): Promise<void> {
     for (const request of this.#delayedRequests) this.#deliver(request)
@@ -189,7 +198,7 @@ describe('mutexes with random faults', () => {
       // If hardly any lock was granted, the test would prove nothing.
       expect(faults.locks.length).toBeGreaterThan(10)
       await faults.deliverLate()
-      expect((await sim.keys()).filter((key) => key !== 'resource')).toEqual([])
+      expect(await faults.readLeftoverKeys()).toEqual([])
     } finally {
       await sim.stop()
     }

@@ -8,9 +8,10 @@ import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-opti
 import type { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { toHolder } from './key-descriptions.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle, useHandle } from './lock-handle.js'
-import { LockQueue, toHolder } from './lock-queue.js'
+import { LockQueue } from './lock-queue.js'
 
 /** Options for a {@link Mutex}. */
 export interface MutexOptions extends ReleaseOptions {

@@ -11,7 +11,8 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
-import { createNewestKeysOp, describeKeyInFront, LockQueue } from './lock-queue.js'
+import { describeKeyInFront } from './key-descriptions.js'
+import { createNewestKeysOp, LockQueue } from './lock-queue.js'
 
 /** Whether a key belongs to a reader or a writer. */
 export type RWKind = 'read' | 'write'

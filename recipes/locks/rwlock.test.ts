@@ -75,7 +75,7 @@ describe('a read-write lock', () => {
     expect(countCalls(worker) - before).toBe(4)
   })
 
-  test('wakes only contenders that can get the lock', async () => {
+  test('wakes only contenders that can get the lock, and the writer after them', async () => {
     const [a, b, c, d] = [await start('a'), await start('b'), await start('c'), await start('d')]
     const first = await sim.settle(a.rw.write.acquire())
     const second = b.rw.write.acquire()
@@ -91,10 +91,11 @@ describe('a read-write lock', () => {
     expect(events()).toEqual([1, 0, 0])
     await sim.settle(writer.release())
     const reader = await sim.settle(third)
-    expect(events()).toEqual([1, 1, 0])
+    await sim.run(100)
+    expect(events()).toEqual([1, 1, 1])
     await sim.settle(reader.release())
     await sim.settle(fourth)
-    expect(events()).toEqual([1, 1, 1])
+    expect(events()).toEqual([1, 1, 2])
   })
 
   test('is granted to a reader when the writer in front of it gives up', async () => {

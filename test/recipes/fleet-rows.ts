@@ -71,7 +71,7 @@ export const FLEET_ROWS: readonly FleetRow[] = [
   {
     name: 'mutex',
     requests: 3,
-    events: 1,
+    events: 2,
     start: using((client) => new recipes.Mutex(client, 'x'), hold),
   },
 ]

@@ -2,6 +2,7 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import type { WaitContext } from '../waiting/wait-context.js'
+import { KeyContention } from './key-contention.js'
 import type { SessionLease } from './session-lease.js'
 import { StrayKeys } from './stray-keys.js'
 
@@ -33,15 +34,12 @@ const QUEUED_CALLERS_MAX = 100_000
 export class LocalLock {
   readonly session: SessionLease
   readonly key: string
+  readonly contention = new KeyContention()
   readonly #onUnused: () => void
   readonly #queue: QueuedCaller[] = []
   #isLocked = false
   #sharedOwnership: { readonly held: SharedOwnership; readonly shareAs: string } | undefined
   #strayKeys: StrayKeys | undefined
-  /** Whether the cluster has confirmed that the current caller holds the key or waits for it. */
-  #isConfirmed = false
-  /** Callers of {@link isBusy} that wait for the current caller's response. */
-  #observers: Set<(isBusy: boolean) => void> | undefined
 
   /** @param onUnused called when the lock is free and no caller is waiting for it. */
   constructor(session: SessionLease, key: string, onUnused: () => void) {
@@ -53,36 +51,6 @@ export class LocalLock {
   /** Whether a caller holds the lock. */
   get isLocked(): boolean {
     return this.#isLocked
-  }
-
-  /**
-   * While {@link isLocked}: whether the key is held or contended. If the current caller still waits
-   * for the cluster, which may be down, this waits too. After `false`, get the lock from its session
-   * again and check `isLocked`.
-   *
-   * @throws the error that ended the wait.
-   */
-  async isBusy(waiting: WaitContext): Promise<boolean> {
-    if (this.#isConfirmed) return true
-    let observer = (_isBusy: boolean) => {}
-    const answer = new Promise<boolean>((resolve) => {
-      observer = resolve
-    })
-    this.#observers ??= new Set()
-    this.#observers.add(observer)
-    return waiting.race(answer, 0).finally(() => this.#observers?.delete(observer))
-  }
-
-  /** Records whether the current caller's key is in the queue on the server, and is to stay there. */
-  setConfirmed(isConfirmed: boolean): void {
-    this.#isConfirmed = isConfirmed
-    if (isConfirmed) this.notifyObservers(true)
-  }
-
-  /** Answers the waiting calls of {@link isBusy}. */
-  notifyObservers(isBusy: boolean): void {
-    for (const observer of this.#observers ?? []) observer(isBusy)
-    this.#observers = undefined
   }
 
   /**
@@ -165,12 +133,12 @@ export class LocalLock {
   /** Passes the lock to the next caller. */
   release(): void {
     this.#sharedOwnership = undefined
-    this.#isConfirmed = false
+    this.contention.setConfirmed(false)
     const next = this.#queue.shift()
     if (next !== undefined) next.resolve(undefined)
     else {
       this.#isLocked = false
-      this.notifyObservers(false)
+      this.contention.notifyObservers(false)
       this.discardIfUnused()
     }
   }

@@ -59,10 +59,19 @@ export async function waitForChange(
     })
     await Promise.race(changes)
   } catch (error) {
-    waiting.throwIfEnded()
-    if (!hasCode(error, 'compacted') && !isTransient(error)) throw error
-    await sleep(client.clock, RETRY_MS, signal)
+    await pauseAfterWatchError(waiting, error)
   } finally {
     for (const watcher of watchers) watcher.close()
   }
+}
+
+/**
+ * Waits briefly after a watch has failed, before the caller reads again.
+ *
+ * @throws the error that ended the wait, or the watch's error if a retry cannot help.
+ */
+export async function pauseAfterWatchError(waiting: WaitContext, error: unknown): Promise<void> {
+  waiting.throwIfEnded()
+  if (!hasCode(error, 'compacted') && !isTransient(error)) throw error
+  await sleep(waiting.client.clock, RETRY_MS, waiting.signal)
 }
