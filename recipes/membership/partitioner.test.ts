@@ -1,6 +1,6 @@
 /** Partitioners: all processes agree on the owners, and few keys move. */
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { GroupMembership, Partitioner, rendezvous } from '../index.js'
 
@@ -95,6 +95,26 @@ describe('partitioners', () => {
     await sim.run(1_000)
     expect(errors.join()).toMatch(/g\/bad.*minus/s)
     for (const key of KEYS) expect(a.partitioner.ownerOf(key)).toBe('a')
+  })
+
+  test('compute about one score per key for a change among 100 members', async () => {
+    const { worker, partitioner } = await member('a')
+    const { kv } = worker.client
+    const ids = Array.from({ length: 99 }, (_, i) => `m${i}`)
+    await sim.settle(Promise.all(ids.map((id) => kv.put(`g/${id}`, '{"weight":1}'))))
+    await sim.run(100)
+    const owners = [KEYS.map((key) => partitioner.ownerOf(key))]
+    partitioner.on('moved', (move) => owners.push(KEYS.map((key) => move.of(key).to)))
+    // Each score takes one logarithm.
+    const log = jest.spyOn(Math, 'log')
+    await sim.settle(kv.put('g/new', '{"weight":2}'))
+    await sim.settle(kv.delete('g/new'))
+    await sim.run(100)
+    const scores = log.mock.calls.length
+    log.mockRestore()
+    expect(scores).toBeLessThan(10 * KEYS.length)
+    const joined = KEYS.map((key) => rendezvous(['a', ...ids, { id: 'new', weight: 2 }], key)[0])
+    expect(owners).toEqual([owners[0], joined, owners[0]])
   })
 
   test('report nothing after close()', async () => {

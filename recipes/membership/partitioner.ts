@@ -21,7 +21,7 @@ import {
 } from '../core/failure-reporter.js'
 import type { GroupMember } from './group-member.js'
 import type { GroupMembership } from './group-membership.js'
-import { RendezvousOrder } from './rendezvous-order.js'
+import { KeyOwners } from './key-owners.js'
 
 /** Options for a {@link Partitioner}. */
 export interface PartitionerOptions<T> {
@@ -41,12 +41,12 @@ const GROUP_EVENTS = ['join', 'leave', 'update'] as const
 export class PartitionMove {
   /** Revision of the change. */
   readonly revision: number
-  readonly #before: RendezvousOrder
-  readonly #after: RendezvousOrder
+  readonly #before: KeyOwners
+  readonly #after: KeyOwners
 
   /** @internal */
-  constructor(revision: number, before: RendezvousOrder, after: RendezvousOrder) {
-    checkInternalCall(before instanceof RendezvousOrder, 'PartitionMove', "partitioner.on('moved')")
+  constructor(revision: number, before: KeyOwners, after: KeyOwners) {
+    checkInternalCall(before instanceof KeyOwners, 'PartitionMove', "partitioner.on('moved')")
     this.revision = revision
     this.#before = before
     this.#after = after
@@ -59,7 +59,7 @@ export class PartitionMove {
     readonly from: string | undefined
     readonly to: string | undefined
   } {
-    return { from: this.#before.owners(key)[0], to: this.#after.owners(key)[0] }
+    return { from: this.#before.ownerOf(key), to: this.#after.ownerOf(key) }
   }
 }
 
@@ -99,13 +99,13 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   readonly #weightOf: (member: GroupMember<T>) => number
   readonly #events: TypedEvents<PartitionerEvents>
   readonly #failureReporter: FailureReporter
-  #order: RendezvousOrder | undefined
-  /** Whether the order was dropped after a change that no listener was waiting for. */
+  #owners: KeyOwners | undefined
+  /** Whether the owners were dropped after a change that no listener was waiting for. */
   #isOutdated = false
-  /** Members and weights of the current order, to detect changes. */
-  #membersJson = ''
+  /** The owners that were last computed, from which the next ones are derived. */
+  #lastOwners = new KeyOwners()
   readonly #onGroupChange = ({ revision }: { readonly revision: number }) =>
-    this.#updateOrder(revision)
+    this.#updateOwners(revision)
 
   /** @throws {ConclaveError} `invalid-argument`. */
   constructor(group: GroupMembership<T>, options: PartitionerOptions<T> = {}) {
@@ -130,8 +130,8 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   /** Adds a listener. */
   on<K extends keyof PartitionerEvents>(name: K, listener: Listener<PartitionerEvents[K]>): this {
     this.#events.on(name, listener)
-    // The next change is compared with this order.
-    if (this.#isOutdated) this.#updateOrder(0)
+    // The next change is compared with these owners.
+    if (this.#isOutdated) this.#updateOwners(0)
     return this
   }
 
@@ -144,7 +144,7 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   /** Waits for the group's list of members. Throws the same errors as `group.ready()`. */
   async ready(options: CacheWait = {}): Promise<void> {
     await this.group.ready(options)
-    this.#getOrder()
+    this.#getOwners()
   }
 
   /**
@@ -153,7 +153,7 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `failed-precondition`: the members are not {@link ready}.
    */
   ownerOf(key: string | Uint8Array): string | undefined {
-    return this.ownersOf(key, 1)[0]
+    return this.#getOwners().ownerOf(key)
   }
 
   /**
@@ -161,7 +161,7 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
    * smaller.
    */
   ownersOf(key: string | Uint8Array, n: number): string[] {
-    return this.#getOrder().owners(key, n)
+    return this.#getOwners().ownersOf(key, n)
   }
 
   /**
@@ -182,19 +182,18 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
     this.close()
   }
 
-  #getOrder(): RendezvousOrder {
-    this.#order ??= this.#computeOrder()
+  #getOwners(): KeyOwners {
+    this.#owners ??= this.#computeOwners()
     this.#isOutdated = false
-    return this.#order
+    return this.#owners
   }
 
-  #computeOrder(): RendezvousOrder {
-    const members = this.group.members().flatMap((member) => {
-      const weight = this.#getWeight(member)
-      return weight === 0 ? [] : [{ id: member.id, weight }]
-    })
-    this.#membersJson = JSON.stringify(members)
-    return new RendezvousOrder(members)
+  #computeOwners(): KeyOwners {
+    const members = this.group
+      .members()
+      .map((member) => ({ id: member.id, weight: this.#getWeight(member) }))
+    this.#lastOwners = this.#lastOwners.withMembers(members.filter(({ weight }) => weight > 0))
+    return this.#lastOwners
   }
 
   #getWeight(member: GroupMember<T>): number {
@@ -212,22 +211,20 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
     }
   }
 
-  #updateOrder(revision: number): void {
-    const before = this.#order
-    const membersBefore = this.#membersJson
-    this.#order = undefined
+  #updateOwners(revision: number): void {
+    const before = this.#owners
+    this.#owners = undefined
     this.#isOutdated = true
     if (!this.#events.has('moved') && !this.#events.has('error')) return
-    let after: RendezvousOrder
+    let after: KeyOwners
     try {
-      after = this.#getOrder()
+      after = this.#getOwners()
     } catch (error) {
       // An earlier listener of the group may have closed it.
       if (hasCode(error, 'closed')) return
       throw error
     }
-    if (before === undefined) return
-    if (membersBefore !== this.#membersJson)
+    if (before !== undefined && before !== after)
       this.#events.emit('moved', new PartitionMove(revision, before, after))
   }
 }

@@ -101,6 +101,7 @@ export function rendezvousScore(member: Hash64, key: Hash64, weight: number): nu
   return -weight / Math.log(u)
 }
 
-function isBefore(score: number, id: string, other: { id: string; score: number }): boolean {
+/** Whether a member with this score and id ranks before the other one. */
+export function isBefore(score: number, id: string, other: { id: string; score: number }): boolean {
   return score > other.score || (score === other.score && id < other.id)
 }
