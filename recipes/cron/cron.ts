@@ -204,6 +204,12 @@ export class Cron implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`; `already-exists`.
    */
   handle(name: string, handler: JobHandler): this {
+    this.#addHandler(name, handler)
+    this.#worker?.publishRegistration()
+    return this
+  }
+
+  #addHandler(name: string, handler: JobHandler): void {
     checkSegment(name, 'name')
     checkHandler(handler)
     if (this.#handlers.has(name))
@@ -211,8 +217,6 @@ export class Cron implements AsyncDisposable {
     if (this.#handlers.size >= HANDLERS_MAX)
       throw invalidArgument(`A node supports at most ${HANDLERS_MAX} handlers.`)
     this.#handlers.set(name, handler)
-    this.#worker?.publishRegistration()
-    return this
   }
 
   /**
@@ -222,10 +226,14 @@ export class Cron implements AsyncDisposable {
   declare(given: CronJob, handler: JobHandler): Promise<unknown> {
     const { job, warnings } = toPlainJob(given)
     checkJobZone(job)
-    this.handle(job.name, handler)
+    this.#addHandler(job.name, handler)
     for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
+    const isFirst = this.#declarations.digestOf(job.name) === undefined
     const stored = this.#declarations.add(job)
-    this.#worker?.publishRegistration()
+    // A node of 0.2 that joins does not see the handlers in additions. If a job has several lanes,
+    // it would delete the lane of this node.
+    if (isFirst && (job.nodes ?? 1) === 1) this.#worker?.publishDeclaration(job.name)
+    else this.#worker?.publishRegistration()
     return Promise.all([this.start(), stored])
   }
 

@@ -7,6 +7,7 @@
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node | with its lease |
+ * | `members/<node>+<lease>-<n>` | jobs that it has just declared | when its record lists them |
  * | `open/<lane>/<run>` | a waiting or active run | when the run ends |
  * | `paused/<job>`, `paused/@group` | whether it is paused, and why | by `remove` |
  * | `runs/<lane>/<run>` | marker of an active run | when the run ends, or with its node's lease |
@@ -77,6 +78,11 @@ export class CronKeys {
 
   member(node: string): string {
     return `${this.#root}members/${node}`
+  }
+
+  /** Prefix of the additions to a node's record that have this lease. */
+  additionPrefix(node: string, lease: bigint): string {
+    return this.member(`${node}+${lease.toString(36)}-`)
   }
 
   job(name: string): string {

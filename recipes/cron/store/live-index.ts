@@ -12,6 +12,7 @@ import { parseLaneName, WHOLE_GROUP } from './keys.js'
 import { listPeriods } from './pause-record.js'
 import { Placement } from './placement.js'
 import {
+  type AdditionRecord,
   type LaneState,
   type MarkerRecord,
   type MemberRecord,
@@ -47,6 +48,7 @@ export const NO_RUNS: ReadonlyMap<string, never> = new Map<string, never>()
 /** Records of one group. */
 export class LiveIndex {
   readonly jobs = new Map<string, IndexedJob>()
+  /** The records of the nodes, with their additions merged in. */
   readonly members = new Map<string, StoredRecord<MemberRecord>>()
   readonly #pauses = new Map<string, StoredRecord<StoredPause>>()
   /** Keyed by job. */
@@ -134,13 +136,8 @@ export class LiveIndex {
 
   #put({ kind, name, run }: KeyParts, kv: KeyValue, isEvent: boolean): void {
     if (kind === 'jobs') this.#putJob(name, kv)
-    else if (kind === 'members') {
-      const member = toStoredRecord(kv, memberCodec)
-      const before = this.members.get(name)
-      if (serializeCapabilities(member) !== (before && serializeCapabilities(before)))
-        this.#changeMembers()
-      this.members.set(name, member)
-    } else if (kind === 'paused') {
+    else if (kind === 'members') this.#putMember(name, toStoredRecord(kv, memberCodec))
+    else if (kind === 'paused') {
       const pause = toStoredRecord(kv, pauseCodec)
       const wallMs = this.#wall()
       const periods = listPeriods(pause.value).map(
@@ -156,6 +153,33 @@ export class LiveIndex {
         lane.openRuns = setRun(lane.openRuns, run, toStoredRecord(kv, openRunCodec))
       else lane.markers = setRun(lane.markers, run, this.#toMarker(kv, isEvent))
     }
+  }
+
+  #putMember(name: string, stored: StoredRecord<MemberRecord | AdditionRecord>): void {
+    const { value } = stored
+    if ('addsTo' in value) {
+      this.#mergeAddition(value, stored.modRevision)
+      return
+    }
+    const member = { ...stored, value }
+    const before = this.members.get(name)
+    if (serializeCapabilities(member) !== (before && serializeCapabilities(before)))
+      this.#changeMembers()
+    this.members.set(name, member)
+  }
+
+  /**
+   * An addition follows its node's record in the order of both keys and revisions. It is deleted
+   * only when that record is replaced or deleted, so its own deletion changes nothing.
+   */
+  #mergeAddition(addition: AdditionRecord, revision: number): void {
+    const member = this.members.get(addition.addsTo)
+    // An older addition belongs to an earlier process with the same name.
+    if (member === undefined || revision < member.modRevision) return
+    const handlers = member.value.handlers.concat(addition.added)
+    const declared = (member.value.declared ?? []).concat(addition.declared)
+    this.members.set(addition.addsTo, { ...member, value: { ...member.value, handlers, declared } })
+    this.#changeMembers()
   }
 
   #toMarker(kv: KeyValue, isEvent: boolean): StoredRecord<MarkerRecord> {

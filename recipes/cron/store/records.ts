@@ -19,7 +19,7 @@ export interface ClockReading {
 export interface MemberRecord {
   readonly node: string
   readonly tags: NodeTags
-  /** Names of its handlers, sorted. */
+  /** Names of its handlers. */
   readonly handlers: readonly string[]
   /** Digests of the jobs that it declares. Absent if there are none. */
   readonly declared?: readonly string[] | undefined
@@ -27,6 +27,23 @@ export interface MemberRecord {
   readonly sinceMs: number
   /** Its wall clock at the time of writing. The first release does not write it. */
   readonly clock?: ClockReading
+  /** Whether it understands an {@link AdditionRecord}. Versions before 0.3 do not. */
+  readonly readsAdditions?: true
+}
+
+/**
+ * Jobs that a node has declared since it wrote its {@link MemberRecord}. Versions before 0.3 read
+ * it as a node without handlers, and so respect its declarations.
+ */
+export interface AdditionRecord {
+  /** Name of the node. */
+  readonly addsTo: string
+  /** Names of the new handlers. */
+  readonly added: readonly string[]
+  /** Digests of the new jobs. */
+  readonly declared: readonly string[]
+  readonly handlers: readonly []
+  readonly tags: NodeTags
 }
 
 /** Counter of a lane. A job has one lane, or several if each tick runs on several nodes. */
@@ -147,7 +164,7 @@ export interface RunRecord extends LaneId {
   readonly progress?: unknown
 }
 
-export const memberCodec = json<MemberRecord>()
+export const memberCodec = json<MemberRecord | AdditionRecord>()
 export const stateCodec = json<LaneState>()
 export const openRunCodec = json<OpenRunRecord>()
 export const markerCodec = json<MarkerRecord>()

@@ -1,6 +1,6 @@
 /** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
 
-import { type Keyspace, type Op, op, type RequestOptions } from '../../../client/index.js'
+import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { pickRequestOptions, sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { noteResponse, runRequests, startTimeLimit } from '../../core/waiting/run-requests.js'
@@ -8,11 +8,6 @@ import { Turn, type TurnMode } from '../../core/waiting/turn.js'
 
 const ATTEMPTS_MAX = 10
 const RETRY_MS = 100
-/**
- * Operations per list. etcd allows 128 in a transaction, minus the length of the lists that it is
- * nested in.
- */
-const OPS_MAX = 50
 
 /**
  * Returns the upper bound on a node's requests of one kind in flight. Their responses may all
@@ -81,12 +76,4 @@ export async function runInOrder<Options extends RequestOptions, T>(
   } finally {
     turn.end()
   }
-}
-
-/** Nests operations, so that up to 2500 of them fit into one transaction. */
-export function nestOps(ops: Op[]): Op[] {
-  if (ops.length <= OPS_MAX) return ops
-  return Array.from({ length: Math.ceil(ops.length / OPS_MAX) }, (_, i) =>
-    op.txn({ success: ops.slice(i * OPS_MAX, (i + 1) * OPS_MAX) }),
-  )
 }

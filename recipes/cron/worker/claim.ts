@@ -16,11 +16,11 @@
 
 import { type Compare, compare, type Op, op } from '../../../client/index.js'
 import { randomId, sleep } from '../../../client/internal.js'
+import { nestOps } from '../../core/commits/nest-ops.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
 import type { Session } from '../../core/session/session.js'
 import { WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
-import { nestOps } from '../store/requests.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
 import type { ClaimContext } from './claim-context.js'

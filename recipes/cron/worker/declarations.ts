@@ -58,6 +58,11 @@ export class Declarations {
     return this.#declarations.keys()
   }
 
+  /** Undefined if the job is not declared. */
+  digestOf(name: string): string | undefined {
+    return this.#declarations.get(name)?.digest
+  }
+
   /** Undefined if there are no declarations. */
   get digests(): string[] | undefined {
     if (this.#declarations.size === 0) return undefined

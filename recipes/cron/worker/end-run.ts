@@ -9,12 +9,12 @@
 
 import { compare, type Op, op } from '../../../client/index.js'
 import { computeBackoffMs, sleep } from '../../../client/internal.js'
+import { nestOps } from '../../core/commits/nest-ops.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { isUnrecoverable } from '../../queue/errors.js'
 import { DEFAULTS, type JobRecord } from '../store/job.js'
 import { createPauseRecord } from '../store/pause-record.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
-import { nestOps } from '../store/requests.js'
 import { createHistoryOps } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
 import type { Run } from './run.js'

@@ -8,13 +8,13 @@
  * times bound the difference between the clocks. Slow networks and paused processes only widen the
  * bounds.
  *
- * A node requests readings when it joins, after its clock has stepped, when another clock appears
- * to be behind, and once an hour. Up to {@link RESPONDERS_MAX} nodes respond by rewriting their
- * records.
+ * A node requests readings when it joins, after its clock has stepped, when most clocks appear to
+ * be behind, and once an hour. Up to {@link RESPONDERS_MAX} nodes respond by rewriting their
+ * records. The readings of other nodes may be old, so they count only if their bounds are narrow.
  */
 
 import type { Clock } from '../../../client/index.js'
-import { rendezvous } from '../../membership/rendezvous-order.js'
+import { RendezvousOrder } from '../../membership/rendezvous-order.js'
 import type { ClockReading, MemberRecord } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 
@@ -58,6 +58,12 @@ export class GroupClock {
   readonly #writes: { readonly revision: number; readonly sentMs: number }[] = []
   /** The skew for one offset of this node's wall clock. It is needed for every job. */
   #skew: { readonly ownMs: number; readonly ms: number } | undefined
+  /** Ranks all nodes that have readings, including this one. */
+  #order = new RendezvousOrder([])
+  /** The nodes that respond to this one. */
+  #responders: readonly string[] = []
+  /** Whether records have changed since the need for a request was last checked. */
+  #hasChanged = false
   #sentMs = 0
   #seenRevision = 0
   #isRequestDue = true
@@ -95,7 +101,7 @@ export class GroupClock {
   }
 
   #computeSkewMs(ownMs: number): number {
-    const all = [...this.#bounds.values()]
+    const all = this.#listCountedBounds()
     const aheadMs =
       ownMs -
       findMajorityOffsetMs(
@@ -115,7 +121,7 @@ export class GroupClock {
   get isCompared(): boolean {
     if (this.#clock.now() >= this.#requestedMs + RESPONSE_TIMEOUT_MS) return true
     if (this.#requestRevision === 0) return false
-    return this.#respondersFor(this.#node).every(
+    return this.#responders.every(
       (name) => this.#readings.get(name)!.reading.seen >= this.#requestRevision,
     )
   }
@@ -135,8 +141,11 @@ export class GroupClock {
   recordWrite(revision: number): void {
     this.#writes.unshift({ revision, sentMs: this.#sentMs })
     this.#writes.length = Math.min(this.#writes.length, WRITES_MAX)
-    if (this.#isRequestDue) this.#requestRevision = revision
-    this.#isRequestDue = false
+    // A request that came due during a write without one stays due.
+    if (this.#requestRevision === 0) {
+      this.#requestRevision = revision
+      this.#isRequestDue = false
+    }
     for (const name of this.#readings.keys()) this.#updateBounds(name)
   }
 
@@ -150,25 +159,34 @@ export class GroupClock {
   reset(): void {
     this.#readings.clear()
     this.#bounds.clear()
+    this.#responders = []
     this.#skew = undefined
     this.#writes.length = 0
     this.#seenRevision = 0
     this.#isRequestDue = true
   }
 
-  /** Requests readings once an hour. Call it regularly. */
+  /** Requests readings once an hour, or if this clock may be ahead. Call it before acting on it. */
   requestReadingsIfDue(): void {
-    if (!this.#isRequestDue && this.#clock.now() >= this.#requestedMs + REQUEST_INTERVAL_MS)
+    const nowMs = this.#clock.now()
+    if (!this.#isRequestDue && nowMs >= this.#requestedMs + REQUEST_INTERVAL_MS)
       this.requestReadings()
+    if (!this.#hasChanged || !this.isCompared) return
+    this.#hasChanged = false
+    if (nowMs < this.#recheckedMs + RECHECK_INTERVAL_MS || !this.#needsRecheck()) return
+    if (!this.#isRequestDue) this.#recheckedMs = nowMs
+    this.requestReadings()
   }
 
   /** Applies the records of all nodes; unchanged ones are ignored. */
   updateMembers(members: ReadonlyMap<string, StoredRecord<MemberRecord>>): void {
+    this.#hasChanged = true
+    let hasOtherNodes = false
     for (const name of this.#readings.keys())
       if (members.get(name)?.value.clock === undefined) {
         this.#readings.delete(name)
         this.#bounds.delete(name)
-        this.#skew = undefined
+        hasOtherNodes = true
       }
     const asking: string[] = []
     for (const [name, { value, modRevision }] of members) {
@@ -176,15 +194,23 @@ export class GroupClock {
       if (reading === undefined || name === this.#node) continue
       const before = this.#readings.get(name)?.reading
       if (before?.atMs === reading.atMs && before.seen === reading.seen) continue
+      hasOtherNodes ||= before === undefined
       this.#seenRevision = Math.max(this.#seenRevision, modRevision)
       this.#readings.set(name, { reading, atMs: this.#clock.now() })
       this.#updateBounds(name)
       if (reading.asks === true) asking.push(name)
     }
+    if (hasOtherNodes) this.#selectResponders()
     if (asking.some((name) => this.#respondersFor(name).includes(this.#node))) this.#putRecord()
-    if (this.#clock.now() < this.#recheckedMs + RECHECK_INTERVAL_MS || !this.#needsRecheck()) return
-    this.#recheckedMs = this.#clock.now()
-    this.requestReadings()
+  }
+
+  #selectResponders(): void {
+    const before = this.#responders
+    this.#order = new RendezvousOrder([...this.#readings.keys(), this.#node])
+    this.#responders = this.#respondersFor(this.#node)
+    this.#skew = undefined
+    if (this.#responders.some((name) => !before.includes(name)))
+      this.#recheckedMs = Number.NEGATIVE_INFINITY
   }
 
   /**
@@ -192,10 +218,14 @@ export class GroupClock {
    * in a large group. Every node computes the same selection.
    */
   #respondersFor(name: string): string[] {
-    const others = [...this.#readings.keys(), this.#node].filter((one) => one !== name)
-    return others.length <= RESPONDERS_MAX
-      ? others
-      : rendezvous(others.sort(), name, RESPONDERS_MAX)
+    const first = this.#order.owners(name, RESPONDERS_MAX + 1)
+    return first.filter((one) => one !== name).slice(0, RESPONDERS_MAX)
+  }
+
+  #listCountedBounds(): OffsetBounds[] {
+    return [...this.#bounds]
+      .filter(([name, bounds]) => isNarrow(bounds) || this.#responders.includes(name))
+      .map(([, bounds]) => bounds)
   }
 
   #updateBounds(name: string): void {
@@ -211,18 +241,21 @@ export class GroupClock {
     this.#skew = undefined
   }
 
-  /** Whether another clock appears to be behind, which may only mean that its reading is old. */
+  /** Whether most clocks appear to be behind the corrected time. Their readings may just be old. */
   #needsRecheck(): boolean {
-    if (this.skewMs() > 0) return false
-    const ownMs = this.#clock.wall() - this.#clock.now()
-    return [...this.#bounds.values()].some(
-      ({ lowMs, highMs }) => lowMs < ownMs - SKEW_MS_MIN && highMs > lowMs + SKEW_MS_MIN,
-    )
+    const ownMs = this.#clock.wall() - this.#clock.now() - Math.max(0, this.skewMs())
+    const all = this.#listCountedBounds()
+    const lows = all.map(({ lowMs }) => lowMs)
+    return findMajorityOffsetMs(lows, ownMs) < ownMs - SKEW_MS_MIN && !all.every(isNarrow)
   }
 
   #isPairTooFar(aheadMs: number): boolean {
     return this.#bounds.size === 1 && aheadMs > PAIR_SKEW_MS_MAX
   }
+}
+
+function isNarrow({ lowMs, highMs }: OffsetBounds): boolean {
+  return highMs - lowMs <= SKEW_MS_MIN
 }
 
 /** Returns the highest offset that more than half of the clocks have reached. */

@@ -56,6 +56,10 @@ const RESTORE_FAILURE_MS = 1_000
  * milliseconds.
  */
 const CLOCK_STEP_MS_MIN = 500
+/** A record with up to this many handlers is about as cheap to write as an addition to it. */
+const SMALL_RECORD_HANDLERS = 16
+/** Delay from the first addition to the write of the whole record, in milliseconds. */
+const MERGE_DELAY_MS = 3_000
 
 /** The worker of one node. */
 export class Worker {
@@ -144,7 +148,16 @@ export class Worker {
     const record = () => {
       const clock = this.#groupClock.createReading()
       const declared = options.declarations.digests
-      return { node, tags, handlers: [...handlers.keys()].sort(), declared, sinceMs, clock }
+      const names = [...handlers.keys()].sort()
+      return {
+        node,
+        tags,
+        handlers: names,
+        declared,
+        sinceMs,
+        clock,
+        readsAdditions: true,
+      } as const
     }
     this.#registration = new NodeRegistration(this.#sessionSource, keys, record, {
       registered: (session, revision) => this.#handleRegistration(session, revision),
@@ -165,6 +178,17 @@ export class Worker {
   /** Writes the node's registration again, in the background. Call it when its handlers change. */
   publishRegistration(): void {
     this.#registration.put().catch((error) => this.#options.reports.reportError(error))
+  }
+
+  /** Adds a newly declared job and its handler to the registration, in the background. */
+  publishDeclaration(name: string): void {
+    const { handlers, declarations, reports } = this.#options
+    if (handlers.size <= SMALL_RECORD_HANDLERS || !this.#mayUseAdditions())
+      this.publishRegistration()
+    else
+      this.#registration
+        .add(name, declarations.digestOf(name)!)
+        .catch((error) => reports.reportError(error))
   }
 
   /** Stops the worker; see `Cron.close`. Idempotent. */
@@ -239,6 +263,17 @@ export class Worker {
     this.#scheduleCycle()
   }
 
+  #mayUseAdditions(): boolean {
+    const { members } = this.#view.index
+    return members.size > 0 && [...members.values()].every(({ value }) => value.readsAdditions)
+  }
+
+  #mergeAdditionsIfDue(nowMs: number): void {
+    const { addedMs } = this.#registration
+    if (addedMs !== undefined && (nowMs >= addedMs + MERGE_DELAY_MS || !this.#mayUseAdditions()))
+      this.publishRegistration()
+  }
+
   #handleChange({ kind, name }: KeyParts, isDeleted: boolean): void {
     if (kind === 'members') this.#handleMembers(false)
     else if (name === WHOLE_GROUP) this.#queue.requestSweep()
@@ -304,6 +339,7 @@ export class Worker {
     })
     this.#checkClockStep(clock.wall() - clock.now())
     this.#checkClockSkew()
+    this.#mergeAdditionsIfDue(clock.now())
     const isReady = this.#isReady() && this.#groupClock.isCompared
     if (isReady && !this.#processJobs()) {
       this.#scheduleCycle()
