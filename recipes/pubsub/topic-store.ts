@@ -4,12 +4,16 @@
  *     <name>/message/<13 digits>-<random>  a message; the digits are the publisher's wall clock
  *     <name>/floor                         revision of the newest message that was dropped
  *     <name>/cursor/<subscriber>           revision of the last message that was acknowledged
+ *     <name>/cleanup/<retention>/claim     empty; written when one of several publishers cleans up
+ *     <name>/cleanup/<retention>/covered   revision at which the last such cleanup counted
  *
  * Messages are ordered by create revision. A client that drops messages moves the floor in the same
  * transaction, so a reader of both knows what it has missed.
  */
 
 import {
+  type Compare,
+  compare,
   type GetOpResult,
   type Keyspace,
   type KeyValue,
@@ -17,6 +21,7 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
+import { nestOps } from '../core/commits/nest-ops.js'
 
 /**
  * Revisions and times are stored with leading zeros, in this number of digits, so that they sort
@@ -32,6 +37,8 @@ export interface Floor {
   readonly revision: number
   /** Mod revision of the key, or 0. */
   readonly modRevision: number
+  /** Whether the key has a formatted revision, which a transaction can compare. */
+  readonly isComparable: boolean
 }
 
 /** The oldest messages of a topic, without their values. */
@@ -74,6 +81,39 @@ export class TopicStore {
     return `${this.name}/cursor/${subscriber}`
   }
 
+  /** Returns the keys through which publishers with this retention share their cleanups. */
+  cleanupKeys(count: number, ageMs: number): { readonly claim: string; readonly covered: string } {
+    const prefix = `${this.name}/cleanup/${count}${Number.isFinite(ageMs) ? `-${ageMs}` : ''}/`
+    return { claim: `${prefix}claim`, covered: `${prefix}covered` }
+  }
+
+  /**
+   * Returns a condition that fails once the floor moves past `revision`. If the known floor cannot
+   * be compared with that, it fails once the floor moves at all.
+   */
+  isFloorAtMost(revision: number, known: Floor): Compare {
+    return known.isComparable && known.revision <= revision
+      ? compare(this.floorKey).value('<', formatRevision(revision + 1))
+      : compare(this.floorKey).modRevision('=', known.modRevision)
+  }
+
+  /**
+   * Deletes the first messages of a listing, at most 2500, and returns the floor afterwards. They
+   * are gone if it has reached the last of them.
+   */
+  async drop(messages: readonly KeyValue[], floor: Floor): Promise<Floor> {
+    const revision = messages.at(-1)!.createRevision
+    const deletes = messages.map(({ key }) => op.delete(key))
+    const result = await this.client
+      .txn()
+      .if(this.isFloorAtMost(revision, floor))
+      .then(...nestOps(deletes), op.put(this.floorKey, formatRevision(revision)))
+      .else(op.get(this.floorKey))
+      .commit()
+    if (!result.succeeded) return parseFloor(result.responses[0].kvs[0])
+    return { revision, modRevision: result.revision, isComparable: true }
+  }
+
   /** Lists up to `limit` messages that were created at revision `from` or later, oldest first. */
   async list(limit: number, from: number, options: RequestOptions): Promise<Listing> {
     const oldest = { sort: 'createRevision', order: 'ascending', keysOnly: true } as const
@@ -92,7 +132,9 @@ export class TopicStore {
 
 /** Parses the value of the floor's key. */
 export function parseFloor(kv: KeyValue | undefined): Floor {
-  return { revision: parseRevision(kv), modRevision: kv?.modRevision ?? 0 }
+  const revision = parseRevision(kv)
+  const isComparable = kv?.text() === formatRevision(revision)
+  return { revision, modRevision: kv?.modRevision ?? 0, isComparable }
 }
 
 /** Formats a revision for storage. */
