@@ -132,6 +132,7 @@ describe('a cache', () => {
     expect(await waiting).toBe('closed')
     expect(await code(cache.ready())).toBe('closed')
     await flushPromises()
+    clock.advance(250)
     expect(clock.timerCount).toBe(0)
   })
 

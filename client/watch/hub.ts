@@ -5,6 +5,7 @@ import type { Connection } from '../connection/connection.js'
 import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
 import { ConclaveError } from '../errors.js'
+import type { Timer } from '../host/clock.js'
 import { StoreResetError } from '../store/monitor.js'
 import { FilterType, type WatchRequest, type WatchResponse } from '../wire/generated/rpc.js'
 import { Watch } from '../wire/methods.js'
@@ -24,6 +25,12 @@ const REQUIRE_LEADER = { metadata: { hasleader: 'true' } }
 
 /** Watch id of responses that belong to no single watch. */
 const NO_WATCH = -1
+
+/**
+ * How long the stream stays open after its last watch, in milliseconds. A client that waits for a
+ * busy lock starts one short watch after another, and a stream costs more than a watch.
+ */
+const IDLE_MS = 250
 
 /**
  * Manages a client's watches.
@@ -67,6 +74,7 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
   #lastId = 0
   /** Feeds that have requested a progress notification. */
   readonly #progressWaiters = new Set<Feed>()
+  #idleTimer: Timer | undefined
   #unregister: (() => void) | undefined
 
   /** @param requireLeader whether watches move to another member if theirs has no leader. */
@@ -86,6 +94,7 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     this.#connection.assertOpen()
     const feed = new Feed(this, request, sink)
     this.#feeds.add(feed)
+    this.#idleTimer?.cancel()
     this.#unregister ??= this.#connection.registerClosable({
       close: (error) => this.#failAll(error),
     })
@@ -150,10 +159,15 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     if (!this.#feeds.delete(feed)) return
     if (failure !== undefined) this.#connection.telemetry.recordWatchFailure(failure.code)
     this.#progressWaiters.delete(feed)
-    if (this.#feeds.size > 0) {
-      this.cancel(feed)
-      return
-    }
+    this.cancel(feed)
+    if (this.#feeds.size > 0) return
+    // A stream that has not confirmed a watch may lead to a member that does not respond.
+    if (failure !== undefined || !this.#canChooseIds) this.#release()
+    else this.#idleTimer = this.#connection.clock.after(IDLE_MS, () => this.#release())
+  }
+
+  #release(): void {
+    this.#idleTimer?.cancel()
     this.#detachFeeds()
     this.#stream.release()
     this.#unregister?.()
@@ -272,6 +286,7 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     // The stream is closed, so the watches need not be cancelled one by one.
     this.#detachFeeds()
     for (const feed of [...this.#feeds]) feed.fail(error)
+    if (this.#feeds.size === 0) this.#release()
   }
 }
 

@@ -328,7 +328,7 @@ describe('watches on one stream', () => {
     expect(await Promise.all(reported)).toEqual(keys)
   })
 
-  test('are cancelled when they are closed; the last one also closes the stream', async () => {
+  test('are cancelled when they are closed; the stream closes soon after the last one', async () => {
     const { client, clock, first } = createFakeMembers(1)
     confirmWatches(first, 1)
     const [one, two] = [client.watch('a'), client.watch('b')]
@@ -338,7 +338,12 @@ describe('watches on one stream', () => {
     expect(cancelsOf(first.watches[0]!)).toEqual([1])
     expect(first.watches[0]!.closed).toBeUndefined()
     two.close()
-    await flushPromises()
+    const three = client.watch('c')
+    await clock.run(500)
+    expect(cancelsOf(first.watches[0]!)).toEqual([1, 2])
+    expect(first.watches[0]!.closed).toBeUndefined()
+    three.close()
+    await clock.run(250)
     expect(first.watches[0]!.closed).toBeDefined()
     expect(clock.timerCount).toBe(0)
     const next = client.watch('c')
