@@ -145,7 +145,7 @@ export class AtomicValue {
         if (attempt >= ATTEMPTS_MAX) throw new ConflictError(this.#label, attempt)
         before = this.#recordResponse(result.responses, previousState)
         const isSecond = attempt++ % 2 === 0
-        if (!isSecond && turns.lastFound !== 'others') continue
+        if (!isSecond && !turns.hasJustWaited) continue
         // A call that the new state refuses has nothing to wait for.
         if (this.#computeNext(next, before, true) === undefined) return { before, after: before }
         const results = await turns.take(waiting, { reads: [op.get(this.key)], isRelative })

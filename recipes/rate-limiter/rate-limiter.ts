@@ -237,8 +237,9 @@ export class RateLimiter {
 
   async #take(permits: number, waiting: WaitContext): Promise<RateLimitResult> {
     waiting.throwIfEnded()
-    if (this.#isExhausted && this.#requests.size > 0)
-      return this.#createRefusal(this.#requests.size + permits)
+    const needed = this.#requests.size + permits
+    if (this.#isExhausted && this.#requests.size > 0 && this.#bucketTokens < needed)
+      return this.#createRefusal(needed)
     this.#dropStaleTokens()
     // Concurrent calls that each took a block would empty the bucket.
     const mayTakeBlock = this.#pendingBlock === undefined
@@ -308,14 +309,12 @@ export class RateLimiter {
     const waiting = new WaitContext(this.client, {}, this.#label)
     this.#refill = waiting
     try {
-      if (!this.#expectsLine(turns)) await this.#takeForWaiters(turns, waiting)
-      for (let losses = 0; this.#missingTokens > 0 && !waiting.hasEnded; losses++) {
+      if (!this.#expectsLine) await this.#takeForWaiters(turns, waiting)
+      while (this.#missingTokens > 0 && !waiting.hasEnded) {
         this.#isExhausted = true
-        if (losses > 0 || turns.lastFound !== 'nobody') {
-          const request = { holdMs: this.#holdMs, reads: this.#bucket.createReadOps() }
-          const results = await turns.take(waiting, request)
-          if (results !== undefined) this.#bucketTokens = this.#bucket.countIn(results)
-        }
+        const request = { holdMs: this.#holdMs, reads: this.#bucket.createReadOps() }
+        const results = await turns.take(waiting, request)
+        if (results !== undefined) this.#bucketTokens = this.#bucket.countIn(results)
         await this.#waitForRefill(turns.isHeldBy(waiting), waiting)
         if (!waiting.hasEnded) await this.#takeForWaiters(turns, waiting)
       }
@@ -329,11 +328,11 @@ export class RateLimiter {
   }
 
   /** Whether taking tokens at once would probably overtake processes that wait. */
-  #expectsLine({ lastFound }: Turns): boolean {
-    const isRecent = this.client.clock.now() - this.#usedAtMs < POLL_INTERVAL_MS_MAX
-    if (lastFound === 'nobody' || !isRecent) return false
+  get #expectsLine(): boolean {
+    const isRecent = (atMs: number) => this.client.clock.now() - atMs < POLL_INTERVAL_MS_MAX
+    if (!isRecent(this.#usedAtMs)) return false
     // Tokens that pile up show that the line is slower than the rate.
-    const plenty = lastFound === 'others' ? Math.min(this.burst - 1, PLENTY_TOKENS) : 0
+    const plenty = isRecent(this.#bucket.sharedAtMs) ? Math.min(this.burst - 1, PLENTY_TOKENS) : 0
     return this.#bucketTokens < Math.max(this.#missingTokens, plenty)
   }
 
@@ -353,9 +352,12 @@ export class RateLimiter {
       const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize)) - this.#spareTokens
       const [missing, leaveOps] = [Math.max(1, this.#missingTokens), turns.createLeaveOps(waiting)]
       const also = (taken: number) => (taken >= missing ? leaveOps : [])
-      const keepMs = turns.isHeldBy(waiting) ? getKeepMs(this.#holdMs) : 0
+      // Scarce tokens belong to the process that has the turn.
+      const terms = turns.isHeldBy(waiting)
+        ? { keepMs: getKeepMs(this.#holdMs) }
+        : { minAfterConflict: PLENTY_TOKENS }
       const max = Math.max(wanted, missing)
-      const demand = { min: 1, max, isAbandoned, also, keepMs, taken: 0, left: 0 }
+      const demand = { min: 1, max, isAbandoned, also, ...terms, taken: 0, left: 0 }
       await this.#bucket.take(demand)
       this.#spareTokens += this.#recordAnswer(demand)
       if (also(demand.taken).length > 0) turns.end(waiting, true)

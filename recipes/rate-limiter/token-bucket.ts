@@ -25,6 +25,8 @@ import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
 export interface Demand {
   /** It takes no tokens if fewer than this are left. */
   readonly min: number
+  /** Replaces `min` once another client has come first. */
+  readonly minAfterConflict?: number
   /** It takes this many if they are left. */
   readonly max: number
   /** Whether the caller has stopped waiting. It then takes no tokens. */
@@ -59,6 +61,10 @@ export class TokenBucket {
   )
   /** The rate in effect when the bucket was last read. */
   rate: Rate
+  /** When a withdrawal last followed that of another object, on the monotonic clock. */
+  sharedAtMs = Number.NEGATIVE_INFINITY
+  /** Revision of this object's last withdrawal. */
+  #writtenRevision = 0
   readonly #client: Keyspace
   readonly #label: string
   readonly #ownRate: Rate
@@ -125,16 +131,18 @@ export class TokenBucket {
     const keepMs = demands.reduce((ms, demand) => Math.max(ms, demand.keepMs ?? 0), 0)
     for (let lostLeases = 0; ; ) {
       let leases: LeasePool | undefined
-      let needsLease = false
+      let [needsLease, hasLost] = [false, false]
       try {
         const { before, after } = await this.#value.update((state) => {
           const bucket = this.#refill(state)
-          const take = distribute(bucket.tokens, demands)
+          const take = distribute(bucket.tokens, demands, hasLost)
           needsLease = false
           if (take === 0) return undefined
           leases = LeasePool.keeping(this.#client, Math.max(keepMs, this.#computeKeepMs(bucket)))
           const lease = leases.find(key)
           needsLease = lease === undefined
+          // Only a conflict leads to another call after this one.
+          hasLost ||= !needsLease
           return (
             lease && {
               text: this.#encode(bucket, bucket.tokens - take),
@@ -144,6 +152,8 @@ export class TokenBucket {
             }
           )
         })
+        if (before.modRevision !== this.#writtenRevision) this.sharedAtMs = after.receivedAtMs
+        if (before !== after) this.#writtenRevision = after.modRevision
         const shift =
           before === after ? 0 : this.#decode(after.text!)!.tokens - demands.at(-1)!.left
         for (const { bucket, demand } of requests) {
@@ -221,12 +231,12 @@ export class TokenBucket {
 }
 
 /** Sets the answers of the demands, oldest first. Returns how many tokens they take. */
-function distribute(tokens: number, demands: readonly Demand[]): number {
+function distribute(tokens: number, demands: readonly Demand[], hasLost: boolean): number {
   let total = 0
   for (const demand of demands) {
     const left = tokens - total
-    demand.taken =
-      left < demand.min || demand.isAbandoned() ? 0 : Math.min(Math.floor(left), demand.max)
+    const min = (hasLost && demand.minAfterConflict) || demand.min
+    demand.taken = left < min || demand.isAbandoned() ? 0 : Math.min(Math.floor(left), demand.max)
     demand.left = left - demand.taken
     total += demand.taken
   }

@@ -67,7 +67,7 @@ export class Contention {
     const turns = changed === undefined ? this.#checked : this.#getTurns(changed)
     this.#checked = undefined
     if (turns === undefined) return false
-    if (changed !== undefined && !isRepeated && turns.lastFound !== 'others') return false
+    if (changed !== undefined && !isRepeated && !turns.hasJustWaited) return false
     if (turns !== this.#joined) this.end()
     this.#joined = turns
     const holdMs = Math.min(HOLD_MS_MAX, 2 * attemptMs)

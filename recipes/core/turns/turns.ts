@@ -81,10 +81,10 @@ export class Turns {
     return this.#since(this.#lostAtMs) < RECENT_MS
   }
 
-  /** What the client found in line within the last second. */
-  get lastFound(): 'others' | 'nobody' | undefined {
-    if (this.#round === undefined && this.#since(this.#turnEndedAtMs) >= GRACE_MS) return undefined
-    return this.#line.hadOthers ? 'others' : 'nobody'
+  /** Whether the client has been in line behind others within the last second. */
+  get hasJustWaited(): boolean {
+    const isRecent = this.#round !== undefined || this.#since(this.#turnEndedAtMs) < GRACE_MS
+    return isRecent && this.#line.hadOthers
   }
 
   /** Records a write. Returns whether it has to make way for clients in line. */
