@@ -1,8 +1,13 @@
-/** Runs every recipe with 1, 10 and 100 clients, and checks requests, events and fairness. */
+/** Runs every recipe with 1, 10 and 100 clients, and checks requests, events and fairness. @no-sandbox */
 
+import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { sleep } from '../../client/internal.js'
 import { FleetSimulation } from '../support/simulated-cluster/fleet-simulation.js'
 import { FLEET_ROWS } from './fleet-rows.js'
+
+/** Time in which the work that follows a call ends, in milliseconds. */
+const SETTLE_MS = 900
 
 let sim: FleetSimulation
 
@@ -19,11 +24,31 @@ describe.each(FLEET_ROWS)('$name', (row) => {
     )
     // The first call grants leases and fills caches.
     await sim.settle(Promise.all(operations.map((operation) => operation())))
-    const result = await sim.drive(operations, Math.max(10, 3 * count, Math.min(100, 10 * count)))
+    await sim.run(SETTLE_MS)
+    const all = () => Promise.all(operations.map((operation) => operation()))
+    const result = row.isBurst
+      ? await sim.drive([() => all().then(() => sleep(fleet[0]!.clock, SETTLE_MS))], 1)
+      : await sim.drive(operations, Math.max(3 * count, Math.min(100, 10 * count)))
     for (const cost of ['requests', 'events'] as const) {
       const bound = row[cost]
-      expect(result[cost]).toBeLessThanOrEqual(typeof bound === 'number' ? bound : bound(count))
+      expect(result[cost] / (row.isBurst ? count : 1)).toBeLessThanOrEqual(
+        typeof bound === 'number' ? bound : bound(count),
+      )
     }
     expect(result.fairness).toBeGreaterThanOrEqual(0.9)
   })
+})
+
+test('every recipe has a row, and its page says how its cost grows with processes', () => {
+  const pages = readdirSync('docs/recipes').filter(
+    (file) => !/^(README|cron-expressions)/.test(file),
+  )
+  expect(new Set(FLEET_ROWS.map(({ name }) => `${name.split(',')[0]}.md`))).toEqual(new Set(pages))
+  const readCost = (file: string) =>
+    readFileSync(`docs/recipes/${file}`, 'utf8')
+      .split(/^## /m)
+      .find((part) => part.startsWith('Cost'))
+  expect(
+    pages.filter((file) => !/(any number of|N) processes/i.test(readCost(file) ?? '')),
+  ).toEqual([])
 })
