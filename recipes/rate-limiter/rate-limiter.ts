@@ -208,11 +208,22 @@ export class RateLimiter {
     await runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
       this.#bucket.setOverride(override, waiting),
     )
+    await this.#wakeWaiters(options)
   }
 
   /** Deletes the bucket and the rate from {@link setLimit}. The next call finds a full bucket. */
   async reset(options: RequestOptions = {}): Promise<void> {
     await this.#bucket.reset(options)
+    await this.#wakeWaiters(options)
+  }
+
+  /** Has the waiting processes read the bucket and join again. The permission is optional. */
+  async #wakeWaiters(options: RequestOptions): Promise<void> {
+    await this.client.kv.delete({ prefix: this.#waitersPrefix }, options).catch(() => {})
+  }
+
+  get #waitersPrefix(): string {
+    return `${this.name}/waiters/`
   }
 
   #readOptions(options: AcquireOptions) {
@@ -305,15 +316,14 @@ export class RateLimiter {
    * that only one of them waits for the next token.
    */
   async #waitForTokens(): Promise<void> {
-    const turns = Turns.of(this.client, `${this.name}/waiters/`)
+    const turns = Turns.of(this.client, this.#waitersPrefix)
     const waiting = new WaitContext(this.client, {}, this.#label)
     this.#refill = waiting
     try {
       if (!this.#expectsLine) await this.#takeForWaiters(turns, waiting)
       while (this.#missingTokens > 0 && !waiting.hasEnded) {
         this.#isExhausted = true
-        const request = { holdMs: this.#holdMs, reads: this.#bucket.createReadOps() }
-        const results = await turns.take(waiting, request)
+        const results = await turns.take(waiting, this.#bucket.createTurnRequest(this.#holdMs))
         if (results !== undefined) this.#bucketTokens = this.#bucket.countIn(results)
         await this.#waitForRefill(turns.isHeldBy(waiting), waiting)
         if (!waiting.hasEnded) await this.#takeForWaiters(turns, waiting)

@@ -17,6 +17,7 @@ import {
 import { hasCode } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { LeasePool } from '../core/session/lease-pool.js'
+import type { TurnRequest } from '../core/turns/line.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
 import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
@@ -89,9 +90,13 @@ export class TokenBucket {
     return this.#refill(await this.#value.read(options)).tokens
   }
 
-  /** Returns the reads whose results {@link countIn} needs. */
-  createReadOps(): Op[] {
-    return [op.get(this.#value.key)]
+  /** Describes a wait for tokens. {@link countIn} takes the results of its reads. */
+  createTurnRequest(holdMs: number): TurnRequest {
+    return {
+      holdMs,
+      reads: [op.get(this.#value.key)],
+      getDueMs: (results) => Math.max(0, 1 - this.countIn(results)) * msPerToken(this.rate),
+    }
   }
 
   /** Like {@link count}, from the results of another request. */

@@ -26,6 +26,8 @@ export interface TurnRequest {
   readonly holdMs?: number
   /** Reads to make in the request that finds that the turn has come. */
   readonly reads?: readonly Op[]
+  /** Tells from their results how long the first client still has to wait, in milliseconds. */
+  readonly getDueMs?: (results: readonly OpResult[]) => number
   /** Whether the write is a relative change. Other such changes then need not wait for it. */
   readonly isRelative?: boolean
 }
@@ -54,8 +56,8 @@ export class Line {
   /** Whether another client was in front when this one last joined. */
   hadOthers = false
   readonly #client: Keyspace
-  /** The key that was last seen first in line, and since when. It outlasts a wait that ends. */
-  #first: { readonly kv: KeyValue; readonly sinceMs: number } | undefined
+  /** The key that was last seen first in line, and the end of its turn. It outlasts a wait that ends. */
+  #first: { readonly place: number; readonly untilMs: number } | undefined
 
   constructor(client: Keyspace, prefix: string) {
     this.#client = client
@@ -73,12 +75,14 @@ export class Line {
       const { first, inFront, count, revision, results } = found
       if (inFront.length === 0) return results
       this.hadOthers = true
-      this.#noteFirst(first)
+      const dueMs = request.getDueMs?.(results)
+      this.#noteFirst(first, dueMs)
       // The second in line removes the first. If it has not, more than one client is gone.
       const isSecond = inFront.length === 1
       if (this.#getLeftMs() + (isSecond ? 0 : GRACE_MS) <= 0) await this.#remove(first, !isSecond)
       else {
-        const lineMs = count * Math.max(TURN_MS_MIN, 1.5 * (request.holdMs ?? 0))
+        const holdMs = dueMs === 0 ? 0 : (request.holdMs ?? 0)
+        const lineMs = count * Math.max(TURN_MS_MIN, 1.5 * holdMs)
         const laterMs = isSecond ? 0 : Math.min(CHECK_MS_MAX, Math.max(GRACE_MS, lineMs))
         await this.#waitForPredecessor(inFront, revision, this.#getLeftMs() + laterMs, signal)
       }
@@ -155,15 +159,16 @@ export class Line {
     }
   }
 
-  #noteFirst(kv: KeyValue): void {
-    if (kv.createRevision !== this.#first?.kv.createRevision)
-      this.#first = { kv, sinceMs: this.#client.clock.now() }
+  #noteFirst(kv: KeyValue, dueMs = Number.POSITIVE_INFINITY): void {
+    const holdMs = Math.min(Number(kv.text()) || 0, dueMs + GRACE_MS)
+    const [place, untilMs] = [kv.createRevision, this.#client.clock.now() + holdMs + GRACE_MS]
+    if (place !== this.#first?.place || untilMs < this.#first.untilMs)
+      this.#first = { place, untilMs }
   }
 
   /** Returns how long the first client may keep its turn, in milliseconds. */
   #getLeftMs(): number {
-    const { kv, sinceMs } = this.#first!
-    return Math.floor(sinceMs + (Number(kv.text()) || 0) + GRACE_MS - this.#client.clock.now())
+    return Math.floor(this.#first!.untilMs - this.#client.clock.now())
   }
 
   /** Removes the first key, or all keys. Clients that still wait join again. */

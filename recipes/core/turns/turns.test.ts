@@ -130,3 +130,38 @@ test('a transaction that hangs in its turn does not stop the others', async () =
   await stop()
   expect(await sim.keys()).toEqual(['k', 'warm'])
 })
+
+test.each([1, 2])(
+  '%i clients that died waiting for a slow limiter hold back no permit',
+  async (count) => {
+    sim = await FleetSimulation.start()
+    const fleet = await sim.addFleet(count + 1)
+    const rate = { limit: 1, intervalMs: 3_600_000, burst: 3 }
+    const [alive, ...dead] = fleet.map(({ client }) => new RateLimiter(client, 'l', rate))
+    await sim.settle(alive!.acquire({ permits: 3 }))
+    for (const limiter of dead) limiter.acquire().catch(() => {})
+    await sim.run(1_000)
+    for (const worker of fleet.slice(1)) sim.kill(worker)
+    await sim.settle(alive!.client.kv.delete('l/bucket'))
+    for (let i = 0; i < 3; i++) await sim.settle(alive!.acquire({ timeoutMs: 5_000 }))
+    expect(await sim.keys()).toEqual(['l/bucket', 'warm'])
+  },
+)
+
+test('a slow waiter holds back neither a process with a higher rate nor a raised limit', async () => {
+  sim = await FleetSimulation.start()
+  const [a, b, c] = await sim.addFleet(3)
+  const create = ({ client }: Worker, intervalMs: number) =>
+    new RateLimiter(client, 'l', { limit: 1, intervalMs })
+  const [slow, fast] = [create(a!, 3_600_000), create(b!, 100)]
+  await sim.settle(slow.acquire())
+  slow.acquire().catch(() => {})
+  await sim.run(20)
+  for (let i = 0; i < 5; i++) await sim.settle(fast.acquire({ timeoutMs: 3_000 }))
+  sim.kill(a!)
+  await sim.settle(b!.client.kv.put('l/waiters/exact-dead', '3600000'))
+  const waiting = create(c!, 3_600_000).acquire({ timeoutMs: 3_000 })
+  await sim.run(1_000)
+  await sim.settle(fast.setLimit({ limit: 1, intervalMs: 100 }))
+  await expect(sim.settle(waiting)).resolves.toBeUndefined()
+})
