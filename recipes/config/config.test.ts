@@ -293,3 +293,10 @@ describe('a configuration tree', () => {
       expect((await sim.failure(t.set(path, 1))).code).toBe('invalid-argument')
   })
 })
+
+test('update() waits for the first read, and does not change the default instead', async () => {
+  await sim.settle(operator.client.kv.put('n', '5'))
+  const number = new Config(worker.client, 'n', { default: 0 })
+  await sim.settle(number.update((n) => n + 1))
+  expect(number.get()).toBe(6)
+})

@@ -18,6 +18,7 @@ import { REQUEST_NAMES } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { Turn } from '../core/waiting/turn.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
+import { withClientTimeout } from '../core/waiting/wait-context.js'
 import { Contention } from '../stm/contention.js'
 import { LastValidValue } from './last-valid-value.js'
 
@@ -90,7 +91,7 @@ export class Config<T> extends LastValidValue<T> {
   }
 
   /**
-   * Changes the value. After a conflict, the new value is read and `change` is called again.
+   * Changes the value once it has been read. After a conflict, `change` gets the new value.
    * Concurrent updates through one client run one after another. `signal` and `timeoutMs` also end
    * the wait for `change`.
    *
@@ -132,6 +133,9 @@ export class Config<T> extends LastValidValue<T> {
       return undefined
     }
     return runOperation(this.client, info, { signal, timeoutMs }, async (waiting) => {
+      await this.storedKeys.ready(
+        withClientTimeout(this.client, { signal: waiting.signal, timeoutMs }),
+      )
       const contention = new Contention(waiting)
       try {
         for (let tries = 1; ; tries++) {

@@ -122,6 +122,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** @internal The keys. Replaced after a failure. */
   protected get storedKeys(): Cache {
+    this.#assertOpen()
     return this.#cache
   }
 

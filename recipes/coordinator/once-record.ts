@@ -23,6 +23,8 @@ const REASON_LENGTH_MAX = 300
 /** Encodes a result. Never throws: if the value cannot be stored, the record says why. */
 export function encodeResult(runner: Runner, value: unknown): string {
   const { owner, fencingToken } = runner
+  if (typeof value === 'function' || typeof value === 'symbol')
+    return encodeOmission(runner, `it is a ${typeof value}`)
   try {
     const text = JSON.stringify({ owner, fencingToken, value } satisfies OnceRecord)
     const bytes = Buffer.byteLength(text)

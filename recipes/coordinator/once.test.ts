@@ -114,6 +114,7 @@ test.each([
 
 test.each([
   ['BigInt', () => 1n],
+  ['it is a function', () => () => 1],
   ['the limit is 1048576', () => 'x'.repeat(2 ** 20)],
 ])('work whose result cannot be stored does not run again: %s', async (reason, work) => {
   const { app } = sim.createInstance('a')

@@ -119,11 +119,13 @@ export class LimitError extends ConclaveError {
     requested: { readonly limit: number } | { readonly permits: number },
     stored: number | undefined,
   ) {
-    const state = stored === undefined ? 'has no limit' : `has the limit ${stored}`
+    const state = stored === undefined ? 'has no stored limit' : `has the limit ${stored}`
     const problem =
       'limit' in requested
         ? `, not ${requested.limit}. Use the same limit everywhere, omit the option, or change it with setLimit()`
-        : `: cannot acquire ${requested.permits} permits`
+        : stored === undefined
+          ? '. Pass the option limit, or call setLimit()'
+          : `: cannot acquire ${requested.permits} permits`
     super('limit', `The semaphore '${semaphore}' ${state}${problem}.`)
     this.stored = stored
   }

@@ -34,7 +34,7 @@ export function describeOwnHold(holder: ConclaveError['heldBy']): string | undef
   const isHolder = ({ key, fencingToken }: EnclosingLock) =>
     key === holder?.key && fencingToken === holder?.fencingToken
   if (holder === undefined || !findEnclosingLocks().some(isHolder)) return undefined
-  return 'This call comes from the callback that holds the lock, so it waits for itself. Pass the held lock on instead of acquiring it again.'
+  return 'This call comes from the callback that holds the lock, so it waits for itself. Move it out of the callback, or do its work there directly.'
 }
 
 /** Throws the error of a wait, with advice if the caller has waited for its own callback. */

@@ -9,7 +9,7 @@
  * 1. A caller gets the lock only if, at one revision, its key exists and no older key blocks it.
  *    Either one transaction shows both, or it shows the key behind a single blocker, and one watch
  *    of the whole queue then shows that the blocker was deleted first (lock-queue.ts). Later keys
- *    are newer, so nothing can block the key again.
+ *    are newer, so nothing can block the key again. No transaction creates two keys of one queue.
  * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
  *    session is lost before its lease can expire (lease-deadline.ts).
  * 3. A late or repeated request never affects a later holder: a join requires that the key is
