@@ -259,6 +259,8 @@ describe('no reset is reported', () => {
       await watcher.created
       await flushPromises()
       watcher.close()
+      // The idle stream closes.
+      await sim.clock.run(250)
       expect(await checkStore(sim)).toEqual([])
     })
   })

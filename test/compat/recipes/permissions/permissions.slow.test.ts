@@ -15,8 +15,13 @@ import { LOCK_SCENARIOS } from './lock-scenarios.js'
 import { SERVICE_SCENARIOS } from './service-scenarios.js'
 
 const SCENARIOS = { ...LOCK_SCENARIOS, ...DATA_SCENARIOS, ...SERVICE_SCENARIOS }
-/** These uses try to write a marker key, and continue without it. */
-const WITH_OPTIONAL_MARKERS = new Set(['barrier: hold and release', 'stm: change a key'])
+/** These uses try a marker key or a line for turns, and continue without it. */
+const WITH_OPTIONAL_KEYS = new Set([
+  'barrier: hold and release',
+  'stm: change a key',
+  'rate-limiter: acquire permits',
+  'sequence: take numbers',
+])
 const uses = readDocumentedUses()
 
 test('each documented use has a scenario, and each scenario is documented', () => {
@@ -63,7 +68,7 @@ subject(
       describe(title, () => {
         test('works with the listed permissions', async () => {
           const problems = await run(title, grants)
-          if (!WITH_OPTIONAL_MARKERS.has(title)) expect(problems).toEqual([])
+          if (!WITH_OPTIONAL_KEYS.has(title)) expect(problems).toEqual([])
         })
 
         for (const missing of grants)
