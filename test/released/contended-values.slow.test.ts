@@ -13,7 +13,7 @@ const RATE = { limit: 1, intervalMs: 36_000_000, burst: 150 }
 
 async function share(cluster: ProcessCluster): Promise<void> {
   const build = await buildRelease(RELEASES.third)
-  const [oldApi, released] = await Promise.all([build.importClient(), build.importRecipes()])
+  const [oldApi, released] = [await build.importClient(), await build.importRecipes()]
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 }
   const fleet = Array.from({ length: 8 }, (_, i): [typeof today, Client] =>
     i < 2 ? [released, oldApi.connect(options)] : [today, connect(options)],

@@ -13,7 +13,7 @@ const LIMIT = 4
 
 async function share(cluster: ProcessCluster): Promise<void> {
   const build = await buildRelease(RELEASES.third)
-  const [oldApi, released] = await Promise.all([build.importClient(), build.importRecipes()])
+  const [oldApi, released] = [await build.importClient(), await build.importRecipes()]
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 }
   const fleet = Array.from({ length: 9 }, (_, i): [typeof today, Client] =>
     i % 3 === 0 ? [released, oldApi.connect(options)] : [today, connect(options)],
