@@ -177,7 +177,7 @@ test('a wait ends with busy, cancelled, closed or unavailable', async () => {
   expect(await sim.keys()).toHaveLength(1)
 })
 
-test('work that waits for its own name is told so', async () => {
+test('work that waits for its own name gets an error that says so', async () => {
   const { app } = sim.createInstance('a')
   const { message } = await sim.failure(app.once('x', () => app.once('x', again)))
   expect(message).toContain('waits for itself')

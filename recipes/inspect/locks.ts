@@ -70,7 +70,7 @@ export class LockReader {
     return (await client.txn().if(isSame).then(op.delete(key)).commit(request)).succeeded
   }
 
-  /** Lists who holds permits of the Coordinators' first semaphores in a scope. */
+  /** Lists the holders of the Coordinators' first semaphores in a scope. */
   async listPermitHolders(scope: string): Promise<{ name: string; owner: string }[]> {
     const reader = this.#reader
     const root = `${reader.coordinatorKeys.semaphores}/${scope}/`

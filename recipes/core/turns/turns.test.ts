@@ -1,4 +1,4 @@
-/** Contended values: nobody starves, and a client that dies or hangs in line delays the others briefly. */
+/** Contended values: every client is served, also after one has died or hung in line. */
 
 import { afterEach, describe, expect, test } from '@jest/globals'
 import { sleep } from '../../../client/internal.js'
