@@ -200,13 +200,12 @@ describeWithTools(REGISTRY, 'installing', () => {
     test('takes less than 60 MB', () => expect(installedBytes).toBeLessThan(60e6))
 
     test.each(['@grpc/grpc-js', 'node-cron'])(
-      'shares the older %s of the project',
+      'shares the oldest allowed %s with the project',
       async (name) => {
-        const read = async (root: string) =>
-          JSON.parse(await readFile(join(root, 'package-lock.json'), 'utf8')).packages
-        const [theirs, ours, path] = [await read(at), await read(ROOT), `node_modules/${name}`]
-        expect(Object.keys(theirs).filter((one) => one.endsWith(path))).toEqual([path])
-        expect(theirs[path].version).not.toBe(ours[path].version)
+        const { packages } = JSON.parse(await readFile(join(at, 'package-lock.json'), 'utf8'))
+        const path = `node_modules/${name}`
+        expect(Object.keys(packages).filter((one) => one.endsWith(path))).toEqual([path])
+        expect(OLDEST).toContain(`${name}@${packages[path].version}`)
       },
     )
 
