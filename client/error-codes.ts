@@ -69,6 +69,7 @@ export const ADVICE = {
   upgrade: 'A read lock cannot be upgraded to a write lock. Release it first.',
   limit: 'The semaphore was created with a different limit. Use the same limit in all clients.',
   'queue-full': 'The queue is full. Try again later.',
+  'item-failed': 'The item whose result was awaited has become a dead letter.',
   unrecoverable: 'Another attempt cannot resolve the failure. Correct the item and requeue it.',
   'barrier-full': 'The barrier already has all its participants. Enter it after they have left.',
   overflow: 'The counter would exceed 2^53 - 1.',

@@ -32,7 +32,7 @@ export {
   checkSignal,
   pickRequestOptions,
 } from './kv/request-checks.js'
-export { encodeValue, schemaCheck } from './kv/value-codec.js'
+export { decodeValue, encodeValue, schemaCheck } from './kv/value-codec.js'
 export type { LeaseBinding } from './lease/lease-binder.js'
 export { TtlLeases } from './lease/ttl-leases.js'
 export { goDurationMs } from './options/go-values.js'
@@ -48,6 +48,6 @@ export {
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'
-export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
+export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE, QUEUE_BACKLOG_ENDING } from './wire/backlog.js'
 export { Auth, History } from './wire/methods.js'
 export { ADDITION_MAX, applyChange, encodeRebase, type RelativeChange } from './wire/rebase.js'

@@ -148,27 +148,29 @@ export {
   type TopicOptions,
 } from './pubsub/pubsub.js'
 export { type MissedMessages, TopicMessage } from './pubsub/subscription.js'
-export { type ConsumeOptions, Consumer, type ConsumerEvents } from './queue/consumer.js'
-export { type DeadLetter, DeadLetters, type DeadListOptions } from './queue/dead-letters.js'
-export { QueueFullError, UnrecoverableError } from './queue/errors.js'
-export type { Enqueued } from './queue/insert-op.js'
+export { ItemFailedError, QueueFullError, UnrecoverableError } from './queue/errors.js'
+export { type DeadLetter, DeadLetters, type DeadListOptions } from './queue/manage/dead-letters.js'
+export type { QueueParticipant } from './queue/manage/holders.js'
 export type {
   InflightItem,
   ItemReport,
-  QueueParticipant,
   QueueReport,
   WaitingItem,
-} from './queue/inspect.js'
-export { type ItemHandler, type NackOptions, QueueItem } from './queue/item.js'
-export type { ItemOptions } from './queue/new-item.js'
-export {
-  type ClaimOptions,
-  type EnqueueOptions,
-  Queue,
-  type QueueOptions,
-  type ReplaceOptions,
-} from './queue/queue.js'
-export type { RetryOptions as QueueRetryOptions } from './queue/retry-rule.js'
+} from './queue/manage/inspect.js'
+export type {
+  ClaimOptions,
+  EnqueueOptions,
+  QueueOptions,
+  ReplaceOptions,
+} from './queue/options.js'
+export type { Enqueued } from './queue/producer/insert-batch.js'
+export type { ItemOptions } from './queue/producer/new-item.js'
+export { Queue } from './queue/queue.js'
+export type { KeepOptions, KeepRule } from './queue/store/keep.js'
+export type { QueueLimits } from './queue/store/limits.js'
+export { type ConsumeOptions, Consumer, type ConsumerEvents } from './queue/worker/consumer.js'
+export { type ItemHandler, type NackOptions, QueueItem } from './queue/worker/item.js'
+export type { RetryOptions as QueueRetryOptions } from './queue/worker/retry-rule.js'
 export type { RateLimit } from './rate-limiter/rate.js'
 export {
   type AcquireOptions,

@@ -13,7 +13,7 @@ import type { Random } from '../host/random.js'
 import { toKeyText } from '../kv/key-text.js'
 import { prefixEnd } from '../kv/range.js'
 import {
-  BACKLOG_KEYS_MAX,
+  getBacklogKeysMax,
   refuseBacklog,
   refuseLongBacklog,
   USED_SHARE_MAX,
@@ -129,7 +129,7 @@ export class BacklogRoom {
 
   /** Refuses a write, or sets how much may follow it without a check. */
   #decide(prefix: Uint8Array, bytes: number, { quota, used, count, valuesBytes }: Usage): void {
-    const [total, keysLeft] = [used + bytes, BACKLOG_KEYS_MAX - count]
+    const [total, keysLeft] = [used + bytes, getBacklogKeysMax(prefix) - count]
     const backlog = weighBacklog(count, valuesBytes, prefix)
     const copies = Math.min(COPIED_VALUES * bytes, 2 * total)
     if (
@@ -139,7 +139,7 @@ export class BacklogRoom {
     ) {
       if (this.#refused.size >= REFUSED_PREFIXES_MAX) this.#refused.clear()
       this.#refused.add(toKeyText(prefix))
-      if (keysLeft <= 0) throw ConclaveError.from(refuseLongBacklog(count))
+      if (keysLeft <= 0) throw ConclaveError.from(refuseLongBacklog(count, prefix))
       const shortage = { name: 'database', quota, total, count, backlog, copies } as const
       throw ConclaveError.from(refuseBacklog('Data and history', shortage))
     }

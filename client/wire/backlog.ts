@@ -11,8 +11,18 @@ import { RpcError, Status } from './status.js'
 /** Share of a quota that data and history may fill, if the server does not compact to make room. */
 export const USED_SHARE_MAX = 0.9
 
-/** Upper bound on the keys of a backlog. A consumer loads up to 500,000, with claims. */
-export const BACKLOG_KEYS_MAX = 450_000
+/** Upper bound on the keys of a backlog. A queue consumer of version 0.2 loads up to 500,000. */
+const BACKLOG_KEYS_MAX = 450_000
+
+/** How the prefix of a queue ends whose consumers load only its first items, and its bound. */
+export const QUEUE_BACKLOG_ENDING = '/v'
+const QUEUE_KEYS_MAX = 4_000_000
+
+/** Returns the upper bound on the keys with this prefix. */
+export function getBacklogKeysMax(prefix: Uint8Array): number {
+  const ending = String.fromCharCode(...prefix.subarray(-QUEUE_BACKLOG_ENDING.length))
+  return ending === QUEUE_BACKLOG_ENDING ? QUEUE_KEYS_MAX : BACKLOG_KEYS_MAX
+}
 
 /** Versions that an item writes until it is acknowledged, and the size of each without its prefix. */
 const ITEM_VERSIONS = 9
@@ -29,9 +39,9 @@ export function weighBacklog(count: number, valuesBytes: number, prefix: Uint8Ar
   return valuesBytes + count * ITEM_VERSIONS * (VERSION_BYTES + prefix.length)
 }
 
-/** Creates the error for a backlog with {@link BACKLOG_KEYS_MAX} keys. */
-export function refuseLongBacklog(count: number): RpcError {
-  const text = `${BACKLOG_TOO_LARGE}${count} entries, and the limit is ${BACKLOG_KEYS_MAX}.`
+/** Creates the error for a backlog with too many keys. */
+export function refuseLongBacklog(count: number, prefix: Uint8Array): RpcError {
+  const text = `${BACKLOG_TOO_LARGE}${count} entries, and the limit is ${getBacklogKeysMax(prefix)}.`
   return new RpcError(Status.FAILED_PRECONDITION, text)
 }
 

@@ -6,7 +6,7 @@ import { findRevisionAt, readKeptHistory } from '../../recipes/inspect/kept-hist
 import { Reader } from '../../recipes/inspect/reader.js'
 import type { InspectorPage } from '../../recipes/inspect/summaries.js'
 import { countOf } from '../../recipes/inspect/wording.js'
-import { QueueKeys } from '../../recipes/queue/keys.js'
+import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 
@@ -121,7 +121,7 @@ async function addHex<T extends { readonly id: string; readonly value: string | 
 ) {
   const keys = new QueueKeys(path)
   const found = await new Reader(client, prefix, read).readEach(page.items, ({ id, value }) =>
-    value?.includes('\uFFFD') ? [[keys.value(id)]] : [],
+    value?.includes('\uFFFD') ? [[keys.in('value', id)]] : [],
   )
   const items = page.items.map((item, i) => {
     const bytes = found[i]![0]?.kvs[0]?.value

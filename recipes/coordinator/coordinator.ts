@@ -333,7 +333,10 @@ export class Coordinator implements AsyncDisposable {
    *
    * @throws {ConclaveError} `invalid-argument`, also if a later call has other options; `closed`.
    */
-  queue<Out, In = Out>(name: Name, options: CoordinatorQueueOptions<Out, In> = {}): Queue<Out, In> {
+  queue<Out, In = Out, Result = unknown>(
+    name: Name,
+    options: CoordinatorQueueOptions<Out, In> = {},
+  ): Queue<Out, In, Result> {
     checkOptionNames(options, QUEUE_NAMES)
     const path = this.#usePath('queues', name)
     let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
@@ -342,7 +345,7 @@ export class Coordinator implements AsyncDisposable {
       queue = new OwnedQueue(this.client, path, lendSessions(options, this.#sessions), owner)
       this.#queues.set(path, queue as OwnedQueue<unknown, never>)
     } else checkSameOptions(`The queue '${path}'`, queue.options, options)
-    return queue
+    return queue as Queue<Out, In> as Queue<Out, In, Result>
   }
 
   /**

@@ -20,7 +20,7 @@ import type { CronJob } from '../cron/store/job.js'
 import type { LeaderSelectorOptions } from '../leadership/leader-selector.js'
 import type { SemaphoreOptions } from '../locks/semaphore.js'
 import type { TopicOptions } from '../pubsub/pubsub.js'
-import type { QueueOptions } from '../queue/queue.js'
+import type { QueueOptions } from '../queue/options.js'
 import type { RateLimiterOptions } from '../rate-limiter/rate-limiter.js'
 import { SHARED_SCOPE } from './keys.js'
 
@@ -133,6 +133,7 @@ export const QUEUE_NAMES: Known<keyof CoordinatorQueueOptions<unknown>> = {
   codec: true,
   lengthMax: true,
   dedupSeconds: true,
+  keep: true,
   attemptsMax: true,
   backoffMinMs: true,
   backoffMaxMs: true,

@@ -2,9 +2,10 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { checkHandler } from '../core/checks/values.js'
-import type { ConsumeOptions, Consumer } from '../queue/consumer.js'
-import type { ItemHandler } from '../queue/item.js'
-import { Queue, type QueueOptions } from '../queue/queue.js'
+import type { QueueOptions } from '../queue/options.js'
+import { Queue } from '../queue/queue.js'
+import type { ConsumeOptions, Consumer } from '../queue/worker/consumer.js'
+import type { ItemHandler } from '../queue/worker/item.js'
 import type { RunningHandlers } from './running-handlers.js'
 
 /** What a queue needs from its coordinator. */

@@ -1,16 +1,12 @@
 /** Reads work queues, their items and their dead letters, without loading a whole queue. */
 
 import type { KeyValue } from '../../client/index.js'
-import { type DeadLetter, toDeadLetter } from '../queue/dead-letters.js'
-import { toWaitingItem } from '../queue/inspect.js'
-import { parseId, QueueKeys } from '../queue/keys.js'
+import { type DeadLetter, toDeadLetter } from '../queue/manage/dead-letters.js'
+import { toWaitingItem } from '../queue/manage/inspect.js'
 import { Queue } from '../queue/queue.js'
-import {
-  type ItemRecord,
-  parseClaimRecord,
-  parseDeadRecord,
-  parseItemRecord,
-} from '../queue/records.js'
+import { getEnding, QueueKeys } from '../queue/store/keys.js'
+import { type ItemRecord, parseDeadRecord, parseItemRecord } from '../queue/store/records.js'
+import { parseItem } from '../queue/store/stored-item.js'
 import { Catalog, type Listed, type Slice, toListed } from './catalog.js'
 import { toSpan } from './key-spans.js'
 import { type Found, OLDEST, type Read, type Reader } from './reader.js'
@@ -52,7 +48,7 @@ export class QueueReader {
       folder: 'queues',
       searchOthers: (after) => searchPaths(reader, undefined, recognize, after),
       exists: async (path) => {
-        const { live, dead } = new QueueKeys(path)
+        const [live, dead] = [new QueueKeys(path).all('v2'), new QueueKeys(path).all('dead')]
         const first = { limit: 1, keysOnly: true }
         // A queue that has just been emptied has only the markers of its last enqueues.
         if (this.#catalog.isCoordinated(path))
@@ -81,7 +77,7 @@ export class QueueReader {
     const keys = new QueueKeys(await this.#catalog.resolve(name))
     const { items: found, next } = await this.#findItems(keys, slice)
     const [claims, values, times, nowMs] = await Promise.all([
-      this.#reader.readMany(found.map(({ id }) => [keys.claim(id)])),
+      this.#reader.readMany(found.map(({ id }) => [keys.in('v2/held', id)])),
       this.#readValues(keys, found),
       this.#reader.readTimes(found.map(({ revision }) => revision)),
       this.#reader.readNowMs(),
@@ -93,7 +89,7 @@ export class QueueReader {
         ...(claim && { attempts: record.attempts }),
         state: claim ? 'inflight' : (record.dueMs ?? 0) > nowMs ? 'delayed' : 'ready',
         enqueuedMs: times.get(revision),
-        owner: claim && parseClaimRecord(claim)?.owner,
+        owner: claim && record.worker,
         value: values[i],
       }
     })
@@ -102,8 +98,8 @@ export class QueueReader {
 
   async listDead(name: string, { limit, after }: Slice): Promise<Listed<DeadLetter<string>>> {
     const keys = new QueueKeys(await this.#catalog.resolve(name))
-    const kvs = await this.#reader.scan(toSpan(keys.dead.prefix, after), limit + 1)
-    const all = kvs.map((kv) => ({ id: parseId(keys.dead, kv), record: parseDeadRecord(kv) }))
+    const kvs = await this.#reader.scan(toSpan(keys.all('dead').prefix, after), limit + 1)
+    const all = kvs.map((kv) => ({ id: getEnding(kv.keyString), record: parseDeadRecord(kv) }))
     const { items, next } = toListed(all, limit, ({ id }) => id)
     const values = await this.#readValues(keys, items)
     return { items: items.map(({ id, record }, i) => toDeadLetter(id, record, values[i])), next }
@@ -113,14 +109,14 @@ export class QueueReader {
   async #findItems(keys: QueueKeys, { limit, after }: Slice) {
     const reader = this.#reader
     const isInKeyOrder =
-      after?.startsWith('/') ?? (await reader.read(keys.items, COUNT)).count > SORTED_ITEMS_MAX
+      after?.startsWith('/') ?? (await reader.read(keys.all('v2'), COUNT)).count > SORTED_ITEMS_MAX
     if (isInKeyOrder) {
-      const kvs = await reader.scan(toSpan(keys.items.prefix, after?.slice(1)), limit + 1)
+      const kvs = await reader.scan(toSpan(keys.all('v2').prefix, after?.slice(1)), limit + 1)
       return toListed(parseItems(keys, kvs), limit, ({ id }) => `/${id}`)
     }
     const minCreateRevision = Number.parseInt(after ?? '', 10) || 0
     const options = { ...OLDEST, minCreateRevision, limit: limit + 2 * TIED_ITEMS_MAX }
-    const items = parseItems(keys, (await reader.read(keys.items, options)).kvs)
+    const items = parseItems(keys, (await reader.read(keys.all('v2'), options)).kvs)
       .filter(({ cursor }) => cursor > (after ?? ''))
       .sort((a, b) => (a.cursor < b.cursor ? -1 : 1))
     return toListed(items, limit, ({ cursor }) => cursor)
@@ -131,7 +127,7 @@ export class QueueReader {
     items: readonly { id: string; record: { readonly bytes: number } | undefined }[],
   ): Promise<(string | undefined)[]> {
     const found = await this.#reader.readEach(items, ({ id, record }) =>
-      record !== undefined && record.bytes <= VALUE_BYTES_MAX ? [[keys.value(id)]] : [],
+      record !== undefined && record.bytes <= VALUE_BYTES_MAX ? [[keys.in('value', id)]] : [],
     )
     return found.map(([value]) => value?.kvs[0]?.text())
   }
@@ -139,8 +135,14 @@ export class QueueReader {
   async #summarize(paths: readonly string[]): Promise<QueueSummary[]> {
     const reader = this.#reader
     const all = paths.map((path) => new QueueKeys(path))
-    const counts = await reader.readEach(all, ({ items, claims, dead, consumers, paused }) =>
-      [items, claims, dead, consumers, paused].map((range): Read => [range, COUNT]),
+    const counts = await reader.readEach(all, (keys) =>
+      [
+        keys.all('v2'),
+        keys.all('v2/held'),
+        keys.all('dead'),
+        keys.all('status/worker'),
+        keys.one('live/paused'),
+      ].map((range): Read => [range, COUNT]),
     )
     const oldest = await this.#readOldest(all, counts)
     return paths.map((path, i) => {
@@ -164,7 +166,7 @@ export class QueueReader {
     const sampleSize = Math.max(FIRST_ITEMS, Math.min(share, OLDEST_ITEMS))
     const first = await this.#reader.readMany(
       queues.map(({ keys, order }) => [
-        keys.items,
+        keys.all('v2'),
         { ...order, limit: order ? FIRST_ITEMS : sampleSize },
       ]),
     )
@@ -173,7 +175,7 @@ export class QueueReader {
       [...queues.entries()],
       ([i, { keys, order, count }]) =>
         count > first[i]!.kvs.length && firstItems[i]!.every(({ record }) => record.dueMs)
-          ? [[keys.items, { ...order, limit: OLDEST_ITEMS }]]
+          ? [[keys.all('v2'), { ...order, limit: OLDEST_ITEMS }]]
           : [],
     )
     const nowMs = await this.#reader.readNowMs()
@@ -215,7 +217,11 @@ function findError(records: readonly ItemRecord[], nowMs: number): string | unde
 function parseItems(keys: QueueKeys, kvs: readonly KeyValue[]) {
   const pad = (number: number) => String(number).padStart(16, '0')
   return kvs.flatMap((kv) => {
-    const [id, record, revision] = [parseId(keys.items, kv), parseItemRecord(kv), kv.createRevision]
+    const [id, record, revision] = [
+      parseItem(keys, kv)?.id ?? '',
+      parseItemRecord(kv),
+      kv.createRevision,
+    ]
     if (record === undefined) return []
     return [{ id, record, revision, cursor: `${pad(revision)}/${pad(record.place)}/${id}` }]
   })

@@ -3,7 +3,7 @@
 import type { JobInfo } from '../cron/store/job-info.js'
 import type { PauseRecord, RunRecord } from '../cron/store/records.js'
 import type { Participant } from '../locks/mutex.js'
-import type { WaitingItem } from '../queue/inspect.js'
+import type { WaitingItem } from '../queue/manage/inspect.js'
 import type { Instance } from '../registry/instance.js'
 
 /** One page of a list. */

@@ -2,6 +2,7 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { checkOptionNames, readProperty, recognizeCopies } from '../../client/internal.js'
+import { type Failure, formatFailure } from '../core/failure-record.js'
 import { explainNoRoom } from '../core/no-room.js'
 
 /** The queue has `lengthMax` items. Nothing was enqueued. */
@@ -38,7 +39,26 @@ export class UnrecoverableError extends ConclaveError {
     super('unrecoverable', message, { cause: options.cause })
   }
 }
-recognizeCopies({ QueueFullError, UnrecoverableError })
+
+/** The item that `Queue.run` or `Queue.result` waited for has become a dead letter. */
+export class ItemFailedError extends ConclaveError {
+  override readonly name = 'ItemFailedError'
+  declare readonly code: 'item-failed'
+  /** Id of the item. */
+  readonly id: string
+  /** What its last attempt threw, as the dead letter stores it. */
+  readonly failure: Failure
+
+  constructor(queue: string, id: string, failure: Failure) {
+    super(
+      'item-failed',
+      `The item ${id} in the queue '${queue}' has failed: ${formatFailure(failure)}`,
+    )
+    this.id = id
+    this.failure = failure
+  }
+}
+recognizeCopies({ ItemFailedError, QueueFullError, UnrecoverableError })
 
 /** Whether this is an {@link UnrecoverableError}, possibly from another copy of the package. */
 export function isUnrecoverable(thrown: unknown): boolean {
@@ -55,4 +75,12 @@ export function explainFullStore(error: unknown, name: string): unknown {
 /** Creates the error for a call on a closed queue. */
 export function createClosedError(name: string): ConclaveError {
   return new ConclaveError('closed', `The queue '${name}' is closed. Create a new one.`)
+}
+
+/** Creates the error for the handler of a cancelled item, and for those who wait for its result. */
+export function createCancelledError(name: string, id: string): ConclaveError {
+  return new ConclaveError(
+    'cancelled',
+    `The item ${id} in the queue '${name}' was cancelled or removed.`,
+  )
 }

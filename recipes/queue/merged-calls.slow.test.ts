@@ -8,10 +8,10 @@ import {
 } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
 import { LostError, Queue, type QueueItem } from '../index.js'
-import { QueueKeys } from './keys.js'
-import { getMarkerLeases } from './marker-lease.js'
-import { insertItems } from './merged-inserts.js'
-import { createNewItem, type ItemOptions } from './new-item.js'
+import { insertItems } from './producer/merged-inserts.js'
+import { createNewItem, type ItemOptions } from './producer/new-item.js'
+import { QueueKeys } from './store/keys.js'
+import { getMarkerLeases } from './store/marker-lease.js'
 
 let sim: QueueSimulation
 let user: QueueUser
@@ -38,7 +38,11 @@ function enqueueWithEarlyTimeout(toOptions: (value: string) => ItemOptions) {
   const { client } = user.worker
   const target = { client, keys: new QueueKeys('q'), markers: getMarkerLeases(client, 300) }
   const enqueue = (value: string, waiting = new WaitContext(client, {}, value)) =>
-    insertItems(target, [createNewItem(client, json(), value, toOptions(value))], waiting)
+    insertItems(
+      target,
+      [createNewItem(client, { codec: json(), isRemembered: true }, value, toOptions(value))],
+      waiting,
+    )
   const waiting = new WaitContext(client, {}, 'x')
   const first = enqueue('x', waiting)
   const others = Promise.all([enqueue('y'), enqueue('z')])

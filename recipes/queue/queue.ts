@@ -1,9 +1,9 @@
 /**
- * Distributed work queue with priorities, delays, retries and dead letters.
+ * Distributed work queue with priorities, delays, groups, limits, results and dead letters.
  *
- * Producers and consumers share keys in the store and need no coordinator. Items are claimed by
- * priority, then in the order of their create revisions; a returned item keeps its position. See
- * producer.ts, item-claimer.ts and keys.ts.
+ * Producers add items in key order (producer/). One of the workers follows the first of them, and
+ * offers them to all (dispatcher/). Workers claim and settle them (worker/). Start with
+ * store/keys.ts and store/moves.ts.
  */
 
 import {
@@ -20,123 +20,61 @@ import {
   checkOptionNames,
   describeValue,
   invalidArgument,
-  type Known,
   nextTurn,
   recipeTelemetry,
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
-import {
-  checkSessionOptions,
-  DEFAULT_TTL_SECONDS,
-  type SessionOptions,
-} from '../core/session/options.js'
-import {
-  pickReleaseOptions,
-  RELEASE_NAMES,
-  type ReleaseOptions,
-} from '../core/session/release-options.js'
-import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
-import { type ConsumeOptions, Consumer, readDrainMs } from './consumer.js'
-import { DeadLetters } from './dead-letters.js'
+import { checkSessionOptions, DEFAULT_TTL_SECONDS } from '../core/session/options.js'
+import { pickReleaseOptions } from '../core/session/release-options.js'
+import { runOperation } from '../core/waiting/operation.js'
+import { startTimeLimit } from '../core/waiting/run-requests.js'
+import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 import { createClosedError } from './errors.js'
-import type { Enqueued } from './insert-op.js'
+import { DeadLetters } from './manage/dead-letters.js'
+import { Holders, type QueueParticipant } from './manage/holders.js'
+import { type ItemReport, inspectQueue, type QueueReport, readItem } from './manage/inspect.js'
+import { ItemChanger } from './manage/item-changer.js'
+import { ItemEditor } from './manage/item-editor.js'
+import { METRIC_REQUEST } from './manage/queue-telemetry.js'
+import { waitForResult } from './manage/results.js'
+import { storeLimits } from './manage/set-limits.js'
 import {
-  type ItemReport,
-  inspectQueue,
-  listParticipants,
-  type QueueParticipant,
-  type QueueReport,
-  readItem,
-} from './inspect.js'
-import type { ItemHandler, QueueItem } from './item.js'
-import { ItemClaimer } from './item-claimer.js'
-import { ItemEditor } from './item-editor.js'
-import { encodeItemValue } from './item-value.js'
-import { QueueKeys } from './keys.js'
-import { getMarkerLeases } from './marker-lease.js'
+  CLAIM_NAMES,
+  type ClaimOptions,
+  ENQUEUE_ITEM_NAMES,
+  ENQUEUE_NAMES,
+  type EnqueueOptions,
+  NEW_ITEM_NAMES,
+  QUEUE_OPTION_NAMES,
+  type QueueOptions,
+  REPLACE_NAMES,
+  type ReplaceOptions,
+} from './options.js'
+import type { Enqueued } from './producer/insert-batch.js'
 import {
   checkPriority,
   createNewItem,
-  ITEM_NAMES,
+  type ItemDefaults,
   type ItemOptions,
   type NewItem,
-} from './new-item.js'
-import { Producer } from './producer.js'
-import { METRIC_REQUEST } from './queue-telemetry.js'
-import { parseConsumerRecord } from './records.js'
-import { checkDelay, type RetryOptions, RetryRule } from './retry-rule.js'
-
-/** Options for a {@link Queue}. */
-export interface QueueOptions<Out, In = Out>
-  extends RetryOptions,
-    ReleaseOptions,
-    Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'owner'> {
-  /** How values are stored. Default: JSON. */
-  readonly codec?: ValueCodec<Out, In>
-  /**
-   * Upper bound on ready, delayed and claimed items; dead letters do not count. It is exact if all
-   * producers set the same value. Default: no limit.
-   */
-  readonly lengthMax?: number
-  /**
-   * How long the id of an enqueued item is remembered, in seconds: an integer from 10 to 86,400. It
-   * may be remembered for up to twice as long. This also limits how long an enqueue is retried.
-   * Default: 60.
-   */
-  readonly dedupSeconds?: number
-}
-
-const OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
-  codec: true,
-  lengthMax: true,
-  dedupSeconds: true,
-  attemptsMax: true,
-  backoffMinMs: true,
-  backoffMaxMs: true,
-  backoffMs: true,
-  ttlSeconds: true,
-  ...RELEASE_NAMES,
-  marginMs: true,
-  owner: true,
-}
-
-/** Options for {@link Queue.enqueue}. */
-export interface EnqueueOptions extends WaitOptions {
-  /**
-   * Whether to fail or to wait for room, at `lengthMax` (`QueueFullError`) and when the store has
-   * no room for the queue (`no-space`). Default: `fail`.
-   *
-   * A call that does not wait for room and has no `timeoutMs` fails once the cluster has not
-   * responded for the client's `timeoutMs`.
-   */
-  readonly whenFull?: 'fail' | 'wait'
-}
-
-const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = { whenFull: true, signal: true, timeoutMs: true }
-
-const ENQUEUE_ITEM_NAMES = { ...ITEM_NAMES, ...ENQUEUE_NAMES }
-
-const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
-
-/** Options for {@link Queue.replace}. */
-export interface ReplaceOptions extends WaitOptions {
-  /** New priority, an integer from -1000 to 1000. Default: unchanged. */
-  readonly priority?: number
-  /** New delay from now, in milliseconds, from 0 to 100 years. Default: the due time is kept. */
-  readonly delayMs?: number
-}
-
-const REPLACE_NAMES: Known<keyof ReplaceOptions> = { ...WAIT_NAMES, priority: true, delayMs: true }
-
-/** Options for {@link Queue.claim}. */
-export interface ClaimOptions extends WaitOptions {
-  /** Upper bound on the items, from 1 to 1000. Default: 1. */
-  readonly max?: number
-}
-
-const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, signal: true, timeoutMs: true }
+  UPSERT_NAMES,
+} from './producer/new-item.js'
+import { Producer } from './producer/producer.js'
+import { checkDelay } from './store/delays.js'
+import { encodeItemValue } from './store/item-value.js'
+import { checkKeep } from './store/keep.js'
+import { QueueKeys } from './store/keys.js'
+import { parseLimits, type QueueLimits } from './store/limits.js'
+import { createLengthOps } from './store/locate.js'
+import { getMarkerLeases } from './store/marker-lease.js'
+import { getKeyValues, sumCounts } from './store/responses.js'
+import { ReleasedKeys, warnOfIgnoredPause } from './upgrade/released-keys.js'
+import { type ConsumeOptions, Consumer, readDrainMs } from './worker/consumer.js'
+import type { ItemHandler, QueueItem } from './worker/item.js'
+import { ItemClaimer } from './worker/item-claimer.js'
+import { RetryRule } from './worker/retry-rule.js'
 
 const CLAIM_MAX = 1_000
 /** Upper bounds on what `enqueueMany` encodes in one turn of the event loop. */
@@ -153,6 +91,9 @@ const DEDUP_SECONDS_MAX = 86_400
  * becomes a dead letter. A worker that was paused may still be processing an item that another
  * worker has claimed. To detect this, use `item.fencingToken` or `item.guard()`.
  *
+ * `Out` and `In` are the values as handlers get them and as producers pass them. `Result` is what
+ * handlers return.
+ *
  * @example
  * const mails = new Queue<{ to: string }>(client, 'mails')
  * await mails.enqueue({ to: 'ann@example.org' }, { priority: 5 })
@@ -162,7 +103,7 @@ const DEDUP_SECONDS_MAX = 86_400
  * await consumer.close()
  * await mails.close()
  */
-export class Queue<Out, In = Out> implements AsyncDisposable {
+export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   readonly client: Keyspace
   readonly name: string
   /** Items whose last attempt failed. */
@@ -172,8 +113,11 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   readonly #options: QueueOptions<Out, In>
   readonly #rule: RetryRule
   readonly #producer: Producer
+  readonly #defaults: ItemDefaults<In>
+  readonly #changer: ItemChanger
   readonly #editor: ItemEditor
   readonly #consumers = new Set<Consumer<Out>>()
+  readonly #resultWaits = new Set<WaitContext>()
   /** Created by the first consumer. */
   #claimer: ItemClaimer<Out> | undefined
   #closed: Promise<void> | undefined
@@ -186,11 +130,13 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    */
   constructor(client: Keyspace, name: string, options: QueueOptions<Out, In> = {}) {
     checkClient(client)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptionNames(options, QUEUE_OPTION_NAMES)
     if (options.codec !== undefined) checkCodec(options.codec, ['encode', 'decode'])
-    const { lengthMax, dedupSeconds = DEDUP_SECONDS } = options
+    const { lengthMax, keep, dedupSeconds = DEDUP_SECONDS } = options
     if (lengthMax !== undefined) checkInteger(lengthMax, 'lengthMax', 1)
-    checkInteger(dedupSeconds, 'dedupSeconds', DEDUP_SECONDS_MIN, DEDUP_SECONDS_MAX)
+    if (keep !== undefined) checkKeep(keep)
+    if (dedupSeconds !== 0)
+      checkInteger(dedupSeconds, 'dedupSeconds', DEDUP_SECONDS_MIN, DEDUP_SECONDS_MAX)
     checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
     this.client = client
     this.name = name
@@ -199,10 +145,18 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = options.codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#rule = new RetryRule(client, name, options)
-    const markerLease = getMarkerLeases(client, dedupSeconds)
-    this.#producer = new Producer(client, this.#keys, markerLease, lengthMax)
-    this.#editor = new ItemEditor(client, this.#keys, markerLease)
-    this.dead = new DeadLetters(client, this.#keys, this.#codec)
+    const queueRetry = this.#rule.terms
+    const terms = (queueRetry ?? keep) && { queueRetry, keep }
+    this.#defaults = { codec: this.#codec, isRemembered: dedupSeconds > 0, terms }
+    const target = {
+      client,
+      keys: this.#keys,
+      markers: getMarkerLeases(client, dedupSeconds || DEDUP_SECONDS),
+    }
+    this.#producer = new Producer(target, lengthMax)
+    this.#changer = new ItemChanger(target)
+    this.#editor = new ItemEditor(this.#changer, keep)
+    this.dead = new DeadLetters(this.#changer, this.#codec)
   }
 
   /**
@@ -220,9 +174,48 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
     this.#beginUse()
-    const item = createNewItem(this.client, this.#codec, value, options)
-    await this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
-    return item.id
+    const item = createNewItem(this.client, this.#defaults, value, options)
+    return (await this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom))[0]!.id
+  }
+
+  /**
+   * Enqueues an item, and waits for its {@link result}. If its `id` is in use, it waits for that item.
+   *
+   * @param options `timeoutMs` and `signal` end only the wait: the item still runs. Default: no limit.
+   * @throws the errors of {@link enqueue} and of {@link result}.
+   */
+  async run(
+    value: In,
+    options: Omit<ItemOptions, 'keepResult'> & EnqueueOptions = {},
+  ): Promise<Result> {
+    checkOptionNames(options, ENQUEUE_ITEM_NAMES)
+    const { signal, timeoutMs } = options
+    const getLeftMs = startTimeLimit(this.client, options)
+    const id = await this.enqueue(value, { ...options, keepResult: true })
+    return this.result(id, { signal, timeoutMs: timeoutMs && Math.max(1, Math.ceil(getLeftMs())) })
+  }
+
+  /**
+   * Waits until an item has ended, through outages and in any process. For an item that has already
+   * ended, it needs `keepResult`, {@link run} or the option `keep.done`.
+   *
+   * @returns what the handler returned, as JSON gives it back.
+   * @throws {ItemFailedError} with the last failure, if the item has become a dead letter.
+   * @throws {ConclaveError} `cancelled`, also if the item was cancelled or removed; `invalid-value`:
+   *   the item is done, but its result is not JSON or exceeds 64 KiB; `not-found`;
+   *   `deadline-exceeded`; `closed`, ….
+   */
+  async result(id: string, options: WaitOptions = {}): Promise<Result> {
+    checkSegment(id, 'id')
+    checkOptionNames(options, WAIT_NAMES)
+    this.#beginUse()
+    const info = { label: `the result of the item ${id} in the queue '${this.name}'` }
+    return runOperation(this.client, info, options, (waiting) => {
+      this.#resultWaits.add(waiting)
+      return (waitForResult(this.#changer, id, waiting) as Promise<Result>).finally(() =>
+        this.#resultWaits.delete(waiting),
+      )
+    })
   }
 
   /**
@@ -250,7 +243,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
       }
       checkObject(item, `items[${i}]`, "{ value: 'a' }")
       checkOptionNames(item, NEW_ITEM_NAMES)
-      newItems.push(createNewItem(this.client, this.#codec, item.value, item))
+      newItems.push(createNewItem(this.client, this.#defaults, item.value, item))
       bytes += newItems[i]!.record.bytes
     }
     return this.#producer.enqueue(newItems, { signal, timeoutMs }, waitsForRoom)
@@ -266,7 +259,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     checkOptionNames(options, CLAIM_NAMES)
     const { max = 1, ...wait } = options
     checkInteger(max, 'max', 1, CLAIM_MAX)
-    return this.#openClaimer.claim(max, wait).then((all) => all.map(({ item }) => item))
+    return this.#openClaimer.claim(max, wait)
   }
 
   /** Claims one item. Otherwise the same as {@link claim}. */
@@ -284,7 +277,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    *   the queue.
    * @throws {ConclaveError} `invalid-argument`, `closed`.
    */
-  consume(handler: ItemHandler<Out>, options: ConsumeOptions = {}): Consumer<Out> {
+  consume(handler: ItemHandler<Out, Result>, options: ConsumeOptions = {}): Consumer<Out> {
     if (this.#closed !== undefined) throw createClosedError(this.name)
     const consumer = new Consumer(this.client, this.name, this.#openClaimer, handler, options)
     this.#consumers.add(consumer)
@@ -293,11 +286,28 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     return consumer
   }
 
-  /** Returns an item or dead letter with its state and value; undefined if there is none. */
-  async get(id: string, options: RequestOptions = {}): Promise<ItemReport<Out> | undefined> {
+  /** Returns an item with its state, value, progress or result; undefined if there is none. */
+  async get(
+    id: string,
+    options: RequestOptions = {},
+  ): Promise<ItemReport<Out, Result> | undefined> {
     checkSegment(id, 'id')
     checkRequest(options, 'get')
-    return readItem(this.client, this.#keys, this.#codec, id, options)
+    return readItem(this.client, this.#keys, this.#codec, id, options) as Promise<
+      ItemReport<Out, Result> | undefined
+    >
+  }
+
+  /**
+   * Removes a waiting item, or aborts the signal of its handler, in whichever process that runs. The
+   * item then ends when the handler does, and is not retried. Throws the same errors as {@link remove}.
+   *
+   * @returns false if there is no such item, or it has ended.
+   */
+  async cancel(id: string, options: WaitOptions = {}): Promise<boolean> {
+    checkSegment(id, 'id')
+    checkOptionNames(options, WAIT_NAMES)
+    return this.#editor.cancel(id, options)
   }
 
   /**
@@ -333,7 +343,8 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    * It also replaces a dead letter, and ignores `dedupSeconds`. If a consumer has claimed the item,
    * its handler continues, and the new value is delivered afterwards. With `delayMs`, this debounces.
    *
-   * @param options `priority` and `delayMs` default to 0, as in {@link enqueue}.
+   * @param options `priority` and `delayMs` default to 0, as in {@link enqueue}. An item that
+   *   exists stays in its group.
    * @throws the same errors as {@link enqueue}.
    */
   async upsert(
@@ -342,11 +353,11 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     options: Omit<ItemOptions, 'id'> & WaitOptions = {},
   ): Promise<void> {
     checkSegment(id, 'id')
-    checkOptionNames(options, REPLACE_NAMES)
+    checkOptionNames(options, { ...UPSERT_NAMES, ...WAIT_NAMES })
     this.#beginUse()
     const { signal, timeoutMs, ...rest } = options
-    const item = createNewItem(this.client, this.#codec, value, { ...rest, id })
-    await this.#editor.upsert(item, this.#producer, { signal, timeoutMs })
+    const item = createNewItem(this.client, this.#defaults, value, { ...rest, id })
+    await this.#editor.upsert(id, item, this.#producer, { signal, timeoutMs })
   }
 
   /**
@@ -381,34 +392,51 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
    */
   async pause(options: RequestOptions = {}): Promise<void> {
     checkRequest(options, 'pause')
-    const { paused, consumers } = this.#keys
-    const txn = this.client.txn().then(op.put(paused, ''), op.get(consumers))
-    const [, listed] = (await txn.commit(options)).responses
-    const owners = (listed?.type === 'get' ? listed.kvs : [])
-      .flatMap((kv) => parseConsumerRecord(kv) ?? [])
-      .flatMap(({ owner, isPausable }) => (isPausable ? [] : [JSON.stringify(owner)]))
-    if (owners.length > 0)
-      this.client.log?.warn(
-        `The queue '${this.name}' is paused, but consumers of an older version continue: ${owners.join(', ')}. Upgrade or stop them.`,
-      )
+    const { consumers } = new ReleasedKeys(this.#keys)
+    const txn = this.client.txn().then(op.put(this.#keys.one('live/paused'), ''), op.get(consumers))
+    warnOfIgnoredPause(
+      this.client,
+      this.name,
+      getKeyValues((await txn.commit(options)).responses[1]),
+    )
   }
 
   /** Ends a pause. Does nothing if the queue is not paused. */
   async resume(options: RequestOptions = {}): Promise<void> {
     checkRequest(options, 'resume')
-    await this.client.kv.delete(this.#keys.paused, options)
+    await this.client.kv.delete(this.#keys.one('live/paused'), options)
   }
 
   /** Returns whether the queue is paused. */
   async isPaused(options: RequestOptions = {}): Promise<boolean> {
     checkRequest(options, 'isPaused')
-    return (await this.client.kv.get(this.#keys.paused, options)) !== null
+    return (await this.client.kv.get(this.#keys.one('live/paused'), options)) !== null
+  }
+
+  /**
+   * Stores the limits for all consumers, in place of the earlier ones: `{}` removes them. Items that
+   * are claimed, or have their group's turn, continue. Consumers of version 0.2 ignore limits.
+   *
+   * @throws {ConclaveError} `invalid-argument`, `deadline-exceeded`, ….
+   */
+  async setLimits(limits: QueueLimits, options: WaitOptions = {}): Promise<void> {
+    checkOptionNames(options, WAIT_NAMES)
+    await storeLimits(this.client, this.#keys, limits, options)
+  }
+
+  /** Returns the stored limits. */
+  async getLimits(options: RequestOptions = {}): Promise<QueueLimits> {
+    checkRequest(options, 'getLimits')
+    return parseLimits(
+      (await this.client.kv.get(this.#keys.one('status/limits'), options)) ?? undefined,
+    )
   }
 
   /** Returns the number of ready, delayed and claimed items. */
   async length(options: RequestOptions = {}): Promise<number> {
     checkRequest(options, 'length')
-    return this.client.kv.count(this.#keys.items, options)
+    const txn = this.client.txn().then(...createLengthOps(this.#keys))
+    return sumCounts((await txn.commit(options)).responses)
   }
 
   /** Returns all items without their values, and all consumers. */
@@ -420,7 +448,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
   /** Returns all consumers. */
   async participants(options: RequestOptions = {}): Promise<readonly QueueParticipant[]> {
     checkRequest(options, 'participants')
-    return listParticipants(this.client, this.#keys, options)
+    return (await Holders.read(this.client, this.#keys, options)).participants
   }
 
   /**
@@ -445,6 +473,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
     const consumers = [...this.#consumers]
     if (consumers.length > 0) await Promise.all(consumers.map((one) => one.close({ drainMs })))
     this.#isDrained = true
+    for (const waiting of this.#resultWaits) waiting.end(createClosedError(this.name))
     await this.#claimer?.close()
   }
 
@@ -462,7 +491,7 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
 
   get #openClaimer(): ItemClaimer<Out> {
     this.#beginUse()
-    const { ttlSeconds, marginMs, owner } = this.#options
+    const { ttlSeconds, marginMs, owner, keep } = this.#options
     const session = {
       ...(ttlSeconds !== undefined && { ttlSeconds }),
       ...(marginMs !== undefined && { marginMs }),
@@ -470,7 +499,12 @@ export class Queue<Out, In = Out> implements AsyncDisposable {
       ...pickReleaseOptions(this.#options),
     }
     const sessions = findLentSessions(this.#options) ?? session
-    this.#claimer ??= new ItemClaimer(this.client, this.#keys, this.#codec, this.#rule, sessions)
+    this.#claimer ??= new ItemClaimer(this.client, this.#keys, {
+      codec: this.#codec,
+      rule: this.#rule,
+      keep,
+      sessions,
+    })
     return this.#claimer
   }
 }

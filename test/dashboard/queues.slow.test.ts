@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { Queue } from '../../recipes/index.js'
-import { QueueKeys } from '../../recipes/queue/keys.js'
+import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
@@ -70,7 +70,10 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await addDeadLetters(queue, ['failed'])
       await queue.enqueueMany(Array.from({ length: 20 }, (_, i) => ({ value: `mail ${i}` })))
       await queue.enqueue('ab', { id: 'binary', delayMs: 3_600_000 })
-      await shop().client.kv.put(new QueueKeys(queue.name).value('binary'), Uint8Array.of(255, 0))
+      await shop().client.kv.put(
+        new QueueKeys(queue.name).in('value', 'binary'),
+        Uint8Array.of(255, 0),
+      )
       const read = () => shop().inspector.queue('mails')
       const page = await open('queues?name=mails')
       const items = page.getByRole('region', { name: 'Items' })
@@ -97,7 +100,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await press(items, 'Purge')
       await confirm(page, 'Purge')
       await page.getByText("Deleted 21 waiting items from 'mails'.").waitFor()
-      expect(await shop().client.kv.count(new QueueKeys(queue.name).items)).toBe(0)
+      expect(await shop().client.kv.count(new QueueKeys(queue.name).all('v2'))).toBe(0)
     })
 
     test('fills the charts from the history, if the server records times', async () => {

@@ -2,7 +2,7 @@
 
 import type { QueuedItem, QueueSummary } from '../../../recipes/inspect/summaries.js'
 import { countOf, formatWhen } from '../../../recipes/inspect/wording.js'
-import type { DeadLetter } from '../../../recipes/queue/dead-letters.js'
+import type { DeadLetter } from '../../../recipes/queue/manage/dead-letters.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import type { Columns, Inspection } from './inspection.js'
 import { shorten } from './text.js'

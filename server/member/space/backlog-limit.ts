@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../client/host/clock.js'
 import {
-  BACKLOG_KEYS_MAX,
+  getBacklogKeysMax,
   refuseBacklog,
   refuseLongBacklog,
   USED_SHARE_MAX,
@@ -121,7 +121,7 @@ export class BacklogLimit {
     const live = Math.min(used, store.liveBytes)
     const liveHeap = heapQuota.usedBytes - heapQuota.historyBytes
     const isRoomy =
-      store.keyCount < BACKLOG_KEYS_MAX / 2 &&
+      store.keyCount < getBacklogKeysMax(prefix) / 2 &&
       weighBacklog(store.keyCount, live, prefix) + used + write.bytes < WAIT_SHARE * quotaBytes &&
       2 * liveHeap + write.heapBytes < heapQuotaBytes
     const from = decodeKey(prefix)
@@ -129,7 +129,7 @@ export class BacklogLimit {
     const { count, bytes } = isRoomy
       ? { count: 0, bytes: 0 }
       : store.estimateLive({ from, to: `${from}\xff` })
-    this.#checkLength(count)
+    this.#checkLength(count, prefix)
     const backlogHeap = liveHeap * Math.min(1, (KEYS_PER_ITEM * count) / (store.keyCount || 1))
     return [
       {
@@ -160,10 +160,10 @@ export class BacklogLimit {
     ]
   }
 
-  #checkLength(count: number): void {
-    if (count >= BACKLOG_KEYS_MAX) throw refuseLongBacklog(count)
+  #checkLength(count: number, prefix: Uint8Array): void {
+    if (count >= getBacklogKeysMax(prefix)) throw refuseLongBacklog(count, prefix)
     const pending = this.#pending.size * this.#options.machine().members.size
-    if (count > BACKLOG_KEYS_MAX / 2 && pending > LONG_BACKLOG_PENDING_MAX)
+    if (count > getBacklogKeysMax(prefix) / 2 && pending > LONG_BACKLOG_PENDING_MAX)
       throw etcdErrors.requestTooManyRequests.error()
   }
 

@@ -35,6 +35,8 @@ export class QueueSimulation extends RecipeSimulation {
 
   /** Returns the keys of all remaining items and claims: none once all items are done. */
   async leftovers(): Promise<string[]> {
-    return (await this.keys()).filter((key) => !/\/(seen|consumer)\/|\/tail$/.test(key))
+    return (await this.keys()).filter(
+      (key) => !/\/(seen|status\/worker|control|offer)\/|\/(tail|status\/removed)$/.test(key),
+    )
   }
 }

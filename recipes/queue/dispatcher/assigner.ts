@@ -1,0 +1,175 @@
+/**
+ * Decides which worker is offered which item, and when an offer is recalled.
+ *
+ * Workers with free slots get items in turn. Without limits, fast workers are also offered items
+ * ahead, and the dispatcher's own worker gets its items without a written offer.
+ */
+
+import type { Compare, Timer } from '../../../client/index.js'
+import { onAbort } from '../../core/retry/abort.js'
+import type { ItemRecord } from '../store/records.js'
+import type { StoredItem } from '../store/stored-item.js'
+import type { KnownWorker, Offers } from './offers.js'
+import type { RateLog } from './rate-log.js'
+import type { ReadyItems } from './ready-items.js'
+import type { Term } from './term.js'
+
+/** Time for which an offer may stay unused while another worker is free, and otherwise. */
+const CONTESTED_OFFER_MS = 50
+const OFFER_MS = 500
+/** Upper bound on the part of that time that comes from slow writes. */
+const SLOW_WRITES_MS_MAX = 1_000
+const PATIENCE_MAX = 64
+/** Upper bound on the items on offer, beyond which none is offered ahead. */
+const AHEAD_ITEMS_MAX = 6_000
+/** Upper bound on the offers that are being recalled for an urgent item. */
+const URGENT_RECALLS_MAX = 8
+
+/** The worker in the dispatcher's process. */
+export interface LocalWorker {
+  readonly id: string
+  isPaused(): boolean
+  /** Returns how many more items it would claim now. */
+  getRoom(): number
+  /** It must claim the item on these conditions, or give it back. */
+  offer(item: StoredItem, conditions: readonly Compare[]): void
+  /** Returns the delay for an item whose worker has crashed, in milliseconds. */
+  getBackoffMs(record: ItemRecord): number
+}
+
+/** Assigns the items of one term. */
+export class Assigner {
+  readonly #term: Term
+  readonly #local: LocalWorker
+  readonly #ready: ReadyItems
+  readonly #offers: Offers
+  readonly #rate: RateLog
+  #timer: Timer | undefined
+  #timerAtMs = Number.POSITIVE_INFINITY
+
+  constructor(term: Term, local: LocalWorker, ready: ReadyItems, offers: Offers, rate: RateLog) {
+    this.#term = term
+    this.#local = local
+    this.#ready = ready
+    this.#offers = offers
+    this.#rate = rate
+    onAbort(term.signal, () => this.#timer?.cancel())
+  }
+
+  /** Offers and recalls items. Returns for how many more there is room. */
+  assign(): number {
+    const offers = this.#offers
+    if (this.#local.isPaused()) {
+      offers.recallAll()
+      return 0
+    }
+    const available = [...offers.workers.values()].filter(
+      ({ recall, reportRevision, silentRevision }) => !recall && reportRevision > silentRevision,
+    )
+    const allowed = this.#deal(available, (worker) => this.#getRoom(worker), this.#countAllowed())
+    const room = available.reduce((sum, worker) => sum + Math.max(0, this.#getRoom(worker)), 0)
+    const next = this.#ready.peek()
+    if (typeof next === 'object' && !this.#isLimited) this.#offerAhead(available, next)
+    this.#recallUnused(room > 0 && next !== 'unknown')
+    if (allowed <= 0) this.#wakeAt(this.#rate.nextFreeMs)
+    return Math.min(room, allowed)
+  }
+
+  get #isLimited(): boolean {
+    const { concurrency, rate } = this.#term.limits
+    return concurrency !== undefined || rate !== undefined
+  }
+
+  #isDirect({ id }: KnownWorker): boolean {
+    return id === this.#local.id && !this.#isLimited
+  }
+
+  #countAllowed(): number {
+    let { concurrency: free = Number.POSITIVE_INFINITY } = this.#term.limits
+    for (const { report } of this.#offers.workers.values()) free -= report.held
+    return Math.min(free, this.#rate.countFree()) - this.#offers.count
+  }
+
+  #getRoom(worker: KnownWorker): number {
+    if (this.#isDirect(worker)) return this.#local.getRoom()
+    const { free, prefetch = 0 } = worker.report
+    // A prefetched item would use up a limit without running.
+    return free - (this.#isLimited ? prefetch : 0) - worker.offered.length
+  }
+
+  /** Gives one item after the other to the workers with room. Returns what is left of `allowed`. */
+  #deal(
+    workers: readonly KnownWorker[],
+    getRoom: (worker: KnownWorker) => number,
+    allowed: number,
+  ): number {
+    const all = this.#offers.workers
+    const serve = (worker: KnownWorker) => {
+      if (allowed <= 0 || getRoom(worker) <= 0) return false
+      const item = this.#ready.take((rejectedBy) => this.#mayTry(worker, rejectedBy))
+      if (item === undefined) return false
+      allowed--
+      if (this.#isDirect(worker)) this.#local.offer(item, this.#term.claimConditions)
+      else this.#offers.add(worker, item)
+      all.delete(worker.id)
+      all.set(worker.id, worker)
+      return true
+    }
+    for (let left = workers; left.length > 0; ) left = left.filter(serve)
+    return allowed
+  }
+
+  /** A worker gets an item that it has rejected only if all have. The attempt then counts. */
+  #mayTry({ id }: KnownWorker, rejectedBy: readonly string[]): boolean {
+    if (!rejectedBy.includes(id)) return true
+    return [...this.#offers.workers.values()].every(
+      (one) => one.report.slots === 0 || rejectedBy.includes(one.id),
+    )
+  }
+
+  #offerAhead(available: readonly KnownWorker[], next: StoredItem): void {
+    const offers = this.#offers
+    let recallCount = [...offers.workers.values()].filter(({ recall }) => recall).length
+    const getAhead = ({ report }: KnownWorker) =>
+      Math.min(report.ahead ?? 0, Math.floor(AHEAD_ITEMS_MAX / offers.workers.size))
+    const short = available.filter((worker) => {
+      if (this.#isDirect(worker)) return false
+      const room = this.#getRoom(worker)
+      const isOutranked = room < 0 && worker.offered.at(-1)!.record.priority < next.record.priority
+      if (isOutranked && recallCount++ < URGENT_RECALLS_MAX) offers.recall(worker, 'outdated')
+      return !isOutranked && -room <= getAhead(worker) / 2
+    })
+    this.#deal(short, (worker) => this.#getRoom(worker) + getAhead(worker), AHEAD_ITEMS_MAX)
+  }
+
+  #recallUnused(isContested: boolean): void {
+    const offers = this.#offers
+    const nowMs = this.#term.client.clock.now()
+    const limitMs = Math.max(
+      isContested ? CONTESTED_OFFER_MS : OFFER_MS,
+      Math.min(4 * offers.writeMs, SLOW_WRITES_MS_MAX),
+    )
+    for (const worker of offers.workers.values()) {
+      if (worker.sentCount === 0 || worker.recall) continue
+      // A worker with a free slot may be far away. One without has a slow handler.
+      const isFree = worker.report.free > 0
+      const dueMs = worker.progressMs + limitMs * (isFree ? worker.patience : 1)
+      if (dueMs > nowMs) this.#wakeAt(dueMs)
+      else {
+        offers.recall(worker, 'slow')
+        if (isFree) worker.patience = Math.min(2 * worker.patience, PATIENCE_MAX)
+      }
+    }
+  }
+
+  #wakeAt(atMs: number): void {
+    if (atMs >= this.#timerAtMs) return
+    const { clock } = this.#term.client
+    this.#timer?.cancel()
+    this.#timerAtMs = atMs
+    this.#timer = clock.after(Math.max(1, Math.ceil(atMs - clock.now())), () => {
+      this.#timerAtMs = Number.POSITIVE_INFINITY
+      this.#term.onChange()
+    })
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Gives groups their turns: moves the first waiting item of a group to the end of `turn/`.
+ *
+ * Invariants, which hold however many dispatchers run:
+ *
+ * - An item has a key under `active/` from this move until it ends, so also through its retries.
+ * - A move takes the oldest items of a group, no more than the group had room for when they were
+ *   read. A competing move takes the same first item, so one of the two fails.
+ * - Whatever may give a group a turn puts its key under `status/group/`. That key is deleted only
+ *   if it is unchanged since the group was read.
+ */
+
+import { compare, type Op, type OpResult, op } from '../../../client/index.js'
+import { hasCode } from '../../core/errors.js'
+import { withRemainingDelay } from '../store/delays.js'
+import { toRangeAfter } from '../store/key-batches.js'
+import { getEnding } from '../store/keys.js'
+import { chooseKey, createPutOps, getActiveKey } from '../store/moves.js'
+import { createPosition, createStem, hashName, NUMBER_DIGITS, toHex } from '../store/positions.js'
+import {
+  getCount,
+  getFirstKeyValue,
+  getKeyValues,
+  getNested,
+  hasSucceeded,
+} from '../store/responses.js'
+import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
+import type { Task, Term } from './term.js'
+
+const GROUPS_PER_TXN = 64
+/** Upper bound on the items that one move takes from a group. */
+const TURNS_MAX = 8
+/** Upper bound on the remembered groups. Others are found by listing `status/group/`. */
+const GROUPS_MAX = 2_000
+const PAGE_KEYS = 500
+/** A server counts all keys in the range of a read, so reads of long groups span this many revisions. */
+const SPAN = 256
+const LONG_GROUP_ITEMS = 2_000
+
+/** Serves the groups that have changed. */
+export class GroupTurns {
+  readonly #term: Term
+  readonly #task: Task
+  /** Hashes of groups, from the watch and from the list. */
+  readonly #changed = new Set<string>()
+  #listed: string[] = []
+  /** Where the list continues, and whether it must then start again. */
+  #listAfter: string | undefined
+  #needsList = true
+  /** For long groups, the revision of the last item that got a turn. */
+  readonly #longGroups = new Map<string, number>()
+
+  constructor(term: Term) {
+    this.#term = term
+    this.#task = term.createTask(() => this.#serve())
+  }
+
+  /** Serves these groups, and at first all that had changed before the term. */
+  request(hashes: readonly string[]): void {
+    for (const hash of hashes) this.#add(hash)
+    this.#task.request()
+  }
+
+  #add(hash: string): void {
+    if (this.#changed.size < GROUPS_MAX) this.#changed.add(hash)
+    else this.#needsList = true
+  }
+
+  async #list(): Promise<void> {
+    const { client, keys } = this.#term
+    if (this.#listAfter === undefined) this.#needsList = false
+    const range = toRangeAfter(keys.all('status/group'), this.#listAfter)
+    const { kvs, more } = await this.#term.retry(() =>
+      client.kv.getAll(range, { limit: PAGE_KEYS }),
+    )
+    this.#listed = kvs.map(({ keyString }) => getEnding(keyString))
+    this.#listAfter = more ? kvs.at(-1)!.keyString : undefined
+  }
+
+  async #serve(): Promise<number | undefined> {
+    if (this.#listed.length === 0 && (this.#needsList || this.#listAfter)) await this.#list()
+    const batch = new Set(
+      this.#listed.splice(0, GROUPS_PER_TXN - Math.min(this.#changed.size, GROUPS_PER_TXN / 2)),
+    )
+    for (const hash of this.#changed) {
+      if (batch.size === GROUPS_PER_TXN) break
+      this.#changed.delete(hash)
+      batch.add(hash)
+    }
+    if (batch.size === 0) return this.#needsList ? 0 : undefined
+    const term = this.#term
+    const {
+      limits: { groupConcurrency = 1 },
+      hasLimits,
+    } = term
+    const hashes = [...batch]
+    const reads = await term.commit(hashes.map((hash) => this.#createRead(hash, groupConcurrency)))
+    const plans = await Promise.all(
+      reads.map((read, i) => this.#plan(hashes[i]!, read, groupConcurrency)),
+    )
+    const turns = plans.flatMap((plan) => plan ?? [])
+    // Groups that get their turns together are served in the order of their items.
+    const order = turns.flatMap(({ items }) => items).sort(compareAges)
+    const toOp = ({ items, last }: (typeof turns)[number]) =>
+      op.txn({
+        compare: [hasLimits, ...items.map(isUnchanged)],
+        success: [
+          ...items.flatMap((item) =>
+            this.#createTurnOps(item, reads[0]!.revision, order.indexOf(item)),
+          ),
+          last,
+        ],
+      })
+    for (const [i, { result }] of (await term.commit(turns.map(toOp))).entries())
+      if (!hasSucceeded(result)) this.#add(turns[i]!.hash)
+    return 0
+  }
+
+  #createRead(hash: string, concurrency: number): Op {
+    const { keys } = this.#term
+    const prefix = keys.in('v2/group', `${hash}/`)
+    const last = this.#longGroups.get(hash)
+    const range =
+      last === undefined ? { prefix } : { from: prefix, to: prefix + toHex(last + SPAN) }
+    return op.txn({
+      success: [
+        op.get(keys.in('status/group', hash)),
+        op.get({ prefix: keys.in('active', `${hash}/`) }, { countOnly: true }),
+        op.get(range, { limit: Math.min(concurrency, TURNS_MAX) }),
+      ],
+    })
+  }
+
+  /** Returns the items that get a turn, and the operation that completes the group's transaction. */
+  async #plan(
+    hash: string,
+    { result, revision }: { result: OpResult; revision: number },
+    concurrency: number,
+  ) {
+    const { keys } = this.#term
+    const [status, active, page] = getNested(result)
+    const changed = getFirstKeyValue(status)
+    if (changed === undefined) return undefined
+    const [count, kvs] = [getCount(page), getKeyValues(page)]
+    const wasLong = this.#longGroups.has(hash)
+    if (wasLong && count === kvs.length) {
+      this.#longGroups.delete(hash)
+      return void this.#add(hash)
+    }
+    const room = Math.max(0, concurrency - getCount(active))
+    let items = kvs.flatMap((kv) => parseItem(keys, kv) ?? [])
+    if (room > 0 && items.length > 0 && count > kvs.length) {
+      try {
+        items = await this.#findOldest(hash, items, revision)
+      } catch (error) {
+        if (!hasCode(error, 'compacted')) throw error
+        return void this.#add(hash)
+      }
+      if (wasLong || (count > LONG_GROUP_ITEMS && this.#longGroups.size < GROUPS_MAX))
+        this.#longGroups.set(hash, items.at(-1)!.revision)
+    }
+    items = items.sort(compareAges).slice(0, room)
+    if (items.length === TURNS_MAX && Math.min(room, count) > TURNS_MAX)
+      return { hash, items, last: op.put(changed.key, '') }
+    const served = [changed.key, ...(items.length === count ? [keys.in('waiting', hash)] : [])]
+    const last = op.txn({
+      compare: [compare(changed.key).modRevision('=', changed.modRevision)],
+      success: served.map((key) => op.delete(key)),
+    })
+    return { hash, items, last }
+  }
+
+  /** Replaces the first items by key with as many of the oldest; see positions.ts. */
+  async #findOldest(hash: string, first: StoredItem[], revision: number): Promise<StoredItem[]> {
+    const { client, keys } = this.#term
+    const prefix = keys.in('v2/group', `${hash}/`)
+    let from = `${first.at(-1)!.key}\0`
+    let oldest = first.toSorted(compareAges)
+    for (let span = SPAN; ; span *= 4) {
+      const hint = Number.parseInt(from.slice(prefix.length, prefix.length + NUMBER_DIGITS), 16)
+      const maxCreateRevision = oldest.at(-1)!.revision - 1
+      if (!(hint < maxCreateRevision)) return oldest
+      const range = { from, to: prefix + toHex(Math.min(maxCreateRevision, hint + span)) }
+      const options = { revision, maxCreateRevision, limit: first.length }
+      const { kvs, more } = await this.#term.retry(() => client.kv.getAll(range, options))
+      const older = kvs.flatMap((kv) => parseItem(keys, kv) ?? [])
+      oldest = [...oldest, ...older].sort(compareAges).slice(0, first.length)
+      from = more ? `${kvs.at(-1)!.keyString}\0` : range.to
+    }
+  }
+
+  #createTurnOps(item: StoredItem, hint: number, place: number): Op[] {
+    const { client, keys } = this.#term
+    const { id } = item
+    const record = { ...withRemainingDelay(client, item.record), place, revision: undefined }
+    const position = createPosition(record.priority, createStem(hint, hashName(id)), 0)
+    return [
+      op.delete(item.key),
+      op.put(getActiveKey(keys, record.group!, id), ''),
+      ...createPutOps(keys, chooseKey(keys, position, record), { id, position }, record),
+    ]
+  }
+}

@@ -1,0 +1,52 @@
+/** Returns the items of workers that are gone. Their records stay, and so show the crash. */
+
+import { op } from '../../../client/index.js'
+import { createDelay, withRemainingDelay } from '../store/delays.js'
+import { toBatches, toRangeAfter } from '../store/key-batches.js'
+import { createReturnOps } from '../store/moves.js'
+import type { ItemRecord } from '../store/records.js'
+import { getCount, getKeyValues } from '../store/responses.js'
+import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
+import { MOVES_PER_TXN, type Term } from './term.js'
+/** Returns all such items. @param getDelayMs the backoff for an item. */
+export async function returnOrphans(
+  term: Term,
+  getDelayMs: (record: ItemRecord) => number,
+): Promise<undefined> {
+  const { client, keys } = term
+  const getWorkerKey = ({ record }: StoredItem) => keys.in('status/worker', `${record.worker}`)
+  const toMove = (item: StoredItem) => {
+    const { record } = item
+    const returned =
+      record.isReplaced || record.isCancelled
+        ? withRemainingDelay(client, record)
+        : { ...record, ...createDelay(client, getDelayMs(record)) }
+    return op.txn({ compare: [isUnchanged(item)], success: createReturnOps(keys, item, returned) })
+  }
+  for (let after: string | undefined; ; ) {
+    const reads = [
+      op.get(toRangeAfter(keys.all('v2/held'), after), { limit: 1_000 }),
+      op.get(keys.all('status/worker'), { keysOnly: true }),
+    ]
+    const {
+      responses: [held, workers],
+    } = await term.retry(() =>
+      client
+        .txn()
+        .then(...reads)
+        .commit(),
+    )
+    // A worker that has lost its key never claims with it again.
+    const alive = new Map(getKeyValues(workers).map((kv) => [kv.keyString, kv.createRevision]))
+    const kvs = getKeyValues(held)
+    const orphans = kvs
+      .flatMap((kv) => parseItem(keys, kv) ?? [])
+      .filter((item) => !(alive.get(getWorkerKey(item))! < item.createRevision))
+    let hasChanged = false
+    for (const batch of toBatches(orphans, MOVES_PER_TXN))
+      if ((await term.move(batch.map(toMove))).includes(false)) hasChanged = true
+    if (hasChanged) continue
+    if (kvs.length === getCount(held)) return
+    after = kvs.at(-1)!.keyString
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * The short lease on which a client is the dispatcher or the deputy of any number of queues.
+ *
+ * It is renewed so often that a second without a renewal shows a process that has stopped, or whose
+ * event loop is blocked. Renewals write nothing, so an idle queue adds no history.
+ */
+
+import type { Keyspace, Lease } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
+import { grantLease } from '../../core/session/lease.js'
+import { retryUntilAborted } from '../store/guarded.js'
+
+/** The least that servers grant by default. */
+const TTL_SECONDS = 2
+const RENEW_MS = 400
+
+const roleLeases = new WeakMap<Keyspace, RoleLease>()
+
+/** A lease that lives while it has users. */
+export class RoleLease {
+  readonly #client: Keyspace
+  readonly #users = new Set<object>()
+  #current: { readonly granted: Promise<Lease>; readonly controller: AbortController } | undefined
+
+  private constructor(client: Keyspace) {
+    this.#client = client
+  }
+
+  static forClient(client: Keyspace): RoleLease {
+    if (!roleLeases.has(client)) roleLeases.set(client, new RoleLease(client))
+    return roleLeases.get(client)!
+  }
+
+  /** Whether a lease has gone without a renewal for more than a second. */
+  static async isStale(client: Keyspace, id: bigint, signal: AbortSignal): Promise<boolean> {
+    const { ttlSeconds, grantedTtlSeconds } = await client.lease.timeToLive(id, { signal })
+    // The time that is left is rounded down.
+    return grantedTtlSeconds - ttlSeconds >= 2
+  }
+
+  /** Returns the lease, and keeps it alive until {@link release}. */
+  acquire(user: object): Promise<Lease> {
+    this.#users.add(user)
+    if (this.#current === undefined) {
+      const [granted, controller] = [
+        grantLease(this.#client, TTL_SECONDS, {}),
+        new AbortController(),
+      ]
+      this.#current = { granted, controller }
+      this.#renew(granted, controller.signal).catch(() =>
+        controller.signal.aborted ? undefined : this.discard(),
+      )
+    }
+    return this.#current.granted
+  }
+
+  /** Never rejects. */
+  async release(user: object): Promise<void> {
+    if (this.#users.delete(user) && this.#users.size === 0) await this.discard()
+  }
+
+  /** Ends the lease, and with it all roles of the client. Never rejects. */
+  async discard(): Promise<void> {
+    const current = this.#current
+    this.#current = undefined
+    current?.controller.abort()
+    const options = { timeoutMs: TTL_SECONDS * 1_000 }
+    await current?.granted
+      .then((lease) => this.#client.lease.revoke(lease, options))
+      .catch(() => {})
+  }
+
+  async #renew(granted: Promise<Lease>, signal: AbortSignal): Promise<void> {
+    const client = this.#client
+    const lease = await granted
+    for (let pause = sleep(client.clock, RENEW_MS, signal); ; ) {
+      await pause
+      pause = sleep(client.clock, RENEW_MS, signal)
+      await retryUntilAborted(client, signal, () => client.lease.keepAliveOnce(lease, { signal }))
+    }
+  }
+}

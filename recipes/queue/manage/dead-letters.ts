@@ -1,0 +1,242 @@
+/** Dead letters: items whose last attempt failed, kept with their value and error. */
+
+import { type Keyspace, op, type RequestOptions } from '../../../client/index.js'
+import {
+  checkInteger,
+  checkObject,
+  checkOptionNames,
+  type Known,
+} from '../../../client/internal.js'
+import { checkSegment } from '../../core/checks/names.js'
+import { checkInternalCall } from '../../core/checks/values.js'
+import type { Failure } from '../../core/failure-record.js'
+import { runRequests } from '../../core/waiting/run-requests.js'
+import { WAIT_NAMES, type WaitOptions } from '../../core/waiting/wait-context.js'
+import { type Decoder, tryDecodeItemValue } from '../store/item-value.js'
+import { changeAll, toRangeAfter } from '../store/key-batches.js'
+import { getEnding, type QueueKeys } from '../store/keys.js'
+import type { Located } from '../store/locate.js'
+import { chooseKey, createAddOps, createPutOps, getActiveKey } from '../store/moves.js'
+import { createOutcomeDeletions } from '../store/outcomes.js'
+import { createPosition, createStem, hashName, toHex } from '../store/positions.js'
+import { type DeadRecord, parseDeadRecord } from '../store/records.js'
+import { getFirstKeyValue } from '../store/responses.js'
+import { suitsReleasedConsumer } from '../upgrade/producer-route.js'
+import { createRoutedAddOp } from '../upgrade/released-keys.js'
+import { type Change, ItemChanger, type ItemWrites } from './item-changer.js'
+
+/** An item whose last attempt failed. */
+export interface DeadLetter<T> {
+  readonly id: string
+  /** Undefined if the value was deleted or the codec rejects it. */
+  readonly value: T | undefined
+  readonly priority: number
+  readonly attempts: number
+  /** Error of the last attempt and its causes, in one line of at most 1,000 characters. */
+  readonly error: string
+  /**
+   * The same error with its code, causes and stack. The code is `lost` if the worker crashed, and
+   * `invalid-value` if the codec rejected the value.
+   */
+  readonly failure: Failure
+  /** When the last attempt failed, by the worker's wall clock, in milliseconds since 1970. */
+  readonly diedMs: number
+  /** The group of the item; absent if it has none. */
+  readonly group?: string
+  /** Whether that group waits until this letter is requeued or purged; absent without a group. */
+  readonly holdsGroup?: boolean
+}
+
+/** Options for {@link DeadLetters.list}. */
+export interface DeadListOptions extends RequestOptions {
+  /** Upper bound on results, from 1 to 1000. Default: 100. */
+  readonly limit?: number
+  /** Return only items whose id sorts after this one. */
+  readonly after?: string
+}
+
+const LIST_NAMES: Known<keyof DeadListOptions> = {
+  limit: true,
+  after: true,
+  signal: true,
+  timeoutMs: true,
+  metadata: true,
+  requireLeader: true,
+}
+
+const LIMIT = 100
+const LIMIT_MAX = 1_000
+/** Values per request; each may be up to 1 MiB. */
+const VALUES_AT_ONCE = 16
+
+/** Deletes a dead letter and its value, and lets its group go on. */
+export function createDeadRemoval(keys: QueueKeys, { id, dead }: Located): ItemWrites {
+  const { group, terms } = parseDeadRecord(dead) ?? {}
+  const ops = [op.delete(keys.in('dead', id)), op.delete(keys.in('value', id))]
+  if (group === undefined || !terms?.holdsGroup) return { ops }
+  return { ops: [...ops, op.delete(getActiveKey(keys, group, id))], departure: group }
+}
+
+function createRequeue(
+  keys: QueueKeys,
+  { id, dead, revision }: Located,
+  place: number,
+): ItemWrites | undefined {
+  const letter = parseDeadRecord(dead)
+  if (letter === undefined) return undefined
+  const { priority, bytes, error, group, terms } = letter
+  const record = { id, priority, place, attempts: 0, bytes, error, group, terms }
+  // Like those of an enqueue, the positions of one transaction are in the order of their places.
+  const position = createPosition(
+    priority,
+    createStem(revision, toHex(place, 2) + hashName(id)),
+    place,
+  )
+  // Without the tail, producers with `lengthMax` count the items again.
+  const ops = [
+    op.delete(keys.in('dead', id)),
+    op.delete(keys.one('tail')),
+    ...createOutcomeDeletions(keys, id),
+  ]
+  if (terms?.holdsGroup)
+    return {
+      ops: [
+        ...ops,
+        ...createPutOps(keys, chooseKey(keys, position, record), { id, position }, record),
+      ],
+    }
+  const added = createAddOps(keys, { id, position }, record)
+  if (suitsReleasedConsumer(record))
+    return { ops: [...ops, createRoutedAddOp(keys, id, record, added)] }
+  return { ops: [...ops, ...added], arrival: group }
+}
+
+/** Converts a record, which may be in another format, to a dead letter. */
+export function toDeadLetter<T>(
+  id: string,
+  record: DeadRecord | undefined,
+  value: T | undefined,
+): DeadLetter<T> {
+  const { priority = 0, attempts = 0, error = '', diedMs = 0, failure, group, terms } = record ?? {}
+  return {
+    id,
+    priority,
+    attempts,
+    error,
+    failure: failure ?? { message: error },
+    diedMs,
+    value,
+    ...(group !== undefined && { group, holdsGroup: terms?.holdsGroup === true }),
+  }
+}
+
+/** The dead letters of a queue: `queue.dead`. */
+export class DeadLetters<T> {
+  readonly #client: Keyspace
+  readonly #keys: QueueKeys
+  readonly #changer: ItemChanger
+  readonly #codec: Decoder<T>
+
+  /** @internal Use `Queue.dead`. */
+  constructor(changer: ItemChanger, codec: Decoder<T>) {
+    checkInternalCall(changer instanceof ItemChanger, 'DeadLetters', 'queue.dead')
+    this.#changer = changer
+    this.#client = changer.client
+    this.#keys = changer.keys
+    this.#codec = codec
+  }
+
+  /** Returns the number of dead letters. */
+  async count(options: RequestOptions = {}): Promise<number> {
+    checkObject(options, 'The options of queue.dead.count()', '{ timeoutMs: 5000 }')
+    return this.#client.kv.count(this.#keys.all('dead'), options)
+  }
+
+  /** Lists dead letters, sorted by id. */
+  async list(options: DeadListOptions = {}): Promise<DeadLetter<T>[]> {
+    checkOptionNames(options, LIST_NAMES)
+    const { limit = LIMIT, after, ...request } = options
+    checkInteger(limit, 'limit', 1, LIMIT_MAX)
+    if (after !== undefined) checkSegment(after, 'after')
+    const keys = this.#keys
+    const range = toRangeAfter(keys.all('dead'), after && keys.in('dead', after))
+    const { kvs } = await this.#client.kv.getAll(range, { ...request, limit })
+    const deadLetters: DeadLetter<T>[] = []
+    for (let i = 0; i < kvs.length; i += VALUES_AT_ONCE) {
+      const batch = kvs.slice(i, i + VALUES_AT_ONCE)
+      const ids = batch.map((kv) => getEnding(kv.keyString))
+      const values = await this.#readValues(ids, request)
+      deadLetters.push(
+        ...batch.map((kv, k) => toDeadLetter(ids[k]!, parseDeadRecord(kv), values[k])),
+      )
+    }
+    return deadLetters
+  }
+
+  /**
+   * Puts a dead letter back into the queue, behind the items with the same priority, and resets its
+   * number of attempts. Works even if the queue already has `lengthMax` items. It goes to the end
+   * of its group, unless it holds that.
+   *
+   * @returns false if there is no such dead letter.
+   * @throws {ConclaveError} `invalid-argument`, `cancelled`, `deadline-exceeded`, ….
+   */
+  requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#removeOne(id, options, this.#requeue)
+  }
+
+  /**
+   * Requeues all current dead letters in the order of their ids, 100 at a time. After a failure,
+   * some of them may have been requeued. Otherwise the same as {@link requeue}.
+   *
+   * @returns their number.
+   */
+  requeueAll(options: WaitOptions = {}): Promise<number> {
+    return this.#removeAll(options, this.#requeue)
+  }
+
+  /** Deletes a dead letter and its value. Returns false if there is none. */
+  purge(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#removeOne(id, options, this.#purge)
+  }
+
+  /** Deletes all current dead letters and their values, 100 at a time. Returns their number. */
+  purgeAll(options: WaitOptions = {}): Promise<number> {
+    return this.#removeAll(options, this.#purge)
+  }
+
+  readonly #requeue: Change = (found, { place }) => createRequeue(this.#keys, found, place)
+
+  readonly #purge: Change = (found) => found.dead && createDeadRemoval(this.#keys, found)
+
+  async #removeOne(id: string, options: WaitOptions, removal: Change): Promise<boolean> {
+    checkOptionNames(options, WAIT_NAMES)
+    checkSegment(id, 'id')
+    return this.#changer.changeOne(id, options, removal)
+  }
+
+  async #removeAll(options: WaitOptions, removal: Change): Promise<number> {
+    checkOptionNames(options, WAIT_NAMES)
+    const info = { label: `the removal of the dead letters in the queue '${this.#keys.name}'` }
+    return runRequests(this.#client, info, options, (waiting) =>
+      changeAll(this.#client, this.#keys.all('dead'), waiting, (kvs) =>
+        this.#changer.change(
+          kvs.map((kv) => getEnding(kv.keyString)),
+          waiting,
+          removal,
+        ),
+      ),
+    )
+  }
+
+  async #readValues(ids: readonly string[], request: RequestOptions): Promise<(T | undefined)[]> {
+    const gets = ids.map((id) => op.get(this.#keys.in('value', id)))
+    const { responses } = await this.#client
+      .txn()
+      .then(...gets)
+      .commit(request)
+    return responses
+      .map(getFirstKeyValue)
+      .map((kv) => kv && tryDecodeItemValue(this.#codec, kv.value, kv.keyString))
+  }
+}

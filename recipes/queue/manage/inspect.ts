@@ -1,0 +1,207 @@
+/** Reads the state of a queue for dashboards and debugging. */
+
+import type { Keyspace, RequestOptions } from '../../../client/index.js'
+import { withToJson } from '../../../client/internal.js'
+import type { Failure } from '../../core/failure-record.js'
+import { SortedList } from '../../core/sorted-list.js'
+import { countAttempts } from '../store/attempts.js'
+import { getRemainingMs } from '../store/delays.js'
+import { type Decoder, readInlineValue, tryDecodeItemValue } from '../store/item-value.js'
+import type { QueueKeys } from '../store/keys.js'
+import { listItemRanges, locateItems, parseAnyItem } from '../store/locate.js'
+import {
+  fromJsonValue,
+  type JsonValue,
+  type OutcomeRecord,
+  parseOutcomeRecord,
+} from '../store/outcomes.js'
+import {
+  type InlineValue,
+  type ItemRecord,
+  parseDeadRecord,
+  parseRecord,
+} from '../store/records.js'
+import { compareAges, compareItems, type StoredItem } from '../store/stored-item.js'
+import { toDeadLetter } from './dead-letters.js'
+import { Holders, type QueueParticipant } from './holders.js'
+
+/** An item that no consumer has claimed. */
+export interface WaitingItem {
+  readonly id: string
+  readonly priority: number
+  /** Number of attempts so far. */
+  readonly attempts: number
+  /** Size of the value, in bytes. */
+  readonly bytes: number
+  /** Error of the last attempt; absent before the first. */
+  readonly error?: string
+  /** When a delayed item becomes ready, by its writer's wall clock, in milliseconds since 1970. */
+  readonly dueMs?: number
+  /** The group of the item; absent if it has none. */
+  readonly group?: string
+}
+
+/** An item and its value, as `Queue.get` returns it. */
+export interface ItemReport<T, Result = unknown> extends WaitingItem {
+  /**
+   * `delayed` is according to the caller's wall clock. A `ready` item may wait for its group or for a
+   * limit. `done` and `cancelled` need the option `keep.done`, or a kept result.
+   */
+  readonly state: 'ready' | 'delayed' | 'inflight' | 'dead' | 'done' | 'cancelled'
+  /** The last progress value of the running attempt. */
+  readonly progress?: unknown
+  /** What the handler of an item that is done has returned. */
+  readonly result?: Result
+  /** Why the progress value or the result could not be stored. */
+  readonly problem?: string
+  /** When it was done or cancelled, by its writer's wall clock, in milliseconds since 1970. */
+  readonly endedMs?: number
+  /** Undefined if the value was deleted or not kept, or the codec rejects it. */
+  readonly value: T | undefined
+  /** Why a dead letter failed. */
+  readonly failure?: Failure
+}
+
+/** An item that a consumer is processing. */
+export interface InflightItem {
+  readonly id: string
+  readonly priority: number
+  readonly attempt: number
+  /** Owner of the consumer's session. */
+  readonly owner: string
+  readonly leaseId: bigint
+  readonly fencingToken: number
+  /** When the item was claimed, by the consumer's wall clock, in milliseconds since 1970. */
+  readonly sinceMs: number
+}
+
+/** State of a queue at one revision. */
+export interface QueueReport {
+  readonly revision: number
+  /** Items that wait for a consumer, the next one first; then those that wait for their group. */
+  readonly ready: readonly WaitingItem[]
+  /** Items that are delayed according to the caller's wall clock. */
+  readonly delayed: readonly WaitingItem[]
+  /** Claimed items, oldest claim first. */
+  readonly inflight: readonly InflightItem[]
+  readonly participants: readonly QueueParticipant[]
+  readonly dead: number
+  readonly paused: boolean
+}
+
+/** Reads the whole queue. */
+export async function inspectQueue(
+  client: Keyspace,
+  keys: QueueKeys,
+  options: RequestOptions,
+): Promise<QueueReport> {
+  const [ready, delayed, grouped] = [
+    new SortedList(compareItems),
+    new SortedList(compareItems),
+    new SortedList(compareAges),
+  ]
+  const inflight: InflightItem[] = []
+  const holders = await Holders.read(client, keys, options)
+  const { revision, participants } = holders
+  for (const range of listItemRanges(keys))
+    for await (const { kvs } of client.kv.pages(range, { ...options, revision }))
+      for (const item of kvs.flatMap((kv) => parseAnyItem(keys, kv) ?? [])) {
+        const [{ id, record }, holder] = [item, holders.find(item)]
+        if (holder)
+          inflight.push(
+            withToJson({ id, ...holder, priority: record.priority, attempt: record.attempts }),
+          )
+        else
+          (isDelayed(client, record) ? delayed : item.folder === 'group' ? grouped : ready).add(
+            item,
+          )
+      }
+  const toReport = ({ id, record }: StoredItem) => toWaitingItem(id, record)
+  return {
+    revision,
+    ready: [...ready, ...grouped].map(toReport),
+    delayed: delayed.toArray().map(toReport),
+    inflight: inflight.sort((a, b) => a.fencingToken - b.fencingToken),
+    participants,
+    dead: await client.kv.count(keys.all('dead'), options),
+    paused: (await client.kv.get(keys.one('live/paused'), options)) !== null,
+  }
+}
+
+/** Reads one item, dead letter or finished item. Returns undefined if there is none. */
+export async function readItem<T>(
+  client: Keyspace,
+  keys: QueueKeys,
+  codec: Decoder<T>,
+  id: string,
+  options: RequestOptions,
+): Promise<ItemReport<T> | undefined> {
+  const listMore = () =>
+    (['value', 'progress', 'done', 'result'] as const).map((folder) => keys.in(folder, id))
+  const { item, holder, dead, more } = (
+    await locateItems(client, keys, [id], options, listMore)
+  )[0]!
+  const [large, progress, done, result] = more
+  const decode = (record: InlineValue) =>
+    tryDecodeItemValue(codec, readInlineValue(record) ?? large?.value, keys.in('value', id))
+  if (item !== undefined) {
+    const { record } = item
+    const waiting = { ...toWaitingItem(id, record), value: decode(record) }
+    if (holder === undefined)
+      return { ...waiting, state: isDelayed(client, record) ? 'delayed' : 'ready' }
+    const fields = toFields('progress', parseRecord<JsonValue>(progress, []))
+    return { ...waiting, state: 'inflight', attempts: record.attempts, ...fields }
+  }
+  const deadRecord = parseDeadRecord(dead)
+  if (deadRecord !== undefined) {
+    const { diedMs: _diedMs, ...letter } = toDeadLetter(id, deadRecord, decode({}))
+    return { ...letter, state: 'dead', bytes: deadRecord.bytes }
+  }
+  const outcome = parseOutcomeRecord(done ?? result)
+  return outcome && outcome.state !== 'dead'
+    ? toFinishedItem(id, outcome, decode(outcome))
+    : undefined
+}
+
+/** Describes an item that is done or was cancelled. */
+export function toFinishedItem<T>(
+  id: string,
+  outcome: OutcomeRecord,
+  value: T | undefined,
+): ItemReport<T> {
+  const { state, priority, attempts, bytes, group, endedMs, result } = outcome
+  return {
+    id,
+    priority,
+    attempts,
+    bytes,
+    ...(group !== undefined && { group }),
+    value,
+    state,
+    endedMs,
+    ...toFields('result', result),
+  }
+}
+
+function toFields(name: 'progress' | 'result', value: JsonValue | undefined) {
+  if (value?.problem !== undefined) return { problem: value.problem }
+  return value?.json === undefined ? {} : { [name]: fromJsonValue(value) }
+}
+
+function isDelayed(client: Keyspace, record: ItemRecord): boolean {
+  return getRemainingMs(client, record) > 0
+}
+
+/** Describes an item that is not claimed. */
+export function toWaitingItem(id: string, record: ItemRecord): WaitingItem {
+  const { priority, bytes, error, dueMs, group } = record
+  return {
+    id,
+    priority,
+    attempts: countAttempts(record, Number.POSITIVE_INFINITY),
+    bytes,
+    ...(error !== undefined && { error }),
+    ...(dueMs !== undefined && { dueMs }),
+    ...(group !== undefined && { group }),
+  }
+}

@@ -1,0 +1,90 @@
+/** The options of a queue and of its calls. */
+
+import type { ValueCodec } from '../../client/index.js'
+import type { Known } from '../../client/internal.js'
+import type { SessionOptions } from '../core/session/options.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { ITEM_NAMES } from './producer/new-item.js'
+import type { KeepOptions } from './store/keep.js'
+import type { RetryOptions } from './worker/retry-rule.js'
+/** Options for a {@link Queue}. */
+export interface QueueOptions<Out, In = Out>
+  extends RetryOptions,
+    ReleaseOptions,
+    Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'owner'> {
+  /** How values are stored. Default: JSON. */
+  readonly codec?: ValueCodec<Out, In>
+  /**
+   * Upper bound on ready, delayed and claimed items; dead letters do not count. It is exact if all
+   * producers set the same value. Default: no limit.
+   */
+  readonly lengthMax?: number
+  /**
+   * How long the id of an enqueued item is remembered, in seconds: an integer from 10 to 86,400. It
+   * may be remembered for up to twice as long. This also limits how long an enqueue is retried.
+   * With 0, an id is free as soon as its item is done or cancelled. Default: 60.
+   */
+  readonly dedupSeconds?: number
+  /** Which finished items and dead letters stay. A consumer's option comes before a producer's. */
+  readonly keep?: KeepOptions
+}
+
+export const QUEUE_OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
+  codec: true,
+  lengthMax: true,
+  dedupSeconds: true,
+  keep: true,
+  attemptsMax: true,
+  backoffMinMs: true,
+  backoffMaxMs: true,
+  backoffMs: true,
+  ttlSeconds: true,
+  ...RELEASE_NAMES,
+  marginMs: true,
+  owner: true,
+}
+
+/** Options for {@link Queue.enqueue}. */
+export interface EnqueueOptions extends WaitOptions {
+  /**
+   * Whether to fail or to wait for room, at `lengthMax` (`QueueFullError`) and when the store has
+   * no room for the queue (`no-space`). Default: `fail`.
+   *
+   * A call that does not wait for room and has no `timeoutMs` fails once the cluster has not
+   * responded for the client's `timeoutMs`.
+   */
+  readonly whenFull?: 'fail' | 'wait'
+}
+
+export const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = {
+  whenFull: true,
+  signal: true,
+  timeoutMs: true,
+}
+
+export const ENQUEUE_ITEM_NAMES = { ...ITEM_NAMES, ...ENQUEUE_NAMES }
+
+export const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
+
+/** Options for {@link Queue.replace}. */
+export interface ReplaceOptions extends WaitOptions {
+  /** New priority, an integer from -1000 to 1000. Default: unchanged. */
+  readonly priority?: number
+  /** New delay from now, in milliseconds, from 0 to 100 years. Default: the due time is kept. */
+  readonly delayMs?: number
+}
+
+export const REPLACE_NAMES: Known<keyof ReplaceOptions> = {
+  ...WAIT_NAMES,
+  priority: true,
+  delayMs: true,
+}
+
+/** Options for {@link Queue.claim}. */
+export interface ClaimOptions extends WaitOptions {
+  /** Upper bound on the items, from 1 to 1000. Default: 1. */
+  readonly max?: number
+}
+
+export const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, signal: true, timeoutMs: true }

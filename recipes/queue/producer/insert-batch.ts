@@ -1,0 +1,209 @@
+/**
+ * The transaction that enqueues items exactly once.
+ *
+ * It puts a receipt on the condition that there is none; see marker-lease.ts. An item with a chosen
+ * id also requires that the id is free, and puts a marker with the transaction's nonce, which shows
+ * after a lost response that it was no duplicate. Removing the item replaces that with a receipt.
+ */
+
+import {
+  type Compare,
+  compare,
+  type Keyspace,
+  type Op,
+  type OpResult,
+  op,
+  type Txn,
+  type TxnResult,
+} from '../../../client/index.js'
+import { isOutcomeUnknown } from '../../core/errors.js'
+import { markBacklog } from '../../core/no-room.js'
+import { waitForAbort } from '../../core/retry/abort.js'
+import type { LeasePool } from '../../core/session/lease-pool.js'
+import type { QueueKeys } from '../store/keys.js'
+import { createAddOps, createGroupArrivals } from '../store/moves.js'
+import { createOutcomeDeletions } from '../store/outcomes.js'
+import { createPosition, createStem, findStem } from '../store/positions.js'
+import { createNonce } from '../store/records.js'
+import { getCount, getFirstKeyValue, getNested, hasSucceeded } from '../store/responses.js'
+import { ProducerRoute, suitsReleasedConsumer } from '../upgrade/producer-route.js'
+import { createReleasedPutOps, ReleasedKeys } from '../upgrade/released-keys.js'
+import { type Hint, noteEnqueue } from './hints.js'
+import type { NewItem } from './new-item.js'
+/**
+ * Upper bound on the items in one transaction. Producers of all versions keep to it, and
+ * queue-room.ts relies on that.
+ */
+export const ITEMS_PER_TXN = 31
+
+/** Upper bound on the values of several calls in one transaction, in bytes. */
+const MERGED_BYTES_MAX = 256 * 1024
+
+/** Start of the message for an enqueue whose outcome is unknown. */
+export const DOUBT_TEXT = 'The items may have been enqueued'
+
+/** Result of enqueuing an item. */
+export interface Enqueued {
+  readonly id: string
+  /** Whether the id was already in use. In that case, nothing was enqueued. */
+  readonly duplicate: boolean
+}
+
+/** The queue that items go to. */
+export interface InsertTarget {
+  readonly client: Keyspace
+  readonly keys: QueueKeys
+  readonly markers: LeasePool
+}
+
+/** More parts for the transaction. Their operations come last. */
+export interface InsertExtras {
+  readonly conditions?: readonly Compare[]
+  readonly success?: readonly Op[]
+  readonly failure?: readonly Op[]
+  readonly signal?: AbortSignal
+}
+
+/** Returns the first calls that can share a transaction of at most `itemsMax` items. */
+export function takeFittingCalls<Call extends { readonly items: readonly NewItem[] }>(
+  calls: Iterable<Call>,
+  itemsMax: number,
+): Call[] {
+  const batch: Call[] = []
+  const ids = new Set<string | undefined>()
+  let [count, bytes] = [0, 0]
+  for (const call of calls) {
+    count += call.items.length
+    // A transaction must not write a key twice.
+    if (count > itemsMax || call.items.some(({ id }) => ids.has(id))) break
+    for (const { id, record } of call.items) {
+      if (id !== undefined) ids.add(id)
+      bytes += record.bytes
+    }
+    if (batch.length > 0 && bytes > MERGED_BYTES_MAX) break
+    batch.push(call)
+  }
+  return batch
+}
+
+/** Returns the number of markers and receipts that these items need. */
+export function countMarkers(items: readonly NewItem[]): number {
+  return items.filter(({ id }) => id !== undefined).length + 1
+}
+
+/** Items with their positions. It can be sent any number of times. */
+export class InsertBatch {
+  /** Whether a request without a response may have enqueued the items. */
+  isInDoubt = false
+  readonly #target: InsertTarget
+  readonly #items: readonly NewItem[]
+  readonly #hint: Hint
+  readonly #nonce: string
+  readonly #receipt: string
+  readonly #positions: readonly string[]
+
+  constructor(target: InsertTarget, items: readonly NewItem[], hint: Hint) {
+    this.#target = target
+    this.#items = items
+    this.#hint = hint
+    this.#nonce = createNonce(target.client)
+    const stem = createStem(hint.revision, this.#nonce)
+    this.#receipt = target.keys.receipt(stem, 'batch')
+    this.#positions = items.map(({ record }, place) => createPosition(record.priority, stem, place))
+  }
+
+  /** @returns no `enqueued` if the extra conditions have failed. */
+  async commit(
+    extras: InsertExtras,
+  ): Promise<{ result: TxnResult; enqueued: Enqueued[] | undefined }> {
+    const { client, keys } = this.#target
+    const { signal } = extras
+    for (;;) {
+      const route = new ProducerRoute(client, keys)
+      if (route.released)
+        await Promise.race([route.released, ...(signal ? [waitForAbort(signal)] : [])])
+      const result = await this.#createTxn(route, extras)
+        .commit({ signal })
+        .catch((error: unknown) => {
+          this.isInDoubt ||= isOutcomeUnknown(error)
+          throw error
+        })
+      noteEnqueue(this.#target, this.#hint, result.revision)
+      const responses = [...result.responses]
+      const isRedirected = (route.released || !result.succeeded) && route.update(responses.shift())
+      if (result.succeeded || getCount(responses.shift()) > 0)
+        return {
+          result,
+          enqueued: this.#items.map((_, place) => this.#readResult(place, responses[place])),
+        }
+      if (!isRedirected) return { result, enqueued: undefined }
+    }
+  }
+
+  #createTxn(
+    route: ProducerRoute,
+    { conditions = [], success = [], failure = [] }: InsertExtras,
+  ): Txn {
+    const [{ client, keys }, { lease }, items] = [this.#target, this.#hint, this.#items]
+    const txn = markBacklog(client.txn(), route.released ? keys.all('value').prefix : keys.backlog)
+      .if(compare(this.#receipt).missing(), ...route.conditions, ...conditions)
+      .then(...(route.released ? [route.probe] : []))
+      .then(...items.map((item, place) => this.#createInsertOp(item, place, route)))
+      .then(
+        ...createGroupArrivals(
+          keys,
+          items.map(({ record }) => record.group),
+        ),
+      )
+      .then(op.put(this.#receipt, '', { lease }), ...success)
+      .else(route.probe, op.get(this.#receipt))
+    if (this.isInDoubt) {
+      const listMarkers = (id: string) => [keys.in('seen', id), keys.receipt(id, this.#nonce)]
+      txn.else(
+        ...items.map(({ id }) =>
+          op.txn({ success: (id ? listMarkers(id) : []).map((key) => op.get(key)) }),
+        ),
+      )
+      // This put fails if the markers have been deleted with their lease.
+      txn.else(op.put(`${this.#receipt}-lease`, '', { lease }))
+    }
+    return txn.else(...failure)
+  }
+
+  #createInsertOp(item: NewItem, place: number, route: ProducerRoute): Op {
+    const { keys } = this.#target
+    const position = this.#positions[place]!
+    const { id = position, large, isRemembered } = item
+    const record = { ...item.record, place }
+    const ops =
+      route.released && suitsReleasedConsumer(record)
+        ? createReleasedPutOps(keys, id, record)
+        : createAddOps(keys, { id, position }, record)
+    if (large !== undefined) ops.push(op.put(keys.in('value', id), large))
+    if (item.id === undefined) return ops.length === 1 ? ops[0]! : op.txn({ success: ops })
+    const marker = isRemembered ? keys.in('seen', id) : keys.receipt(id, this.#nonce)
+    ops.push(
+      op.put(marker, this.#nonce, { lease: this.#hint.lease }),
+      ...createOutcomeDeletions(keys, id),
+    )
+    const used = [marker, keys.in('at', id), keys.in('dead', id), new ReleasedKeys(keys).item(id)]
+    const unless = (all: readonly string[]) =>
+      op.txn({ compare: all.map((key) => compare(key).missing()), success: ops })
+    const stem = findStem(id)
+    if (stem === undefined) return unless(used)
+    // A generated id has no marker. The receipt of its transaction counts, until the item is removed.
+    used.push(keys.in('v2/ready', id), keys.in('v2/held', id))
+    if (!isRemembered) return unless(used)
+    const isRemoved = compare(keys.receipt(id, 'removed')).exists()
+    const recent = unless([...used, keys.receipt(stem, 'batch')])
+    return op.txn({ compare: [isRemoved], success: [unless(used)], failure: [recent] })
+  }
+
+  #readResult(place: number, result: OpResult | undefined): Enqueued {
+    const { id } = this.#items[place]!
+    if (id === undefined) return { id: this.#positions[place]!, duplicate: false }
+    const [first, receipt] = getNested(result)
+    const isNew = first?.type === 'put' || hasSucceeded(first) || getCount(receipt) > 0
+    return { id, duplicate: !isNew && getFirstKeyValue(first)?.text() !== this.#nonce }
+  }
+}

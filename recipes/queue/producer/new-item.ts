@@ -1,0 +1,176 @@
+/** Checks and encodes items before they are enqueued. */
+
+import type { Keyspace, ValueCodec } from '../../../client/index.js'
+import {
+  checkBoolean,
+  checkInteger,
+  checkWellFormed,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../../client/internal.js'
+import { checkSegment } from '../../core/checks/names.js'
+import { checkDelay, createDelay } from '../store/delays.js'
+import { type EncodedValue, encodeItemValue, VALUE_BYTES_MAX } from '../store/item-value.js'
+import { PRIORITY_MAX } from '../store/positions.js'
+import type { ItemRecord, ItemTerms } from '../store/records.js'
+import { readRetryTerms } from '../worker/retry-rule.js'
+
+/** Options for an enqueued item. */
+export interface ItemOptions {
+  /**
+   * Items with a higher priority are delivered first. An integer from -1000 to 1000. Default: 0.
+   */
+  readonly priority?: number
+  /** Delay before the item is ready, in milliseconds, from 0 to 100 years. Default: 0. */
+  readonly delayMs?: number
+  /**
+   * Prevents duplicates: an item is not enqueued if one with the same id is in the queue, is a dead
+   * letter, or was enqueued less than `dedupSeconds` ago. Must not be empty, contain `/` or exceed
+   * 256 bytes. Default: a new unique id.
+   */
+  readonly id?: string
+  /**
+   * Items of one group run one at a time and in order, also through delays, retries and crashes.
+   * Groups take turns. Any text of 1 to 1024 bytes. Default: none.
+   */
+  readonly group?: string | undefined
+  /**
+   * What the item's group does if the item becomes a dead letter: go on, or wait until that is
+   * requeued or purged. Default: `continue`.
+   */
+  readonly whenDead?: 'continue' | 'hold' | undefined
+  /** Whether `Queue.result` works for 5 minutes after the item has ended. Default: false. */
+  readonly keepResult?: boolean | undefined
+  /** Number of failed attempts after which the item becomes a dead letter. Default: the queue's. */
+  readonly attemptsMax?: number | undefined
+  /** Delay after the first failed attempt, in milliseconds. Default: the queue's. */
+  readonly backoffMinMs?: number | undefined
+  /** Longest delay after a failed attempt, in milliseconds. Default: the queue's. */
+  readonly backoffMaxMs?: number | undefined
+}
+
+export const UPSERT_NAMES: Known<Exclude<keyof ItemOptions, 'id'>> = {
+  priority: true,
+  delayMs: true,
+  group: true,
+  whenDead: true,
+  keepResult: true,
+  attemptsMax: true,
+  backoffMinMs: true,
+  backoffMaxMs: true,
+}
+
+export const ITEM_NAMES: Known<keyof ItemOptions> = { ...UPSERT_NAMES, id: true }
+
+/** An item ready to be sent. */
+export interface NewItem extends Pick<EncodedValue, 'large'> {
+  /** Undefined if the id is to be generated. */
+  readonly id: string | undefined
+  /** Whether the id stays in use for a while after the item has ended. */
+  readonly isRemembered: boolean
+  readonly record: ItemRecord
+}
+
+/** What all items of a `Queue` object share. */
+export interface ItemDefaults<In> {
+  readonly codec: Pick<ValueCodec<unknown, In>, 'encode'>
+  readonly isRemembered: boolean
+  readonly terms?: ItemTerms | undefined
+}
+
+const ID_BYTES_MAX = 256
+const GROUP_BYTES_MAX = 1024
+
+/**
+ * Checks and encodes an item.
+ *
+ * @throws {ConclaveError} `invalid-argument`, `request-too-large`.
+ */
+export function createNewItem<In>(
+  client: Keyspace,
+  defaults: ItemDefaults<In>,
+  value: In,
+  options: ItemOptions,
+): NewItem {
+  const { id, group, priority = 0, delayMs = 0 } = options
+  if (id !== undefined) {
+    checkSegment(id, 'id')
+    checkText(id, 'id', ID_BYTES_MAX)
+  }
+  if (group !== undefined) checkText(group, 'group', GROUP_BYTES_MAX)
+  checkPriority(priority)
+  checkDelay(delayMs)
+  const terms = readTerms(options, defaults.terms)
+  const {
+    fields: { bytes, text, base64 },
+    large,
+  } = encodeItemValue(defaults.codec, value)
+  const record = {
+    priority,
+    place: 0,
+    attempts: 0,
+    bytes,
+    atMs: client.clock.wall(),
+    group,
+    terms,
+    text,
+    base64,
+  }
+  if (delayMs > 0) Object.assign(record, createDelay(client, delayMs))
+  return { id, isRemembered: defaults.isRemembered, large, record }
+}
+
+function checkText(text: string, name: string, bytesMax: number): void {
+  if (typeof text !== 'string' || text === '')
+    throw invalidArgument(`${name} must be a string that is not empty, not ${describeValue(text)}.`)
+  checkWellFormed(text, name)
+  if (Buffer.byteLength(text) > bytesMax)
+    throw invalidArgument(
+      `${name} must have at most ${bytesMax} bytes, not ${Buffer.byteLength(text)}.`,
+    )
+}
+
+function readTerms(options: ItemOptions, shared: ItemTerms | undefined): ItemTerms | undefined {
+  const { group, whenDead = 'continue', keepResult = false } = options
+  checkBoolean(keepResult, 'keepResult')
+  if (whenDead !== 'continue' && whenDead !== 'hold')
+    throw invalidArgument(`whenDead must be 'continue' or 'hold', not ${describeValue(whenDead)}.`)
+  const [retry, holdsGroup] = [readRetryTerms(options), whenDead === 'hold']
+  if (holdsGroup && group === undefined)
+    throw invalidArgument("whenDead: 'hold' needs the option group.")
+  if (retry === undefined && !keepResult && !holdsGroup) return shared
+  return {
+    ...shared,
+    retry,
+    keepsResult: keepResult || undefined,
+    holdsGroup: holdsGroup || undefined,
+  }
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkPriority(priority: number): void {
+  checkInteger(priority, 'priority', -PRIORITY_MAX, PRIORITY_MAX)
+}
+
+/** Splits items into batches that each fit into one transaction. Drops items with duplicate ids. */
+export function* splitIntoBatches(
+  items: readonly NewItem[],
+  itemsMax: number,
+): Generator<NewItem[]> {
+  const ids = new Set<string | undefined>()
+  let batch: NewItem[] = []
+  let bytes = 0
+  for (const item of items) {
+    if (ids.has(item.id)) continue
+    if (item.id !== undefined) ids.add(item.id)
+    bytes += item.record.bytes
+    if (batch.length === itemsMax || bytes > VALUE_BYTES_MAX) {
+      yield batch
+      batch = []
+      bytes = item.record.bytes
+    }
+    batch.push(item)
+  }
+  if (batch.length > 0) yield batch
+}

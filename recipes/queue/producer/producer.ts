@@ -1,0 +1,119 @@
+/** Enqueues the items of one `Queue` object, in batches that each fit into a transaction. */
+
+import { applyJitter, sleep } from '../../../client/internal.js'
+import { isNoRoom } from '../../core/no-room.js'
+import { runOperation } from '../../core/waiting/operation.js'
+import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
+import { runInTurn } from '../../core/waiting/turn.js'
+import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
+import { explainFullStore } from '../errors.js'
+import { BoundedProducer } from './bounded-producer.js'
+import { type Enqueued, type InsertTarget, ITEMS_PER_TXN } from './insert-batch.js'
+import { insertItems } from './merged-inserts.js'
+import { type NewItem, splitIntoBatches } from './new-item.js'
+
+/** Interval at which the first call that waits for room in the store tries again. */
+const NO_ROOM_RETRY_MS = 500
+
+/** Enqueues items exactly once. */
+export class Producer {
+  readonly #target: InsertTarget
+  readonly #itemsMax: number
+  /** Undefined without `lengthMax`. */
+  readonly #bounded: BoundedProducer | undefined
+  /** Number of calls that wait for room in the store. */
+  #waitingCalls = 0
+
+  constructor(target: InsertTarget, lengthMax?: number) {
+    this.#target = target
+    this.#itemsMax = Math.min(ITEMS_PER_TXN, lengthMax ?? ITEMS_PER_TXN)
+    if (lengthMax !== undefined) this.#bounded = new BoundedProducer(target, lengthMax)
+  }
+
+  /**
+   * Enqueues items in order, each batch atomically.
+   *
+   * @throws {QueueFullError} if the queue is full and `waitsForRoom` is false.
+   * @throws {ConclaveError} with `outcomeUnknown` if the items of a batch may have been enqueued.
+   */
+  enqueue(
+    items: readonly NewItem[],
+    options: WaitOptions,
+    waitsForRoom: boolean,
+  ): Promise<Enqueued[]> {
+    const { client, keys } = this.#target
+    const bounded = this.#bounded
+    const info = {
+      label: `the enqueue request to the queue '${keys.name}'`,
+      getObstacle: () =>
+        waitsForRoom && (bounded?.shared.isFull || this.#waitingCalls > 0)
+          ? 'the queue is full'
+          : undefined,
+    }
+    const run = waitsForRoom && bounded !== undefined ? runOperation : runRequests
+    return run(client, info, options, (waiting) => this.enqueueWithin(items, waiting, waitsForRoom))
+  }
+
+  /** Like {@link enqueue}, as part of an operation that has its own time limit. */
+  enqueueWithin(
+    items: readonly NewItem[],
+    waiting: WaitContext,
+    waitsForRoom: boolean,
+  ): Promise<Enqueued[]> {
+    if (items.length === 1) return this.#enqueueBatch(items, waiting, waitsForRoom)
+    return this.#enqueueInBatches(items, waiting, waitsForRoom)
+  }
+
+  async #enqueueInBatches(
+    items: readonly NewItem[],
+    waiting: WaitContext,
+    waitsForRoom: boolean,
+  ): Promise<Enqueued[]> {
+    const results: Enqueued[] = []
+    for (const batch of splitIntoBatches(items, this.#itemsMax)) {
+      const sent = await this.#enqueueBatch(batch, waiting, waitsForRoom)
+      // Batches omit an item whose id has occurred before.
+      for (const [i, result] of sent.entries()) {
+        while (items[results.length] !== batch[i])
+          results.push({ id: items[results.length]!.id!, duplicate: true })
+        results.push(result)
+      }
+    }
+    for (const { id } of items.slice(results.length)) results.push({ id: id!, duplicate: true })
+    return results
+  }
+
+  #enqueueBatch(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {
+    return this.#send(batch, waiting, waitsForRoom).catch((error: unknown) => {
+      if (isNoRoom(error)) noteResponse(this.#target.client)
+      if (waitsForRoom && isNoRoom(error)) return this.#sendWhenRoom(batch, waiting)
+      throw explainFullStore(error, this.#target.keys.name)
+    })
+  }
+
+  /** Waits for room in the store. Calls take turns, so that only the first sends requests. */
+  #sendWhenRoom(batch: readonly NewItem[], waiting: WaitContext): Promise<Enqueued[]> {
+    const { client, keys } = this.#target
+    const retry = async () => {
+      for (;;) {
+        try {
+          return await this.#send(batch, waiting, true)
+        } catch (error) {
+          if (!isNoRoom(error)) throw explainFullStore(error, keys.name)
+        }
+        noteResponse(client)
+        const delayMs = Math.min(NO_ROOM_RETRY_MS, (client.timeoutMs ?? NO_ROOM_RETRY_MS) / 2)
+        await sleep(client.clock, applyJitter(delayMs, 'half', client.random), waiting.signal)
+      }
+    }
+    this.#waitingCalls++
+    return runInTurn(waiting, keys.one('tail'), retry).finally(() => this.#waitingCalls--)
+  }
+
+  #send(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {
+    return (
+      this.#bounded?.shared.enqueue(batch, waiting, waitsForRoom) ??
+      insertItems(this.#target, batch, waiting)
+    )
+  }
+}

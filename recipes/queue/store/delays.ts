@@ -1,0 +1,32 @@
+/** Delays, which a record stores both as a length and as an end on the writer's wall clock. */
+
+import type { Keyspace } from '../../../client/index.js'
+import { describeValue, invalidArgument } from '../../../client/internal.js'
+import type { ItemRecord } from './records.js'
+/** Longest possible delay for an item, in milliseconds: 100 years. */
+export const DELAY_MS_MAX = 36_525 * 24 * 60 * 60 * 1_000
+
+/** Returns the fields that a record needs for this delay. */
+export function createDelay(client: Keyspace, delayMs: number) {
+  if (delayMs === 0) return { delayMs: undefined, dueMs: undefined }
+  return { delayMs, dueMs: client.clock.wall() + delayMs }
+}
+
+/** Returns the rest of a delay by the wall clock, but no more than its length. */
+export function getRemainingMs(client: Keyspace, { delayMs = 0, dueMs = 0 }: ItemRecord): number {
+  return Math.max(0, Math.min(delayMs, dueMs - client.clock.wall()))
+}
+
+/** Prepares a record to be written again: a delay counts from the last write. */
+export function withRemainingDelay(client: Keyspace, record: ItemRecord): ItemRecord {
+  const leftMs = getRemainingMs(client, record)
+  return { ...record, ...(leftMs > 0 ? createDelay(client, leftMs) : { delayMs: undefined }) }
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkDelay(delayMs: number): void {
+  if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= DELAY_MS_MAX))
+    throw invalidArgument(
+      `delayMs must be a number from 0 to ${DELAY_MS_MAX} (100 years), not ${describeValue(delayMs)}.`,
+    )
+}

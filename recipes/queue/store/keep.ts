@@ -1,0 +1,45 @@
+/** The option `keep`: how many finished items and dead letters stay, and for how long. */
+
+import { checkInteger, checkObject, checkOptionNames } from '../../../client/internal.js'
+import type { ItemRecord } from './records.js'
+/** Bounds on finished items or on dead letters. The oldest are deleted while a consumer runs. */
+export interface KeepRule {
+  /**
+   * How many to keep, from 0 to 100,000. Up to a tenth more may exist. Default: 100,000 finished
+   * items, and any number of dead letters.
+   */
+  readonly count?: number
+  /** How long to keep each, in milliseconds. Default: no limit. */
+  readonly ageMs?: number
+}
+
+/** What a queue keeps of the items that have ended. */
+export interface KeepOptions {
+  /** Acknowledged and cancelled items, for `get` and `result`. Default: none. */
+  readonly done?: KeepRule
+  /** Dead letters. One that holds its group always stays. Default: all. */
+  readonly dead?: KeepRule
+}
+
+/** Upper bound on {@link KeepRule.count}. */
+export const KEPT_COUNT_MAX = 100_000
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkKeep(keep: KeepOptions): void {
+  checkObject(keep, 'keep', '{ done: { count: 1000 } }')
+  checkOptionNames(keep, { done: true, dead: true })
+  for (const kind of ['done', 'dead'] as const) {
+    const rule = keep[kind]
+    if (rule === undefined) continue
+    checkObject(rule, `keep.${kind}`, '{ count: 1000, ageMs: 3_600_000 }')
+    checkOptionNames(rule, { count: true, ageMs: true })
+    if (rule.count !== undefined) checkInteger(rule.count, `keep.${kind}.count`, 0, KEPT_COUNT_MAX)
+    if (rule.ageMs !== undefined) checkInteger(rule.ageMs, `keep.${kind}.ageMs`, 1)
+  }
+}
+
+/** Whether an item is to be kept when it has finished, by a queue's option or else its producer's. */
+export function isKept(keep: KeepOptions | undefined, { terms }: ItemRecord): boolean {
+  const rule = keep?.done ?? terms?.keep?.done
+  return rule !== undefined && rule.count !== 0
+}

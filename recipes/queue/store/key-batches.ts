@@ -1,0 +1,49 @@
+/** Walks over the items or dead letters of a queue, to change each of them. */
+
+import type { Keyspace, KeyValue } from '../../../client/index.js'
+import type { WaitContext } from '../../core/waiting/wait-context.js'
+import { retryRequest } from './guarded.js'
+
+const PAGE_KEYS = 1_000
+/** Keys per batch. Each needs a nested transaction, and etcd allows 128 operations. */
+const BATCH_KEYS = 100
+
+/** Returns the range of the keys with a prefix that ends in `/`, after one of them if given. */
+export function toRangeAfter({ prefix }: { readonly prefix: string }, key: string | undefined) {
+  return { from: key === undefined ? prefix : `${key}\0`, to: `${prefix.slice(0, -1)}0` }
+}
+
+/** Splits a list into lists of at most `size`. */
+export function* toBatches<T>(all: readonly T[], size: number): Generator<T[]> {
+  for (let i = 0; i < all.length; i += size) yield all.slice(i, i + size)
+}
+
+/**
+ * Calls `change` for batches of the keys that exist now, one batch at a time. Each page is read at
+ * the latest revision, so a compaction does not interrupt it.
+ *
+ * @param change returns the number of keys that it has changed.
+ * @param getRevision returns since when the contents of a key have existed.
+ * @returns the sum of these numbers.
+ */
+export async function changeAll(
+  client: Keyspace,
+  range: { readonly prefix: string },
+  waiting: WaitContext,
+  change: (kvs: readonly KeyValue[]) => Promise<number>,
+  getRevision = (kv: KeyValue) => kv.createRevision,
+): Promise<number> {
+  let count = 0
+  let startRevision: number | undefined
+  for (let after: string | undefined; ; ) {
+    const options = { limit: PAGE_KEYS, signal: waiting.signal }
+    const { kvs, more, revision } = await retryRequest(waiting, () =>
+      client.kv.getAll(toRangeAfter(range, after), options),
+    )
+    startRevision ??= revision
+    const older = kvs.filter((kv) => getRevision(kv) <= startRevision!)
+    for (const batch of toBatches(older, BATCH_KEYS)) count += await change(batch)
+    if (!more) return count
+    after = kvs.at(-1)!.keyString
+  }
+}

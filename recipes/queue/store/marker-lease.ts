@@ -1,0 +1,19 @@
+/**
+ * The lease for the markers that make enqueues idempotent.
+ *
+ * An enqueue puts a marker under `seen/` on this lease, on the condition that there is none. A
+ * request that is retried or delayed is therefore applied at most once: as long as the marker
+ * exists, the condition fails, and once the lease has expired, the server rejects any put on it.
+ *
+ * The enqueues of a client within `dedupSeconds` share a lease, which lives twice as long. It is
+ * neither renewed nor revoked, and the server deletes the markers when it expires.
+ */
+
+import type { Keyspace } from '../../../client/index.js'
+import { LeasePool } from '../../core/session/lease-pool.js'
+
+/** Returns the leases for all queues of a client that have the same `dedupSeconds`. */
+export function getMarkerLeases(client: Keyspace, dedupSeconds: number): LeasePool {
+  const keepMs = dedupSeconds * 1_000
+  return LeasePool.shared(client, { keepMs, openMs: keepMs, keysMax: 10_000 })
+}

@@ -1,0 +1,57 @@
+/** An item as it was read from the store, and the order of delivery. */
+
+import { type Compare, compare, type KeyValue } from '../../../client/index.js'
+import { compareStrings } from '../../core/sorted-list.js'
+import { getEnding, type ItemFolder, type QueueKeys } from './keys.js'
+import { type ItemRecord, parseItemRecord } from './records.js'
+/** One version of an item. */
+export interface StoredItem {
+  readonly key: string
+  /** `released`: in the keys of earlier versions; see ../upgrade. */
+  readonly folder: ItemFolder | 'released'
+  readonly id: string
+  readonly position: string
+  /** When the item was enqueued, or got its group's turn. Moves keep it. */
+  readonly revision: number
+  readonly createRevision: number
+  readonly modRevision: number
+  readonly record: ItemRecord
+}
+
+/** Parses a key under `v2/`. Returns undefined if it is missing or in another format. */
+export function parseItem(keys: QueueKeys, kv: KeyValue | undefined): StoredItem | undefined {
+  const record = kv && parseItemRecord(kv)
+  return record && toStoredItem(keys, kv.keyString, record, kv.createRevision, kv.modRevision)
+}
+
+/** Completes a record with what its key under `v2/` implies. */
+export function toStoredItem(
+  keys: QueueKeys,
+  key: string,
+  record: ItemRecord,
+  createRevision: number,
+  modRevision: number,
+): StoredItem {
+  const from = keys.name.length + '/v2/'.length
+  const folder = key.slice(from, key.indexOf('/', from)) as ItemFolder
+  const { id = getEnding(key), position = id, revision = createRevision } = record
+  return { key, folder, id, position, revision, createRevision, modRevision, record }
+}
+
+/** Returns the condition that an item is still in its key, unchanged. */
+export function isUnchanged({
+  key,
+  modRevision,
+}: Pick<StoredItem, 'key' | 'modRevision'>): Compare {
+  return compare(key).modRevision('=', modRevision)
+}
+
+/** Compares by priority, highest first, then by age. Clocks do not matter. */
+export function compareItems(a: StoredItem, b: StoredItem): number {
+  return b.record.priority - a.record.priority || compareAges(a, b)
+}
+
+/** Compares in the order of enqueuing. */
+export function compareAges(a: StoredItem, b: StoredItem): number {
+  return a.revision - b.revision || a.record.place - b.record.place || compareStrings(a.key, b.key)
+}

@@ -1,0 +1,100 @@
+/** Moves items back into the released keys, in their order. It can be repeated after a failure. */
+
+import { ConclaveError, compare, type Keyspace, type Op, op } from '../../../client/index.js'
+import { SortedList } from '../../core/sorted-list.js'
+import { runRequests } from '../../core/waiting/run-requests.js'
+import type { WaitOptions } from '../../core/waiting/wait-context.js'
+import { createGroupCleanUp } from '../store/changes.js'
+import { withRemainingDelay } from '../store/delays.js'
+import { retryRequest } from '../store/guarded.js'
+import { changeAll, toBatches } from '../store/key-batches.js'
+import type { QueueKeys } from '../store/keys.js'
+import { createLengthOps } from '../store/locate.js'
+import { createDeleteOps, getActiveKey } from '../store/moves.js'
+import type { ItemRecord } from '../store/records.js'
+import { getCount } from '../store/responses.js'
+import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
+import { createReleasedPutOps, ReleasedKeys } from './released-keys.js'
+
+/** Released consumers list their queue, and cannot start on many more items. */
+const RELEASED_ITEMS_MAX = 450_000
+const BATCH_ITEMS = 31
+
+/** Result of moving the items of a queue to the keys of version 0.2. */
+export interface RollbackReport {
+  readonly moved: number
+  /** Items that stay where only this version finds them. */
+  readonly left: number
+}
+
+/**
+ * Moves the chosen items, which lose their groups.
+ *
+ * @throws {ConclaveError} `failed-precondition`: a consumer of this version runs; `too-many-keys`.
+ */
+export function exportItems(
+  client: Keyspace,
+  keys: QueueKeys,
+  isChosen: (record: ItemRecord) => boolean,
+  options: WaitOptions,
+): Promise<RollbackReport> {
+  const info = { label: `the rollback of the queue '${keys.name}'` }
+  return runRequests(client, info, options, async (waiting) => {
+    const commit = async (ops: readonly Op[]) => {
+      const txn = client
+        .txn()
+        .if(compare(keys.all('status/worker')).missing())
+        .then(...ops)
+      const result = await retryRequest(waiting, () => txn.commit({ signal: waiting.signal }))
+      if (result.succeeded) return result.responses
+      const text = `The queue '${keys.name}' has consumers of this version, which would take its items back. Stop them first.`
+      throw new ConclaveError('failed-precondition', text)
+    }
+    const [before = 0, released = 0] = (await commit(createLengthOps(keys))).map(getCount)
+    if (before > 0 && before + released > RELEASED_ITEMS_MAX) {
+      const text = `The queue '${keys.name}' has ${before + released} items; version 0.2 supports ${RELEASED_ITEMS_MAX}. Let consumers work off the rest first.`
+      throw new ConclaveError('too-many-keys', text)
+    }
+    // An item that has its group's turn has a later revision than those behind it.
+    const isBehind = ({ folder }: StoredItem) => Number(folder === 'group')
+    const items = new SortedList<StoredItem>(
+      (a, b) => isBehind(a) - isBehind(b) || compareAges(a, b),
+    )
+    await changeAll(client, keys.all('v2'), waiting, async (kvs) => {
+      for (const item of kvs.flatMap((kv) => parseItem(keys, kv) ?? []))
+        if (isChosen(item.record)) items.add(item)
+      return 0
+    })
+    for (const batch of toBatches(items.toArray(), BATCH_ITEMS))
+      await commit(batch.map((item, place) => createExportOp(client, keys, item, place)))
+    const left = getCount((await commit(createLengthOps(keys)))[0])
+    if (before > 0 && left === 0) await commit([createGroupCleanUp(keys)])
+    return { moved: Math.max(0, before - left), left }
+  })
+}
+
+function createExportOp(client: Keyspace, keys: QueueKeys, item: StoredItem, place: number): Op {
+  const { id, record } = item
+  if (record.isCancelled)
+    return op.txn({ compare: [isUnchanged(item)], success: createDeleteOps(keys, item) })
+  const {
+    group,
+    worker: _worker,
+    isReplaced: _replaced,
+    ...rest
+  } = withRemainingDelay(client, record)
+  const own = [
+    item.key,
+    keys.in('at', id),
+    ...(group === undefined ? [] : [getActiveKey(keys, group, id)]),
+  ]
+  // If a released producer has written the id again, that item replaces this one.
+  const put = op.txn({
+    compare: [compare(new ReleasedKeys(keys).item(id)).missing()],
+    success: createReleasedPutOps(keys, id, { ...rest, place }),
+  })
+  return op.txn({
+    compare: [isUnchanged(item)],
+    success: [...own.map((key) => op.delete(key)), put],
+  })
+}

@@ -1,0 +1,171 @@
+/**
+ * Moves unclaimed items from the released keys into today's, at their original revisions.
+ *
+ * While released consumers run, it moves only as many as today's workers have room for. Otherwise
+ * it moves all, the most urgent first. The released keys have no order, so it keeps a list of them.
+ */
+
+import {
+  type Compare,
+  compare,
+  type KeyValue,
+  type Op,
+  op,
+  type WatchEvent,
+} from '../../../client/index.js'
+import { SortedList } from '../../core/sorted-list.js'
+import { compareDueTimes, type TimedItem, toTimedItem } from '../dispatcher/delayed-items.js'
+import { MOVES_PER_TXN, type Task, type Term } from '../dispatcher/term.js'
+import { createReplacementOps, guardLocated } from '../store/changes.js'
+import { createDelay } from '../store/delays.js'
+import { getEnding } from '../store/keys.js'
+import { locateItems } from '../store/locate.js'
+import { createReturnOps } from '../store/moves.js'
+import { createPosition, createStem, hashName } from '../store/positions.js'
+import type { ItemRecord } from '../store/records.js'
+import { compareItems, isUnchanged, type StoredItem } from '../store/stored-item.js'
+import { watchAll } from '../store/watch-all.js'
+import { parseReleasedItem, ReleasedKeys } from './released-keys.js'
+
+const PAGE_KEYS = 2_000
+
+/** The dispatcher's importer. */
+export class Importer {
+  readonly #term: Term
+  readonly #keys: ReleasedKeys
+  /** By id, with the end of the delay on the monotonic clock. */
+  readonly #items = new Map<string, TimedItem>()
+  readonly #ready = new SortedList<TimedItem>(compareItems)
+  readonly #delayed = new SortedList<TimedItem>(compareDueTimes)
+  /** The keys of claims and consumers. */
+  readonly #claims = new Set<string>()
+  readonly #consumers = new Set<string>()
+  readonly #task: Task
+  #moving: StoredItem | undefined
+  #wantedCount = 0
+
+  constructor(term: Term) {
+    this.#term = term
+    this.#keys = new ReleasedKeys(term.keys)
+    this.#task = term.createTask(() => this.#importBatch())
+  }
+
+  /** The first item that is about to become ready. Later ones must wait for it. */
+  get next(): StoredItem | undefined {
+    return this.#consumers.size > 0 ? undefined : (this.#moving ?? this.#ready.first)
+  }
+
+  /** Lists the released keys, and then follows them. */
+  async start(): Promise<void> {
+    const { client, signal } = this.#term
+    let revision = 0
+    for await (const page of client.kv.pages(this.#keys.all, { signal, pageSize: PAGE_KEYS })) {
+      revision = page.revision
+      for (const kv of page.kvs) this.#apply(kv, 'listed')
+    }
+    const onEvents = (events: readonly WatchEvent[]) => {
+      for (const { type, kv } of events) this.#apply(kv, type)
+      this.#task.request()
+    }
+    this.#term.run(watchAll(client, revision, signal, [[this.#keys.all, onEvents]]))
+    this.#task.request()
+  }
+
+  /** Sets the number of items for which today's workers have room. */
+  want(count: number): void {
+    const hasGrown = count > this.#wantedCount
+    this.#wantedCount = count
+    if (hasGrown && this.#items.size > 0) this.#task.request()
+  }
+
+  #apply(kv: KeyValue, type: 'listed' | 'put' | 'delete'): void {
+    const [key, keys, { client }] = [kv.keyString, this.#keys, this.#term]
+    const id = getEnding(key)
+    const note = (set: Set<string>) => void (type === 'delete' ? set.delete(key) : set.add(key))
+    if (key.startsWith(keys.consumers.prefix)) return void note(this.#consumers)
+    this.#unlist(this.#items.get(id))
+    if (key === keys.claim(id)) note(this.#claims)
+    else if (key === keys.item(id)) {
+      const item = parseReleasedItem(kv)
+      if (item) this.#items.set(id, toTimedItem(client, item, type === 'put'))
+      else this.#items.delete(id)
+    }
+    const item = this.#items.get(id)
+    if (item !== undefined && !this.#claims.has(keys.claim(id)))
+      (item.dueAtMs > client.clock.now() ? this.#delayed : this.#ready).add(item)
+  }
+
+  #unlist(item: TimedItem | undefined): void {
+    if (item !== undefined) for (const list of [this.#ready, this.#delayed]) list.delete(item)
+  }
+
+  async #importBatch(): Promise<number | undefined> {
+    const { clock } = this.#term.client
+    const isShared = this.#consumers.size > 0
+    const batch: TimedItem[] = []
+    while (batch.length < Math.min(MOVES_PER_TXN, isShared ? this.#wantedCount : MOVES_PER_TXN)) {
+      const delayed = this.#delayed.first
+      const waitMs = delayed ? delayed.dueAtMs - clock.now() : undefined
+      const item = this.#ready.first ?? (isShared && waitMs! > 0 ? undefined : delayed)
+      if (item === undefined && batch.length === 0) return waitMs
+      if (item === undefined) break
+      if (item !== delayed) this.#moving ??= item
+      // If the move fails, the watch reports why, and lists the item again.
+      this.#unlist(item)
+      batch.push(item)
+    }
+    if (batch.length === 0) return undefined
+    const moved = await this.#term.move(batch.map((item) => this.#createMove(item)))
+    const others = batch.filter((_, i) => !moved[i])
+    if (others.length > 0) await this.#replaceNamesakes(others)
+    this.#moving = undefined
+    return 0
+  }
+
+  #guard(item: StoredItem): Compare[] {
+    return [isUnchanged(item), compare(this.#keys.claim(item.id)).missing()]
+  }
+
+  #toRecord({ id, record, dueAtMs }: TimedItem): ItemRecord {
+    const { client } = this.#term
+    const delay = createDelay(client, Math.max(0, Math.ceil(dueAtMs - client.clock.now())))
+    return { ...record, ...delay, id, rejectedBy: undefined }
+  }
+
+  #createMove(item: TimedItem): Op {
+    const { keys } = this.#term
+    const { id, revision, record } = item
+    const position = createPosition(record.priority, createStem(revision - 1, hashName(id)), 0)
+    const namesakes = [keys.in('at', id), keys.in('v2/ready', id), keys.in('v2/held', id)]
+    return op.txn({
+      compare: [...this.#guard(item), ...namesakes.map((key) => compare(key).missing())],
+      success: createReturnOps(keys, { ...item, position }, this.#toRecord(item)),
+    })
+  }
+
+  /** A released producer cannot see today's keys. If it uses an id again, that acts as an upsert. */
+  async #replaceNamesakes(items: readonly TimedItem[]): Promise<void> {
+    const term = this.#term
+    const { client, keys } = term
+    const listMore = (id: string) => [this.#keys.item(id), this.#keys.claim(id)]
+    for (let left = items; left.length > 0; ) {
+      const ids = left.map(({ id }) => id)
+      const all = await term.retry(() => locateItems(client, keys, ids, {}, listMore))
+      const ops: Op[] = []
+      left = left.filter((item, i) => {
+        const found = all[i]!
+        const [stored, claim] = found.more
+        if (stored?.modRevision !== item.modRevision || claim !== undefined) return false
+        const conditions = [...this.#guard(item), ...guardLocated(keys, found)]
+        if (found.item?.folder !== 'released') {
+          const replacement = createReplacementOps(keys, found, this.#toRecord(item))
+          ops.push(op.txn({ compare: conditions, success: [...replacement, op.delete(item.key)] }))
+        } else if (found.pointer)
+          ops.push(op.txn({ compare: conditions, success: [op.delete(found.pointer.key)] }))
+        else ops.push(this.#createMove(item))
+        return true
+      })
+      await term.commit(ops)
+    }
+  }
+}

@@ -1,0 +1,74 @@
+/**
+ * Makes producers write the released keys while a released consumer runs.
+ *
+ * A write to today's keys requires that there is no such consumer. Once that has failed, the client
+ * writes the released keys, which is always safe because a dispatcher imports them. It changes back
+ * when it finds a dispatcher and no released consumer, so a restart of those changes nothing.
+ */
+
+import {
+  type Compare,
+  compare,
+  type Keyspace,
+  type Op,
+  type OpResult,
+  op,
+} from '../../../client/index.js'
+import { messageOf } from '../../../client/internal.js'
+import { ClientMap } from '../../core/client-map.js'
+import type { QueueKeys } from '../store/keys.js'
+import type { ItemRecord } from '../store/records.js'
+import { getCount, getNested } from '../store/responses.js'
+import { exportItems } from './export-items.js'
+import { ReleasedKeys } from './released-keys.js'
+
+/** The queues with released consumers, and the export of what was enqueued before these started. */
+const handOvers = new ClientMap<Promise<void>>(10_000)
+
+/** Whether a released consumer can do all that the item asks for. */
+export function suitsReleasedConsumer({ group, terms }: Pick<ItemRecord, 'group' | 'terms'>) {
+  return group === undefined && !terms?.keepsResult
+}
+
+/** The choice of keys for one transaction. */
+export class ProducerRoute {
+  /** Set if the released keys are to be written, once it has resolved. Never rejects. */
+  readonly released: Promise<void> | undefined
+  /** For the transaction. */
+  readonly conditions: Compare[]
+  /** For its failure, and with {@link released} for its success too. */
+  readonly probe: Op
+  readonly #client: Keyspace
+  readonly #keys: QueueKeys
+
+  constructor(client: Keyspace, keys: QueueKeys) {
+    this.#client = client
+    this.#keys = keys
+    const { consumers } = new ReleasedKeys(keys)
+    this.released = handOvers.get(client, keys.name)
+    this.conditions = this.released ? [] : [compare(consumers).missing()]
+    const ranges = [consumers, keys.one('control/dispatcher')]
+    this.probe = op.txn({ success: ranges.map((range) => op.get(range, { countOnly: true })) })
+  }
+
+  /** Reads the response to {@link probe}. Returns whether the conditions have failed. */
+  update(probe: OpResult | undefined): boolean {
+    const [client, { name }] = [this.#client, this.#keys]
+    const [consumers, dispatchers] = getNested(probe).map(getCount)
+    if (!consumers && dispatchers) handOvers.delete(client, name)
+    if (!consumers || this.released) return false
+    if (handOvers.get(client, name) === undefined)
+      handOvers.set(client, name, dispatchers ? Promise.resolve() : this.#handOver())
+    return true
+  }
+
+  async #handOver(): Promise<void> {
+    try {
+      await exportItems(this.#client, this.#keys, suitsReleasedConsumer, {})
+    } catch (error) {
+      this.#client.log?.warn(
+        `The queue '${this.#keys.name}' has items that its consumers of an older version cannot see. Run \`conclave queue rollback\`, or upgrade them. Moving the items failed: ${messageOf(error)}`,
+      )
+    }
+  }
+}

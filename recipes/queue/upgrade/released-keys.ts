@@ -1,0 +1,151 @@
+/**
+ * The keys in which versions 0.1 and 0.2 keep items. Their values are always in `value/<id>`.
+ *
+ *     <name>/live/item/<id>         record of an item that is ready, delayed or claimed
+ *     <name>/live/claim/<id>        claim of an item, on the lease of its consumer
+ *     <name>/live/consumer/<lease>  number of items that a consumer would take, on the same lease
+ *
+ * Dead letters, markers, the tail and the pause are the same in all versions.
+ */
+
+import { compare, type Keyspace, type KeyValue, type Op, op } from '../../../client/index.js'
+import type { Holder, QueueParticipant } from '../manage/holders.js'
+import { findLostAttempt } from '../store/attempts.js'
+import { readInlineValue } from '../store/item-value.js'
+import { getEnding, type Prefix, type QueueKeys } from '../store/keys.js'
+import { encodeRecord, type ItemRecord, parseItemRecord, parseRecord } from '../store/records.js'
+import type { StoredItem } from '../store/stored-item.js'
+/** Names the released keys of one queue. */
+export class ReleasedKeys {
+  readonly items: Prefix
+  readonly claims: Prefix
+  readonly consumers: Prefix
+  /** All three. Claims and consumers sort before items. */
+  readonly all: { readonly from: string; readonly to: string }
+
+  constructor({ name }: QueueKeys) {
+    this.items = { prefix: `${name}/live/item/` }
+    this.claims = { prefix: `${name}/live/claim/` }
+    this.consumers = { prefix: `${name}/live/consumer/` }
+    this.all = { from: this.claims.prefix, to: `${name}/live/item0` }
+  }
+
+  item(id: string): string {
+    return this.items.prefix + id
+  }
+
+  claim(id: string): string {
+    return this.claims.prefix + id
+  }
+}
+
+/** The value of a claim or of a consumer. */
+export interface ReleasedHolder {
+  readonly owner?: string
+  readonly sinceMs?: number
+  readonly slots?: number
+  /** Absent for consumers that ignore a pause. */
+  readonly isPausable?: true
+}
+
+/** Parses a claim or a consumer. */
+export function parseReleasedHolder(kv: KeyValue): ReleasedHolder {
+  return parseRecord<ReleasedHolder>(kv, []) ?? {}
+}
+
+/** Returns an item without a position; undefined if the key is missing or in another format. */
+export function parseReleasedItem(kv: KeyValue | undefined): StoredItem | undefined {
+  const record = kv && parseItemRecord(kv)
+  if (kv === undefined || record === undefined) return undefined
+  const { keyString: key, createRevision, modRevision } = kv
+  return {
+    key,
+    folder: 'released',
+    id: getEnding(key),
+    position: '',
+    revision: createRevision,
+    createRevision,
+    modRevision,
+    record,
+  }
+}
+
+/** Writes an item into the released keys. */
+export function createReleasedPutOps(keys: QueueKeys, id: string, record: ItemRecord): Op[] {
+  const {
+    text: _text,
+    base64: _base64,
+    id: _id,
+    position: _position,
+    revision: _revision,
+    ...rest
+  } = record
+  const put = op.put(new ReleasedKeys(keys).item(id), encodeRecord(rest))
+  const value = readInlineValue(record)
+  return value === undefined ? [put] : [put, op.put(keys.in('value', id), value)]
+}
+
+/** Deletes an item's value, unless a released producer has since written another item with its id. */
+export function createValueDeletion(keys: QueueKeys, { id, folder }: StoredItem): Op {
+  const deletion = op.delete(keys.in('value', id))
+  if (folder === 'released') return deletion
+  return op.txn({
+    compare: [compare(new ReleasedKeys(keys).item(id)).missing()],
+    success: [deletion],
+  })
+}
+
+/**
+ * Tells a released consumer that an upsert has replaced its item. Version 0.2 leaves the item in the
+ * queue if its claim is written again. Version 0.1 would delete the item, so it loses its claim.
+ */
+export function createReplacedClaimOp({ record }: StoredItem, claim: KeyValue): Op {
+  if (claim.version === 1 && findLostAttempt(record) === undefined) return op.delete(claim.key)
+  return op.put(claim.key, '', { ignoreValue: true, ignoreLease: true })
+}
+
+/** Warns of the consumers of version 0.1, which ignore a pause. */
+export function warnOfIgnoredPause(client: Keyspace, name: string, consumers: readonly KeyValue[]) {
+  const owners = consumers
+    .map(parseReleasedHolder)
+    .flatMap(({ owner, isPausable }) => (isPausable ? [] : [JSON.stringify(owner)]))
+  if (owners.length > 0)
+    client.log?.warn(
+      `The queue '${name}' is paused, but consumers of an older version continue: ${owners.join(', ')}. Upgrade or stop them.`,
+    )
+}
+
+/** Describes released consumers. */
+export function listReleasedConsumers(
+  consumers: readonly KeyValue[],
+  claims: readonly KeyValue[],
+): QueueParticipant[] {
+  const counts = new Map<bigint, number>()
+  for (const { lease } of claims) counts.set(lease, (counts.get(lease) ?? 0) + 1)
+  return consumers.map((kv) => {
+    const { owner = '', slots = 0 } = parseReleasedHolder(kv)
+    return { owner, leaseId: kv.lease, slots, inflight: counts.get(kv.lease) ?? 0 }
+  })
+}
+
+/** Describes the claim of a released consumer, if there is one. */
+export function describeReleasedClaim(kv: KeyValue | undefined): Holder | undefined {
+  if (kv === undefined) return undefined
+  const { owner = '', sinceMs = 0 } = parseReleasedHolder(kv)
+  return { owner, leaseId: kv.lease, fencingToken: kv.createRevision, sinceMs }
+}
+
+/** Adds an item to the released keys while a released consumer runs, and else applies `ops`. */
+export function createRoutedAddOp(
+  keys: QueueKeys,
+  id: string,
+  record: ItemRecord,
+  ops: readonly Op[],
+): Op {
+  const hasNoConsumer = compare(new ReleasedKeys(keys).consumers).missing()
+  return op.txn({
+    compare: [hasNoConsumer],
+    success: ops,
+    failure: createReleasedPutOps(keys, id, record),
+  })
+}

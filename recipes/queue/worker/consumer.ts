@@ -1,0 +1,434 @@
+/**
+ * Runs a handler for the items of a queue, several at a time.
+ *
+ * When the handler returns, the item is acknowledged. When it throws, the item is returned to the
+ * queue with the error, or becomes a dead letter after the last attempt. Requests that fail are
+ * retried with a growing delay.
+ */
+
+import { setMaxListeners } from 'node:events'
+import type { Keyspace } from '../../../client/index.js'
+import {
+  checkInteger,
+  checkNotNegative,
+  checkOptionNames,
+  checkPositive,
+  checkSignal,
+  computeBackoffMs,
+  type Known,
+  recipeTelemetry,
+  runInCleanContext,
+  sleep,
+  TypedEvents,
+} from '../../../client/internal.js'
+import { checkHandler, checkInternalCall } from '../../core/checks/values.js'
+import { hasCode, LostError, NotHeldError } from '../../core/errors.js'
+import {
+  createEmittingListener,
+  createFailureReporter,
+  FAILURE_EVENTS,
+  FailureReporter,
+  type RecoveryEvents,
+} from '../../core/failure-reporter.js'
+import { waitForAbort } from '../../core/retry/abort.js'
+import { waitWithCloseTimeout } from '../../core/session/closing.js'
+import type { DeadLetter } from '../manage/dead-letters.js'
+import { measureWaitMs } from '../manage/queue-telemetry.js'
+import type { ClaimingConsumer, Delivery } from './demand.js'
+import { HandlerAttempt, mayReadSignal } from './handler-attempt.js'
+import { HandlerGate, ISOLATION_MS } from './handler-gate.js'
+import type { ItemHandler, QueueItem } from './item.js'
+import type { ItemClaim } from './item-claim.js'
+import { ItemClaimer, REJECTION_BACKOFF } from './item-claimer.js'
+
+/** Options for `Queue.consume`. */
+export interface ConsumeOptions {
+  /** Number of items to process at the same time, at least 1. Default: 1. */
+  readonly concurrency?: number
+  /**
+   * Number of items to claim in advance. They wait in this process, and other consumers cannot get
+   * them. Default: 0.
+   */
+  readonly prefetch?: number
+  /**
+   * Time limit for one attempt, in milliseconds. After that, the signal aborts and the attempt
+   * counts as failed. Default: no limit.
+   */
+  readonly handlerTimeoutMs?: number
+  /** Aborting closes the consumer, like `close()`. */
+  readonly signal?: AbortSignal
+}
+
+const OPTION_NAMES: Known<keyof ConsumeOptions> = {
+  concurrency: true,
+  prefetch: true,
+  handlerTimeoutMs: true,
+  signal: true,
+}
+
+/** Events of a {@link Consumer}. An error from a listener is logged, and has no other effect. */
+export interface ConsumerEvents<T> extends RecoveryEvents {
+  /** An item was acknowledged. */
+  readonly acked: QueueItem<T>
+  /** An attempt failed. The item is delivered again, unless `dead` is true. */
+  readonly failed: { readonly item: QueueItem<T>; readonly error: unknown; readonly dead: boolean }
+  /**
+   * An item became a dead letter in this process, for any reason: its handler failed, its worker
+   * crashed, or the codec rejected its value. Without a listener, each one is logged.
+   */
+  readonly dead: DeadLetter<T>
+  /**
+   * The claim on an item was lost while its handler was running, for example because the lease
+   * expired. The item is delivered again.
+   */
+  readonly lost: { readonly item: QueueItem<T>; readonly error: LostError }
+  /**
+   * A request failed, for example with `no-space` or `permission-denied`. The consumer retries. It
+   * stops only if its client has been closed.
+   */
+  readonly error: unknown
+}
+
+/** How long running handlers may take by default when the consumer closes, in milliseconds. */
+const DRAIN_MS = 10_000
+/** An item is logged once closes have interrupted it this often. */
+const LOGGED_CLOSE_COUNT_MIN = 3
+
+const CLOSE_NAMES: Known<'drainMs'> = { drainMs: true }
+
+/**
+ * Reads and checks the options for `close()`.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function readDrainMs(options: { readonly drainMs?: number }): number {
+  checkOptionNames(options, CLOSE_NAMES)
+  const { drainMs = DRAIN_MS } = options
+  checkNotNegative(drainMs, 'drainMs')
+  return drainMs
+}
+
+/** A running consumer, created by `Queue.consume`. */
+export class Consumer<T> implements AsyncDisposable {
+  /**
+   * Resolves when no more handlers will be started: with undefined after `close()`, or with the
+   * error that stopped the consumer. Never rejects.
+   */
+  readonly ended: Promise<unknown>
+  readonly #client: Keyspace
+  readonly #name: string
+  readonly #claimer: ItemClaimer<T>
+  readonly #handler: ItemHandler<T>
+  readonly #needsSignal: boolean
+  #concurrency: number
+  readonly #prefetch: number
+  readonly #timeoutMs: number
+  readonly #events = new TypedEvents<ConsumerEvents<T>>(
+    { acked: true, failed: true, dead: true, lost: true, ...FAILURE_EVENTS },
+    (error) => this.#callbackFailures.reportSingleFailure(error),
+  )
+  /** Aborts when the consumer closes, so that it starts no more handlers. */
+  readonly #closing = new AbortController()
+  /** Items claimed in advance, in order. */
+  readonly #prefetched: Delivery<T>[] = []
+  /** One for each item, from the end of its wait in {@link #prefetched} until it is settled. */
+  readonly #running = new Set<Promise<void>>()
+  /** Handlers that have not returned. */
+  readonly #attempts = new Set<HandlerAttempt<T>>()
+  readonly #gate: HandlerGate
+  readonly #hooks: ClaimingConsumer<T> = {
+    getSize: () =>
+      this.#closing.signal.aborted
+        ? { concurrency: 0, prefetch: 0 }
+        : { concurrency: this.#concurrency, prefetch: this.#prefetch },
+    countItems: () => this.#running.size + this.#prefetched.length,
+    getMode: (itemCount) =>
+      itemCount >= this.#concurrency || !this.#gate.isOpen ? 'prefetched' : this.#getSharingMode(),
+    deliver: (delivery) => {
+      this.#prefetched.push(delivery)
+      this.#startAttempts()
+    },
+    onFailure: (error, delayMs) => {
+      if (this.#closing.signal.aborted) return
+      if (!this.#client.closed && !hasCode(error, 'closed'))
+        return this.#failureReporter.reportRetry(error, delayMs)
+      this.#stopError = error
+      this.#closing.abort()
+      this.#failureReporter.reportSingleFailure(error)
+    },
+    onDead: (letter) => {
+      this.#events.emit('dead', letter)
+      return this.#events.has('dead')
+    },
+    onPaused: () => this.#releasePrefetched(),
+  }
+  readonly #failureReporter: FailureReporter
+  /** Logs failed attempts, unless the event `failed` has a listener. */
+  readonly #failures: FailureReporter
+  /** Logs errors from listeners, and from handlers that have settled their item themselves. */
+  readonly #callbackFailures: FailureReporter
+  #stopError: unknown
+  #closed: Promise<void> | undefined
+  readonly #removeAbortListener: () => void
+
+  /** @internal */
+  constructor(
+    client: Keyspace,
+    name: string,
+    claimer: ItemClaimer<T>,
+    handler: ItemHandler<T>,
+    options: ConsumeOptions,
+  ) {
+    checkInternalCall(claimer instanceof ItemClaimer, 'Consumer', 'queue.consume()')
+    checkOptionNames(options, OPTION_NAMES)
+    const { concurrency = 1, prefetch = 0, signal } = options
+    const { handlerTimeoutMs = Number.POSITIVE_INFINITY } = options
+    checkHandler(handler)
+    checkInteger(concurrency, 'concurrency', 1)
+    checkInteger(prefetch, 'prefetch', 0)
+    checkPositive(handlerTimeoutMs, 'handlerTimeoutMs')
+    checkSignal(signal)
+    this.#concurrency = concurrency
+    this.#prefetch = prefetch
+    this.#timeoutMs = handlerTimeoutMs
+    this.#client = client
+    this.#name = name
+    this.#claimer = claimer
+    this.#handler = handler
+    this.#needsSignal = mayReadSignal(handler)
+    const listener = createEmittingListener(this.#events)
+    this.#failureReporter = new FailureReporter(client, `The consumer of '${name}'`, listener)
+    const hasListener = () => this.#events.has('failed')
+    this.#failures = createFailureReporter(client, `A handler for '${name}'`, hasListener)
+    this.#callbackFailures = new FailureReporter(client, `A callback for '${name}'`)
+    this.#gate = HandlerGate.forClient(client)
+    this.#gate.slots += concurrency
+    claimer.demand.consumers.add(this.#hooks)
+    const unlisten = claimer.sessions.failureReporter.addListener(listener)
+    // Every item that waits at the gate adds a listener, and Node warns about more than ten.
+    setMaxListeners(0, this.#closing.signal)
+    const onAbort = () => void this.close()
+    this.#removeAbortListener = () => signal?.removeEventListener('abort', onAbort)
+    if (signal?.aborted) this.#closing.abort()
+    else signal?.addEventListener('abort', onAbort, { once: true })
+    this.ended = waitForAbort(this.#closing.signal).then(() => {
+      unlisten()
+      this.#releasePrefetched()
+      return this.#stopError
+    })
+    claimer.update()
+  }
+
+  /**
+   * Changes the number of items to process at the same time. Running handlers are not interrupted.
+   * Does nothing once the consumer has been closed.
+   *
+   * @throws {ConclaveError} `invalid-argument`: it is not an integer of at least 1.
+   */
+  setConcurrency(concurrency: number): void {
+    checkInteger(concurrency, 'concurrency', 1)
+    if (this.#closing.signal.aborted) return
+    this.#gate.slots += concurrency - this.#concurrency
+    this.#concurrency = concurrency
+    this.#startAttempts()
+    this.#claimer.update()
+  }
+
+  /** Adds a listener. */
+  on<K extends keyof ConsumerEvents<T>>(
+    name: K,
+    listener: (event: ConsumerEvents<T>[K]) => void,
+  ): this {
+    this.#events.on(name, listener)
+    return this
+  }
+
+  /** Removes a listener. */
+  off<K extends keyof ConsumerEvents<T>>(
+    name: K,
+    listener: (event: ConsumerEvents<T>[K]) => void,
+  ): this {
+    this.#events.off(name, listener)
+    return this
+  }
+
+  /** @internal Why the consumer cannot take or settle items. */
+  get problem(): string | undefined {
+    return this.#failureReporter.problem
+  }
+
+  /** Number of items being processed. */
+  get running(): number {
+    return this.#running.size
+  }
+
+  /**
+   * Stops claiming, returns prefetched items and waits for running handlers. If handlers exceed
+   * `drainMs`, their signals abort and their items are returned without counting the attempt. If
+   * the cluster does not respond, it resolves 3 s after the last handler has ended. Later calls,
+   * also after `signal` has aborted, return the same promise and ignore their options.
+   *
+   * A handler must not await this call: they would wait for each other, and the item would run again.
+   *
+   * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
+   * @throws {ConclaveError} `invalid-argument`.
+   */
+  close(options: { readonly drainMs?: number } = {}): Promise<void> {
+    this.#closed ??= this.#close(readDrainMs(options))
+    return this.#closed
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(drainMs: number): Promise<void> {
+    this.#removeAbortListener()
+    this.#closing.abort()
+    const timer = this.#client.clock.after(drainMs, () => this.#interruptHandlers(drainMs))
+    await this.ended
+    await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
+    timer.cancel()
+    const settling = Promise.all(this.#running).then(() => this.#claimer.finish())
+    await waitWithCloseTimeout(this.#client, settling)
+    this.#gate.slots -= this.#concurrency
+    this.#claimer.demand.consumers.delete(this.#hooks)
+  }
+
+  #interruptHandlers(drainMs: number): void {
+    const { log } = this.#client
+    const queue = this.#name
+    const claims = [...this.#attempts].map(({ delivery }) => delivery.claim)
+    const held = claims.filter(({ state }) => state === 'held')
+    for (const attempt of this.#attempts) attempt.interrupt()
+    if (held.length > 0)
+      log?.warn(
+        `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within drainMs (${drainMs} ms). Their items will run again. Raise drainMs, and check that no handler awaits close(), which waits for that handler.`,
+        { queue },
+      )
+    for (const { id, closeCount } of held)
+      if (closeCount >= LOGGED_CLOSE_COUNT_MIN)
+        log?.warn(
+          `The item ${id} in the queue '${queue}' has been interrupted by close() ${closeCount} times, and may never finish. These attempts do not count towards attemptsMax.`,
+          { queue, id },
+        )
+  }
+
+  #getSharingMode(): 'shared' | 'alone' {
+    return this.#gate.slots > 1 ? 'shared' : 'alone'
+  }
+
+  #backOff(error: unknown, rejections: number, signal: AbortSignal): Promise<void> {
+    const { clock, random } = this.#client
+    const delayMs = computeBackoffMs(REJECTION_BACKOFF, rejections, 'half', random)
+    this.#failureReporter.reportRetry(error, delayMs)
+    return sleep(clock, delayMs, signal)
+  }
+
+  #releasePrefetched(): void {
+    for (const { claim } of this.#prefetched.splice(0)) this.#claimer.release(claim)
+    this.#claimer.update()
+  }
+
+  #startAttempts(): void {
+    if (this.#claimer.isPaused || this.#closing.signal.aborted) this.#releasePrefetched()
+    while (this.#running.size < this.#concurrency && !this.#closing.signal.aborted) {
+      const delivery = this.#prefetched.shift()
+      if (delivery === undefined) return
+      const run = this.#process(delivery).finally(() => {
+        this.#running.delete(run)
+        this.#startAttempts()
+        this.#claimer.update()
+      })
+      this.#running.add(run)
+    }
+  }
+
+  /** Runs an attempt as soon as the gate admits it, or else returns the item. */
+  async #process(delivery: Delivery<T>): Promise<void> {
+    const { signal } = this.#closing
+    const work = () => this.#runAttempt(delivery)
+    const isIsolated = delivery.claim.attempt.preparation === 'isolate'
+    if (await (isIsolated ? this.#gate.runIsolated(signal, work) : this.#gate.run(signal, work)))
+      return
+    this.#claimer.release(delivery.claim, signal.aborted ? 0 : ISOLATION_MS)
+  }
+
+  /** Runs the handler for one item, then acknowledges the item or returns it. */
+  async #runAttempt(delivery: Delivery<T>): Promise<void> {
+    const { item, claim } = delivery
+    const { preparation } = claim.attempt
+    if (preparation !== 'none') {
+      const mode = preparation === 'isolate' ? 'alone' : this.#getSharingMode()
+      await this.#retryWhileHeld(claim, () => claim.recordStart(mode))
+    }
+    // Any of these may have happened while the item waited. It is delivered again.
+    if (
+      !item.held ||
+      claim.record.isCancelled ||
+      this.#closing.signal.aborted ||
+      this.#claimer.isPaused
+    )
+      return this.#claimer.release(claim)
+    const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs, this.#needsSignal)
+    this.#attempts.add(attempt)
+    const activity = recipeTelemetry.observer?.start(this.#client.clock, {
+      type: 'queue.handler',
+      name: this.#claimer.name,
+      id: item.id,
+      attempt: item.attempt,
+      waitedMs: measureWaitMs(this.#client, delivery.readyMs),
+    })
+    const start = () => attempt.start(this.#handler)
+    void runInCleanContext(() => activity?.run(start) ?? start())
+    const failure = await attempt.outcome
+    if (failure !== undefined) activity?.fail(failure.error)
+    activity?.end(failure === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')
+    this.#attempts.delete(attempt)
+    if (attempt.isValueRejected) return this.#claimer.rejectValue(claim, failure?.error)
+    // A request of the handler to settle the item may still fail.
+    if (claim.state === 'settled') await claim.waitForSettling()
+    if (claim.state === 'settled') {
+      if (failure && !claim.isInterrupted) this.#callbackFailures.reportSingleFailure(failure.error)
+      return
+    }
+    const error = await this.#retryWhileHeld(claim, () => this.#settle(attempt, failure))
+    if (error !== undefined) this.#events.emit('lost', { item, error })
+  }
+
+  async #settle(
+    { delivery, result }: HandlerAttempt<T>,
+    failure: { readonly error: unknown } | undefined,
+  ): Promise<void> {
+    const { item, claim } = delivery
+    if (failure === undefined) {
+      await claim.ack(result, [], this.#hooks)
+      return claim.record.isCancelled ? undefined : this.#events.emit('acked', item)
+    }
+    if (claim.isInterrupted) return claim.release()
+    const { error } = failure
+    const reason = error === undefined ? 'The handler threw undefined.' : error
+    const dead = await item.nack({ reason })
+    if (claim.record.isCancelled) return
+    this.#failures.reportSingleFailure(reason)
+    this.#events.emit('failed', { item, error, dead })
+  }
+
+  /** Calls `write` until the server accepts it. Returns the error if the item is lost first. */
+  async #retryWhileHeld(
+    claim: ItemClaim,
+    write: () => Promise<void>,
+  ): Promise<LostError | undefined> {
+    for (let rejections = 0; ; rejections++) {
+      try {
+        await write()
+        return undefined
+      } catch (error) {
+        if (error instanceof LostError) return error
+        // The handler has settled the item itself.
+        if (error instanceof NotHeldError) return undefined
+        await this.#backOff(error, rejections, claim.membership.signal)
+      }
+    }
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * The claims that one `Queue` object holds, and what remains to be written after they have ended.
+ *
+ * A worker that loses a claim but keeps running has not crashed, so it takes the attempt back as
+ * soon as the cluster responds. The write requires that the record still notes this claim: it
+ * has no effect once another consumer has claimed the item or made it a dead letter.
+ */
+
+import type { Keyspace } from '../../../client/index.js'
+import type { LostError } from '../../core/errors.js'
+import { BackOff } from '../../core/retry/back-off.js'
+import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
+import { delayRevocation } from '../../core/session/abandoned-leases.js'
+import type { Session } from '../../core/session/session.js'
+import { type PlannedAttempt, toUncountedRecord } from '../store/attempts.js'
+import { createRewriteOps } from '../store/changes.js'
+import { createDelay, withRemainingDelay } from '../store/delays.js'
+import type { QueueKeys } from '../store/keys.js'
+import { locateItems } from '../store/locate.js'
+import { createReturnOps } from '../store/moves.js'
+import type { ItemRecord } from '../store/records.js'
+import { isUnchanged } from '../store/stored-item.js'
+import type { ItemClaim } from './item-claim.js'
+import type { Membership } from './membership.js'
+import type { RetryRule } from './retry-rule.js'
+
+/** Upper bound on the lost attempts of one item that are taken back. */
+const INTERRUPTIONS_MAX = 10
+/** The same bound if the process was not running, since the handler may block the event loop. */
+const STALLS_MAX = 1
+/** A process that notices the end of its session this much later was not running, in milliseconds. */
+const STALL_MS = 250
+const RETRY_MS = 200
+
+/** Receives the outcome of the writes that take attempts back. */
+export interface RefundListener {
+  /** {@link HeldClaims.isRefunding} has become false. */
+  onRefunded(): void
+  /** The server has rejected a write, which is retried. */
+  onRejected(error: unknown): void
+}
+
+/** Tracks claims, and returns those that no caller settles. */
+export class HeldClaims {
+  readonly #client: Keyspace
+  readonly #keys: QueueKeys
+  readonly #rule: RetryRule
+  readonly #listener: RefundListener
+  /** Claims by item id. */
+  readonly #claims = new Map<string, ItemClaim>()
+  /** Writes in the background. They never reject. */
+  readonly #writes = new Set<Promise<void>>()
+  #refundCount = 0
+  #stalledSession: Session | undefined
+  #isClosed = false
+
+  constructor(client: Keyspace, keys: QueueKeys, rule: RetryRule, listener: RefundListener) {
+    this.#client = client
+    this.#keys = keys
+    this.#rule = rule
+    this.#listener = listener
+  }
+
+  get size(): number {
+    return this.#claims.size
+  }
+
+  /** Whether attempts are being taken back. Until then, their items may seem to have none left. */
+  get isRefunding(): boolean {
+    return this.#refundCount > 0
+  }
+
+  get(id: string): ItemClaim | undefined {
+    return this.#claims.get(id)
+  }
+
+  list(): ItemClaim[] {
+    return [...this.#claims.values()]
+  }
+
+  add(claim: ItemClaim): void {
+    this.#claims.set(claim.id, claim)
+  }
+
+  /** Forgets a claim that has ended. Takes its attempt back if it was interrupted. */
+  remove(claim: ItemClaim, isInterrupted: boolean): void {
+    if (this.#claims.get(claim.id) === claim) this.#claims.delete(claim.id)
+    if (!isInterrupted) return
+    const { membership, id, attempt, record } = claim
+    if (this.#isClosed) {
+      this.abandon(membership, id, attempt)
+      return
+    }
+    const { interruptions = 0 } = record
+    if (
+      interruptions >=
+      (membership.session === this.#stalledSession ? STALLS_MAX : INTERRUPTIONS_MAX)
+    )
+      return
+    // The item stays claimed, and the backoff applies, so that the handler has time to stop.
+    const delay = createDelay(this.#client, this.#rule.getDelayMs(record))
+    this.#refund(membership, id, attempt, { ...delay, interruptions: interruptions + 1 })
+  }
+
+  /** Marks the claims of a session as lost. */
+  loseAll(session: Session, error: LostError): void {
+    if (this.#client.clock.now() > session.aliveUntilMs + STALL_MS) this.#stalledSession = session
+    for (const claim of this.list())
+      if (claim.membership.session === session) claim.lose(error.reason, error)
+  }
+
+  /** Returns an item without counting the attempt, if this worker has claimed it. */
+  abandon(membership: Membership, id: string, attempt: PlannedAttempt): void {
+    this.#refund(membership, id, attempt, undefined)
+  }
+
+  /** Calls `settle` until the server accepts it or the claim has ended. */
+  settleInBackground(claim: ItemClaim, settle: () => Promise<unknown>): void {
+    const backOff = new BackOff(this.#client, claim.membership.signal)
+    const run = async () => {
+      while (claim.state === 'held' && !this.#client.closed) {
+        try {
+          await settle()
+        } catch {
+          if (claim.state === 'held') await backOff.wait(RETRY_MS)
+        }
+      }
+    }
+    this.#track(run())
+  }
+
+  /** Resolves when the writes that have been started in the background have ended. */
+  async waitForWrites(): Promise<void> {
+    await Promise.all(this.#writes)
+  }
+
+  /** Returns all items without counting their attempts. Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    while (this.#claims.size > 0 || this.#writes.size > 0) {
+      const claims = this.list()
+      for (const claim of claims) claim.lose('closed')
+      await Promise.all([...claims.map((claim) => claim.waitForSettling()), ...this.#writes])
+    }
+  }
+
+  /** @param changes for the record of an item that stays claimed. Undefined returns the item. */
+  #refund(
+    membership: Membership,
+    id: string,
+    attempt: PlannedAttempt,
+    changes: Partial<ItemRecord> | undefined,
+  ): void {
+    const [client, keys, { session }] = [this.#client, this.#keys, membership]
+    const unclaims = changes === undefined
+    const write = async (): Promise<void> => {
+      const found = (await locateItems(client, keys, [id], {}))[0]!
+      const { item } = found
+      if (item === undefined || item.folder === 'released') return
+      const { worker, lastClaim } = item.record
+      const isCounted =
+        lastClaim !== undefined && lastClaim.nonce === attempt.record.lastClaim?.nonce
+      if ((worker ?? membership.id) !== membership.id || !(isCounted || (worker && unclaims)))
+        return
+      const record = isCounted
+        ? {
+            ...toUncountedRecord({ ...attempt, record: item.record }),
+            ...createDelay(client, 0),
+            ...changes,
+          }
+        : withRemainingDelay(client, item.record)
+      const ops = unclaims
+        ? createReturnOps(keys, item, record)
+        : createRewriteOps(keys, found, record)
+      if (
+        !(
+          await client
+            .txn()
+            .if(isUnchanged(item))
+            .then(...ops)
+            .commit()
+        ).succeeded
+      )
+        await write()
+    }
+    const allowRevocation = delayRevocation(client, session.id)
+    const run = async () => {
+      const backOff = new BackOff(client, session.signal)
+      const shouldStop = () => client.closed || (this.#isClosed && !session.alive)
+      do {
+        try {
+          await retryUntilSettled(client, shouldStop, write)
+          break
+        } catch (error) {
+          // A rejected write only costs an attempt, unless the claim would stay with a live worker.
+          if (!unclaims || !membership.alive) break
+          this.#listener.onRejected(error)
+          await backOff.wait(RETRY_MS)
+        }
+      } while (!shouldStop())
+      allowRevocation()
+      if (--this.#refundCount === 0) this.#listener.onRefunded()
+    }
+    this.#refundCount++
+    this.#track(run())
+  }
+
+  #track(write: Promise<void>): void {
+    this.#writes.add(write)
+    void write.then(() => this.#writes.delete(write))
+  }
+}

@@ -1,0 +1,306 @@
+/**
+ * The worker of one `Queue` object: joins the queue while items are wanted (membership.ts), claims
+ * them (steps.ts), and hands them to consumers and callers (demand.ts).
+ *
+ * When its session or its key is lost, its items are lost too, and it joins again.
+ */
+
+import { types } from 'node:util'
+import type { Keyspace } from '../../../client/index.js'
+import {
+  computeBackoffMs,
+  nextTurn,
+  recipeTelemetry,
+  runInCleanContext,
+  sleep,
+} from '../../../client/internal.js'
+import { hasCode } from '../../core/errors.js'
+import { recordFailure } from '../../core/failure-record.js'
+import { FailureReporter } from '../../core/failure-reporter.js'
+import { waitWithCloseTimeout } from '../../core/session/closing.js'
+import type { SessionOptions } from '../../core/session/options.js'
+import type { Session } from '../../core/session/session.js'
+import { SessionSource } from '../../core/session/source.js'
+import type { WaitOptions } from '../../core/waiting/wait-context.js'
+import { createClosedError } from '../errors.js'
+import { type DeadLetter, toDeadLetter } from '../manage/dead-letters.js'
+import { measureQueue } from '../manage/queue-telemetry.js'
+import { describeExhaustion } from '../store/attempts.js'
+import { type Decoder, decodeItemValue, tryDecodeItemValue } from '../store/item-value.js'
+import type { KeepOptions } from '../store/keep.js'
+import type { QueueKeys } from '../store/keys.js'
+import { toStoredItem } from '../store/stored-item.js'
+import { type ClaimingConsumer, type Delivery, Demand } from './demand.js'
+import { HeldClaims } from './held-claims.js'
+import { QueueItem } from './item.js'
+import { ItemClaim } from './item-claim.js'
+import { Membership } from './membership.js'
+import type { RetryRule } from './retry-rule.js'
+import { type PlannedClaim, type StepHost, Steps } from './steps.js'
+
+/** Bounds on the delay before a rejected request is retried, in milliseconds. */
+export const REJECTION_BACKOFF = { minMs: 200, maxMs: 10_000 }
+/** Upper bound on the workers that try to decode an item before the attempt counts. */
+const REJECTIONS_MAX = 100
+const VALUE_DELETED_REASON = 'The key that held the value was deleted.'
+
+/** What a claimer takes from the options of its queue. */
+export interface ClaimerOptions<T> {
+  readonly codec: Decoder<T>
+  readonly rule: RetryRule
+  readonly keep: KeepOptions | undefined
+  readonly sessions: SessionOptions | SessionSource
+}
+
+/** Claims items for all consumers of one `Queue` object. */
+export class ItemClaimer<T> {
+  /** Sessions for the claims, one at a time. */
+  readonly sessions: SessionSource
+  readonly demand: Demand<T>
+  readonly #client: Keyspace
+  readonly #keys: QueueKeys
+  readonly #options: ClaimerOptions<T>
+  readonly #claims: HeldClaims
+  readonly #codecReporter: FailureReporter
+  readonly #controller = new AbortController()
+  #steps: Steps<T> | undefined
+  #isJoining = false
+  #rejectionCount = 0
+  /** Ends the delay after a rejection. */
+  #backOffController: AbortController | undefined
+
+  constructor(client: Keyspace, keys: QueueKeys, options: ClaimerOptions<T>) {
+    const { sessions, rule } = options
+    this.#client = client
+    this.#keys = keys
+    this.#options = options
+    this.sessions =
+      sessions instanceof SessionSource ? sessions : new SessionSource(client, sessions)
+    this.demand = new Demand(client, keys.name, () => {
+      if (!this.#steps?.membership.isReady) return undefined
+      return this.isPaused ? 'the queue is paused' : 'no item is ready'
+    })
+    this.#claims = new HeldClaims(client, keys, rule, {
+      onRefunded: () => this.update(),
+      onRejected: (error) => this.demand.fail(error, REJECTION_BACKOFF.minMs),
+    })
+    this.#codecReporter = new FailureReporter(client, `The codec of the queue '${keys.name}'`)
+  }
+
+  /** Name of the queue. */
+  get name(): string {
+    return this.#keys.name
+  }
+
+  /** Whether the queue is paused, as far as this process knows. */
+  get isPaused(): boolean {
+    return this.#steps?.membership.isPaused ?? false
+  }
+
+  /**
+   * Claims up to `max` items, waiting until there is at least one.
+   *
+   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `closed`, `permission-denied`, ….
+   */
+  async claim(max: number, options: WaitOptions): Promise<QueueItem<T>[]> {
+    if (this.#controller.signal.aborted) throw createClosedError(this.name)
+    const granted = this.demand.request(max, options)
+    this.#backOffController?.abort()
+    this.update()
+    return granted.finally(() => this.update())
+  }
+
+  /** Called whenever the demand, the claims or the offers have changed. */
+  update(): void {
+    if (this.#steps?.membership.alive) this.#steps.schedule()
+    else if (!this.#isJoining && !this.#controller.signal.aborted && this.demand.count() > 0)
+      void runInCleanContext(() => this.#join())
+  }
+
+  /** Returns an item without counting the attempt, in the background. */
+  release(claim: ItemClaim, delayMs = 0): void {
+    this.#claims.settleInBackground(claim, () => claim.release(delayMs))
+  }
+
+  /**
+   * Settles an item that the codec rejects, in the background. Another version of the program may be
+   * able to decode it, so the attempt counts only when the item comes back to a worker that has tried.
+   */
+  rejectValue(claim: ItemClaim, reason: unknown): void {
+    const {
+      record: { rejectedBy: stored },
+      membership: { id },
+    } = claim
+    const earlier = Array.isArray(stored) ? stored : []
+    this.#claims.settleInBackground(claim, () =>
+      earlier.includes(id) || earlier.length >= REJECTIONS_MAX
+        ? this.#options.rule.fail(claim, { reason })
+        : claim.release(0, { rejectedBy: [...earlier, id] }),
+    )
+  }
+
+  /** Waits until unwanted items are back in the queue, and leaves it if idle. Never rejects. */
+  async finish(): Promise<void> {
+    await this.#steps?.running
+    await this.#claims.waitForWrites()
+    const { demand } = this
+    if (this.#claims.size + demand.count() + demand.getSize().concurrency === 0)
+      await this.#steps?.membership.leave()
+  }
+
+  /**
+   * Rejects waiting calls with `closed`, returns claimed items without counting their attempts, and
+   * closes the session.
+   */
+  async close(): Promise<void> {
+    this.demand.fail(createClosedError(this.name), 0)
+    this.#controller.abort()
+    this.#backOffController?.abort()
+    const returning = this.#claims.close().then(() => this.finish())
+    const isReturned = await waitWithCloseTimeout(this.#client, returning)
+    const leaving = Promise.resolve(this.#steps?.membership.leave())
+    const closing =
+      this.sessions === this.#options.sessions
+        ? waitWithCloseTimeout(this.#client, leaving)
+        : this.sessions.close()
+    // The caller has already waited for a cluster that does not respond.
+    if (isReturned) await closing
+    else closing.catch(() => {})
+  }
+
+  async #join(): Promise<void> {
+    const { signal } = this.#controller
+    this.#isJoining = true
+    let membership: Membership | undefined
+    try {
+      const session = await this.sessions.get({ signal })
+      if (!signal.aborted && this.demand.count() > 0) {
+        this.#steps = this.#createSteps(session)
+        membership = this.#steps.membership
+        await membership.join()
+      }
+    } catch (error) {
+      if (hasCode(error, 'lease-not-found')) membership?.session.lose('expired', error)
+      const isRejected = !signal.aborted && (membership?.alive ?? true)
+      void membership?.leave()
+      if (isRejected) await this.#backOff(error)
+    }
+    this.#isJoining = false
+    this.update()
+  }
+
+  #createSteps(session: Session): Steps<T> {
+    const [{ demand }, { rule, keep }, claims] = [this, this.#options, this.#claims]
+    const membership: Membership = new Membership(session, this.#keys, {
+      onChange: () => {
+        if (membership.isPaused) for (const consumer of demand.consumers) consumer.onPaused()
+        steps.schedule()
+      },
+      onCancelled: (id) => {
+        for (const claim of id === undefined ? claims.list() : [claims.get(id)])
+          void claim?.checkCancelled()
+      },
+      onLost: (error) => {
+        claims.loseAll(session, error)
+        this.#client.clock.soon(() => this.update())
+      },
+      onFailure: (error) => demand.fail(error, REJECTION_BACKOFF.minMs),
+      getRoom: () => steps.getRoom(),
+      getBackoffMs: (record) => rule.getDelayMs(record),
+    })
+    const onClaimed: StepHost<T>['onClaimed'] = (planned, values, token) => {
+      this.#rejectionCount = 0
+      this.#trackDepth(membership)
+      const requested: Delivery<T>[] = []
+      for (const [i, one] of planned.entries()) {
+        const delivery = this.#accept(steps, one, values[i], token)
+        if (delivery && one.consumer) one.consumer.deliver(delivery)
+        else if (delivery) requested.push(delivery)
+      }
+      for (const { claim } of demand.grant(requested)) this.release(claim)
+    }
+    const host = {
+      demand,
+      rule,
+      claims,
+      onClaimed,
+      backOff: (error: unknown) => this.#backOff(error),
+    }
+    const steps: Steps<T> = new Steps(membership, host, keep)
+    return steps
+  }
+
+  #trackDepth({ signal }: Membership): void {
+    recipeTelemetry.observer?.track({
+      type: 'consumer',
+      name: this.name,
+      isClosed: () => this.#client.closed || signal.aborted,
+      read: () => measureQueue(this.#client, this.#keys),
+    })
+  }
+
+  async #backOff(error: unknown): Promise<void> {
+    const { clock, random, closed } = this.#client
+    const delayMs = computeBackoffMs(REJECTION_BACKOFF, this.#rejectionCount++, 'half', random)
+    this.#backOffController = new AbortController()
+    this.demand.fail(error, delayMs)
+    const isOver = closed || hasCode(error, 'closed')
+    await (isOver ? nextTurn(clock) : sleep(clock, delayMs, this.#backOffController.signal))
+  }
+
+  /** Creates the item for a caller. Settles it instead if it must not run, or has no valid value. */
+  #accept(
+    steps: Steps<T>,
+    { item, attempt, consumer }: PlannedClaim<T>,
+    value: Uint8Array | undefined,
+    token: number,
+  ): Delivery<T> | undefined {
+    const [{ id, record }, { codec, rule }, claims] = [item, this.#options, this.#claims]
+    if (!steps.membership.alive || this.#controller.signal.aborted)
+      return void claims.abandon(steps.membership, id, attempt)
+    const key = this.#keys.in('v2/held', id)
+    const held = toStoredItem(this.#keys, key, attempt.record, token, token)
+    const claim: ItemClaim = new ItemClaim(steps, held, attempt.preparation, value, {
+      onEnd: (isInterrupted) => {
+        claims.remove(claim, isInterrupted)
+        this.update()
+      },
+      onDead: (dead) =>
+        this.#reportDeadLetter(
+          toDeadLetter(id, dead, tryDecodeItemValue(codec, value, key)),
+          consumer,
+        ),
+    })
+    claims.add(claim)
+    if (value === undefined || attempt.preparation === 'end') {
+      const failure = value ? describeExhaustion(record) : recordFailure(VALUE_DELETED_REASON)
+      return void claims.settleInBackground(claim, () => claim.moveToDeadLetters(failure))
+    }
+    // The watch may have reported a cancellation before this response arrived.
+    if (steps.membership.cancelledRevision > token) void claim.checkCancelled()
+    try {
+      const decoded = decodeItemValue(codec, value, key)
+      if (types.isPromise(decoded))
+        decoded.catch((error) => this.#codecReporter.reportSingleFailure(error))
+      return {
+        item: new QueueItem(claim, decoded, rule),
+        claim,
+        readyMs: record.dueMs ?? record.atMs,
+      }
+    } catch (error) {
+      this.rejectValue(claim, error)
+      return void this.#codecReporter.reportSingleFailure(error)
+    }
+  }
+
+  /** Reports a dead letter once: to a consumer that listens, preferably its own, or to the log. */
+  #reportDeadLetter(letter: DeadLetter<T>, own?: ClaimingConsumer<T>): void {
+    if (own?.onDead(letter) || [...this.demand.consumers].some((one) => one.onDead(letter))) return
+    const { id, attempts, error } = letter
+    const queue = this.name
+    this.#client.log?.warn(
+      `The item ${id} in the queue '${queue}' became a dead letter after attempt ${attempts}: ${error}`,
+      { queue, id },
+    )
+  }
+}

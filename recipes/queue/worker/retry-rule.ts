@@ -1,0 +1,145 @@
+/** Decides when a failed item is delivered again, and when it becomes a dead letter. */
+
+import type { Keyspace } from '../../../client/index.js'
+import {
+  type BackoffBounds,
+  checkInteger,
+  checkOptionalFunction,
+  computeBackoffMs,
+  describeValue,
+  invalidArgument,
+  messageOf,
+} from '../../../client/internal.js'
+import { type BackoffOptions, resolveBackoff } from '../../core/checks/backoff.js'
+import { recordFailure } from '../../core/failure-record.js'
+import { FailureReporter } from '../../core/failure-reporter.js'
+import { isUnrecoverable } from '../errors.js'
+import { DELAY_MS_MAX } from '../store/delays.js'
+import { ignoreRejection } from '../store/item-value.js'
+import type { ItemRecord, RetryTerms } from '../store/records.js'
+import type { NackOptions } from './item.js'
+import type { ItemClaim } from './item-claim.js'
+
+const ATTEMPTS_MAX = 5
+const BACKOFF: BackoffBounds = { minMs: 1_000, maxMs: 60_000 }
+
+/**
+ * When an item whose attempt failed is delivered again. The options of an item come first, then
+ * those of the consumer's `Queue`, then those of the producer's.
+ */
+export interface RetryOptions extends BackoffOptions {
+  /**
+   * Number of failed attempts after which an item becomes a dead letter, at least 1. Attempts that
+   * end in a crash count too, but not those that end because the consumer closes. Default: 5.
+   */
+  readonly attemptsMax?: number | undefined
+  /**
+   * Delay after the first failed attempt, in milliseconds. It doubles with each attempt, minus a
+   * random part of up to half. Default: 1000.
+   */
+  readonly backoffMinMs?: number | undefined
+  /** Longest delay, in milliseconds. Default: 60,000. */
+  readonly backoffMaxMs?: number | undefined
+  /**
+   * Computes the delay after the given number of attempts, in milliseconds, instead of
+   * `backoffMinMs` and `backoffMaxMs`. If it throws or returns anything but a finite number, these
+   * two apply and a warning is logged. A function cannot be stored, so set it on the consumers.
+   */
+  readonly backoffMs?: ((attempts: number) => number) | undefined
+}
+
+/** Decides what happens to an item whose attempt failed. */
+export class RetryRule {
+  /** The options of this `Queue` object. */
+  readonly terms: RetryTerms | undefined
+  readonly #client: Keyspace
+  readonly #backoffMs: ((attempts: number) => number) | undefined
+  readonly #name: string
+  #reporter: FailureReporter | undefined
+  #hasWarned = false
+
+  /** @throws {ConclaveError} `invalid-argument`. */
+  constructor(client: Keyspace, name: string, options: RetryOptions) {
+    this.terms = readRetryTerms(options)
+    checkOptionalFunction(options.backoffMs, 'backoffMs')
+    this.#client = client
+    this.#name = name
+    this.#backoffMs = options.backoffMs
+  }
+
+  /** Returns the number of attempts that an item has in all. */
+  getAttemptsMax({ terms }: ItemRecord): number {
+    if (terms?.retry?.attemptsMax !== undefined) return terms.retry.attemptsMax
+    const [own, theirs] = [this.terms?.attemptsMax, terms?.queueRetry?.attemptsMax]
+    if (own !== undefined && theirs !== undefined && own !== theirs && !this.#hasWarned) {
+      this.#hasWarned = true
+      this.#client.log?.warn(
+        `A producer of the queue '${this.#name}' has attemptsMax ${theirs}, but this consumer's ${own} applies. Set the option on one side only, or pass it to enqueue().`,
+      )
+    }
+    return own ?? theirs ?? ATTEMPTS_MAX
+  }
+
+  /** Returns the delay after the last attempt of an item, in milliseconds. Never throws. */
+  getDelayMs({ attempts, terms }: ItemRecord): number {
+    const count = Math.max(1, attempts)
+    const customMs = hasBackoff(terms?.retry) ? undefined : this.#callBackoffMs(count)
+    if (customMs !== undefined) return Math.ceil(Math.min(Math.max(0, customMs), DELAY_MS_MAX))
+    const bounds = resolveBackoff(
+      [terms?.retry, this.terms, terms?.queueRetry].find(hasBackoff) ?? {},
+      BACKOFF,
+    )
+    return Math.ceil(computeBackoffMs(bounds, count - 1, 'half', this.#client.random))
+  }
+
+  /** Settles an item whose attempt failed. Returns whether it became a dead letter. */
+  async fail(claim: ItemClaim, { reason, delayMs, retry }: NackOptions): Promise<boolean> {
+    const { record } = claim
+    const failure = recordFailure(reason)
+    if (record.attempts >= this.getAttemptsMax(record) || !(retry ?? !isUnrecoverable(reason)))
+      return claim.moveToDeadLetters(failure)
+    await claim.returnToQueue(failure, Math.ceil(delayMs ?? this.getDelayMs(record)))
+    return false
+  }
+
+  /** Calls the program's function. Returns undefined if there is none, or if it fails. */
+  #callBackoffMs(attempts: number): number | undefined {
+    if (this.#backoffMs === undefined) return undefined
+    let problem: string
+    try {
+      const delayMs = this.#backoffMs(attempts)
+      if (Number.isFinite(delayMs)) return delayMs
+      ignoreRejection(delayMs)
+      problem = `it returned ${describeValue(delayMs)} instead of a finite number`
+    } catch (error) {
+      problem = messageOf(error)
+    }
+    this.#reporter ??= new FailureReporter(this.#client, `backoffMs of the queue '${this.#name}'`)
+    this.#reporter.reportSingleFailure(
+      invalidArgument(`${problem} (attempt ${attempts}). Using backoffMinMs and backoffMaxMs.`),
+    )
+    return undefined
+  }
+}
+
+/**
+ * Checks the retry options that can be stored, and returns them; undefined if there are none.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function readRetryTerms({
+  attemptsMax,
+  backoffMinMs,
+  backoffMaxMs,
+}: RetryTerms): RetryTerms | undefined {
+  if (attemptsMax === undefined && backoffMinMs === undefined && backoffMaxMs === undefined)
+    return undefined
+  if (attemptsMax !== undefined) checkInteger(attemptsMax, 'attemptsMax', 1)
+  resolveBackoff({ backoffMinMs, backoffMaxMs }, BACKOFF)
+  const bound = (ms: number | undefined) => ms && Math.min(ms, DELAY_MS_MAX)
+  return { attemptsMax, backoffMinMs: bound(backoffMinMs), backoffMaxMs: bound(backoffMaxMs) }
+}
+
+function hasBackoff(terms: RetryTerms | undefined): boolean {
+  return (terms?.backoffMinMs ?? terms?.backoffMaxMs) !== undefined
+}

@@ -1,0 +1,354 @@
+/**
+ * A worker's steps. One transaction acknowledges finished items, claims offered ones, and writes the
+ * worker's report. A worker has one step in flight, which is applied whole or not at all.
+ *
+ * - A claim moves an item to `held/` if it is unchanged, so only one worker gets it. The revision
+ *   of that move is the fencing token.
+ * - It also requires that the offer stands, that the limits are those which the dispatcher applied,
+ *   and that the queue is not paused.
+ * - An acknowledgement requires that the key under `held/` is unchanged.
+ * - Both require the worker's key; see sequenced-key.ts.
+ */
+
+import { type Compare, compare, op } from '../../../client/index.js'
+import { runInCleanContext, sleep } from '../../../client/internal.js'
+import { hasCode } from '../../core/errors.js'
+import { onAbort } from '../../core/retry/abort.js'
+import { countEnqueues } from '../producer/hints.js'
+import { type PlannedAttempt, planAttempt } from '../store/attempts.js'
+import {
+  type GuardedOutcome,
+  isTooLarge,
+  limitToSession,
+  retryUntilAborted,
+} from '../store/guarded.js'
+import { hasInlineValue, readInlineValue } from '../store/item-value.js'
+import type { KeepOptions } from '../store/keep.js'
+import type { WorkerReport } from '../store/messages.js'
+import { createGroupDepartures } from '../store/moves.js'
+import { encodeRecord } from '../store/records.js'
+import { hasSucceeded } from '../store/responses.js'
+import type { SequencedTxn } from '../store/sequenced-key.js'
+import { isUnchanged, type StoredItem } from '../store/stored-item.js'
+import type { Demand, Taker } from './demand.js'
+import type { HeldClaims } from './held-claims.js'
+import type { Settler } from './item-claim.js'
+import type { Membership } from './membership.js'
+import type { OfferedItem } from './offer-list.js'
+import type { RetryRule } from './retry-rule.js'
+import { type Ack, StepPlan } from './step-plan.js'
+
+/** Servers allow 128 operations by default, nested ones included. */
+const OPS_MAX = 122
+/** A worker asks for the items of this many round trips ahead, within a bound. */
+const AHEAD_TRIPS = 16
+const AHEAD_MAX = 400
+const REFUSED_RETRY_MS = 20
+
+/** An item that a step claims. */
+export interface PlannedClaim<T> extends Taker<T> {
+  /** The item before the claim. */
+  readonly item: StoredItem
+  readonly attempt: PlannedAttempt
+}
+
+/** What steps need from their claimer. */
+export interface StepHost<T> {
+  readonly demand: Demand<T>
+  readonly rule: RetryRule
+  readonly claims: HeldClaims
+  /** @param values for each claim; undefined if its key was deleted. */
+  onClaimed(
+    claims: readonly PlannedClaim<T>[],
+    values: readonly (Uint8Array | undefined)[],
+    token: number,
+  ): void
+  /** Reports a rejected step, and resolves when the next may be sent. */
+  backOff(error: unknown): Promise<void>
+}
+
+/** Sends the steps of one membership. */
+export class Steps<T> implements Settler {
+  readonly membership: Membership
+  readonly keep: KeepOptions | undefined
+  readonly counts = { acked: 0, failed: 0 }
+  /** The step in flight. Never rejects. */
+  running: Promise<void> | undefined
+  readonly #host: StepHost<T>
+  readonly #acks: Ack[] = []
+  #report: Partial<WorkerReport> = {}
+  #itemKeep: KeepOptions | undefined
+  #opsMax = OPS_MAX
+  #stepMs = 0
+  #isScheduled = false
+  #isBackingOff = false
+  /** While a step is planned: the number of items that it can claim. */
+  #room: number | undefined
+  #enqueueCount = 0
+
+  constructor(membership: Membership, host: StepHost<T>, keep: KeepOptions | undefined) {
+    this.membership = membership
+    this.keep = keep
+    this.#host = host
+    onAbort(membership.signal, () => this.#endAcks('given-up'))
+  }
+
+  /** Returns how many items the next step would claim. */
+  getRoom(): number {
+    if (this.#room !== undefined) return this.#room
+    return this.running || !this.#mayClaim
+      ? 0
+      : Math.min(this.#host.demand.count(), this.#opsMax >> 1)
+  }
+
+  ack(ack: Omit<Ack, 'resolve'>): Promise<GuardedOutcome> {
+    if (this.#isBackingOff || !this.membership.alive) return Promise.resolve('rejected')
+    this.schedule()
+    return new Promise((resolve) => this.#acks.push({ ...ack, resolve }))
+  }
+
+  /** Sends a step if there is anything to write, after the handlers that return in this turn. */
+  schedule(): void {
+    if (this.#isScheduled || this.running || this.#room !== undefined) return
+    this.#isScheduled = true
+    this.membership.session.client.clock.soon(() => {
+      this.#isScheduled = false
+      this.running ??= runInCleanContext(() => this.#start())?.then(() => {
+        this.running = undefined
+        this.schedule()
+      })
+    })
+  }
+
+  get #mayClaim(): boolean {
+    return !this.membership.isPaused && !this.#host.claims.isRefunding && !this.#isBackingOff
+  }
+
+  #endAcks(outcome: GuardedOutcome): void {
+    for (const ack of this.#acks.splice(0)) ack.resolve(outcome)
+  }
+
+  #start(): Promise<void> | undefined {
+    const { offers, dispatcher, alive, isReady } = this.membership
+    if (!alive || !isReady) return undefined
+    const plan = new StepPlan(this.#opsMax, this.#acks)
+    const room =
+      this.#mayClaim && !this.#hasOwnNews(plan)
+        ? Math.min(this.#host.demand.count(plan.acks), this.#opsMax >> 1)
+        : 0
+    this.#room = room
+    dispatcher?.assign()
+    this.#room = undefined
+    const direct = offers.takeDirect()
+    plan.addClaims(direct.length > 0 ? direct : offers.written, room)
+    this.#giveBack(direct.slice(plan.used.length))
+    const { takers, free } = this.#host.demand.plan(plan.acks, plan.claims.length)
+    const report = this.#createReport(plan, free)
+    const isSame = (['held', 'free', 'slots'] as const).every(
+      (name) => report[name] === this.#report[name],
+    )
+    if (
+      this.#isBackingOff ||
+      (isSame && plan.acks.length + plan.used.length === 0 && !offers.needsReport)
+    ) {
+      if (direct.length > 0) dispatcher?.assign()
+      return undefined
+    }
+    this.#acks.splice(0, plan.acks.length)
+    return this.#send(plan, this.#planClaims(plan, takers), report)
+  }
+
+  /**
+   * A single handler must find an urgent item that it has just enqueued. The watch may not have
+   * reported that yet, so the next claim waits for the acknowledgement.
+   */
+  #hasOwnNews({ acks }: StepPlan): boolean {
+    const before = this.#enqueueCount
+    this.#enqueueCount = countEnqueues(this.membership.session.client, this.membership.keys)
+    return (
+      acks.length > 0 &&
+      before !== this.#enqueueCount &&
+      this.#host.demand.getSize().concurrency === 1
+    )
+  }
+
+  #createReport({ acks, claims, used }: StepPlan, free: number): WorkerReport {
+    const { concurrency, prefetch } = this.#host.demand.getSize()
+    const held = this.#host.claims.size - acks.length + claims.length
+    const heldMs = Math.max(
+      ...acks.map((ack) => (ack.consumer ? ack.heldMs : Number.POSITIVE_INFINITY)),
+    )
+    const trips = Math.floor((AHEAD_TRIPS * (this.#stepMs + 1)) / (heldMs + this.#stepMs + 1))
+    const ahead =
+      acks.length > 0
+        ? Math.min(AHEAD_MAX, concurrency * trips)
+        : claims.length > 0
+          ? this.#report.ahead
+          : 0
+    const mark = used.at(-1)?.mark ?? this.#report
+    for (const { item } of claims) this.#itemKeep = item.record.terms?.keep ?? this.#itemKeep
+    return {
+      owner: this.membership.session.owner,
+      slots: Math.max(concurrency + prefetch, held + free),
+      held,
+      free,
+      prefetch: prefetch || undefined,
+      ahead: ahead || undefined,
+      term: mark.term,
+      used: mark.used,
+      acked: this.counts.acked + acks.length,
+      failed: this.counts.failed || undefined,
+      keep: (this.keep ?? this.#itemKeep) && { ...this.#itemKeep, ...this.keep },
+    }
+  }
+
+  #planClaims({ claims }: StepPlan, takers: readonly Taker<T>[]): PlannedClaim<T>[] {
+    const {
+      id: worker,
+      session: { client },
+      reportKey,
+    } = this.membership
+    const holder = { worker, sinceMs: client.clock.wall() }
+    const nonce = worker.slice(0, 8) + reportKey.revision.toString(36)
+    return claims.map(({ item }, i) => {
+      const { record, revision } = item
+      const attempt = planAttempt(
+        record,
+        this.#host.rule.getAttemptsMax(record),
+        takers[i]?.mode,
+        nonce,
+      )
+      Object.assign(attempt.record, holder, { revision })
+      return { item, attempt, ...takers[i] }
+    })
+  }
+
+  #createTxn(
+    plan: StepPlan,
+    claims: readonly PlannedClaim<T>[],
+    value: WorkerReport,
+  ): SequencedTxn {
+    const { keys } = this.membership
+    const { acks } = plan
+    const conditions = [
+      ...this.#listOfferConditions(plan),
+      ...[...acks, ...claims].map(({ item }) => isUnchanged(item)),
+    ]
+    const writes = [
+      ...acks.flatMap(({ ops }) => ops),
+      ...claims.map(({ item, attempt }) =>
+        op.put(keys.in('v2/held', item.id), encodeRecord(attempt.record)),
+      ),
+      ...claims.map(({ item }) => op.delete(item.key)),
+      ...createGroupDepartures(
+        keys,
+        acks.map(({ item }) => item.record.group),
+      ),
+    ]
+    const reads = claims.flatMap(({ item }) =>
+      hasInlineValue(item.record) ? [] : keys.in('value', item.id),
+    )
+    return { value, conditions, writes, reads }
+  }
+
+  #listOfferConditions({ claims: [first] }: StepPlan): Compare[] {
+    return first
+      ? [...first.conditions, compare(this.membership.keys.one('live/paused')).missing()]
+      : []
+  }
+
+  async #send(
+    plan: StepPlan,
+    claims: readonly PlannedClaim<T>[],
+    report: WorkerReport,
+  ): Promise<void> {
+    const { membership } = this
+    const {
+      reportKey,
+      offers,
+      session: { client },
+    } = membership
+    const beganMs = client.clock.now()
+    offers.needsReport = false
+    try {
+      const kvs = await reportKey.commit(this.#createTxn(plan, claims, report))
+      if (kvs !== undefined) {
+        this.#stepMs = client.clock.now() - beganMs
+        this.#report = report
+        offers.shift(plan.used)
+        for (const ack of plan.acks) ack.resolve('done')
+        const values = claims.map(({ item }) => readInlineValue(item.record) ?? kvs.shift()?.value)
+        return this.#host.onClaimed(claims, values, reportKey.revision)
+      }
+      if (reportKey.revision === 0) {
+        membership.lose('deleted')
+        // An earlier request may have been applied before the key was deleted.
+        reportKey.isInDoubt = true
+      }
+      await this.#sortOutChanges(plan)
+    } catch (error) {
+      this.#acks.unshift(...plan.acks)
+      this.#onRejected(error, claims, plan.acks.length)
+    }
+    offers.needsReport = true
+    this.#giveBack(plan.used)
+  }
+
+  /** Finds out which conditions of a step have failed, so that the next does without them. */
+  async #sortOutChanges(plan: StepPlan): Promise<void> {
+    const { offers, session, signal } = this.membership
+    const { acks, claims } = plan
+    const checks = [
+      ...[...acks, ...claims].map(({ item }) => [isUnchanged(item)]),
+      this.#listOfferConditions(plan),
+    ]
+    const txn = session.client
+      .txn()
+      .then(...checks.map((conditions) => op.txn({ compare: conditions })))
+    const { responses } = await retryUntilAborted(session.client, signal, () =>
+      txn.commit(limitToSession(session)),
+    )
+    signal.throwIfAborted()
+    const holds = responses.map(hasSucceeded)
+    for (const [i, claim] of claims.entries()) claim.isOutdated = !holds[acks.length + i]
+    for (const [i, ack] of acks.entries()) if (!holds[i]) ack.resolve('rejected')
+    this.#acks.unshift(...acks.filter((_, i) => holds[i]))
+    if (holds.at(-1)) return
+    if (plan.used[0] === offers.written[0]) offers.end()
+    // The dispatcher in this process is about to hear of the change.
+    else if (plan.used[0]?.mark === undefined)
+      await sleep(session.client.clock, REFUSED_RETRY_MS, signal)
+  }
+
+  #onRejected(error: unknown, claims: readonly PlannedClaim<T>[], ackCount: number): void {
+    const { membership } = this
+    const { isInDoubt } = membership.reportKey
+    // An acknowledgement may also use the lease of its result.
+    if (hasCode(error, 'lease-not-found') && ackCount === 0)
+      membership.session.lose('expired', error)
+    if (isInDoubt) {
+      for (const { item, attempt } of claims)
+        this.#host.claims.abandon(membership, item.id, attempt)
+      membership.lose('expired')
+    }
+    if (!membership.alive) return void this.#endAcks('given-up')
+    if (isTooLarge(error) && claims.length + ackCount > 1) {
+      this.#opsMax = Math.max(2, Math.floor(0.7 * this.#opsMax))
+      return
+    }
+    // Each is sent on its own. That only deletes, which even a full database allows.
+    this.#endAcks('rejected')
+    if (ackCount > 0) return
+    this.#isBackingOff = true
+    void this.#host.backOff(error).then(() => {
+      this.#isBackingOff = false
+      this.schedule()
+    })
+  }
+
+  #giveBack(offered: readonly OfferedItem[]): void {
+    this.membership.dispatcher?.giveBack(
+      offered.flatMap(({ item, mark, isOutdated }) => (mark || isOutdated ? [] : item)),
+    )
+  }
+}
