@@ -99,6 +99,7 @@ export type {
   QueuedItem,
   QueueSummary,
   ServiceSummary,
+  ShownValue,
 } from './inspect/summaries.js'
 export { Election, type ElectionValue, Leadership } from './leadership/election.js'
 export {

@@ -3,10 +3,7 @@
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/core/errors.js'
 import { findRevisionAt, readKeptHistory } from '../../recipes/inspect/kept-history.js'
-import { Reader } from '../../recipes/inspect/reader.js'
-import type { InspectorPage } from '../../recipes/inspect/summaries.js'
 import { countOf } from '../../recipes/inspect/wording.js'
-import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 
@@ -27,13 +24,13 @@ export const queries = {
   async queueItems(context: Context, params: Params) {
     const path = params.text('path')
     const options = { ...toPage(context, params), limit: ITEMS_PER_PAGE }
-    return addHex(context, path, await context.inspector.items(`./${path}`, options))
+    return context.inspector.items(`./${path}`, options)
   },
 
   async deadLetters(context: Context, params: Params) {
     const path = params.text('path')
     const options = { ...toPage(context, params), limit: ITEMS_PER_PAGE }
-    return addHex(context, path, await context.inspector.deadLetters(`./${path}`, options))
+    return context.inspector.deadLetters(`./${path}`, options)
   },
 
   /** States of a queue in the 15 minutes before the shown moment, oldest first. None on etcd. */
@@ -111,22 +108,4 @@ async function readSample({ client, inspector, request }: Context, path: string,
     if (hasCode(error, 'compacted')) return []
     throw error
   }
-}
-
-/** Replaces the values that are not UTF-8 with their bytes in hexadecimal. */
-async function addHex<T extends { readonly id: string; readonly value: string | undefined }>(
-  { client, prefix, read }: Context,
-  path: string,
-  page: InspectorPage<T>,
-) {
-  const keys = new QueueKeys(path)
-  const found = await new Reader(client, prefix, read).readEach(page.items, ({ id, value }) =>
-    value?.includes('\uFFFD') ? [[keys.in('value', id)]] : [],
-  )
-  const items = page.items.map((item, i) => {
-    const bytes = found[i]![0]?.kvs[0]?.value
-    const isHex = bytes !== undefined && !Buffer.from(item.value!).equals(bytes)
-    return { ...item, isHex, value: isHex ? Buffer.from(bytes).toString('hex') : item.value }
-  })
-  return { ...page, items }
 }

@@ -11,6 +11,15 @@ import { toSemaphoreName, toSemaphorePath } from './semaphores.js'
 export interface Slice {
   readonly limit: number
   readonly after: string | undefined
+  /** Text that a row must contain, in lower case. */
+  readonly filter?: string | undefined
+}
+
+/** Whether one of the texts passes the filter. */
+export function passesFilter({ filter }: Slice, ...texts: (string | undefined)[]): boolean {
+  return (
+    !filter || texts.some((text) => typeof text === 'string' && text.toLowerCase().includes(filter))
+  )
 }
 
 /** A part of a list, and where the next part starts. */

@@ -19,6 +19,8 @@ import {
   Semaphore,
   UnrecoverableError,
 } from '../index.js'
+import { QueueKeys } from '../queue/store/keys.js'
+import { createReleasedPutOps, ReleasedKeys } from '../queue/upgrade/released-keys.js'
 import { type Found, Reader } from './reader.js'
 
 jest.setTimeout(30_000)
@@ -107,7 +109,7 @@ subject('Inspector', (server) => {
     const lease = await client.lease.grant(60)
     await client.kv.put(`go/${lease.id.toString(16)}`, '', { lease })
     track(new Queue(client, 'q')).consume(() => {})
-    await waitForKeys(client, 'q/live/consumer/', 1)
+    await waitForKeys(client, 'q/status/worker/', 1)
     await waitForKeys(client, 'conclave/leaders/', 1)
     const { revision } = await client.kv.put('plain/m-config', 'x')
     for (const at of [{}, { revision }]) {
@@ -204,7 +206,7 @@ subject('Inspector', (server) => {
     await mails.pause()
     await new Queue(server.client, 'plain/q').enqueue(1)
     expect(await readAllPages((page) => inspect().queues(page))).toMatchObject([
-      { name: 'mails', depth: 4, inflight: 1, dead: 1, paused: true, oldestMs: anyTime },
+      { name: 'mails', depth: 4, inflight: 1, dead: 1, paused: true, oldestMs: expect.any(Number) },
       { name: 'plain/q', depth: 1, consumers: 0, paused: false },
     ])
     expect(await readAllPages((page) => inspect().items('mails', page))).toMatchObject([
@@ -223,7 +225,26 @@ subject('Inspector', (server) => {
     await using queue = new Queue(server.client, 'retried')
     await queue.enqueue(1)
     await (await queue.receive()).nack({ delayMs: 3_600_000 })
-    expect((await inspect().queues()).items).toMatchObject([{ oldestMs: anyTime }])
+    expect((await inspect().queues()).items).toMatchObject([{ oldestMs: expect.any(Number) }])
+  })
+
+  test('shows the items of released versions beside newer ones', async () => {
+    const { client } = server
+    const keys = new QueueKeys('old')
+    const record = { priority: 0, place: 0, attempts: 0, bytes: 1, text: '1' }
+    for (const id of ['b', 'a'])
+      await client
+        .txn()
+        .then(...createReleasedPutOps(keys, id, record))
+        .commit()
+    await client.kv.put(new ReleasedKeys(keys).claim('b'), '{"owner":"web-1"}')
+    expect((await inspect().queues()).items).toMatchObject([{ name: 'old', depth: 2, inflight: 1 }])
+    await new Queue(client, 'old').enqueue('x'.repeat(600), { id: 'c' })
+    expect(await readAllPages((page) => inspect().items('old', page))).toMatchObject([
+      { id: 'b', state: 'inflight', owner: 'web-1' },
+      { id: 'a', state: 'ready', value: '1' },
+      { id: 'c', value: expect.stringContaining('xxx') },
+    ])
   })
 
   test('reads few items of each queue on a page', async () => {
@@ -236,7 +257,10 @@ subject('Inspector', (server) => {
     const { items } = await inspect().queues()
     const found = await Promise.all(readMany.mock.results.map(({ value }) => value as Found[]))
     readMany.mockRestore()
-    expect(items).toMatchObject([{ oldestMs: anyTime }, { oldestMs: anyTime }])
+    expect(items).toMatchObject([
+      { oldestMs: expect.any(Number) },
+      { oldestMs: expect.any(Number) },
+    ])
     expect(found.flat().flatMap(({ kvs }) => kvs).length).toBeLessThan(150)
   })
 

@@ -15,10 +15,13 @@ import { REQUEST_NAMES } from '../core/session/options.js'
 import type { Cron } from '../cron/cron.js'
 import type { RunRecord } from '../cron/store/records.js'
 import type { DeadLetter } from '../queue/manage/dead-letters.js'
-import type { Queue } from '../queue/queue.js'
+import { Queue } from '../queue/queue.js'
+import type { QueueKeys } from '../queue/store/keys.js'
 import type { Listed, Slice } from './catalog.js'
 import { JobReader } from './jobs.js'
 import { LockReader } from './locks.js'
+import { listDead } from './queue/dead.js'
+import { listItems } from './queue/items.js'
 import { QueueReader } from './queues.js'
 import { Reader } from './reader.js'
 import { ServiceReader } from './services.js'
@@ -32,6 +35,7 @@ import type {
   QueuedItem,
   QueueSummary,
   ServiceSummary,
+  ShownValue,
 } from './summaries.js'
 
 /** Options for an {@link Inspector}. */
@@ -203,24 +207,37 @@ export class Inspector {
     return new QueueReader(this.#read(name, options)).get(name)
   }
 
-  /** Lists the items of a queue, oldest first; by id if there are more than 10,000. */
+  /**
+   * Lists the items of a queue, oldest first, then those that wait for their group. With more than
+   * 10,000, they come by state, and about in the order of delivery.
+   */
   async items(queue: string, options: InspectListOptions = {}): Promise<InspectorPage<QueuedItem>> {
-    checkNotEmpty(queue, 'queue')
-    return this.#list(options, (reader, slice) => new QueueReader(reader).listItems(queue, slice))
+    return this.#listIn(queue, options, listItems)
   }
 
   /** Lists the dead letters of a queue, by id. Values of up to 16 KiB are included as text. */
   async deadLetters(
     queue: string,
     options: InspectListOptions = {},
-  ): Promise<InspectorPage<DeadLetter<string>>> {
-    checkNotEmpty(queue, 'queue')
-    return this.#list(options, (reader, slice) => new QueueReader(reader).listDead(queue, slice))
+  ): Promise<InspectorPage<DeadLetter<string> & ShownValue>> {
+    return this.#listIn(queue, options, listDead)
   }
 
   /** Returns a `Queue` with the JSON codec, to pause or purge it, or to requeue its dead letters. */
   async openQueue(name: string, options: RequestOptions = {}): Promise<Queue<unknown>> {
-    return new QueueReader(this.#read(name, options, REQUEST_NAMES)).open(name)
+    const keys = await new QueueReader(this.#read(name, options, REQUEST_NAMES)).resolve(name)
+    return new Queue(this.client, keys.name)
+  }
+
+  #listIn<T>(
+    queue: string,
+    options: InspectListOptions,
+    list: (reader: Reader, keys: QueueKeys, slice: Slice) => Promise<Listed<T>>,
+  ): Promise<InspectorPage<T>> {
+    checkNotEmpty(queue, 'queue')
+    return this.#list(options, async (reader, slice) =>
+      list(reader, await new QueueReader(reader).resolve(queue), slice),
+    )
   }
 
   #read(name: string, options: InspectOptions, names: Known<string> = READ_NAMES): Reader {

@@ -27,6 +27,9 @@ export interface Found {
 /** Options that read the oldest keys first. */
 export const OLDEST = { sort: 'createRevision', order: 'ascending' } as const
 
+/** Options that only count keys. */
+export const COUNT = { countOnly: true } as const
+
 /** Reads per transaction. etcd allows 128. */
 const READS_MAX = 100
 

@@ -103,12 +103,14 @@ export interface QueueSummary {
   /** Number of claimed items. */
   readonly inflight: number
   readonly dead: number
+  /** Number of done and cancelled items that the option `keep.done` has kept. */
+  readonly finished: number
   /** Number of processes that consume it. */
   readonly consumers: number
   readonly paused: boolean
   /**
    * When the oldest item was enqueued, or became due for its first attempt. Undefined if none has
-   * been due, or the time is unknown, as on etcd. Very long queues are sampled.
+   * been due, or the time is unknown. Long queues are sampled.
    */
   readonly oldestMs: number | undefined
   /**
@@ -118,13 +120,27 @@ export interface QueueSummary {
   readonly error?: string | undefined
 }
 
+/** The value of an item, without its codec. */
+export interface ShownValue {
+  /** The stored value as text. Undefined if it is larger than 16 KiB, or was not kept. */
+  readonly value: string | undefined
+  /** Its bytes in hexadecimal; absent if they are UTF-8. */
+  readonly valueHex?: string
+}
+
 /** An item in a queue. */
-export interface QueuedItem extends WaitingItem {
+export interface QueuedItem extends WaitingItem, ShownValue {
   readonly state: 'ready' | 'delayed' | 'inflight'
-  /** Undefined if unknown, as on etcd. */
+  /** By the producer's clock. On etcd, undefined for a requeued item or one of version 0.2. */
   readonly enqueuedMs: number | undefined
   /** The consumer that has claimed it. */
   readonly owner: string | undefined
-  /** The stored value as text. Undefined if it is larger than 16 KiB. */
-  readonly value: string | undefined
+  /** Set until it gets its group's turn. */
+  readonly waitsForGroup?: boolean
+  /** Set if it was cancelled, and its handler has not ended yet. */
+  readonly isCancelled?: boolean
+  /** The last progress value of the running attempt. */
+  readonly progress?: unknown
+  /** Why the progress value could not be stored. */
+  readonly problem?: string
 }

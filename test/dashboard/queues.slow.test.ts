@@ -69,11 +69,11 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       const queue = createQueue('mails')
       await addDeadLetters(queue, ['failed'])
       await queue.enqueueMany(Array.from({ length: 20 }, (_, i) => ({ value: `mail ${i}` })))
-      await queue.enqueue('ab', { id: 'binary', delayMs: 3_600_000 })
-      await shop().client.kv.put(
-        new QueueKeys(queue.name).in('value', 'binary'),
-        Uint8Array.of(255, 0),
-      )
+      const codec = { encode: () => Uint8Array.of(255, 0), decode: String }
+      await new Queue(shop().client, queue.name, { codec }).enqueue('', {
+        id: 'binary',
+        delayMs: 3_600_000,
+      })
       const read = () => shop().inspector.queue('mails')
       const page = await open('queues?name=mails')
       const items = page.getByRole('region', { name: 'Items' })

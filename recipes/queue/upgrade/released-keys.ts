@@ -39,6 +39,11 @@ export class ReleasedKeys {
   }
 }
 
+/** Returns the name of the queue that a released key belongs to. */
+export function findReleasedQueueName(key: string): string | undefined {
+  return /^(.*[^/])\/live\/(?:item|claim|consumer)\/[^/]+$/s.exec(key)?.[1]
+}
+
 /** The value of a claim or of a consumer. */
 export interface ReleasedHolder {
   readonly owner?: string

@@ -6,30 +6,30 @@ import { abbreviate } from '../../text/format.js'
 
 interface Valued {
   readonly value: string | undefined
-  readonly isHex: boolean
+  readonly valueHex?: string | undefined
 }
 
 /** The id, for a table. A generated one fits on a line. */
 export function IdCell({ id }: { id: string }) {
   return (
-    <code style={{ display: 'block', minWidth: `${Math.min(id.length, 24)}ch` }}>
+    <code style={{ display: 'block', minWidth: `${Math.min(id.length, 32)}ch` }}>
       <Name text={id} />
     </code>
   )
 }
 
 /** The start of the value, for a table. */
-export function ValueCell({ value, isHex }: Valued) {
+export function ValueCell({ value, valueHex }: Valued) {
   if (value === undefined) return <Muted>over 16 KiB, or deleted</Muted>
   return (
     <code>
-      {isHex && <Badge>hex</Badge>} <Name text={abbreviate(value, 80)} />
+      {valueHex && <Badge>hex</Badge>} <Name text={abbreviate(valueHex ?? value, 80)} />
     </code>
   )
 }
 
 /** The whole value, as it is stored. */
-export function ValueSection({ value, isHex }: Valued) {
+export function ValueSection({ value, valueHex }: Valued) {
   if (value === undefined) return <Muted>The value is over 16 KiB, or was deleted.</Muted>
-  return <Section title={isHex ? 'Value in hexadecimal' : 'Value'} text={value} />
+  return <Section title={valueHex ? 'Value in hexadecimal' : 'Value'} text={valueHex ?? value} />
 }
