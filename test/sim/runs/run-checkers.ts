@@ -95,7 +95,12 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
     () => checkDoubleBarriers(material.visits, storeHistory),
     () => checkGroups(material.groups, storeHistory),
     () => checkSwaps(material.swaps, storeHistory.events),
-    () => checkQueues(material.queues, storeHistory.events, QUEUE_ATTEMPTS_MAX),
+    () =>
+      checkQueues(material.queues, storeHistory.events, QUEUE_ATTEMPTS_MAX, {
+        applied: replayed.applied,
+        driftMax: evidence.plan.clockDriftMax,
+        aheadMsMax: evidence.plan.stutter?.aheadMsMax ?? 0,
+      }),
     // Jobs named `once-<n>` run a single time. The workload may move that time back.
     () =>
       checkCron(material.cronCalls, {

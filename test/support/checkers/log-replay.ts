@@ -46,14 +46,18 @@ export interface LogReplay {
   readonly storeHistory: StoreHistory
   /** Differences between the members and the model. */
   readonly violations: Violation[]
+  /** The entry that created each revision. */
+  readonly applied: readonly CommittedEntry[]
 }
 
 /** Replays commands in log order, from the first entry of the cluster. */
 export function replayLog(committed: readonly CommittedEntry[]): LogReplay {
   const replay = new LogReplayer()
   const violations: Violation[] = []
+  const applied: CommittedEntry[] = []
   for (const entry of committed) {
     const message = replay.replayEntry(entry)
+    while (applied.length <= replay.revision) applied.push(entry)
     if (message === undefined || violations.length === VIOLATIONS_MAX) continue
     const at = `entry ${entry.index} of term ${entry.term}`
     violations.push({
@@ -61,7 +65,7 @@ export function replayLog(committed: readonly CommittedEntry[]): LogReplay {
       message: `${at}: ${describeValue(entry.command)}: ${message}`,
     })
   }
-  return { storeHistory: replay.storeHistory, violations }
+  return { storeHistory: replay.storeHistory, violations, applied }
 }
 
 /** Replays entries one by one. */
@@ -101,6 +105,10 @@ class LogReplayer {
     if (!expected.ok)
       return `was rejected because of the quota, but should have been rejected as ${expected.error}`
     return compareResults(result, { ok: false, error: 'noSpace' })
+  }
+
+  get revision(): number {
+    return this.#model.revision
   }
 
   get storeHistory(): StoreHistory {

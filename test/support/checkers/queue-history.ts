@@ -1,56 +1,59 @@
 /**
  * Derives the history of each queue item from the events of the store: when it was created,
- * claimed, acknowledged, returned, and so on.
+ * claimed, acknowledged, returned, and so on. It shares no code with the queue.
  */
 
 import { EventType } from '../../../client/wire/generated/kv.js'
+import type { QueueLimits } from '../../../recipes/queue/store/limits.js'
+import type { ItemRecord } from '../../../recipes/queue/store/records.js'
 import type { ModelEvent } from '../model/model.js'
 
-/** A change to a queue item. */
-export interface ItemEvent {
-  readonly revision: number
+/** An item at one revision. */
+interface ItemState {
   readonly id: string
+  /** Its key, without the name of the queue. */
+  key: string
+  record: ItemRecord
+  /** Revision of the claim, or 0 if there is none. */
+  token: number
+  /** Whether the last claim found the item cancelled or without attempts, and so may only end it. */
+  isEnding: boolean
+  /** Whether any of its records has been marked as cancelled. */
+  isCancelled: boolean
+  readonly createRevision: number
+  /** Revision of the last write. */
+  changedAt: number
+}
+
+/** A change to a queue item, and the item after it. If a claim has ended, `token` still names it. */
+export interface ItemEvent extends Readonly<ItemState> {
+  readonly revision: number
   readonly kind:
     | 'created'
     | 'requeued'
     | 'claimed'
+    /** It was claimed after it had ended, during another claim, or by a worker without a key. */
+    | 'misclaimed'
     | 'acked'
-    /** The consumer returned the item. */
+    /** It went back to the queue during a claim. */
     | 'returned'
-    /** The claim was deleted, but the item was not returned. */
+    /** The key of its worker was deleted. */
     | 'lost'
-    /** The record was written without a change of the claim, for example to take an attempt back. */
+    /** It was written or moved without a change of the claim. */
     | 'rewritten'
-    /** The item became a dead letter. */
+    /** It became a dead letter. */
     | 'dead'
-    | 'vanished'
-  /** Create revision of the claim, or 0 if there is none. */
-  readonly token: number
-  /** Number of attempts so far, including this one. */
-  readonly attempts: number
+    /** Its dead letter was deleted. */
+    | 'purged'
+    /** It was deleted without a claim, or after it was marked as cancelled. */
+    | 'removed'
   /** Whether the attempt may be repeated with the same number if its worker crashes. */
   readonly isRepeatable: boolean
   /** For a claim: earlier items that were skipped by the only consumer. */
   readonly passedOver: readonly string[]
+  /** The stored limits. `rate` is the same object for as long as it is unchanged. */
+  readonly limits: QueueLimits
 }
-
-interface Item {
-  readonly id: string
-  readonly createRevision: number
-  priority: number
-  place: number
-  attempts: number
-  /** How the current attempt runs, according to the record. */
-  mode: string | undefined
-  isDelayed: boolean
-  /** Revision of the last change to the item or its claim. */
-  changedAt: number
-  /** Whether the last change made the item ready to be claimed. */
-  isReady: boolean
-  token: number
-}
-
-const KEY = /^live\/(item|claim|consumer)\/(.+)$|^(dead)\/(.+)$/
 
 /** Replays a queue: all keys under `<name>/`. */
 export function replayQueue(
@@ -58,155 +61,151 @@ export function replayQueue(
   events: readonly ModelEvent[],
   attemptsMax: number,
 ): ItemEvent[] {
-  const history = new QueueReplayer(attemptsMax)
+  const replayer = new QueueReplayer(attemptsMax)
   const prefix = `${name}/`
-  const queueEvents = events.filter(({ kv }) => kv.key.startsWith(prefix))
-  for (let from = 0; from < queueEvents.length; ) {
-    const { revision } = queueEvents[from]!
-    let to = from
-    while (queueEvents[to]?.revision === revision) to++
-    history.replayRevision(
+  const revisions = new Map<number, Changes>()
+  for (const { revision, type, kv } of events) {
+    if (!kv.key.startsWith(prefix)) continue
+    const text = type === EventType.PUT ? Buffer.from(kv.value).toString() : null
+    revisions.set(
       revision,
-      queueEvents.slice(from, to).map((event) => toChange(event, prefix)),
+      (revisions.get(revision) ?? new Map()).set(kv.key.slice(prefix.length), text),
     )
-    from = to
   }
-  return history.events
+  for (const [revision, changes] of revisions) replayer.replayRevision(revision, changes)
+  return replayer.events
 }
 
-interface Change {
-  readonly kind: string | undefined
-  readonly id: string
-  readonly isPut: boolean
-  readonly text: string
-  readonly lease: bigint
-}
-
-function toChange({ type, kv }: ModelEvent, prefix: string): Change {
-  const [, live, liveId, dead, deadId] = KEY.exec(kv.key.slice(prefix.length)) ?? []
-  const text = Buffer.from(kv.value ?? []).toString()
-  const isPut = type === EventType.PUT
-  return { kind: live ?? dead, id: liveId ?? deadId ?? '', isPut, text, lease: kv.lease }
-}
+/** The new value of each key that one transaction has changed; null if it was deleted. */
+type Changes = Map<string, string | null>
+type Put = Pick<ItemState, 'id' | 'key' | 'record'>
 
 class QueueReplayer {
   readonly events: ItemEvent[] = []
   readonly #attemptsMax: number
-  readonly #items = new Map<string, Item>()
-  readonly #consumers = new Set<string>()
-  /** Revision since which there has been at most one consumer. */
+  readonly #items = new Map<string, ItemState>()
+  readonly #dead = new Map<string, ItemState>()
+  readonly #workers = new Set<string>()
+  #limits: QueueLimits = {}
+  #revision = 0
+  /** Revision since which there has been at most one worker. */
   #aloneSince = 0
-  #lastConsumer: string | undefined
 
   constructor(attemptsMax: number) {
     this.#attemptsMax = attemptsMax
   }
 
-  replayRevision(revision: number, changes: readonly Change[]): void {
-    const of = (kind: string, isPut: boolean) =>
-      new Map(changes.filter((c) => c.kind === kind && c.isPut === isPut).map((c) => [c.id, c]))
-    for (const id of of('consumer', true).keys()) {
-      this.#consumers.add(id)
-      // The new consumer's copy of the queue may still have the key of the one before it.
-      if (id !== (this.#lastConsumer ?? id)) this.#aloneSince = revision
-      this.#lastConsumer = id
+  replayRevision(revision: number, changes: Changes): void {
+    this.#revision = revision
+    if (this.#workers.size > 1) this.#aloneSince = revision
+    const puts: Put[] = []
+    for (const [key, text] of changes) {
+      const ending = key.slice(key.lastIndexOf('/') + 1)
+      if (key === 'status/limits') this.#setLimits(JSON.parse(text ?? '{}'))
+      else if (key.startsWith('status/worker/')) this.#replayWorker(ending, text !== null)
+      else if (key.startsWith('v2/') && text !== null) {
+        const record: ItemRecord = JSON.parse(text)
+        puts.push({ id: record.id ?? ending, key, record })
+      }
     }
-    // A consumer claims without waiting for its own key, whose write may be delayed or lost.
-    const claimers = [...of('claim', true).values()].map(({ lease }) => lease.toString(16))
-    const isNewClaimer = claimers.some((id) => id !== (this.#lastConsumer ?? id))
-    if (this.#consumers.size > 1 || isNewClaimer) this.#aloneSince = revision
-    for (const id of of('consumer', false).keys()) this.#consumers.delete(id)
-    const parts = {
-      itemPut: of('item', true),
-      itemGone: of('item', false),
-      claimPut: of('claim', true),
-      claimGone: of('claim', false),
-      deadPut: of('dead', true),
-      deadGone: of('dead', false),
+    const written = new Set(puts.map(({ id }) => id))
+    for (const item of this.#items.values())
+      if (changes.get(item.key) === null && !written.has(item.id)) this.#end(item, changes)
+    for (const [key, item] of this.#dead) {
+      if (changes.get(key) !== null) continue
+      this.#dead.delete(key)
+      if (!written.has(item.id)) this.#add('purged', item)
     }
-    // Find skipped items before the changes of this transaction are applied to the queue.
-    const claimed = [...parts.claimPut.keys()].map((id) => [
-      id,
-      this.#findPassedOver(id, parts.claimPut),
-    ])
-    const passedOver = new Map(claimed as [string, string[]][])
-    const ids = new Set(changes.filter(({ kind }) => kind !== 'consumer').map(({ id }) => id))
-    for (const id of ids) this.#replayItem(revision, id, parts, passedOver.get(id) ?? [])
+    for (const put of puts.sort((a, b) => a.record.place - b.record.place)) this.#put(put, changes)
   }
 
-  #replayItem(
-    revision: number,
-    id: string,
-    parts: Readonly<Record<string, ReadonlyMap<string, Change>>>,
-    passedOver: readonly string[],
-  ): void {
-    const item = this.#items.get(id)
-    const has = (part: string) => parts[part]!.has(id)
-    const addEvent = (kind: ItemEvent['kind']) => {
-      const { token = 0, attempts = 0, mode } = item ?? {}
-      const isRepeatable =
-        mode === 'prefetched' || (mode === 'shared' && attempts >= this.#attemptsMax)
-      this.events.push({ revision, id, kind, token, attempts, isRepeatable, passedOver })
-    }
-    if (has('itemGone')) {
-      if (has('deadPut')) addEvent('dead')
-      else addEvent(has('claimGone') && item !== undefined && item.token > 0 ? 'acked' : 'vanished')
-      this.#items.delete(id)
-      return
-    }
-    if (has('itemPut') && item === undefined) {
-      this.#items.set(id, readItem(id, revision, parts['itemPut']!.get(id)!.text))
-      addEvent(has('deadGone') ? 'requeued' : 'created')
-      return
-    }
-    if (item === undefined) return
-    if (has('itemPut')) Object.assign(item, readRecord(parts['itemPut']!.get(id)!.text))
-    item.changedAt = revision
-    item.isReady = !has('claimPut') && has('itemPut') && !item.isDelayed
-    if (has('claimPut')) {
-      item.token = revision
-      addEvent('claimed')
-    } else if (has('claimGone')) {
-      addEvent(has('itemPut') ? 'returned' : 'lost')
+  #setLimits(limits: QueueLimits): void {
+    const { rate } = this.#limits
+    this.#limits =
+      JSON.stringify(rate) === JSON.stringify(limits.rate) ? { ...limits, rate } : limits
+  }
+
+  #replayWorker(id: string, exists: boolean): void {
+    if (exists) return void this.#workers.add(id)
+    this.#workers.delete(id)
+    for (const item of this.#items.values()) {
+      if (item.token === 0 || item.record.worker !== id) continue
+      this.#add('lost', item)
       item.token = 0
-    } else if (has('itemPut')) addEvent('rewritten')
+    }
+  }
+
+  #end(item: ItemState, changes: Changes): void {
+    this.#items.delete(item.id)
+    const key = `dead/${item.id}`
+    if (changes.get(key)) {
+      this.#dead.set(key, item)
+      this.#add('dead', item)
+    } else this.#add(item.token > 0 && !item.isCancelled ? 'acked' : 'removed', item)
+  }
+
+  #put(put: Put, changes: Changes): void {
+    const [{ id, key, record }, revision] = [put, this.#revision]
+    const before = this.#items.get(id)
+    const item: ItemState = {
+      ...(before ?? { token: 0, isEnding: false, createRevision: revision }),
+      ...put,
+      isCancelled: before?.isCancelled === true || record.isCancelled === true,
+      changedAt: revision,
+    }
+    this.#items.set(id, item)
+    const hasMoved = before !== undefined && changes.get(before.key) === null
+    if (!key.startsWith('v2/held/')) {
+      if (hasMoved || before?.key === key)
+        this.#add(item.token > 0 ? 'returned' : 'rewritten', item)
+      else this.#add(changes.get(`dead/${id}`) === null ? 'requeued' : 'created', item)
+      item.token = 0
+    } else if (before?.key === key && isSameClaim(before.record, record))
+      this.#add('rewritten', item)
+    else {
+      item.token = revision
+      if (!hasMoved || !this.#workers.has(record.worker!)) return void this.#add('misclaimed', item)
+      const attempts = before.record.attempts - Number(this.#isRepeatable(before.record))
+      item.isEnding = item.isCancelled || attempts >= this.#attemptsMax
+      this.#add('claimed', item, this.#findPassedOver(before, changes))
+    }
+  }
+
+  #add(kind: ItemEvent['kind'], item: ItemState, passedOver: readonly string[] = []): void {
+    const [revision, limits] = [this.#revision, this.#limits]
+    const isRepeatable = this.#isRepeatable(item.record)
+    this.events.push({ ...item, revision, kind, isRepeatable, passedOver, limits })
+  }
+
+  #isRepeatable({ lastClaim, attempts }: ItemRecord): boolean {
+    return (
+      lastClaim?.mode === 'prefetched' ||
+      (lastClaim?.mode === 'shared' && attempts >= this.#attemptsMax)
+    )
   }
 
   /**
-   * Returns the items that the only consumer should have claimed before this one. A claim fails if
-   * the item has changed since the consumer read it, so the consumer also knew every item that was
-   * ready before this one's last change.
+   * Returns the items without a group that the only worker should have claimed before this one. A
+   * claim fails if the item has changed since the dispatcher read it, so the dispatcher also knew
+   * every item that was ready before this one's last change.
    */
-  #findPassedOver(id: string, together: ReadonlyMap<string, Change>): string[] {
-    const item = this.#items.get(id)
-    if (item === undefined || this.#aloneSince >= item.changedAt) return []
+  #findPassedOver(item: ItemState, changes: Changes): string[] {
+    if (item.record.group !== undefined || this.#aloneSince >= item.changedAt) return []
     return [...this.#items.values()]
-      .filter((one) => one.isReady && one.token === 0 && one.attempts < this.#attemptsMax)
-      .filter((one) => one.changedAt <= item.changedAt && !together.has(one.id))
-      .filter((one) => goesBefore(one, item))
+      .filter((one) => one.key.startsWith('v2/ready/') && !changes.has(one.key))
+      .filter((one) => one.changedAt <= item.changedAt && goesBefore(one, item))
       .map((one) => one.id)
   }
 }
 
-function goesBefore(a: Item, b: Item): boolean {
-  const order = b.priority - a.priority || a.createRevision - b.createRevision || a.place - b.place
+function isSameClaim(before: ItemRecord, { worker, lastClaim }: ItemRecord): boolean {
+  return before.worker === worker && (!lastClaim || lastClaim.nonce === before.lastClaim?.nonce)
+}
+
+function goesBefore(a: ItemState, b: ItemState): boolean {
+  const order =
+    b.record.priority - a.record.priority ||
+    a.createRevision - b.createRevision ||
+    a.record.place - b.record.place
   return order < 0
-}
-
-function readItem(id: string, revision: number, text: string): Item {
-  const read = readRecord(text)
-  const isReady = !read.isDelayed
-  return { id, createRevision: revision, changedAt: revision, isReady, token: 0, ...read }
-}
-
-function readRecord(text: string) {
-  const record = JSON.parse(text) as {
-    readonly priority: number
-    readonly place: number
-    readonly attempts: number
-    readonly delayMs?: number
-    readonly lastClaim?: { readonly mode: string }
-  }
-  const { priority, place, attempts, delayMs = 0, lastClaim } = record
-  return { priority, place, attempts, mode: lastClaim?.mode, isDelayed: delayMs > 0 }
 }

@@ -22,10 +22,47 @@ export interface DeliveryRecord {
    * arrived.
    */
   ack: 'done' | 'lost' | undefined
+  /** What the handler returned, or the message that it threw. Unique for each delivery. */
+  output?: string
+}
+
+/** A call to `cancel`. */
+export interface CancelRecord {
+  readonly queue: string
+  readonly id: string
+  /** What it returned; undefined without a response. */
+  isCancelled?: boolean
+}
+
+/** The outcome of `run` or `result`. */
+export interface ResultRecord {
+  readonly queue: string
+  readonly id: string
+  /** True time of the call, in milliseconds. */
+  readonly askedMs: number
+  /** `lost`: the item has failed because its worker crashed. */
+  readonly outcome: 'done' | 'failed' | 'lost' | 'cancelled' | 'not-found'
+  /** The result, or the message of the failure. */
+  readonly output?: string
 }
 
 /** All records about queues in one run. */
-export interface QueueMaterial {
-  readonly enqueues: readonly EnqueueRecord[]
-  readonly deliveries: readonly DeliveryRecord[]
+export class QueueMaterial {
+  readonly enqueues: EnqueueRecord[] = []
+  readonly deliveries: DeliveryRecord[] = []
+  readonly cancels: CancelRecord[] = []
+  readonly results: ResultRecord[] = []
 }
+
+/** The times of a run. */
+export interface QueueTiming {
+  /** By revision: the true times between which it was first applied, in milliseconds. */
+  readonly applied: readonly { readonly startedAtMs: number; readonly atMs: number }[]
+  /** Maximum relative deviation of a client's clock rate. */
+  readonly driftMax: number
+  /** Maximum jump of a client's clock, in milliseconds. */
+  readonly aheadMsMax: number
+}
+
+/** Reports that an item violates a rule. */
+export type ReportViolation = (rule: string, id: string, message: string) => void

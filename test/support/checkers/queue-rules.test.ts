@@ -1,12 +1,17 @@
 /**
- * The queue checker detects each violation and accepts correct histories. Q1 to Q6 are the rules in
+ * The queue checker detects each violation and accepts correct histories. Q1 to Q11 are the rules in
  * queue-rules.ts.
  */
 
 import { describe, expect, test } from '@jest/globals'
 import { EventType } from '../../../client/wire/generated/kv.js'
 import type { ModelEvent } from '../model/model.js'
-import type { DeliveryRecord, EnqueueRecord } from './queue-record.js'
+import {
+  type DeliveryRecord,
+  type EnqueueRecord,
+  QueueMaterial,
+  type ResultRecord,
+} from './queue-record.js'
 import { checkQueues } from './queue-rules.js'
 
 const ATTEMPTS_MAX = 2
@@ -15,68 +20,79 @@ const ATTEMPTS_MAX = 2
 class Log {
   readonly events: ModelEvent[] = []
   #revision = 1
-  #lease = 0n
+  readonly #items = new Map<string, { key: string; record: object }>()
 
-  /** Sets the lease of the keys in the following steps. */
-  useLease(lease: bigint): this {
-    this.#lease = lease
-    return this
-  }
-
-  create(id: string, more: { priority?: number; delayMs?: number } = {}): this {
-    return this.#step({ [`live/item/${id}`]: item(0, more) })
+  create(id: string, more: object = {}): this {
+    const folder = 'group' in more ? 'group' : 'delayMs' in more ? 'later' : 'ready'
+    this.#items.delete(id)
+    return this.write(folder, [id], { priority: 0, place: 0, attempts: 0, ...more })
   }
 
   claim(attempts: number, ...ids: string[]): this {
-    const puts = ids.flatMap((id) => [
-      [`live/claim/${id}`, '{}'],
-      [`live/item/${id}`, item(attempts)],
-    ])
-    return this.#step(Object.fromEntries(puts))
+    const lastClaim = { mode: 'alone', nonce: this.#revision }
+    return this.write(
+      'held',
+      ids,
+      { attempts, worker: 'w', lastClaim },
+      { 'status/worker/w': '{}' },
+    )
   }
 
   ack(id: string): this {
-    return this.#step({}, `live/claim/${id}`, `live/item/${id}`)
+    return this.#step({}, this.#items.get(id)!.key)
   }
 
   returnItem(id: string, attempts: number): this {
-    return this.#step({ [`live/item/${id}`]: item(attempts) }, `live/claim/${id}`)
+    return this.write('ready', [id], { attempts, lastClaim: undefined })
   }
 
   loseClaim(id: string): this {
-    return this.#step({}, `live/claim/${id}`)
+    return this.write('ready', [id], {}, {}, ['status/worker/w'])
   }
 
   makeDead(id: string): this {
-    return this.#step({ [`dead/${id}`]: '{}' }, `live/item/${id}`, `live/claim/${id}`)
-  }
-
-  vanish(id: string): this {
-    return this.#step({}, `live/item/${id}`)
+    return this.#step({ [`dead/${id}`]: '{}' }, this.#items.get(id)!.key)
   }
 
   consumer(id: string): this {
-    return this.#step({ [`live/consumer/${id}`]: '{}' })
+    return this.#step({ [`status/worker/${id}`]: '{}' })
   }
 
   leave(id: string): this {
-    return this.#step({}, `live/consumer/${id}`)
+    return this.#step({}, `status/worker/${id}`)
+  }
+
+  limit(limits: object): this {
+    return this.#step({ 'status/limits': JSON.stringify(limits) })
+  }
+
+  write(
+    folder: string,
+    ids: string[],
+    changes: object,
+    puts: Record<string, string> = {},
+    deletes: string[] = [],
+  ): this {
+    for (const id of ids) {
+      const [before, key] = [this.#items.get(id), `v2/${folder}/${id}`]
+      const record = { ...before?.record, ...changes }
+      if (before && before.key !== key) deletes.push(before.key)
+      puts[key] = JSON.stringify(record)
+      this.#items.set(id, { key, record })
+    }
+    return this.#step(puts, ...deletes)
   }
 
   #step(puts: Record<string, string>, ...deletes: string[]): this {
     const revision = ++this.#revision
     const event = (type: EventType, key: string, value = '') => {
-      const kv = { key: `q/${key}`, value: Buffer.from(value), lease: this.#lease }
+      const kv = { key: `q/${key}`, value: Buffer.from(value) }
       this.events.push({ revision, type, kv: kv as unknown as ModelEvent['kv'], prev: undefined })
     }
     for (const [key, value] of Object.entries(puts)) event(EventType.PUT, key, value)
     for (const key of deletes) event(EventType.DELETE, key)
     return this
   }
-}
-
-function item(attempts: number, more: object = {}): string {
-  return JSON.stringify({ priority: 0, place: 0, attempts, ...more })
 }
 
 function enqueued(id: string, outcome: EnqueueRecord['outcome'] = 'done'): EnqueueRecord {
@@ -92,9 +108,19 @@ function given(
   return { process: 'c', queue: 'q', id, token, attempt, ack }
 }
 
-function checked(log: Log, enqueues: EnqueueRecord[], deliveries: DeliveryRecord[]) {
-  const material = { enqueues, deliveries }
-  return checkQueues(material, log.events, ATTEMPTS_MAX).map(({ rule }) => rule)
+function checked(
+  log: Log,
+  enqueues: EnqueueRecord[],
+  deliveries: DeliveryRecord[],
+  more: Partial<QueueMaterial> = {},
+) {
+  const material = { ...new QueueMaterial(), enqueues, deliveries, ...more }
+  const applied = Array.from({ length: 20 }, (_, i) => ({ startedAtMs: 100 * i, atMs: 100 * i }))
+  return checkQueues(material, log.events, ATTEMPTS_MAX, {
+    applied,
+    driftMax: 0,
+    aheadMsMax: 0,
+  }).map(({ rule }) => rule)
 }
 
 /** Item a is created at revision 2, claimed at 3 and acknowledged at 4. */
@@ -117,13 +143,14 @@ describe('the queue checker', () => {
       .loseClaim('a')
       .claim(2, 'a')
       .loseClaim('a')
+      .claim(2, 'a')
       .makeDead('a')
     expect(checked(lost, [enqueued('a')], [given('a', 3, 1, 'lost'), given('a', 5, 2)])).toEqual([])
   })
 
   test('detects Q1: an item is never created, vanishes, or is acknowledged without a delivery', () => {
     expect(checked(new Log(), [enqueued('a')], [])).toEqual(['queue Q1'])
-    const vanished = new Log().create('a').vanish('a')
+    const vanished = new Log().create('a').ack('a')
     expect(checked(vanished, [enqueued('a')], [])).toEqual(['queue Q1'])
     expect(checked(done(), [enqueued('a')], [])).toEqual(['queue Q1'])
     expect(checked(done(), [enqueued('a', 'failed')], [given('a', 3)])).toEqual(['queue Q1'])
@@ -177,15 +204,73 @@ describe('the queue checker', () => {
     expect(checked(both, [], [given('a', 4), given('b', 4)])).toEqual([])
     const others = new Log().consumer('1').consumer('2').create('a').create('b').claim(1, 'b')
     expect(checked(others, [], [given('b', 6)])).toEqual([])
-    const successor = new Log().consumer('1').create('a').create('b').leave('1').consumer('2')
-    expect(checked(successor.claim(1, 'b'), [], [given('b', 7)])).toEqual([])
+  })
+
+  const rulesOf = (log: Log, ...deliveries: DeliveryRecord[]) =>
+    checked(log, [enqueued('a')], deliveries)
+  const claimed = () => new Log().create('a').claim(1, 'a')
+
+  test('ends a claim with the key of its worker, and no sooner', () => {
+    expect(rulesOf(claimed().leave('w').ack('a'), given('a', 3))).toEqual(['queue Q1'])
+    expect(rulesOf(claimed().write('ready', ['a'], {}))).toEqual(['queue Q4'])
+  })
+
+  test('detects Q5: an exhausted item is delivered, or a dead letter had no last attempt', () => {
+    const last = () => claimed().loseClaim('a').claim(2, 'a')
+    expect(rulesOf(last().loseClaim('a').claim(2, 'a'), given('a', 7, 2))).toEqual(['queue Q5'])
+    expect(rulesOf(last().makeDead('a'))).toEqual(['queue Q5'])
+  })
+
+  test('detects Q7: an item overtakes a retry, or a dead letter that holds its group', () => {
+    const retried = (holdsGroup = false) =>
+      new Log()
+        .create('a', { group: 'g', terms: { holdsGroup } })
+        .create('b', { group: 'g' })
+        .claim(1, 'a')
+        .returnItem('a', 1)
+    expect(rulesOf(retried().claim(1, 'b'))).toEqual(['queue Q7'])
+    expect(rulesOf(retried().limit({ groupConcurrency: 2 }).claim(1, 'b'))).toEqual([])
+    const afterDead = (holds: boolean) =>
+      rulesOf(retried(holds).claim(2, 'a').makeDead('a').claim(1, 'b'), given('a', 6, 2))
+    expect([afterDead(false), afterDead(true)]).toEqual([[], ['queue Q7']])
   })
 
   test.each([
-    [0xan, ['queue Q6']],
-    [0xbn, []],
-  ])('counts a claim as a consumer even before its key exists: lease %s', (lease, rules) => {
-    const log = new Log().consumer('a').create('x').create('y').useLease(lease).claim(1, 'y')
-    expect(checked(log, [], [given('y', 5)])).toEqual(rules)
+    [{ concurrency: 1 }, ['queue Q8']],
+    [{ rate: { limit: 1, intervalMs: 101 } }, ['queue Q9']],
+    [{ concurrency: 2, rate: { limit: 1, intervalMs: 100 } }, []],
+  ])('checks two claims in 100 ms against %j', (limits, rules) => {
+    expect(
+      rulesOf(new Log().limit(limits).create('a').create('b').claim(1, 'a').claim(1, 'b')),
+    ).toEqual(rules)
+  })
+
+  test.each<['ack' | 'makeDead', ResultRecord['outcome'], string, string[]]>([
+    ['ack', 'done', 'last', []],
+    ['ack', 'done', 'first', ['queue Q10']],
+    ['ack', 'cancelled', '', ['queue Q10']],
+    ['makeDead', 'failed', 'last', []],
+    ['makeDead', 'failed', 'first', ['queue Q10']],
+    ['makeDead', 'lost', '', ['queue Q10']],
+  ])('after %s, checks the result %s %s', (end, outcome, output, rules) => {
+    const log = claimed().loseClaim('a').claim(2, 'a')[end]('a')
+    const deliveries = [
+      { ...given('a', 3), output: 'first' },
+      { ...given('a', 5, 2), output: 'last' },
+    ]
+    const results = [{ queue: 'q', id: 'a', askedMs: 0, outcome, output }]
+    expect(checked(log, [], deliveries, { results })).toEqual(rules)
+  })
+
+  test('detects Q11: a cancellation has no effect, or the item is delivered again', () => {
+    const more = { cancels: [{ queue: 'q', id: 'a', isCancelled: true }] }
+    expect(checked(done(), [], [given('a', 3)], more)).toEqual(['queue Q11'])
+    const log = claimed()
+      .write('held', ['a'], { isCancelled: true })
+      .loseClaim('a')
+      .claim(1, 'a')
+      .ack('a')
+    expect(checked(log, [], [given('a', 3)], more)).toEqual([])
+    expect(checked(log, [], [given('a', 6)], more)).toEqual(['queue Q11'])
   })
 })

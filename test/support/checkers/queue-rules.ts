@@ -2,7 +2,7 @@
  * Checks queues: compares the results of producers and consumers with the items in the store.
  *
  * - *Q1*: no item is lost: an acknowledged enqueue creates the item, which leaves the queue only
- *   when its consumer acknowledges it or when it becomes a dead letter;
+ *   when its consumer acknowledges it, when it becomes a dead letter, or when it is cancelled;
  * - *Q2*: an item is created once, however often its enqueue is sent;
  * - *Q3*: an item is acknowledged at most once, and an acknowledgement that was reported to a
  *   consumer is in the log with that consumer's claim;
@@ -11,7 +11,13 @@
  * - *Q5*: attempts are counted correctly, and no item becomes a dead letter before its last
  *   attempt;
  * - *Q6*: a single consumer gets items by priority, and items of equal priority in the order of the
- *   log.
+ *   log;
+ * - *Q7*: an item is claimed only while fewer than `groupConcurrency` earlier items of its group are
+ *   unfinished, which includes dead letters that hold the group;
+ * - *Q8*: no claim exceeds the limit `concurrency`;
+ * - *Q9*: no interval has more claims than the limit `rate`;
+ * - *Q10*: a result is what the acknowledged attempt returned, or the last failure;
+ * - *Q11*: a cancelled item is not delivered by a later claim.
  *
  * Two processes may work on one item at the same time while one of them is paused; only one can
  * acknowledge it (Q3).
@@ -20,23 +26,40 @@
 import type { ModelEvent } from '../model/model.js'
 import type { Violation } from './operation.js'
 import { type ItemEvent, replayQueue } from './queue-history.js'
-import type { DeliveryRecord, EnqueueRecord, QueueMaterial } from './queue-record.js'
+import { checkConcurrency, checkGroupOrder, checkRate } from './queue-limits.js'
+import type {
+  CancelRecord,
+  DeliveryRecord,
+  EnqueueRecord,
+  QueueMaterial,
+  QueueTiming,
+  ReportViolation,
+  ResultRecord,
+} from './queue-record.js'
 
 /**
  * Checks all rules. @param attemptsMax maximum number of attempts per item, the same for all
  * consumers. @returns the violations.
  */
 export function checkQueues(
-  { enqueues, deliveries }: QueueMaterial,
+  { enqueues, deliveries, cancels, results }: QueueMaterial,
   events: readonly ModelEvent[],
   attemptsMax: number,
+  timing: QueueTiming,
 ): Violation[] {
   const names = new Set([...enqueues, ...deliveries].map(({ queue }) => queue))
   return [...names].flatMap((name) => {
-    const checker = new QueueChecker(name, replayQueue(name, events, attemptsMax), attemptsMax)
+    const history = replayQueue(name, events, attemptsMax)
+    const checker = new QueueChecker(name, history, attemptsMax)
+    const isOwn = ({ queue }: { queue: string }) => queue === name
     checker.checkItems()
-    checker.checkEnqueues(enqueues.filter(({ queue }) => queue === name))
-    checker.checkDeliveries(deliveries.filter(({ queue }) => queue === name))
+    checker.checkCancels(cancels.filter(isOwn))
+    checker.checkEnqueues(enqueues.filter(isOwn))
+    checker.checkDeliveries(deliveries.filter(isOwn))
+    checker.checkResults(results.filter(isOwn), deliveries.filter(isOwn), timing)
+    checkGroupOrder(history, checker.report)
+    checkConcurrency(history, checker.report)
+    checkRate(history, timing, checker.report)
     return checker.violations
   })
 }
@@ -62,9 +85,9 @@ class QueueChecker {
   checkItems(): void {
     for (const [id, life] of this.#eventsById) {
       const created = life.filter(({ kind }) => kind === 'created')
-      if (created.length > 1) this.#addViolation('Q2', id, `was created ${created.length} times`)
+      if (created.length > 1) this.report('Q2', id, `was created ${created.length} times`)
       const acked = life.filter(({ kind }) => kind === 'acked')
-      if (acked.length > 1) this.#addViolation('Q3', id, `was acknowledged ${acked.length} times`)
+      if (acked.length > 1) this.report('Q3', id, `was acknowledged ${acked.length} times`)
       for (const [i, event] of life.entries()) this.#checkEvent(event, life[i - 1])
     }
   }
@@ -74,10 +97,10 @@ class QueueChecker {
     for (const { id, outcome, process } of records) {
       const exists = this.#eventsById.has(id)
       if (outcome === 'done' && !exists)
-        this.#addViolation('Q1', id, `was reported as enqueued to ${process}, but never created`)
+        this.report('Q1', id, `was reported as enqueued to ${process}, but never created`)
       const allFailed = records.every((one) => one.id !== id || one.outcome === 'failed')
       if (outcome === 'failed' && exists && allFailed)
-        this.#addViolation(
+        this.report(
           'Q1',
           id,
           `was created, even though ${process} was told that the enqueue failed`,
@@ -85,7 +108,7 @@ class QueueChecker {
     }
     const done = records.filter(({ outcome }) => outcome === 'done')
     for (const id of findDuplicates(done.map((record) => record.id)))
-      this.#addViolation('Q2', id, 'was reported as new twice')
+      this.report('Q2', id, 'was reported as new twice')
   }
 
   /** Checks Q1, Q3 and Q4 for the results of consumers. */
@@ -93,56 +116,104 @@ class QueueChecker {
     const byClaim = new Map(records.map((record) => [`${record.id} ${record.token}`, record]))
     for (const { id, token, attempt, process, ack } of records) {
       const life = this.#eventsById.get(id) ?? []
-      const claim = life.find((event) => event.kind === 'claimed' && event.token === token)
+      const claim = life.find((event) => event.revision === token && event.token === token)
       if (claim === undefined)
-        this.#addViolation('Q4', id, `was delivered to ${process}, which has no claim`)
-      else if (claim.attempts !== attempt)
-        this.#addViolation('Q5', id, `was delivered to ${process} as attempt ${attempt}`)
+        this.report('Q4', id, `was delivered to ${process}, which has no claim`)
+      else if (claim.isCancelled)
+        this.report('Q11', id, `was delivered to ${process} after it was cancelled`)
+      else if (claim.isEnding || claim.record.attempts !== attempt)
+        this.report('Q5', id, `was delivered to ${process} as attempt ${attempt}`)
       const isAcked = life.some((event) => event.kind === 'acked' && event.token === token)
       if (ack === 'done' && !isAcked)
-        this.#addViolation(
+        this.report(
           'Q3',
           id,
           `was acknowledged by ${process} with claim ${token}, but not in the log`,
         )
     }
     for (const key of findDuplicates(records.map(({ id, token }) => `${id} ${token}`)))
-      this.#addViolation('Q4', key, 'was delivered twice with one claim')
+      this.report('Q4', key, 'was delivered twice with one claim')
     for (const [id, life] of this.#eventsById)
-      for (const { kind, token, revision } of life)
-        if (kind === 'acked' && !byClaim.has(`${id} ${token}`))
-          this.#addViolation(
-            'Q1',
+      for (const { kind, token, revision, isEnding } of life) {
+        if (byClaim.has(`${id} ${token}`)) continue
+        if (kind === 'acked')
+          this.report('Q1', id, `was acknowledged at revision ${revision}, but never delivered`)
+        if (kind === 'dead' && !isEnding)
+          this.report(
+            'Q5',
             id,
-            `was acknowledged at revision ${revision}, but never delivered`,
+            `became a dead letter at revision ${revision} without its last attempt`,
           )
+      }
+  }
+
+  /** Checks that exactly the cancelled items are removed: Q1 and Q11. */
+  checkCancels(records: readonly CancelRecord[]): void {
+    for (const [id, life] of this.#eventsById) {
+      const calls = records.filter((one) => one.id === id && one.isCancelled !== false)
+      const removal = life.find(({ kind, isCancelled }) => kind === 'removed' || isCancelled)
+      if (removal && calls.length === 0)
+        this.report('Q1', id, `vanished at revision ${removal.revision}`)
+      if (calls.some(({ isCancelled }) => isCancelled) && !removal)
+        this.report('Q11', id, 'was reported as cancelled, but not in the log')
+      if (life.some(({ kind, isCancelled }) => kind === 'dead' && isCancelled))
+        this.report('Q11', id, 'became a dead letter after it was cancelled')
+    }
+  }
+
+  /** Checks Q10. */
+  checkResults(
+    records: readonly ResultRecord[],
+    deliveries: readonly DeliveryRecord[],
+    { applied }: QueueTiming,
+  ): void {
+    for (const { id, askedMs, outcome, output } of records) {
+      const life = this.#eventsById.get(id) ?? []
+      const isExplained = life.some(({ kind, token, isEnding, record }, i) => {
+        const next = life[i + 1]
+        if (next?.kind === 'requeued' && applied[next.revision]!.atMs < askedMs) return false
+        if (outcome === 'cancelled') return kind === 'removed'
+        if (outcome === 'lost') return kind === 'dead' && isEnding
+        if (outcome === 'not-found')
+          return ['acked', 'removed', 'purged'].includes(kind) && !record.terms?.keepsResult
+        return (
+          kind === (outcome === 'done' ? 'acked' : 'dead') &&
+          deliveries.some((one) => one.id === id && one.token === token && one.output === output)
+        )
+      })
+      if (!isExplained)
+        this.report(
+          'Q10',
+          id,
+          `had the result ${outcome} (${output}), but was ${life.map(({ kind, revision }) => `${kind} @${revision}`).join(', ')}`,
+        )
+    }
   }
 
   #checkEvent(event: ItemEvent, before: ItemEvent | undefined): void {
-    const { kind, id, revision, attempts, passedOver } = event
+    const { kind, id, revision, record, passedOver, isEnding } = event
+    const [{ attempts, lastClaim }, earlier] = [record, before?.record.attempts ?? 0]
     const at = `at revision ${revision}`
-    if (kind === 'vanished') this.#addViolation('Q1', id, `vanished ${at}`)
-    if (kind === 'rewritten' && ![0, 1].includes((before?.attempts ?? 0) - attempts))
-      this.#addViolation('Q5', id, `went from ${before?.attempts} to ${attempts} attempts ${at}`)
-    if (kind === 'claimed') {
-      if (before?.kind === 'claimed' || (before?.kind === 'rewritten' && before.token > 0))
-        this.#addViolation('Q4', id, `was claimed ${at}, but already had a claim`)
-      if (attempts !== (before?.attempts ?? 0) + (before?.isRepeatable ? 0 : 1))
-        this.#addViolation(
-          'Q5',
-          id,
-          `was claimed ${at} as attempt ${attempts} after ${before?.attempts}`,
-        )
-      if (passedOver.length > 0)
-        this.#addViolation('Q6', id, `was claimed ${at} before the earlier items ${passedOver}`)
-    }
-    if (kind === 'dead' && before?.kind === 'lost' && before.isRepeatable)
-      this.#addViolation('Q5', id, `became a dead letter ${at} by an attempt that does not count`)
+    if (kind === 'misclaimed')
+      this.report('Q4', id, `was claimed ${at} by ${record.worker} after it was ${before?.kind}`)
+    // A worker removes the note of its claim, unless that stands for an earlier crash.
+    if (kind === 'returned' && lastClaim && !isEnding && attempts < this.#attemptsMax)
+      this.report('Q4', id, `was taken from a live worker ${at}`)
+    if ((kind === 'rewritten' || kind === 'returned') && ![0, 1].includes(earlier - attempts))
+      this.report('Q5', id, `went from ${earlier} to ${attempts} attempts ${at}`)
+    if (kind === 'claimed' && attempts !== earlier + (before?.isRepeatable || isEnding ? 0 : 1))
+      this.report(
+        event.isCancelled ? 'Q11' : 'Q5',
+        id,
+        `was claimed ${at} as attempt ${attempts} after ${earlier}`,
+      )
+    if (passedOver.length > 0)
+      this.report('Q6', id, `was claimed ${at} before the earlier items ${passedOver}`)
     if (kind === 'dead' && attempts < this.#attemptsMax)
-      this.#addViolation('Q5', id, `became a dead letter ${at} after only ${attempts} attempts`)
+      this.report('Q5', id, `became a dead letter ${at} after only ${attempts} attempts`)
   }
 
-  #addViolation(rule: string, id: string, message: string): void {
+  readonly report: ReportViolation = (rule, id, message) => {
     this.violations.push({
       rule: `queue ${rule}`,
       message: `item ${id} of ${this.#name} ${message}`,

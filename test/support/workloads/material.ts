@@ -14,7 +14,7 @@ import type {
   Proclamation,
 } from '../checkers/lock-record.js'
 import type { Violation } from '../checkers/operation.js'
-import type { DeliveryRecord, EnqueueRecord } from '../checkers/queue-record.js'
+import { QueueMaterial } from '../checkers/queue-record.js'
 import type {
   AddRecord,
   NumbersRecord,
@@ -59,10 +59,7 @@ export class Material {
   }
   /** Records of double barriers. */
   readonly visits: DoubleBarrierRecord[] = []
-  readonly queues = {
-    enqueues: [] as EnqueueRecord[],
-    deliveries: [] as DeliveryRecord[],
-  }
+  readonly queues = new QueueMaterial()
   readonly groups = { stays: [] as GroupMemberRecord[], views: [] as GroupObserverRecord[] }
   /** Calls to cron handlers. */
   readonly cronCalls: CronCall[] = []
