@@ -81,11 +81,12 @@ function createRequeue(
   keys: QueueKeys,
   { id, dead, revision }: Located,
   place: number,
+  atMs: number,
 ): ItemWrites | undefined {
   const letter = parseDeadRecord(dead)
   if (letter === undefined) return undefined
   const { priority, bytes, error, group, terms } = letter
-  const record = { id, priority, place, attempts: 0, bytes, error, group, terms }
+  const record = { id, priority, place, attempts: 0, bytes, atMs, error, group, terms }
   // Like those of an enqueue, the positions of one transaction are in the order of their places.
   const position = createPosition(
     priority,
@@ -205,7 +206,8 @@ export class DeadLetters<T> {
     return this.#removeAll(options, this.#purge)
   }
 
-  readonly #requeue: Change = (found, { place }) => createRequeue(this.#keys, found, place)
+  readonly #requeue: Change = (found, { place }) =>
+    createRequeue(this.#keys, found, place, this.#client.clock.wall())
 
   readonly #purge: Change = (found) => found.dead && createDeadRemoval(this.#keys, found)
 
