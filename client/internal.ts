@@ -44,6 +44,7 @@ export {
   type LockKind,
   type QueueReading,
   recipeTelemetry,
+  type TraceFields,
 } from './telemetry/recipe-observer.js'
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'

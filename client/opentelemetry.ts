@@ -32,6 +32,9 @@ import { nodeClock } from './host/clock-node.js'
 import { checkOptionsObject } from './kv/request-checks.js'
 import { SPAN_STATUS_ERROR } from './telemetry/activity-span.js'
 import { observeRecipes } from './telemetry/observe-recipes.js'
+import type { OpenTelemetryApi } from './telemetry/queue-traces.js'
+
+export type { OpenTelemetryApi }
 
 /** Options for {@link instrument}. */
 export interface InstrumentOptions {
@@ -39,6 +42,11 @@ export interface InstrumentOptions {
   readonly tracerProvider?: TracerProvider
   /** Records metrics. Default: none. */
   readonly meterProvider?: MeterProvider
+  /**
+   * The module `@opentelemetry/api`. With it and a `tracerProvider`, each item of a queue carries up
+   * to 1 KiB of context from the global propagator to its handler. Default: handlers start a trace.
+   */
+  readonly api?: OpenTelemetryApi
 }
 
 const INSTRUMENTATION_NAME = 'conclave'
@@ -52,29 +60,34 @@ const BOUNDARIES_SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10]
  * Starts recording spans and metrics for all clients and recipes in this process.
  *
  * @example
- * import { metrics, trace } from '@opentelemetry/api'
+ * import * as api from '@opentelemetry/api'
  * import { instrument } from 'conclave/opentelemetry'
  *
  * const stop = instrument({
- *   tracerProvider: trace.getTracerProvider(),
- *   meterProvider: metrics.getMeterProvider(),
+ *   tracerProvider: api.trace.getTracerProvider(),
+ *   meterProvider: api.metrics.getMeterProvider(),
+ *   api,
  * })
  *
  * @returns a function that stops recording.
- * @throws {ConclaveError} `invalid-argument`: neither provider is set.
+ * @throws {ConclaveError} `invalid-argument`: neither provider is set, or `api` is something else.
  */
 export function instrument(options: InstrumentOptions): () => void {
   checkOptionsObject(options, 'instrument()')
-  const { tracerProvider, meterProvider } = options
+  const { tracerProvider, meterProvider, api } = options
   if (tracerProvider === undefined && meterProvider === undefined)
     throw invalidArgument('instrument() needs a tracerProvider, a meterProvider or both.')
   if (tracerProvider !== undefined)
     checkFunction(tracerProvider?.getTracer, 'getTracer of the tracerProvider')
   if (meterProvider !== undefined)
     checkFunction(meterProvider?.getMeter, 'getMeter of the meterProvider')
+  if (api !== undefined && !(api?.context && api.propagation && api.trace && api.ROOT_CONTEXT))
+    throw invalidArgument(
+      "The option api must be the whole module: import * as api from '@opentelemetry/api'.",
+    )
   const tracer = tracerProvider?.getTracer(INSTRUMENTATION_NAME)
   const meter = meterProvider?.getMeter(INSTRUMENTATION_NAME)
-  const stops = [observeCalls(tracer, meter), observeRecipes(tracer, meter)]
+  const stops = [observeCalls(tracer, meter), observeRecipes(tracer, meter, api)]
   if (meter !== undefined) stops.push(...countNotices(meter))
   return () => {
     for (const stop of stops.splice(0)) stop()

@@ -1,13 +1,33 @@
 /** The OpenTelemetry span of a recipe's activity. */
 
 import { AsyncResource } from 'node:async_hooks'
-import type { Attributes, Span, SpanOptions, SpanStatusCode, Tracer } from '@opentelemetry/api'
+import type {
+  Attributes,
+  Context,
+  Span,
+  SpanOptions,
+  SpanStatusCode,
+  Tracer,
+} from '@opentelemetry/api'
 import { nodeClock } from '../host/clock-node.js'
-import { messageOf } from '../thrown-value.js'
+import { messageOf, readProperty } from '../thrown-value.js'
 import type { Activity, ActivitySubject } from './recipe-observer.js'
 
 /** The value of `SpanStatusCode.ERROR`, since only types are imported from OpenTelemetry. */
 export const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2
+
+/** What a span takes from the work that has caused its activity. */
+export interface SpanOrigin {
+  readonly options: SpanOptions
+  readonly parent: Context | undefined
+}
+
+/** Sets the status of a span, and `error.type` to the code or else the name of the error. */
+export function markFailed(span: Span, error: unknown): void {
+  const names = [readProperty(error, 'code'), readProperty(error, 'name')]
+  span.setAttribute('error.type', names.find((name) => typeof name === 'string') ?? '_OTHER')
+  span.setStatus({ code: SPAN_STATUS_ERROR, message: messageOf(error) })
+}
 
 /**
  * A tracer can make a span active only when it starts it. So the span starts when the activity runs
@@ -17,27 +37,34 @@ export class ActivitySpan implements Activity {
   readonly #tracer: Tracer
   readonly #name: string
   readonly #options: SpanOptions
+  readonly #parent: Context | undefined
   readonly #startedAtMs = nodeClock.wall()
   readonly #context = new AsyncResource('conclave.activity')
   #span: Span | undefined
 
-  constructor(tracer: Tracer, subject: ActivitySubject) {
+  constructor(tracer: Tracer, subject: ActivitySubject, origin?: SpanOrigin) {
     this.#tracer = tracer
     this.#name = `conclave.${subject.type}`
     // Background work does not belong to the request that happened to start its recipe.
-    this.#options = { attributes: describe(subject), root: !subject.type.startsWith('lock.') }
+    const root = !subject.type.startsWith('lock.')
+    const attributes = { ...describe(subject), ...origin?.options.attributes }
+    this.#options = { root, ...origin?.options, attributes }
+    this.#parent = origin?.parent
   }
 
   run<T>(work: () => T): T {
     if (this.#span !== undefined) return work()
-    return this.#tracer.startActiveSpan(this.#name, this.#options, (span) => {
+    const call = (span: Span) => {
       this.#span = span
       return work()
-    })
+    }
+    return this.#parent
+      ? this.#tracer.startActiveSpan(this.#name, this.#options, this.#parent, call)
+      : this.#tracer.startActiveSpan(this.#name, this.#options, call)
   }
 
   fail(error: unknown): void {
-    this.#getSpan().setStatus({ code: SPAN_STATUS_ERROR, message: messageOf(error) })
+    markFailed(this.#getSpan(), error)
   }
 
   end(outcome: string): void {

@@ -4,6 +4,7 @@ import type { Meter, Tracer } from '@opentelemetry/api'
 import type { Clock } from '../host/clock.js'
 import { ActivitySpan } from './activity-span.js'
 import { MetricLabels } from './metric-labels.js'
+import { type OpenTelemetryApi, QueueTraces } from './queue-traces.js'
 import { RecipeGauges } from './recipe-gauges.js'
 import { type ActivitySubject, addRecipeObserver, type DroppedTicks } from './recipe-observer.js'
 
@@ -11,11 +12,17 @@ import { type ActivitySubject, addRecipeObserver, type DroppedTicks } from './re
 const BOUNDARIES_SECONDS = [0.001, 0.005, 0.025, 0.1, 0.5, 1, 5, 15, 60, 300, 1800, 7200, 86_400]
 
 /** Starts recording. Returns a function that stops it; spans that have started still end. */
-export function observeRecipes(tracer: Tracer | undefined, meter: Meter | undefined): () => void {
+export function observeRecipes(
+  tracer: Tracer | undefined,
+  meter: Meter | undefined,
+  api: OpenTelemetryApi | undefined,
+): () => void {
   const metrics = meter && new RecipeMetrics(meter)
+  const queues = tracer && new QueueTraces(tracer, api)
   const remove = addRecipeObserver({
     start(clock, subject) {
-      const span = tracer && new ActivitySpan(tracer, subject)
+      const origin = subject.type === 'queue.handler' ? queues?.findOrigin(subject) : undefined
+      const span = tracer && new ActivitySpan(tracer, subject, origin)
       const record = metrics?.start(clock, subject)
       return {
         run: (work) => (span === undefined ? work() : span.run(work)),
@@ -26,6 +33,7 @@ export function observeRecipes(tracer: Tracer | undefined, meter: Meter | undefi
         },
       }
     },
+    traceSend: (subject, send) => queues?.send(subject, send) ?? send(),
     track: (source) => metrics?.gauges.track(source),
     countDropped: (ticks) => metrics?.countDropped(ticks),
   })

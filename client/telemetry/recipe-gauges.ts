@@ -91,7 +91,7 @@ export class RecipeGauges {
         readings.raise(this.#gauges.overdue, this.#labels.ofJob(source.name, handler), ms / 1000)
       return
     }
-    // A consumer has a copy of the queue; a producer has to ask the cluster.
+    // A consumer's reading includes the depth, which must not be added twice.
     if (source.type === 'producer' && this.#sources.has(`consumer ${source.name}`)) return
     const reading = await source.read()
     if (reading !== undefined) this.#addQueue(readings, this.#labels.ofQueue(source.name), reading)

@@ -25,10 +25,25 @@ export type ActivitySubject = { readonly name: string } & (
       readonly type: 'queue.handler'
       readonly id: string
       readonly attempt: number
-      /** Undefined if the item became ready before the observer was added. */
+      /** Undefined if the item has no time, as those from version 0.2. */
       readonly waitedMs: number | undefined
+      readonly trace?: TraceFields | undefined
     }
 )
+
+/** One call to the handler of a queue. */
+export type HandlerSubject = Extract<ActivitySubject, { type: 'queue.handler' }>
+
+/** The context of a trace as a propagator writes it, such as `traceparent` and `baggage`. */
+export type TraceFields = Readonly<Record<string, string>>
+
+/** One call that adds `count` items to the queue `name`, and resolves with a `T`. */
+export interface SendSubject<T> {
+  readonly name: string
+  readonly count: number
+  /** Returns the id of the first item. */
+  getId(result: T): string
+}
 
 /** Something that a recipe has started and will end. */
 export interface Activity {
@@ -40,7 +55,7 @@ export interface Activity {
   end(outcome: string): void
 }
 
-/** The state of a queue. Only a consumer knows more than `depth`. */
+/** The state of a queue. A producer reads only `depth`, which takes one request. */
 export interface QueueReading {
   /** Ready, delayed and claimed items. */
   readonly depth: number
@@ -74,6 +89,11 @@ export interface RecipeObserver {
   /** Adds a source, unless an open one has the same type and name. */
   track(source: StateSource): void
   countDropped(ticks: DroppedTicks): void
+  /**
+   * Calls `send` in a span, with the context to store in its items. The observer of an older copy of
+   * the package lacks this method, and would throw for an unknown activity.
+   */
+  traceSend?<T>(subject: SendSubject<T>, send: (trace?: TraceFields) => Promise<T>): Promise<T>
 }
 
 const observers = shareWithCopies('recipeObservers', new Set<RecipeObserver>())
@@ -110,6 +130,11 @@ function combine(outer: RecipeObserver, inner: RecipeObserver): RecipeObserver {
           for (const activity of both) activity.end(outcome)
         },
       }
+    },
+    traceSend(subject, send) {
+      const sendInner = (first?: TraceFields) =>
+        inner.traceSend?.(subject, (second) => send(second ?? first)) ?? send(first)
+      return outer.traceSend?.(subject, sendInner) ?? sendInner()
     },
     track(source) {
       for (const observer of [outer, inner]) observer.track(source)

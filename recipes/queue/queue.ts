@@ -37,7 +37,7 @@ import { Holders, type QueueParticipant } from './manage/holders.js'
 import { type ItemReport, inspectQueue, type QueueReport, readItem } from './manage/inspect.js'
 import { ItemChanger } from './manage/item-changer.js'
 import { ItemEditor } from './manage/item-editor.js'
-import { METRIC_REQUEST } from './manage/queue-telemetry.js'
+import { METRIC_REQUEST, traceEnqueue } from './manage/queue-telemetry.js'
 import { waitForResult } from './manage/results.js'
 import { storeLimits } from './manage/set-limits.js'
 import {
@@ -175,7 +175,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     const waitsForRoom = readWhenFull(options) === 'wait'
     this.#beginUse()
     const item = createNewItem(this.client, this.#defaults, value, options)
-    return (await this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom))[0]!.id
+    const send = () => this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
+    return (await traceEnqueue(this.name, [item], send))[0]!.id
   }
 
   /**
@@ -246,7 +247,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
       newItems.push(createNewItem(this.client, this.#defaults, item.value, item))
       bytes += newItems[i]!.record.bytes
     }
-    return this.#producer.enqueue(newItems, { signal, timeoutMs }, waitsForRoom)
+    const send = () => this.#producer.enqueue(newItems, { signal, timeoutMs }, waitsForRoom)
+    return traceEnqueue(this.name, newItems, send)
   }
 
   /**
@@ -357,7 +359,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     this.#beginUse()
     const { signal, timeoutMs, ...rest } = options
     const item = createNewItem(this.client, this.#defaults, value, { ...rest, id })
-    await this.#editor.upsert(id, item, this.#producer, { signal, timeoutMs })
+    const send = () => this.#editor.upsert(id, item, this.#producer, { signal, timeoutMs })
+    await traceEnqueue(this.name, [item], send)
   }
 
   /**

@@ -161,9 +161,23 @@ test('a queue shows its depth without a consumer, and its age with one', async (
   expect(await read()).toEqual([3, 1, 22])
   await sim.run(9_000)
   expect(await read()).toEqual([1, 0, 0])
-  expect(recorded('queue.wait.duration')).toEqual(['0', '5'])
+  expect(recorded('queue.wait.duration')).toEqual(['20', '25'])
   expect(recorded('queue.handler.duration')).toEqual(['5 success', '5 failure'])
   expectParent('child', 'conclave.queue.handler')
+})
+
+test('a consumer that has claimed nothing shows the age, also of a requeued dead letter', async () => {
+  const { client } = sim.createInstance('a').worker
+  const first = new Queue<number>(client, 'mails', { attemptsMax: 1 })
+  await sim.settle(first.enqueue(1))
+  await sim.settle(first.receive().then((item) => item.nack()))
+  await sim.settle(first.pause())
+  await sim.run(3_000)
+  await sim.settle(first.dead.requeueAll())
+  await sim.settle(first.close())
+  new Queue(client, 'mails').consume(never)
+  await sim.run(5_000)
+  expect([await gauge('queue.ready'), await gauge('queue.age')]).toEqual([[1], [5]])
 })
 
 test('the alerts use only metrics and labels that are emitted', async () => {

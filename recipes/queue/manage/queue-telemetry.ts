@@ -1,13 +1,16 @@
-/** Reads the depth and age of a queue for metrics. */
+/** Reads the depth and age of a queue for metrics, and adds the trace to new items. */
 
 import { type Keyspace, type Op, op } from '../../../client/index.js'
-import type { QueueReading } from '../../../client/internal.js'
+import { type QueueReading, recipeTelemetry } from '../../../client/internal.js'
+import type { Enqueued } from '../producer/insert-batch.js'
+import type { NewItem } from '../producer/new-item.js'
 import { toRangeAfter } from '../store/key-batches.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createLengthOps } from '../store/locate.js'
 import { formatPriority } from '../store/positions.js'
 import { getFirstKeyValue, sumCounts } from '../store/responses.js'
 import { parseItem } from '../store/stored-item.js'
+
 /** Time limit of a request for a metric, so that a cluster that is down does not delay the others. */
 export const METRIC_REQUEST = { timeoutMs: 2_000 } as const
 /** Upper bound on the priorities whose first item is read for the age. */
@@ -47,4 +50,31 @@ export function measureWaitMs(
   readyMs: number | undefined,
 ): number | undefined {
   return readyMs === undefined ? undefined : Math.max(0, clock.wall() - readyMs)
+}
+
+/**
+ * Calls `send`. If traces are recorded, it first starts a span, and adds its context to the items.
+ *
+ * @param send resolves with an {@link Enqueued} for each item, unless they all have an id.
+ */
+export function traceEnqueue<T>(
+  name: string,
+  items: readonly NewItem[],
+  send: () => Promise<T>,
+): Promise<T> {
+  const { observer } = recipeTelemetry
+  if (observer?.traceSend === undefined) return send()
+  const getId = (result: T) => items[0]!.id ?? (result as Enqueued[])[0]!.id
+  return observer.traceSend({ name, count: items.length, getId }, (trace) => {
+    if (trace === undefined) return send()
+    // Most items of a call share their terms, and a call can have 100,000.
+    const shared = items[0]?.record.terms
+    const traced = { terms: { ...shared, trace } }
+    for (const { record } of items)
+      Object.assign(
+        record,
+        record.terms === shared ? traced : { terms: { ...record.terms, trace } },
+      )
+    return send()
+  })
 }

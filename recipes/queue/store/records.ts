@@ -1,6 +1,7 @@
 /** The values of a queue's keys, encoded as JSON. Values in any other format are ignored. */
 
 import type { Keyspace, KeyValue } from '../../../client/index.js'
+import type { TraceFields } from '../../../client/internal.js'
 import type { BackoffOptions } from '../../core/checks/backoff.js'
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import type { KeepOptions } from './keep.js'
@@ -69,6 +70,8 @@ export interface ItemTerms {
   readonly keepsResult?: boolean | undefined
   /** Whether the group waits while the item is a dead letter. */
   readonly holdsGroup?: boolean | undefined
+  /** The trace that the handler continues. */
+  readonly trace?: TraceFields | undefined
 }
 
 /**

@@ -378,6 +378,7 @@ export class Consumer<T> implements AsyncDisposable {
       id: item.id,
       attempt: item.attempt,
       waitedMs: measureWaitMs(this.#client, delivery.readyMs),
+      trace: claim.record.terms?.trace,
     })
     const start = () => attempt.start(this.#handler)
     void runInCleanContext(() => activity?.run(start) ?? start())

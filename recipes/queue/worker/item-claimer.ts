@@ -112,8 +112,10 @@ export class ItemClaimer<T> {
 
   /** Called whenever the demand, the claims or the offers have changed. */
   update(): void {
-    if (this.#steps?.membership.alive) this.#steps.schedule()
-    else if (!this.#isJoining && !this.#controller.signal.aborted && this.demand.count() > 0)
+    if (this.#steps?.membership.alive) {
+      this.#trackDepth(this.#steps.membership)
+      this.#steps.schedule()
+    } else if (!this.#isJoining && !this.#controller.signal.aborted && this.demand.count() > 0)
       void runInCleanContext(() => this.#join())
   }
 
@@ -210,7 +212,6 @@ export class ItemClaimer<T> {
     })
     const onClaimed: StepHost<T>['onClaimed'] = (planned, values, token) => {
       this.#rejectionCount = 0
-      this.#trackDepth(membership)
       const requested: Delivery<T>[] = []
       for (const [i, one] of planned.entries()) {
         const delivery = this.#accept(steps, one, values[i], token)

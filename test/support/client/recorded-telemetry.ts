@@ -16,7 +16,7 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base'
-import { instrument } from '../../../client/opentelemetry.js'
+import { type InstrumentOptions, instrument } from '../../../client/opentelemetry.js'
 import { cleanups } from '../cleanups.js'
 
 /** One recorded or observed value. */
@@ -28,7 +28,7 @@ export interface Measurement {
 }
 
 /** Starts recording, with OpenTelemetry's tracer and a meter that keeps each measurement. */
-export function recordTelemetry() {
+export function recordTelemetry(options: Pick<InstrumentOptions, 'api'> = {}) {
   const exporter = new InMemorySpanExporter()
   const spanProcessors = [new SimpleSpanProcessor(exporter)]
   const tracerProvider = new BasicTracerProvider({ spanProcessors })
@@ -48,7 +48,7 @@ export function recordTelemetry() {
       callbacks.delete(callback),
   })
   context.setGlobalContextManager(createContextManager())
-  const stop = instrument({ tracerProvider, meterProvider: { getMeter: () => meter } })
+  const stop = instrument({ ...options, tracerProvider, meterProvider: { getMeter: () => meter } })
   cleanups.push(stop, () => context.disable())
   return {
     stop,

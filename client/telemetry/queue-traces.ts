@@ -1,0 +1,111 @@
+/** Continues a trace from a producer to the handler, by OpenTelemetry's conventions for messaging. */
+
+import type {
+  Attributes,
+  Context,
+  ContextAPI,
+  PropagationAPI,
+  SpanKind,
+  SpanOptions,
+  TraceAPI,
+  Tracer,
+} from '@opentelemetry/api'
+import { markFailed, type SpanOrigin } from './activity-span.js'
+import type { HandlerSubject, SendSubject, TraceFields } from './recipe-observer.js'
+
+/** The exports of `@opentelemetry/api` that carry a trace to another process. */
+export interface OpenTelemetryApi {
+  readonly context: Pick<ContextAPI, 'active'>
+  readonly propagation: Pick<PropagationAPI, 'inject' | 'extract'>
+  readonly trace: Pick<TraceAPI, 'getSpanContext' | 'setSpan'>
+  readonly ROOT_CONTEXT: Context
+}
+
+/** The values of `SpanKind`, since only types are imported from OpenTelemetry. */
+const SPAN_KIND_PRODUCER: SpanKind.PRODUCER = 3
+const SPAN_KIND_CONSUMER: SpanKind.CONSUMER = 4
+
+/** Upper bound on the fields as JSON. Each claim and retry of an item writes them again. */
+const TRACE_BYTES_MAX = 1024
+
+/** The spans of queues. Without `api`, items carry no context. */
+export class QueueTraces {
+  readonly #tracer: Tracer
+  readonly #api: OpenTelemetryApi | undefined
+
+  constructor(tracer: Tracer, api: OpenTelemetryApi | undefined) {
+    this.#tracer = tracer
+    this.#api = api
+  }
+
+  /** See `RecipeObserver.traceSend`. */
+  send<T>(
+    { name, count, getId }: SendSubject<T>,
+    send: (trace: TraceFields | undefined) => Promise<T>,
+  ): Promise<T> {
+    const options = { kind: SPAN_KIND_PRODUCER, attributes: describeOperation('send', name) }
+    return this.#tracer.startActiveSpan(`send ${name}`, options, async (span) => {
+      if (count !== 1) span.setAttribute('messaging.batch.message_count', count)
+      const trace = this.#propagate((api) => {
+        const fields = {}
+        api.propagation.inject(api.trace.setSpan(api.context.active(), span), fields)
+        return limitFields(fields)
+      })
+      try {
+        const result = await send(trace)
+        if (count === 1) span.setAttribute('messaging.message.id', getId(result))
+        return result
+      } catch (error) {
+        markFailed(span, error)
+        throw error
+      } finally {
+        span.end()
+      }
+    })
+  }
+
+  /** Makes the span of a handler a child of its producer's span, with a link to it. */
+  findOrigin({ name, id, trace }: HandlerSubject): SpanOrigin {
+    const attributes = { ...describeOperation('process', name), 'messaging.message.id': id }
+    const options: SpanOptions = { kind: SPAN_KIND_CONSUMER, attributes }
+    const parent =
+      trace && this.#propagate((api) => api.propagation.extract(api.ROOT_CONTEXT, trace))
+    const context = parent && this.#api?.trace.getSpanContext(parent)
+    return {
+      parent,
+      options: context ? { ...options, root: false, links: [{ context }] } : options,
+    }
+  }
+
+  /** A propagator that throws costs the trace, but must not stop the item. */
+  #propagate<T>(call: (api: OpenTelemetryApi) => T): T | undefined {
+    try {
+      return this.#api && call(this.#api)
+    } catch {
+      return undefined
+    }
+  }
+}
+
+function describeOperation(operation: 'send' | 'process', queue: string): Attributes {
+  return {
+    'messaging.system': 'conclave',
+    'messaging.operation.name': operation,
+    'messaging.operation.type': operation,
+    'messaging.destination.name': queue,
+  }
+}
+
+/** Drops the longest fields until the rest fits: the ids of a trace are short, and baggage is not. */
+function limitFields(fields: TraceFields): TraceFields | undefined {
+  const sized = Object.entries(fields)
+    .map((field) => ({ field, bytes: Buffer.byteLength(JSON.stringify(field)) }))
+    .sort((a, b) => a.bytes - b.bytes)
+  const kept: [string, string][] = []
+  let totalBytes = 0
+  for (const { field, bytes } of sized) {
+    totalBytes += bytes
+    if (totalBytes <= TRACE_BYTES_MAX) kept.push(field)
+  }
+  return kept.length === 0 ? undefined : Object.fromEntries(kept)
+}
