@@ -40,6 +40,7 @@ test('on a server with low limits, only the call that exceeds them fails', () =>
     expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
     await queue.enqueueMany(range(29).map((i) => ({ value: `${i}` })))
     const items = await queue.claim({ max: 31 })
+    while (items.length < 31) items.push(...(await queue.claim({ max: 31 })))
     expect(items.map(({ value }) => value)).toEqual(['a', 'b', ...range(29).map(String)])
     await Promise.all(items.map((item) => item.ack()))
     expect(await queue.length()).toBe(0)

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { json, op } from '../../client/index.js'
 import {
+  isClaim,
   QueueSimulation,
   type QueueUser,
 } from '../../test/support/simulated-cluster/queue-simulation.js'
@@ -187,7 +188,7 @@ describe('concurrent acknowledgements', () => {
   }
 
   test('share transactions within the limit on operations', async () => {
-    const items = await claim(100)
+    const items = await claim(300)
     expect(await countTxns(() => Promise.all(items.map((item) => item.ack())))).toBe(3)
     expect(await sim.leftovers()).toEqual([])
   })
@@ -207,11 +208,11 @@ describe('concurrent acknowledgements', () => {
     const sent = user.worker.injectFault('Txn', 'held')
     const acks = Promise.allSettled(items.map((item) => item.ack()))
     const deliver = await sim.settle(sent)
-    await sim.settle(user.worker.client.kv.delete(`q/live/claim/${items[2]!.id}`))
+    await sim.settle(user.worker.client.kv.delete(`q/v2/held/${items[2]!.id}`))
     await deliver()
     const errors = (await sim.settle(acks)).map((one) => one.status === 'rejected' && one.reason)
     expect(errors).toEqual([false, false, expect.any(LostError), false])
-    expect((await drain()).sort()).toEqual(['new', 'v2'])
+    expect((await drain()).sort()).toEqual(['new'])
   })
 
   test('fail only for the caller whose operations are invalid', async () => {
@@ -227,18 +228,11 @@ describe('concurrent acknowledgements', () => {
 describe('a consumer with room for several transactions', () => {
   const values = createValues(100)
 
-  test('does not wait for one claim before it sends the next', async () => {
-    await fill(values)
-    const sent = user.worker.injectFault('Txn', 'held')
-    user.queue.consume(() => {}, { concurrency: 100 })
-    expect(await countTxns(() => sent)).toBeGreaterThan(1)
-  })
-
   test.each(['answerLost', 'arrivesLate', 'refused'] as const)(
     'keeps the order after the fault %s',
     async (fault) => {
       await fill(values)
-      const sent = user.worker.injectFault('Txn', fault)
+      const sent = user.worker.injectFault('Txn', fault, isClaim)
       expect(await drain(99)).toEqual(values)
       await sim.settle((await sent)())
       expect(await sim.leftovers()).toEqual([])
@@ -247,7 +241,7 @@ describe('a consumer with room for several transactions', () => {
 
   test('claims no items ahead of a delayed transaction', async () => {
     await fill(values)
-    const sent = user.worker.injectFault('Txn', 'held')
+    const sent = user.worker.injectFault('Txn', 'held', isClaim)
     const tokens: number[] = []
     user.queue.consume(({ fencingToken }) => void tokens.push(fencingToken), { prefetch: 99 })
     const deliver = await sim.settle(sent)
@@ -260,13 +254,12 @@ describe('a consumer with room for several transactions', () => {
 
   test.each([0, 1, 41])('keeps the order if item %i is removed before it is claimed', async (i) => {
     const { id } = (await fill(values))[i]!
-    const sent = user.worker.injectFault('Txn', 'held')
-    const later = user.worker.injectFault('Txn', 'held')
+    const sent = user.worker.injectFault('Txn', 'held', isClaim)
     const items: QueueItem<string>[] = []
     user.queue.consume((item) => void items.push(item), { prefetch: 99 })
-    const deliveries = await sim.settle(Promise.all([sent, later]))
+    const deliver = await sim.settle(sent)
     await sim.settle(user.queue.remove(id))
-    for (const deliver of deliveries) await deliver()
+    await deliver()
     await sim.until('all items are delivered', () => items.length === values.length - 1)
     expect(items.map(({ value }) => value)).toEqual(values.toSpliced(i, 1))
     const tokens = items.map(({ fencingToken }) => fencingToken)
@@ -285,7 +278,7 @@ describe('a consumer with room for several transactions', () => {
 
   test('returns the items of all transactions if it is closed while they are in flight', async () => {
     await fill(values)
-    const sent = user.worker.injectFault('Txn', 'answerLost')
+    const sent = user.worker.injectFault('Txn', 'answerLost', isClaim)
     const consumer = user.queue.consume(() => {}, { concurrency: 100 })
     await sim.settle(sent.then(() => consumer.close()))
     const { ready } = await sim.settle(user.queue.inspect())
@@ -316,9 +309,9 @@ describe('a consumer whose acknowledgement is in flight', () => {
 
   const inspect = () => sim.settle(user.queue.inspect())
 
-  test('claims the next item meanwhile, and starts it after the response', async () => {
+  test('claims the next item with it, and starts it after the response', async () => {
     const { started, deliver } = await delayFirstAck(2)
-    expect((await inspect()).inflight).toHaveLength(3)
+    expect((await inspect()).inflight).toHaveLength(2)
     expect(started).toEqual(['v0', 'v1'])
     await deliver()
     await sim.run(200)
@@ -327,9 +320,9 @@ describe('a consumer whose acknowledgement is in flight', () => {
   })
 
   test('does not ask the other consumers for a larger share', async () => {
-    const putsBefore = user.worker.calls.get('Put') ?? 0
-    await delayFirstAck(2)
-    expect(user.worker.calls.get('Put')).toBe(putsBefore + 1)
+    await (await delayFirstAck(2)).deliver()
+    await sim.run(200)
+    expect((await inspect()).participants).toMatchObject([{ slots: 2, inflight: 2 }])
   })
 
   test('returns that item uncounted if it is closed first', async () => {
@@ -341,16 +334,15 @@ describe('a consumer whose acknowledgement is in flight', () => {
     expect((await inspect()).ready.map(({ attempts }) => attempts)).toEqual(Array(5).fill(0))
   })
 
-  test('has sent it and the next claim in the turn in which its last handler returned', async () => {
+  test('needs one request for it, the other acknowledgements of the turn, and the next claims', async () => {
     await fill(values)
     const finishes: (() => void)[] = []
     user.queue.consume(() => new Promise<void>((end) => finishes.push(end)), { concurrency: 2 })
     await sim.run(2_000)
     const before = user.worker.calls.get('Txn')!
     for (const finish of finishes) finish()
-    // Runs the microtasks, without advancing the virtual clock.
-    await new Promise(setImmediate)
-    expect(user.worker.calls.get('Txn')).toBe(before + 2)
+    await sim.run(200)
+    expect([user.worker.calls.get('Txn'), finishes.length]).toEqual([before + 1, 4])
   })
 
   test('claims nothing if it runs one handler at a time', async () => {

@@ -1,7 +1,7 @@
 /** Queues when requests fail, and when workers crash, pause or are disconnected. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
+import { isClaim, QueueSimulation } from '../../test/support/simulated-cluster/queue-simulation.js'
 import { LostError } from '../index.js'
 
 let sim: QueueSimulation
@@ -86,7 +86,7 @@ describe('a claim', () => {
   test('succeeds and counts as one attempt if the response is lost', async () => {
     const user = sim.createUser('a')
     await sim.enqueue(user, 'x')
-    void user.worker.injectFault('Txn', 'answerLost')
+    void user.worker.injectFault('Txn', 'answerLost', isClaim)
     const item = await sim.receive(user)
     expect([item.value, item.attempt]).toEqual(['x', 1])
     await sim.settle(item.ack())
@@ -96,7 +96,7 @@ describe('a claim', () => {
   test('has no effect if it arrives after another claim', async () => {
     const [a, b] = [sim.createUser('a'), sim.createUser('b')]
     await sim.enqueue(b, 'x')
-    const sent = a.worker.injectFault('Txn', 'arrivesLate')
+    const sent = a.worker.injectFault('Txn', 'arrivesLate', isClaim)
     const controller = new AbortController()
     const waiting = a.queue.receive({ signal: controller.signal })
     const deliver = await sim.settle(sent)
@@ -192,7 +192,7 @@ describe('a worker', () => {
     const held = await sim.settle(waiting)
     const again = b.queue.receive()
     await sim.settle(again)
-    await sim.settle(a.worker.client.kv.delete(`q/live/claim/${held.id}`))
+    await sim.settle(a.worker.client.kv.delete({ prefix: 'q/status/worker/' }))
     const beganMs = sim.now
     expect((await sim.receive(b)).id).toBe(held.id)
     expect(sim.now - beganMs).toBeGreaterThanOrEqual(1_900)

@@ -300,18 +300,18 @@ export const FLEET_ROWS: readonly FleetRow[] = [
       return () => topic.publish('news')
     },
   },
-  // Every consumer and every node hears of all work, although it has not asked to.
   {
     name: 'queue',
     isBurst: true,
     requests: 4,
-    events: perClient(5),
+    events: 5,
     start(client) {
       const queue = new recipes.Queue(client, 'x')
       queue.consume(nothing)
       return () => queue.enqueue('work')
     },
   },
+  // Every node hears of all work, although it has not asked to.
   {
     name: 'cron',
     isBurst: true,

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import {
+  isSettling,
   QueueSimulation,
   type QueueUser,
 } from '../../../test/support/simulated-cluster/queue-simulation.js'
@@ -24,6 +25,9 @@ async function crashOnLastAttempt(): Promise<void> {
   sim.kill(other.worker)
   await sim.run(12_000)
 }
+
+/** Only a large value has a key of its own. */
+const enlargeValue = () => sim.settle(user.queue.replace('order-7', 'x'.repeat(1_000)))
 
 interface Cause {
   readonly prepare?: () => Promise<unknown>
@@ -55,16 +59,18 @@ const CAUSES: Readonly<Record<string, Cause>> = {
   'a crash, if the response is lost': {
     prepare: async () => {
       await crashOnLastAttempt()
-      void user.worker.injectFault('Txn', 'answerLost')
+      void user.worker.injectFault('Txn', 'answerLost', isSettling)
     },
     expected: { value: 'x', failure: { code: 'lost' } },
   },
   'the codec': {
-    prepare: () => sim.settle(user.worker.client.kv.put('q/value/order-7', '{')),
+    prepare: () =>
+      enlargeValue().then(() => sim.settle(user.worker.client.kv.put('q/value/order-7', '{'))),
     expected: { attempts: 2, failure: { code: 'invalid-value' } },
   },
   'a deleted value': {
-    prepare: () => sim.settle(user.worker.client.kv.delete('q/value/order-7')),
+    prepare: () =>
+      enlargeValue().then(() => sim.settle(user.worker.client.kv.delete('q/value/order-7'))),
     expected: { error: expect.stringContaining('deleted') },
   },
 }
@@ -103,6 +109,7 @@ test('requeueAll requeues each dead letter once, even if it dies again at once',
   const handler = () => Promise.reject(new UnrecoverableError(`run ${++runs}`))
   user.queue.consume(handler, { concurrency: 50 })
   await sim.run(2_000)
+  void user.worker.injectFault('Txn', 'held').then((deliverRead) => deliverRead())
   void user.worker.injectFault('Txn', 'answerLost')
   expect(await sim.settle(user.queue.dead.requeueAll())).toBe(250)
   await sim.run(2_000)

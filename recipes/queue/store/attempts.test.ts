@@ -259,7 +259,7 @@ describe('a value that a consumer cannot decode', () => {
     await sim.enqueue(observer, ...'abcdefghij')
     await sim.until('all items have started', () => attempts.length === 10)
     expect([new Set(attempts), await listDead()]).toEqual([new Set([1]), []])
-    for (const old of olds) expect(old.worker.calls.get('Txn')).toBeLessThan(40)
+    for (const old of olds) expect(old.worker.calls.get('Txn')).toBeLessThan(80)
   })
 
   test('fails once no such consumer is left', async () => {

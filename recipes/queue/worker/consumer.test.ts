@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import {
+  isSettling,
   QueueSimulation,
   type QueueUser,
 } from '../../../test/support/simulated-cluster/queue-simulation.js'
@@ -37,7 +38,7 @@ describe('twenty idle consumers', () => {
     await sim.run(3_000)
   })
 
-  test('send one claim and one ack per item, without competing for it', async () => {
+  test('send one offer, one claim and one ack per item, without competing for it', async () => {
     const ITEMS = 100
     const before = users.reduce((sum, user) => sum + txns(user), 0)
     for (let i = 0; i < ITEMS; i++) {
@@ -46,7 +47,7 @@ describe('twenty idle consumers', () => {
     }
     await sim.until('all items are done', () => done.length === ITEMS)
     const transactions = users.reduce((sum, user) => sum + txns(user), 0) - before
-    expect(transactions - 2 * ITEMS).toBeLessThanOrEqual(2)
+    expect(transactions - 3 * ITEMS).toBeLessThanOrEqual(0)
     // Items are assigned in turn, so every consumer gets some.
     expect(Math.min(...shares)).toBe(5)
     expect(Math.max(...shares)).toBe(5)
@@ -146,7 +147,9 @@ describe('a consumer', () => {
       let runs = 0
       const consumer = user.queue.consume(async () => {
         if (++runs > 1) return
-        for (let i = 0; i < 3; i++) void user.worker.injectFault('Txn', 'refused')
+        // An ack that is rejected with its step is sent again on its own.
+        for (let i = 0; i < (fails ? 3 : 6); i++)
+          void user.worker.injectFault('Txn', 'refused', isSettling)
         if (fails) throw new Error('not yet')
       })
       consumer.on('error', (error) => errors.push((error as { code?: string }).code))
@@ -242,7 +245,7 @@ test('the only consumer keeps the order while the key of its lost session still 
   const waiting = user.queue.claim({ max: 2 })
   await sim.run(100)
   const { kv } = producer.worker.client
-  const [key] = (await sim.settle(kv.getAll('q/live/consumer/'))).kvs
+  const [key] = (await sim.settle(kv.getAll('q/status/worker/'))).kvs
   sim.cut(user.worker)
   await sim.run(10_000)
   sim.heal()

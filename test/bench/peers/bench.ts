@@ -32,7 +32,8 @@ const FLAGS = {
   help: { type: 'boolean', short: 'h', default: false },
 } as const
 
-const TITLE = 'One client, which all callers share, with no delay.'
+const TITLE =
+  'One process, with no delay. Callers share one client; 10x4 is ten clients with four handlers each.'
 const HEADER = ['Workload', 'Members', 'Peer', 'conclave, per s', 'peer, per s', 'ratio', 'range']
 const LEGEND = `
 The ratio is the median of the rounds' ratios, and the range has the lowest and the highest.

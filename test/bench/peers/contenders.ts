@@ -18,12 +18,12 @@ const PERMITS = 1_000_000
 /** Acquires a lock and releases it, or takes a permit. */
 export type NamedCall = (name: string) => Promise<unknown>
 
-/** A queue. */
+/** A queue on a connection of its own. */
 export interface JobQueue {
   add(value: object): Promise<unknown>
   addMany(values: readonly object[]): Promise<unknown>
-  /** Starts a consumer that handles a hundred items at a time. */
-  consume(handler: () => Promise<void>): void
+  /** Starts a consumer that handles this many items at a time. */
+  consume(handler: () => Promise<void>, concurrency: number): void
   /** Also closes the consumer. */
   close(): Promise<unknown>
 }
@@ -56,12 +56,13 @@ export class Contenders {
   }
 
   async queue(name: string): Promise<JobQueue> {
-    const queue = new Queue<object>(await this.#connect(1), name)
+    const client = connect({ endpoints: [...(await this.#connect(1)).endpoints], env: {} })
+    const queue = new Queue<object>(client, name)
     return {
       add: (value) => queue.enqueue(value),
       addMany: (values) => queue.enqueueMany(values.map((value) => ({ value }))),
-      consume: (handler) => void queue.consume(handler, { concurrency: CONCURRENCY }),
-      close: () => queue.close(),
+      consume: (handler, concurrency) => void queue.consume(handler, { concurrency }),
+      close: () => queue.close().finally(() => client.close()),
     }
   }
 
@@ -73,8 +74,8 @@ export class Contenders {
     return {
       add: (value) => queue.add('job', value),
       addMany: (values) => queue.addBulk(values.map((data) => ({ name: 'job', data }))),
-      consume(handler) {
-        worker = new Worker(name, handler, { connection, concurrency: CONCURRENCY })
+      consume(handler, concurrency) {
+        worker = new Worker(name, handler, { connection, concurrency })
       },
       close: () => Promise.all([worker?.close(), queue.close()]),
     }

@@ -4,6 +4,7 @@ import { closedLoop, createTimedWorkload, Tally } from '../closed-loop.js'
 import type { Contenders, JobQueue, NamedCall } from './contenders.js'
 
 const CONSUMED_ITEMS = 5_000
+const STEADY_ITEMS = 40_000
 const ITEMS_PER_CALL = 500
 
 /** Measures operations per second. A steady load runs for `seconds`, after as long a warm-up. */
@@ -54,8 +55,23 @@ export const ROWS: readonly PeerRow[] = [
   queueRow('queue', 'enqueue, 100 callers', (queue, seconds) =>
     measureRate(100, seconds, (n) => queue.add({ n })),
   ),
-  queueRow('queue', 'consume, backlog of 5,000', (queue) => measureConsumer(queue, 5_000)),
-  queueRow('backlog', 'consume, backlog of 100,000', (queue) => measureConsumer(queue, 100_000)),
+  ...(
+    [
+      [50, 4],
+      [10, 4],
+      [1, 1],
+    ] as const
+  ).map(([clients, handlers]) =>
+    queueRow('queue', `consume, ${clients}x${handlers}`, async (queue, seconds, open) => {
+      const consumers = await Promise.all(Array.from({ length: clients }, open))
+      await fill(queue, STEADY_ITEMS + CONSUMED_ITEMS)
+      return measureSteadyRate(consumers, handlers, seconds)
+    }),
+  ),
+  queueRow('queue', 'consume, 1x100, backlog of 5,000', (queue) => measureConsumer(queue, 5_000)),
+  queueRow('backlog', 'consume, 1x100, backlog of 100,000', (queue) =>
+    measureConsumer(queue, 100_000),
+  ),
   {
     group: 'limiter',
     workload: 'rate limiter, 100 callers, 1,000 limits',
@@ -84,13 +100,20 @@ function callsPerSecond(
 function queueRow(
   group: PeerRow['group'],
   workload: string,
-  measure: (queue: JobQueue, seconds: number) => Promise<number>,
+  measure: (queue: JobQueue, seconds: number, open: () => Promise<JobQueue>) => Promise<number>,
 ): PeerRow {
   const using =
     (method: 'queue' | 'bullQueue'): Measure =>
     async (contenders, seconds) => {
-      const queue = await contenders[method](workload.replaceAll(/\W+/g, '-'))
-      return measure(queue, seconds).finally(() => queue.close())
+      const opened: JobQueue[] = []
+      const open = async () => {
+        const queue = await contenders[method](workload.replaceAll(/\W+/g, '-'))
+        opened.push(queue)
+        return queue
+      }
+      return measure(await open(), seconds, open).finally(() =>
+        Promise.all(opened.map((queue) => queue.close())),
+      )
     }
   const [ours, peer] = [using('queue'), using('bullQueue')]
   return { group, workload, members: 1, peerName: 'BullMQ', ours, peer }
@@ -111,18 +134,40 @@ async function measureRate(
   return measured.latenciesMs.length / measured.seconds
 }
 
-/** Measures a new consumer on the first 5,000 items of a backlog, its start included. */
-async function measureConsumer(queue: JobQueue, backlog: number): Promise<number> {
+async function fill(queue: JobQueue, backlog: number): Promise<void> {
   const values = Array.from({ length: ITEMS_PER_CALL }, (_, n) => ({ n }))
   const calls = { length: CONSUMED_ITEMS / ITEMS_PER_CALL }
   for (let added = 0; added < backlog; added += CONSUMED_ITEMS)
     await Promise.all(Array.from(calls, () => queue.addMany(values)))
+}
+
+/** Measures running consumers after a warm-up. Each phase ends with its time or half of the items. */
+function measureSteadyRate(
+  consumers: readonly JobQueue[],
+  handlers: number,
+  seconds: number,
+): Promise<number> {
+  let [count, startedMs, isWarm] = [0, performance.now(), false]
+  return new Promise((resolve) => {
+    const handle = async () => {
+      const passedMs = performance.now() - startedMs
+      if (++count < STEADY_ITEMS / 2 && passedMs < 1_000 * seconds) return
+      if (isWarm) resolve((count * 1_000) / passedMs)
+      ;[count, startedMs, isWarm] = [0, performance.now(), true]
+    }
+    for (const consumer of consumers) consumer.consume(handle, handlers)
+  })
+}
+
+/** Measures a new consumer on the first 5,000 items of a backlog, its start included. */
+async function measureConsumer(queue: JobQueue, backlog: number): Promise<number> {
+  await fill(queue, backlog)
   const startedMs = performance.now()
   let count = 0
   await new Promise<void>((resolve) =>
     queue.consume(async () => {
       if (++count === CONSUMED_ITEMS) resolve()
-    }),
+    }, 100),
   )
   return (CONSUMED_ITEMS * 1_000) / (performance.now() - startedMs)
 }

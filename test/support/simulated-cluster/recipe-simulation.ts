@@ -26,6 +26,8 @@ import { ClusterSimulation } from './cluster-simulation.js'
  */
 export type RequestFault = 'answerLost' | 'arrivesLate' | 'held' | 'refused'
 
+type RequestTest = (request: object) => boolean
+
 /** A client process. */
 export interface Worker {
   readonly name: string
@@ -40,8 +42,14 @@ export interface Worker {
   /**
    * Applies a fault to the next call to this method. Resolves once the call has been made, with a
    * function that continues the request.
+   *
+   * @param matches chooses among the requests. Default: any.
    */
-  injectFault(method: string, fault: RequestFault): Promise<() => Promise<void>>
+  injectFault(
+    method: string,
+    fault: RequestFault,
+    matches?: RequestTest,
+  ): Promise<() => Promise<void>>
   /** Removes injected faults that have not affected a call yet. */
   clearFaults(): void
 }
@@ -159,15 +167,24 @@ class FaultyTransport implements Transport {
   dropsRebase = false
   readonly #inner: Transport
   readonly #clock: MemberClock
-  #faults: { method: string; fault: RequestFault; sent: (go: () => Promise<void>) => void }[] = []
+  #faults: {
+    method: string
+    fault: RequestFault
+    matches: RequestTest | undefined
+    sent: (go: () => Promise<void>) => void
+  }[] = []
 
   constructor(inner: Transport, clock: MemberClock) {
     this.#clock = clock
     this.#inner = inner
   }
 
-  injectFault(method: string, fault: RequestFault): Promise<() => Promise<void>> {
-    return new Promise((sent) => this.#faults.push({ method, fault, sent }))
+  injectFault(
+    method: string,
+    fault: RequestFault,
+    matches?: RequestTest,
+  ): Promise<() => Promise<void>> {
+    return new Promise((sent) => this.#faults.push({ method, fault, matches, sent }))
   }
 
   clearFaults(): void {
@@ -180,7 +197,7 @@ class FaultyTransport implements Transport {
       call: (method, request, options) => {
         const sent = this.dropsRebase ? { ...request, rebase: '' } : request
         const send = () => inner.call(method, sent, options)
-        const result = this.#callWithFault(nameOf(method.path), send)
+        const result = this.#callWithFault(nameOf(method.path), request, send)
         return this.distanceMs ? result.finally(() => sleep(this.#clock, this.distanceMs)) : result
       },
       stream: (method, options) => {
@@ -205,9 +222,11 @@ class FaultyTransport implements Transport {
     }
   }
 
-  async #callWithFault<T>(method: string, send: () => Promise<T>): Promise<T> {
+  async #callWithFault<T>(method: string, request: object, send: () => Promise<T>): Promise<T> {
     this.#count(method)
-    const injected = this.#faults.find((one) => one.method === method)
+    const injected = this.#faults.find(
+      (one) => one.method === method && (one.matches?.(request) ?? true),
+    )
     if (injected === undefined) return send()
     this.#faults = this.#faults.filter((one) => one !== injected)
     if (injected.fault === 'held') {

@@ -1,0 +1,112 @@
+/** Limits hold for all consumers together, and cost no attempt. */
+
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { sleep } from '../../../client/internal.js'
+import {
+  isClaim,
+  QueueSimulation,
+  type QueueUser,
+} from '../../../test/support/simulated-cluster/queue-simulation.js'
+import type { Queue } from '../../index.js'
+
+let sim: QueueSimulation
+let producer: QueueUser
+let queue: Queue<string>
+
+beforeEach(async () => {
+  sim = await QueueSimulation.start()
+  producer = sim.createUser('producer')
+  queue = producer.queue
+})
+afterEach(() => sim.stop())
+
+test('concurrency holds while it is changed, and while dispatchers leave', async () => {
+  let [running, runningMax] = [0, 0]
+  const users = await sim.startConsumers(
+    4,
+    async (_item, { worker }) => {
+      runningMax = Math.max(runningMax, ++running)
+      await sleep(worker.clock, 300)
+      running--
+    },
+    { concurrency: 10 },
+  )
+  await sim.settle(queue.setLimits({ concurrency: 3 }))
+  await sim.fill(producer, 200)
+  for (const [i, concurrency] of [3, 12, 1].entries()) {
+    await sim.settle(queue.setLimits({ concurrency }))
+    await sim.run(400)
+    runningMax = 0
+    await sim.settle(users[i]!.queue.close())
+    await sim.run(1_000)
+    expect([runningMax, await sim.settle(queue.getLimits())]).toEqual([
+      concurrency,
+      { concurrency },
+    ])
+  }
+})
+
+test.each([1_000, 10_000])(
+  'no %i ms have more starts than the rate allows, also across restarts',
+  async (intervalMs) => {
+    await sim.settle(queue.setLimits({ rate: { limit: 5, intervalMs } }))
+    await sim.fill(producer, 30)
+    const starts: number[] = []
+    while (starts.length < 30) {
+      const user = sim.createUser(`v${sim.now}`, { attemptsMax: 1 })
+      user.queue.consume(() => starts.push(sim.now), {
+        concurrency: 3,
+        prefetch: 9,
+        handlerTimeoutMs: 10,
+      })
+      await sim.run(1.3 * intervalMs)
+      await sim.settle(user.queue.close())
+    }
+    const spans = starts.slice(5).map((ms, i) => ms - starts[i]!)
+    expect(Math.min(...spans)).toBeGreaterThanOrEqual(intervalMs)
+    expect(Math.max(...spans)).toBeLessThan(intervalMs + 1_000)
+    await sim.settle(queue.setLimits({}))
+    expect(await sim.leftovers()).toEqual([])
+  },
+)
+
+test('a claim that was sent before the limit is rejected', async () => {
+  let count = 0
+  const [user] = await sim.startConsumers(1, () => new Promise(() => count++), { concurrency: 5 })
+  const sent = user!.worker.injectFault('Txn', 'held', isClaim)
+  await sim.fill(producer, 5)
+  const deliver = await sim.settle(sent)
+  await sim.settle(queue.setLimits({ concurrency: 2 }))
+  await deliver()
+  await sim.run(2_000)
+  expect(count).toBe(2)
+})
+
+test('setConcurrency starts more handlers at once, and lets running ones finish', async () => {
+  await sim.fill(producer, 50)
+  const consumer = queue.consume(() => sleep(producer.worker.clock, 1_000))
+  const counts: number[] = []
+  for (const [concurrency, waitMs] of [
+    [1, 100],
+    [5, 100],
+    [2, 100],
+    [2, 1_000],
+  ] as const) {
+    consumer.setConcurrency(concurrency)
+    await sim.run(waitMs)
+    counts.push(consumer.running)
+  }
+  expect(counts).toEqual([1, 5, 5, 2])
+  expect(() => consumer.setConcurrency(0)).toThrow(/concurrency must/)
+})
+
+test.each([
+  undefined,
+  { concurrency: 0 },
+  { groupConcurrency: 1.5 },
+  { rate: 5 },
+  { rate: { limit: 5 } },
+  { max: 1 },
+])('rejects the limits %j', async (limits) => {
+  expect((await sim.failure(queue.setLimits(limits as never))).code).toBe('invalid-argument')
+})
