@@ -28,6 +28,8 @@ const URGENT_RECALLS_MAX = 8
 /** The worker in the dispatcher's process. */
 export interface LocalWorker {
   readonly id: string
+  /** Its id before it last lost its session. That key may still exist. */
+  readonly formerId: string | undefined
   isPaused(): boolean
   /** Returns how many more items it would claim now. */
   getRoom(): number
@@ -44,6 +46,8 @@ export class Assigner {
   readonly #ready: ReadyItems
   readonly #offers: Offers
   readonly #rate: RateLog
+  /** Since when a worker has been free without an item for it. */
+  #contestedMs = Number.POSITIVE_INFINITY
   #timer: Timer | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
@@ -64,7 +68,8 @@ export class Assigner {
       return 0
     }
     const available = [...offers.workers.values()].filter(
-      ({ recall, reportRevision, silentRevision }) => !recall && reportRevision > silentRevision,
+      ({ id, recall, reportRevision, silentRevision }) =>
+        id !== this.#local.formerId && !recall && reportRevision > silentRevision,
     )
     const allowed = this.#deal(available, (worker) => this.#getRoom(worker), this.#countAllowed())
     const room = available.reduce((sum, worker) => sum + Math.max(0, this.#getRoom(worker)), 0)
@@ -145,6 +150,7 @@ export class Assigner {
   #recallUnused(isContested: boolean): void {
     const offers = this.#offers
     const nowMs = this.#term.client.clock.now()
+    this.#contestedMs = isContested ? Math.min(this.#contestedMs, nowMs) : Number.POSITIVE_INFINITY
     const limitMs = Math.max(
       isContested ? CONTESTED_OFFER_MS : OFFER_MS,
       Math.min(4 * offers.writeMs, SLOW_WRITES_MS_MAX),
@@ -153,7 +159,9 @@ export class Assigner {
       if (worker.sentCount === 0 || worker.recall) continue
       // A worker with a free slot may be far away. One without has a slow handler.
       const isFree = worker.report.free > 0
-      const dueMs = worker.progressMs + limitMs * (isFree ? worker.patience : 1)
+      const hasMany = worker.offered.length > worker.report.slots
+      const sinceMs = hasMany ? Math.min(worker.progressMs, this.#contestedMs) : worker.progressMs
+      const dueMs = sinceMs + limitMs * (isFree ? worker.patience : 1)
       if (dueMs > nowMs) this.#wakeAt(dueMs)
       else {
         offers.recall(worker, 'slow')

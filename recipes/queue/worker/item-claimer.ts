@@ -177,9 +177,10 @@ export class ItemClaimer<T> {
     try {
       const session = await this.sessions.get({ signal })
       if (!signal.aborted && this.demand.count() > 0) {
+        const formerId = this.#steps?.membership.id
         this.#steps = this.#createSteps(session)
         membership = this.#steps.membership
-        await membership.join()
+        await membership.join(formerId)
       }
     } catch (error) {
       if (hasCode(error, 'lease-not-found')) membership?.session.lose('expired', error)

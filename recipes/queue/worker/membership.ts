@@ -81,14 +81,14 @@ export class Membership {
     return this.#role?.dispatcher
   }
 
-  /** Creates the key, and starts to watch. */
-  async join(): Promise<void> {
+  /** Creates the key, and starts to watch. @param formerId of the membership that this one follows. */
+  async join(formerId: string | undefined): Promise<void> {
     const [{ id, session, signal }, listener] = [this, this.#listener]
     const value: WorkerReport = { owner: session.owner, slots: 0, held: 0, free: 0 }
     await this.reportKey.commit({ value })
     this.guard = compare(this.key).createRevision('=', this.reportKey.revision)
     const role = new Role(this.keys, {
-      ...{ id, session, signal, guard: this.guard },
+      ...{ id, formerId, session, signal, guard: this.guard },
       isPaused: () => this.isPaused,
       getRoom: () => listener.getRoom() - this.offers.directCount,
       offer: (item, conditions) => {

@@ -40,7 +40,8 @@ import { type Ack, StepPlan } from './step-plan.js'
 
 /** Servers allow 128 operations by default, nested ones included. */
 const OPS_MAX = 122
-/** A worker asks for the items of this many round trips ahead, within a bound. */
+/** A worker asks for what it will claim in this time or this many round trips, within a bound. */
+const AHEAD_MS = 400
 const AHEAD_TRIPS = 16
 const AHEAD_MAX = 400
 const REFUSED_RETRY_MS = 20
@@ -178,13 +179,10 @@ export class Steps<T> implements Settler {
     const heldMs = Math.max(
       ...acks.map((ack) => (ack.consumer ? ack.heldMs : Number.POSITIVE_INFINITY)),
     )
-    const trips = Math.floor((AHEAD_TRIPS * (this.#stepMs + 1)) / (heldMs + this.#stepMs + 1))
-    const ahead =
-      acks.length > 0
-        ? Math.min(AHEAD_MAX, concurrency * trips)
-        : claims.length > 0
-          ? this.#report.ahead
-          : 0
+    const trips = Math.max(AHEAD_MS, AHEAD_TRIPS * this.#stepMs) / (heldMs + this.#stepMs)
+    let ahead = claims.length > 0 ? this.#report.ahead : 0
+    if (acks.length > 0)
+      ahead = Math.min(AHEAD_MAX, Math.floor(concurrency * Math.min(trips, AHEAD_TRIPS)))
     const mark = used.at(-1)?.mark ?? this.#report
     for (const { item } of claims) this.#itemKeep = item.record.terms?.keep ?? this.#itemKeep
     return {

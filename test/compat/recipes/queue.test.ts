@@ -1,5 +1,6 @@
 /** Queues and topics on real servers. */
 
+import { once } from 'node:events'
 import { expect, test } from '@jest/globals'
 import { op } from '../../../client/index.js'
 import {
@@ -123,6 +124,36 @@ onServers((server) => {
     await queue.close()
     const { kvs } = await queue.client.kv.getAll('managed/')
     expect(kvs.filter(({ lease }) => lease === 0n)).toEqual([])
+  })
+
+  test('groups, limits, results and cancelling work across processes', async () => {
+    const open = () =>
+      new Queue<number, number, number>(server.client(), 'groups', {
+        backoffMs: () => 5,
+        keep: { done: { count: 100 } },
+      })
+    const [queue, ...workers] = [open(), open(), open()] as const
+    await queue.setLimits({ concurrency: 40, rate: { limit: 100, intervalMs: 100 } })
+    const values = Array.from({ length: 150 }, (_, value) => value)
+    const all = await queue.enqueueMany(
+      values.map((value) => ({ value, group: `${value % 70}`, keepResult: true })),
+    )
+    const done: number[] = []
+    for (const worker of workers)
+      worker
+        .consume(
+          async ({ id, value, attempt }, signal) => {
+            if (value < 0) await Promise.all([once(signal, 'abort'), queue.cancel(id)])
+            if (value % 9 === 0 && attempt === 1) throw new Error('no')
+            return done.push(value) && value
+          },
+          { concurrency: 30 },
+        )
+        .on('failed', () => {})
+    expect(await Promise.all(all.map(({ id }) => queue.result(id)))).toEqual(values)
+    expect(values.filter((value) => done.indexOf(value) < done.indexOf(value - 70))).toEqual([])
+    await expect(queue.run(-1)).rejects.toMatchObject({ code: 'cancelled' })
+    await Promise.all(workers.map((worker) => worker.close()))
   })
 
   test('a topic delivers its messages in order, and reports which ones it has dropped', async () => {

@@ -1,0 +1,162 @@
+/** A queue of version 0.2 is upgraded under load, in either order, and rolled back. */
+
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
+import { type Client, connect, op } from '../../client/index.js'
+import { Queue } from '../../recipes/index.js'
+import { QueueKeys } from '../../recipes/queue/store/keys.js'
+import { exportItems } from '../../recipes/queue/upgrade/export-items.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+
+type Version = 'old' | 'new'
+
+describeReleased('a queue of version 0.2', () => {
+  const apis = { old: { connect, op, Queue }, new: { connect, op, Queue } }
+  const clients: Client[] = []
+  let cluster: ProcessCluster
+
+  beforeAll(async () => {
+    const build = await buildRelease(RELEASES.third)
+    apis.old = { ...(await build.importClient()), ...(await build.importRecipes()) }
+    cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
+  })
+  afterEach(() => {
+    for (const client of clients.splice(0)) client.close()
+  })
+  afterAll(() => cluster?.stop())
+
+  function open(version: Version, name: string): Queue<string> {
+    clients.push(
+      apis[version].connect({ endpoints: cluster.endpoints, log: silentLog, timeoutMs: 30_000 }),
+    )
+    return new apis[version].Queue<string>(clients.at(-1)!, name, {
+      owner: version,
+      ttlSeconds: 60,
+      backoffMs: () => 20,
+    })
+  }
+
+  const rollBack = (name: string) =>
+    exportItems(open('new', name).client, new QueueKeys(name), ({ group }) => !group, {})
+
+  async function claim(queue: Queue<string>, count: number): Promise<string[]> {
+    const values: string[] = []
+    while (values.length < count)
+      for (const { value } of await queue.claim({ max: count - values.length })) values.push(value)
+    return values
+  }
+
+  test.each(['producers', 'consumers'])(
+    'loses and repeats nothing if its %s go first',
+    async (first) => {
+      let producer = open('old', first)
+      const expected = ['dead', 'claimed', 'delayed', 'ready']
+      await producer.enqueueMany(
+        expected.map((id) => ({ id, value: id, delayMs: id === 'delayed' ? 3_600_000 : 0 })),
+      )
+      const holder = open('old', first)
+      await (await holder.receive()).nack({ retry: false })
+      await holder.receive()
+
+      const counts = { old: 0, new: 0 }
+      const consume = (version: Version) => {
+        const queue = open(version, first)
+        queue.consume(
+          async (item) => {
+            const name = item.value.trim()
+            if (name.endsWith('7') && item.attempt === 1) throw new Error('no')
+            await item.ack({ also: [apis[version].op.put(`${first}-acked/${name}`, '')] })
+            counts[version]++
+          },
+          { concurrency: 2 },
+        )
+        return queue
+      }
+      const waitForWork = (version: Version, goal = counts[version] + 20) =>
+        waitFor(`items for the ${version} consumer`, async () => counts[version] >= goal)
+      let isLoaded = true
+      const produce = async () => {
+        for (
+          let i = 0;
+          isLoaded;
+          await waitFor('room', async () => !isLoaded || (await operator.length()) < 300)
+        ) {
+          const names = Array.from({ length: 10 }, () => `${i++}`)
+          expected.push(...names)
+          await producer.enqueueMany(
+            names.map((id, k) => ({
+              value: id.padEnd(100 * k),
+              delayMs: k % 3,
+              ...(k % 2 && { id }),
+            })),
+          )
+        }
+      }
+      const operator = open('new', first)
+      const oldConsumer = consume('old')
+      const producing = produce()
+      await waitForWork('old')
+      if (first === 'producers') producer = open('new', first)
+      await waitForWork('old', expected.length + 20)
+      const newConsumer = consume('new')
+      await waitForWork('new')
+      await waitForWork('old')
+      await Promise.all([oldConsumer.close(), holder.close()])
+      await waitForWork('new')
+      producer = open('new', first)
+      await waitFor('the import', async () => (await holder.length()) === 0)
+      await waitForWork('new')
+
+      await expect(rollBack(first)).rejects.toMatchObject({ code: 'failed-precondition' })
+      await newConsumer.close()
+      isLoaded = false
+      await producing
+      expect(await rollBack(first)).toEqual({ moved: await operator.length(), left: 0 })
+      const restored = consume('old')
+      expect(await restored.get('delayed')).toMatchObject({ state: 'delayed', value: 'delayed' })
+      await Promise.all([restored.changeDelay('delayed', 0), restored.dead.requeue('dead')])
+      await waitFor('an empty queue', async () => (await operator.length()) === 0)
+      const { kv } = operator.client
+      const acks = (await kv.getAll(`${first}-acked/`)).kvs
+      expect(acks.map(({ keyString }) => keyString.split('/')[1])).toEqual(expected.sort())
+      expect(acks.filter(({ version }) => version > 1)).toEqual([])
+      expect((await kv.getAll(`${first}/`)).kvs.filter(({ lease }) => lease === 0n)).toEqual([])
+    },
+  )
+
+  test('keeps its order through an upgrade and a rollback, which leaves groups', async () => {
+    const [old, queue] = [open('old', 'order'), open('new', 'order')]
+    const items = Array.from({ length: 400 }, (_, i) => ({
+      id: `${(i * 7) % 400}`,
+      value: `${i}`,
+      priority: i % 2,
+    }))
+    await old.enqueueMany(items.slice(0, 300))
+    await queue.enqueueMany([...items.slice(300), { value: 'grouped', group: 'g', priority: -1 }])
+    const expected = items.sort((a, b) => b.priority - a.priority).map(({ value }) => value)
+    expect(await claim(queue, 400)).toEqual(expected)
+    await queue.close()
+    expect(await rollBack('order')).toEqual({ moved: 400, left: 1 })
+    expect(await claim(old, 400)).toEqual(expected)
+  })
+
+  test('gets what a new producer enqueued while its consumers were down, with the next item', async () => {
+    const [old, queue] = [open('old', 'gap'), open('new', 'gap')]
+    await queue.enqueue('a')
+    const claiming = claim(old, 2)
+    await waitFor('the consumer', async () => (await queue.participants()).length === 1)
+    await queue.enqueueMany([{ value: 'grouped', group: 'g' }, { value: 'b' }])
+    expect([await claiming, await old.length()]).toEqual([['a', 'b'], 2])
+  })
+
+  test('delivers the last value that an old producer upserts while a new consumer has the item', async () => {
+    const [old, queue] = [open('old', 'upsert'), open('new', 'upsert')]
+    await old.upsert('x', 'first')
+    const item = await queue.receive()
+    await old.upsert('x', 'second')
+    await waitFor('the import', async () => (await old.length()) === 0)
+    await item.ack()
+    expect([await claim(queue, 1), await queue.length()]).toEqual([['second'], 1])
+  })
+})
