@@ -3,11 +3,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { Inject, Optional } from '@nestjs/common'
 import { ConclaveError } from '../../../client/index.js'
+import { invalidArgument } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
 import type { Name } from '../../coordinator/keys.js'
 import type { LeadOptions } from '../../coordinator/options.js'
 import type { JobHandler } from '../../cron/worker/run-context.js'
 import type { Lock as HeldLock } from '../../locks/mutex.js'
+import type { ConsumeOptions, ConsumerEvents } from '../../queue/worker/consumer.js'
 import type { CronOptions, CronTime } from './cron-job.js'
 import { lockMethod } from './locked-method.js'
 import { ProvidedObjects } from './providers.js'
@@ -22,7 +24,7 @@ export interface LockMethodOptions {
   readonly shared?: boolean
 }
 
-/** What each `@Cron()` and `@Leader()` stores. */
+/** What each decorator except `@Lock()` stores. */
 export interface Declaration {
   readonly name: Name | ((provider: never) => Name) | undefined
   /** Name of the class when it was defined. */
@@ -33,6 +35,12 @@ export interface Declaration {
 export interface Declarations {
   readonly 'conclave:cron': Declaration & { readonly time: CronTime; readonly options: CronOptions }
   readonly 'conclave:leader': Declaration & { readonly options: LeadOptions }
+  readonly 'conclave:consume': Declaration & {
+    readonly options: ConsumeOptions | ((provider: never) => ConsumeOptions)
+  }
+  readonly 'conclave:consumer-event': Declaration & {
+    readonly event: keyof ConsumerEvents<unknown>
+  }
 }
 
 /** Property into which Nest injects the coordinator for `@Lock()`, whatever the class's scope. */
@@ -136,11 +144,16 @@ export function readDeclarations<Key extends keyof Declarations>(
   )
 }
 
-function addDeclaration<Key extends keyof Declarations>(
+/** Creates a decorator that stores a declaration. It throws `invalid-argument` unless on a method. */
+export function addDeclaration<Key extends keyof Declarations>(
   key: Key,
   declaration: Omit<Declarations[Key], 'className'>,
 ): MethodDecorator {
   return (prototype, method, descriptor: PropertyDescriptor) => {
+    if (typeof descriptor?.value !== 'function')
+      throw invalidArgument(
+        `A decorator of conclave is on ${String(method ?? Reflect.get(prototype, 'name'))}, which is a class or a property. Put it on a method.`,
+      )
     const lower = Reflect.getOwnMetadata(key, prototype, method) ?? []
     const all = [{ ...declaration, className: prototype.constructor.name }, ...lower]
     // Another decorator may replace the function, and a mixin may copy it to another class.

@@ -14,10 +14,12 @@ export interface FoundMethod<D> {
   /** The name from the decorator, or else the label. */
   readonly name: Name
   readonly declaration: D
+  readonly instance: object
   call(...args: unknown[]): unknown
 }
 
-interface Candidate<D = Declaration> extends Pick<FoundMethod<D>, 'declaration' | 'call'> {
+interface Candidate<D = Declaration>
+  extends Pick<FoundMethod<D>, 'declaration' | 'instance' | 'call'> {
   label: string
   readonly givenName: Name | undefined
   readonly provider: Provider
@@ -60,7 +62,7 @@ function listCandidates<Key extends keyof Declarations>(
         }
         const givenName = typeof name === 'function' ? name(instance as never) : name
         const call = (...args: unknown[]) => Reflect.get(instance, method).apply(instance, args)
-        return [{ label, givenName, provider, declaration, call }]
+        return [{ label, givenName, provider, declaration, instance, call }]
       }),
     )
   })

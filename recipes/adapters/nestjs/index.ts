@@ -1,6 +1,7 @@
 /** Public API of `conclave/nestjs`: a module and decorators for NestJS applications. */
 
 export { Coordinator } from '../../coordinator/coordinator.js'
+export { ConsumerRegistry } from './consumer-registry.js'
 export { CronExpression } from './cron-expression.js'
 export type { CronOptions, CronTime } from './cron-job.js'
 export {
@@ -19,5 +20,12 @@ export type {
   ConclaveModuleOptions,
   ConclaveOptionsFactory,
 } from './module-options.js'
+export { Consume, OnConsumerEvent } from './queue-decorators.js'
+export {
+  getQueueToken,
+  InjectQueue,
+  type RegisterQueueAsyncOptions,
+  type RegisterQueueOptions,
+} from './queue-module.js'
 export type { ScheduledJob, TickDate } from './scheduled-job.js'
 export { SchedulerRegistry } from './scheduler-registry.js'

@@ -1,7 +1,7 @@
 /** Observables and generators: results of a method whose work runs only while they are consumed. */
 
 import { types } from 'node:util'
-import { fromEvent, isObservable, type Observable, takeUntil } from 'rxjs'
+import { fromEvent, isObservable, lastValueFrom, type Observable, takeUntil } from 'rxjs'
 
 /** Also recognizes generators that a compiler has rewritten. Streams do not count. */
 export function isAsyncGenerator(value: unknown): value is AsyncGenerator {
@@ -17,7 +17,28 @@ export function untilAborted<T>(signal: AbortSignal): (source: Observable<T>) =>
 /** Awaits a method's result, and consumes an Observable or a generator until the signal aborts. */
 export async function runToEnd(returned: unknown, signal: AbortSignal): Promise<void> {
   const result = await returned
-  if (isObservable(result)) await result.pipe(untilAborted(signal)).forEach(() => {})
-  else if (isAsyncGenerator(result) || types.isGeneratorObject(result))
-    for await (const _ of result) if (signal.aborted) break
+  if (isLazy(result)) await readLast(result, signal)
+}
+
+/** Like {@link runToEnd}, but returns the last value, and rejects if the signal cuts the work short. */
+export async function runForResult(returned: unknown, signal: AbortSignal): Promise<unknown> {
+  const result = await returned
+  if (!isLazy(result)) return result
+  const last = await readLast(result, signal)
+  signal.throwIfAborted()
+  return last
+}
+
+type LazyResult = Observable<unknown> | AsyncGenerator | Generator
+
+function isLazy(result: unknown): result is LazyResult {
+  return isObservable(result) || isAsyncGenerator(result) || types.isGeneratorObject(result)
+}
+
+async function readLast(result: LazyResult, signal: AbortSignal): Promise<unknown> {
+  if (isObservable(result))
+    return lastValueFrom(result.pipe(untilAborted(signal)), { defaultValue: undefined })
+  let last: unknown
+  for await (last of result) if (signal.aborted) break
+  return last
 }

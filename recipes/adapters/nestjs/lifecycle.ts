@@ -6,6 +6,7 @@ import type { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
 import { checkBoolean, checkObject } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
 import { registerServer } from '../register-server.js'
+import type { ConsumerRegistry } from './consumer-registry.js'
 import { findMethods } from './find-methods.js'
 import { runToEnd } from './lazy-results.js'
 import type { ConclaveModuleOptions } from './module-options.js'
@@ -22,8 +23,9 @@ const withoutCluster = new WeakSet<Coordinator>()
 /** Creates a coordinator that logs through Nest. */
 export function createCoordinator(given: ConclaveModuleOptions): Coordinator {
   checkObject(given, 'The options of ConclaveModule', "{ service: 'orders' }")
-  const { register: _, cronJobs = true, ...options } = given
+  const { register: _, cronJobs = true, consumers = true, ...options } = given
   checkBoolean(cronJobs, 'cronJobs')
+  checkBoolean(consumers, 'consumers')
   if (options.client !== undefined) return new Coordinator(options)
   const log = {
     debug() {},
@@ -48,6 +50,7 @@ export class Lifecycle {
   readonly #modules: ModulesContainer
   readonly #http: HttpAdapterHost
   readonly #registry: SchedulerRegistry
+  readonly #consumers: ConsumerRegistry
   readonly #objects: ProvidedObjects
   #jobs: ScheduledJob[] = []
   #initialized: Promise<void> | undefined
@@ -59,12 +62,14 @@ export class Lifecycle {
     modules: ModulesContainer,
     http: HttpAdapterHost,
     registry: SchedulerRegistry,
+    consumers: ConsumerRegistry,
   ) {
     this.#app = app
     this.#options = options
     this.#modules = modules
     this.#http = http
     this.#registry = registry
+    this.#consumers = consumers
     this.#objects = new ProvidedObjects(app, modules)
   }
 
@@ -124,11 +129,12 @@ export class Lifecycle {
     this.#objects.observeScopedFactories()
     if (withoutCluster.has(this.#app))
       return logger.warn(
-        'NODE_ENV is test and no cluster is named, so no job, leader or registration starts. Provide a Coordinator from conclave/testing, or set CONCLAVE_ENDPOINTS.',
+        'NODE_ENV is test and no cluster is named, so no job, leader, consumer or registration starts. Provide a Coordinator from conclave/testing, or set CONCLAVE_ENDPOINTS.',
       )
     await Promise.all(this.#jobs.map((job) => job.open()))
     for (const { name, declaration, call } of leaders)
       this.#app.lead(name, (term) => runToEnd(call(term), term.signal), declaration.options)
+    if (this.#options.consumers !== false) this.#consumers.start(this.#app, this.#modules, logger)
     await this.#register()
   }
 

@@ -13,6 +13,8 @@ export interface ConclaveModuleOptions extends CoordinatorOptions {
   readonly register?: boolean | Omit<RegisterOptions, 'server'>
   /** Whether this replica runs the methods with `@Cron()`. Default: true. */
   readonly cronJobs?: boolean
+  /** Whether this replica runs the methods with `@Consume()`. Default: true. */
+  readonly consumers?: boolean
 }
 
 /** Options for `ConclaveModule.forRootAsync` with a function. */

@@ -10,6 +10,7 @@ import {
   invalidArgument,
 } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
+import { ConsumerRegistry } from './consumer-registry.js'
 import { ConclaveHealthIndicator } from './health-indicator.js'
 import { createCoordinator, Lifecycle } from './lifecycle.js'
 import type {
@@ -18,6 +19,13 @@ import type {
   ConclaveModuleOptions,
   ConclaveOptionsFactory,
 } from './module-options.js'
+import {
+  createQueueModule,
+  type RegisterQueueAsyncOptions,
+  type RegisterQueueOptions,
+  readAsyncRegistration,
+  readRegistration,
+} from './queue-module.js'
 import { SchedulerRegistry } from './scheduler-registry.js'
 
 const OPTIONS = Symbol('ConclaveModuleOptions')
@@ -25,8 +33,8 @@ const OPTIONS_FACTORY = Symbol('ConclaveOptionsFactory')
 const SOURCE_NAMES = { useFactory: true, useClass: true, useExisting: true } as const
 
 /**
- * Provides `Coordinator`, `SchedulerRegistry` and `ConclaveHealthIndicator` to all modules, and runs
- * the methods with `@Cron()` and `@Leader()`. Import it once.
+ * Provides `Coordinator`, `SchedulerRegistry`, `ConsumerRegistry` and `ConclaveHealthIndicator` to all
+ * modules, and runs the methods with `@Cron()`, `@Leader()` and `@Consume()`. Import `forRoot` once.
  */
 export class ConclaveModule {
   /** Creates the module. Invalid options fail the start with `invalid-argument`. */
@@ -48,6 +56,7 @@ export class ConclaveModule {
       providers: [
         ...provideOptions(options),
         SchedulerRegistry,
+        ConsumerRegistry,
         { provide: Coordinator, inject: [OPTIONS], useFactory: createCoordinator },
         {
           provide: ConclaveHealthIndicator,
@@ -56,15 +65,35 @@ export class ConclaveModule {
         },
         {
           provide: Lifecycle,
-          inject: [Coordinator, OPTIONS, ModulesContainer, HttpAdapterHost, SchedulerRegistry],
+          inject: [
+            Coordinator,
+            OPTIONS,
+            ModulesContainer,
+            HttpAdapterHost,
+            SchedulerRegistry,
+            ConsumerRegistry,
+          ],
           useFactory: (...deps: ConstructorParameters<typeof Lifecycle>) => {
             startLastAndStopFirst(deps[2])
             return new Lifecycle(...deps)
           },
         },
       ],
-      exports: [Coordinator, ConclaveHealthIndicator, SchedulerRegistry],
+      exports: [Coordinator, ConclaveHealthIndicator, SchedulerRegistry, ConsumerRegistry],
     }
+  }
+
+  /**
+   * Provides queues to all modules, for `@InjectQueue()`. If several modules register a queue, give
+   * its options in one of them. Invalid or conflicting options fail the start with `invalid-argument`.
+   */
+  static registerQueue(...queues: RegisterQueueOptions[]): DynamicModule {
+    return createQueueModule(queues.map(readRegistration))
+  }
+
+  /** Like {@link registerQueue}, with options from other providers, such as `ConfigService`. */
+  static registerQueueAsync(...queues: RegisterQueueAsyncOptions[]): DynamicModule {
+    return createQueueModule(queues.map(readAsyncRegistration))
   }
 }
 Module({})(ConclaveModule)
