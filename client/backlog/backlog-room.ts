@@ -16,6 +16,7 @@ import {
   getBacklogKeysMax,
   refuseBacklog,
   refuseLongBacklog,
+  splitBacklog,
   USED_SHARE_MAX,
   weighBacklog,
 } from '../wire/backlog.js'
@@ -122,9 +123,12 @@ export class BacklogRoom {
     const quota = status.dbSizeQuota
     const reported = this.#addUnreported(status.dbSizeInUse)
     const isRoomy = reported + UNREPORTED_BYTES < Math.min(quota / 8, ROOMY_BYTES_MAX)
-    const sample = isRoomy ? undefined : await this.#estimateBacklog(prefix, writeBytes)
-    const valuesBytes = Math.min(sample?.bytes ?? 0, reported + UNREPORTED_BYTES)
-    return { quota, used: Math.max(reported, valuesBytes), count: sample?.count ?? 0, valuesBytes }
+    const parts = isRoomy ? [] : splitBacklog(prefix)
+    const samples = await Promise.all(parts.map((part) => this.#estimateBacklog(part, writeBytes)))
+    const add = (field: 'count' | 'bytes') =>
+      samples.reduce((sum, one) => sum + (one?.[field] ?? 0), 0)
+    const valuesBytes = Math.min(add('bytes'), reported + UNREPORTED_BYTES)
+    return { quota, used: Math.max(reported, valuesBytes), count: add('count'), valuesBytes }
   }
 
   /** Refuses a write, or sets how much may follow it without a check. */

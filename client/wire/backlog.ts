@@ -18,10 +18,21 @@ const BACKLOG_KEYS_MAX = 450_000
 export const QUEUE_BACKLOG_ENDING = '/v'
 const QUEUE_KEYS_MAX = 4_000_000
 
+function isQueuePrefix(prefix: Uint8Array): boolean {
+  return (
+    String.fromCharCode(...prefix.subarray(-QUEUE_BACKLOG_ENDING.length)) === QUEUE_BACKLOG_ENDING
+  )
+}
+
 /** Returns the upper bound on the keys with this prefix. */
 export function getBacklogKeysMax(prefix: Uint8Array): number {
-  const ending = String.fromCharCode(...prefix.subarray(-QUEUE_BACKLOG_ENDING.length))
-  return ending === QUEUE_BACKLOG_ENDING ? QUEUE_KEYS_MAX : BACKLOG_KEYS_MAX
+  return isQueuePrefix(prefix) ? QUEUE_KEYS_MAX : BACKLOG_KEYS_MAX
+}
+
+/** Splits a backlog into parts with similar values: a queue has records in `v2/`, and `value/`. */
+export function splitBacklog(prefix: Uint8Array): Uint8Array[] {
+  if (!isQueuePrefix(prefix)) return [prefix]
+  return ['2', 'a'].map((next) => Uint8Array.from([...prefix, next.charCodeAt(0)]))
 }
 
 /** Versions that an item writes until it is acknowledged, and the size of each without its prefix. */

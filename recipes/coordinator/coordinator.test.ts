@@ -16,9 +16,9 @@ const ADDRESS = { address: '10.0.0.7', port: 80 }
 const never = () => new Promise<never>(() => {})
 /** Jobs, their records and the receipts of enqueues outlive an instance. */
 const heldKeys = async () =>
-  (await sim.keys()).filter((key) => !/\/(jobs|states|history|seen|item|value)\//.test(key))
+  (await sim.keys()).filter((key) => !/\/(jobs|states|history|seen|v2\/ready)\//.test(key))
 
-test('holds everything on one lease and its registration on another, and leaves no key', async () => {
+test('holds everything on one lease but its registration and its role in a queue, and leaves no key', async () => {
   const { app } = sim.createInstance('a', { version: '1.2' })
   const registration = await sim.settle(app.register(ADDRESS))
   app.lead('reconciler', () => {})
@@ -33,7 +33,8 @@ test('holds everything on one lease and its registration on another, and leaves 
     ['conclave/cron/orders/members/a', true],
     [`conclave/leaders/orders/reconciler/${id}`, true],
     [`conclave/locks/orders/order,7/${id}`, true],
-    [`conclave/queues/mails/live/consumer/${id}`, true],
+    ['conclave/queues/mails/control/dispatcher', false],
+    [expect.stringContaining('conclave/queues/mails/status/worker/'), true],
     ['conclave/services/orders/a', false],
   ])
   expect(registration.instance).toMatchObject({ id: 'a', version: '1.2', protocol: 'http' })

@@ -114,16 +114,19 @@ test('values cannot grow without limit, but can shrink and be removed', async ()
   expect(await sim.settle(queue.purge())).toBe(30)
 })
 
-test.each([10, 40_000])('a full queue of %i-byte items is drained and refilled', async (bytes) => {
-  const queue = new Queue<string>(await start(), 'q')
-  const counts = []
-  for (let round = 0; round < 3; round++) {
-    const { count } = await fill(() => queue.enqueue('x'.repeat(bytes)))
-    await drain(queue, count)
-    counts.push(count)
-  }
-  expect(Math.min(...counts)).toBeGreaterThan(0.8 * counts[0]!)
-})
+test.each([10, 500, 40_000])(
+  'a full queue of %i-byte items is drained and refilled',
+  async (bytes) => {
+    const queue = new Queue<string>(await start(), 'q')
+    const counts = []
+    for (let round = 0; round < 3; round++) {
+      const { count } = await fill(() => queue.enqueue('x'.repeat(bytes)))
+      await drain(queue, count)
+      counts.push(count)
+    }
+    expect(Math.min(...counts)).toBeGreaterThan(0.8 * counts[0]!)
+  },
+)
 
 test('bursts of many clients raise no alarm', async () => {
   const client = await start(3)
@@ -154,11 +157,15 @@ test('the smallest heap of any member limits a queue', async () => {
   await sim.settle(queue.enqueue(''))
 })
 
-test('a queue stays short enough for a consumer to load it', async () => {
+test.each([
+  [4_000_000, 'other'],
+  [450_000, 'q/live/consumer/1'],
+])('a queue has at most %i items beside the key %s', async (count, key) => {
   const queue = new Queue<string>(await start(1, { quotaBackendBytes: -1 }), 'q')
-  jest.spyOn(Store.prototype, 'keyCount', 'get').mockReturnValue(900_000)
-  jest.spyOn(Store.prototype, 'estimateLive').mockReturnValue({ count: 450_000, bytes: 0 })
-  expect((await fill(() => queue.enqueue(''))).message).toContain('the limit is 450000')
+  await sim.settle(queue.client.kv.put(key, '{}'))
+  jest.spyOn(Store.prototype, 'keyCount', 'get').mockReturnValue(2 * count)
+  jest.spyOn(Store.prototype, 'estimateLive').mockReturnValue({ count, bytes: 0 })
+  expect((await fill(() => queue.enqueue(''))).message).toContain(`the limit is ${count}`)
 })
 
 test('old revisions are no reason to refuse, and a restart does not forget the data', async () => {
