@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { sleep } from '../../../client/internal.js'
 import {
+  isSettling,
   QueueSimulation,
   type QueueUser,
 } from '../../../test/support/simulated-cluster/queue-simulation.js'
@@ -74,6 +75,27 @@ test('no item waits behind a handler that hangs while another worker is free', a
   for (const { worker } of users) worker.link.distanceMs = 1
   await sim.fill(producer, 60)
   await sim.until('all have started', () => count === 60, 300)
+})
+
+test('an item comes back if its worker has left without returning it', async () => {
+  const [dispatcher, user] = [await startIdleDispatcher(), sim.createUser('a')]
+  await sim.fill(producer, 1)
+  await sim.receive(user)
+  void user.worker.injectFault('Txn', 'held', isSettling)
+  await sim.settle(user.queue.close())
+  expect((await sim.receive(dispatcher)).value).toBe('0')
+})
+
+test('handlers that all block their event loops still run side by side', async () => {
+  let count = 0
+  await sim.startConsumers(3, (_item, { worker: { clock } }) => {
+    count++
+    clock.pause()
+    sim.members.clock.after(3_000, () => clock.resume())
+    return sleep(clock, 1)
+  })
+  await sim.fill(producer, 30)
+  await sim.until('all have started', () => count === 30, 40_000)
 })
 
 test('a new worker gets a share of what was offered ahead', async () => {

@@ -137,7 +137,7 @@ export class Dispatcher {
   #onWorker(kv: KeyValue): void {
     const [id, report] = [getEnding(kv.keyString), parseWorkerReport(kv)]
     if (report === undefined) {
-      if (this.#offers.workers.get(id)?.report.held !== 0) this.#orphans.request()
+      this.#orphans.request()
       this.#offers.onGone(id)
       return
     }

@@ -13,12 +13,15 @@ import { retryUntilAborted } from '../store/guarded.js'
 /** The least that servers grant by default. */
 const TTL_SECONDS = 2
 const RENEW_MS = 400
+const CHECK_VALID_MS = 300
 
 const roleLeases = new WeakMap<Keyspace, RoleLease>()
 
 /** A lease that lives while it has users. */
 export class RoleLease {
   readonly #client: Keyspace
+  readonly #checks = new Map<bigint, Promise<boolean>>()
+  #checksEndMs = 0
   readonly #users = new Set<object>()
   #current: { readonly granted: Promise<Lease>; readonly controller: AbortController } | undefined
 
@@ -31,11 +34,22 @@ export class RoleLease {
     return roleLeases.get(client)!
   }
 
-  /** Whether a lease has gone without a renewal for more than a second. */
-  static async isStale(client: Keyspace, id: bigint, signal: AbortSignal): Promise<boolean> {
-    const { ttlSeconds, grantedTtlSeconds } = await client.lease.timeToLive(id, { signal })
+  /** Whether another lease has had no renewal for over a second. Queues share the requests. */
+  isStale(id: bigint): Promise<boolean> {
+    const { clock, lease } = this.#client
+    if (clock.now() >= this.#checksEndMs) {
+      this.#checks.clear()
+      this.#checksEndMs = clock.now() + CHECK_VALID_MS
+    }
     // The time that is left is rounded down.
-    return grantedTtlSeconds - ttlSeconds >= 2
+    const check =
+      this.#checks.get(id) ??
+      lease.timeToLive(id, { timeoutMs: 1_000 }).then(
+        ({ ttlSeconds, grantedTtlSeconds }) => grantedTtlSeconds - ttlSeconds >= 2,
+        () => false,
+      )
+    this.#checks.set(id, check)
+    return check
   }
 
   /** Returns the lease, and keeps it alive until {@link release}. */

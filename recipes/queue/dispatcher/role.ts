@@ -105,7 +105,10 @@ export class Role {
         if (!isExpected && !signal.aborted) this.#worker.onFailure(error)
         // Others must not wait for a dispatcher that keeps failing.
         if (!signal.aborted) void this.#resign()
-        await backOff.wait(RETRY_MS)
+        // Each handler that blocks the event loop lets the lease expire. The next renewal replaces it.
+        await (hasCode(error, 'lease-not-found')
+          ? sleep(this.#client.clock, RETRY_MS, signal)
+          : backOff.wait(RETRY_MS))
       }
     }
   }
@@ -157,7 +160,8 @@ export class Role {
     if (deputy?.text() === id) {
       if (holder === undefined) return this.#take('control/dispatcher', holder)
       this.#isNewcomer = false
-      const isStale = await RoleLease.isStale(client, holder.lease, signal).catch(() => false)
+      const isStale = await this.#lease.isStale(holder.lease)
+      if (signal.aborted) return
       return isStale
         ? this.#take('control/dispatcher', holder)
         : sleep(client.clock, DEPUTY_CHECK_MS, signal)

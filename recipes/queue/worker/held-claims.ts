@@ -61,8 +61,9 @@ export class HeldClaims {
     this.#listener = listener
   }
 
+  /** Upper bound on the items that are stored as claimed. */
   get size(): number {
-    return this.#claims.size
+    return this.#claims.size + this.#refundCount
   }
 
   /** Whether attempts are being taken back. Until then, their items may seem to have none left. */
