@@ -119,6 +119,7 @@ const WRONG_ARGUMENTS: Readonly<Record<string, readonly Wrong[]>> = {
     [/^names /, (x) => maintenance.memberMetrics('a', x)],
     [/^each of names /, (x) => maintenance.memberMetrics('a', [x])],
   ],
+  'maintenance.conclaveVersion': [[/^endpoint /, (x) => maintenance.conclaveVersion(x)]],
   'maintenance.disarm': [[/^The alarm/, (x) => maintenance.disarm(x)]],
   'maintenance.defragment': [[/^endpoint /, (x) => maintenance.defragment(x)]],
   'maintenance.hash': [[/^The endpoint/, (x) => maintenance.hash(x)]],

@@ -21,7 +21,7 @@ import type { RequestOptions } from '../options/request-options.js'
 import { AlarmAction, AlarmType, DowngradeAction } from '../wire/generated/rpc.js'
 import { History, Maintenance } from '../wire/methods.js'
 import { toMemberId } from './cluster.js'
-import { sumMetrics } from './member-metrics.js'
+import { findConclaveVersion, sumMetrics } from './member-metrics.js'
 import { type SnapshotChunk, type SnapshotOptions, takeSnapshot } from './snapshot.js'
 
 /** Members accept this many revisions in one request for their times. */
@@ -154,6 +154,19 @@ export class MaintenanceClient {
     checkList(names, 'names')
     for (const name of names) checkString(name, 'each of names')
     return sumMetrics(await this.#connection.getText(endpoint, '/metrics', options), names)
+  }
+
+  /**
+   * Returns the version of conclave that a member runs; {@link status} has that of etcd's API.
+   * Undefined for etcd, and before 0.3.0. Throws the same errors as {@link memberMetrics}.
+   */
+  async conclaveVersion(
+    endpoint: string,
+    options: RequestOptions = {},
+  ): Promise<string | undefined> {
+    checkRequestOptions(options, 'maintenance.conclaveVersion()')
+    checkString(endpoint, 'endpoint')
+    return findConclaveVersion(await this.#connection.getText(endpoint, '/metrics', options))
   }
 
   /** Returns all active alarms. */

@@ -10,3 +10,8 @@ export function sumMetrics<Name extends string>(text: string, names: readonly Na
       sums.set(name!, (sums.get(name!) ?? 0) + Number(value!.replace('Inf', 'Infinity')))
   return Object.fromEntries(sums) as Partial<Record<Name, number>>
 }
+
+/** Returns the label of the metric `conclave_version`, if the member has it. */
+export function findConclaveVersion(text: string): string | undefined {
+  return /^conclave_version\{version="([^"]*)"\}/m.exec(text)?.[1]
+}
