@@ -11,14 +11,17 @@ import { toSemaphoreName, toSemaphorePath } from './semaphores.js'
 export interface Slice {
   readonly limit: number
   readonly after: string | undefined
-  /** Text that a row must contain, in lower case. */
+  /** Text that a row must contain, in any case. */
   readonly filter?: string | undefined
 }
 
 /** Whether one of the texts passes the filter. */
 export function passesFilter({ filter }: Slice, ...texts: (string | undefined)[]): boolean {
   return (
-    !filter || texts.some((text) => typeof text === 'string' && text.toLowerCase().includes(filter))
+    !filter ||
+    texts.some(
+      (text) => typeof text === 'string' && text.toLowerCase().includes(filter.toLowerCase()),
+    )
   )
 }
 
@@ -42,6 +45,8 @@ export interface CatalogSpec {
 
 /** Upper bound on the paths that are compared with a short name. */
 const CANDIDATES_MAX = 10_000
+/** Upper bound on the rows with values that are compared with a filter for one page. */
+const FILTERED_ROWS_MAX = 1_000
 
 /** The recipes of one kind. */
 export class Catalog {
@@ -74,9 +79,15 @@ export class Catalog {
     yield* this.#spec.searchOthers(isPast ? after : undefined)
   }
 
-  /** Returns a page of paths. */
-  async list({ limit, after }: Slice): Promise<Listed<string>> {
-    return toListed(await take(this.paths(after), limit + 1), limit, String)
+  /** Returns a page of paths. With a filter, it ends early after many that do not pass. */
+  async list(slice: Slice): Promise<Listed<string>> {
+    const paths: string[] = []
+    let compared = 0
+    for await (const path of this.paths(slice.after)) {
+      if (passesFilter(slice, this.toName(path)) && paths.push(path) > slice.limit) break
+      if (++compared === CANDIDATES_MAX) return { items: paths, next: path }
+    }
+    return toListed(paths, slice.limit, String)
   }
 
   /** Returns the paths that a short name is compared with. */
@@ -156,6 +167,24 @@ export function toListed<T>(
 ): Listed<T> {
   const items = all.slice(0, limit)
   return { items, next: all.length > limit ? toCursor(items.at(-1)!) : undefined }
+}
+
+/** Returns how many rows to read for {@link toFiltered}. */
+export function countRowsToRead({ limit, filter }: Slice): number {
+  return (filter ? Math.max(limit, FILTERED_ROWS_MAX) : limit) + 1
+}
+
+/** Makes a page of the rows that pass the filter. The next page starts behind those compared. */
+export function toFiltered<T>(
+  all: readonly T[],
+  slice: Slice,
+  toCursor: (last: T) => string,
+  toText: (row: T) => string,
+): Listed<T> {
+  const read = toListed(all, countRowsToRead(slice) - 1, toCursor)
+  const passed = read.items.filter((row) => passesFilter(slice, toText(row)))
+  const { items, next = read.next } = toListed(passed, slice.limit, toCursor)
+  return { items, next }
 }
 
 /** Returns the first items. */

@@ -5,6 +5,7 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Client, op } from '../../client/index.js'
 import { subject } from '../../test/support/client/subject.js'
 import { addUser, enableAuth, ROOT, removeAuth } from '../../test/support/client/users.js'
+import { fillReceipts } from '../../test/support/dashboard/fill-queue.js'
 import {
   Coordinator,
   Cron,
@@ -184,6 +185,10 @@ subject('Inspector', (server) => {
       { name: 'cron/billing/b', ...idle, paused: { note: 'why' } },
       { name: 'cron/billing/late', overdueMs: 60_000 },
     ])
+    const filtered = await readAllPages((page) =>
+      inspect().jobs({ ...page, filter: 'G/A', limit: 1 }),
+    )
+    expect(toNames(filtered)).toEqual(['cron/billing/a', 'cron/billing/a-b'])
     const runs = await readAllPages((page) => inspect().runs('invoices', page))
     expect(runs).toEqual(await cron.history(job))
     expect(runs[2]).toMatchObject({ failure: { causes: [{ message: 'tray 2' }] } })
@@ -226,6 +231,45 @@ subject('Inspector', (server) => {
     await queue.enqueue(1)
     await (await queue.receive()).nack({ delayMs: 3_600_000 })
     expect((await inspect().queues()).items).toMatchObject([{ oldestMs: expect.any(Number) }])
+  })
+
+  test('finds an item in any state, and lists finished items, groups and errors', async () => {
+    const { queue, running } = await fillReceipts(server.client, 'Acme/1')
+    track(queue)
+    const { revision } = await inspect().queues()
+    await running.ack()
+    const find = (id: string) => inspect().item('receipts', id, { revision })
+    expect(
+      await Promise.all(['4556', 'running', 'holder', 'behind', 'later'].map(find)),
+    ).toMatchObject([
+      { state: 'done', result: 'Acme/1', value: '"to 4556"' },
+      { state: 'inflight', progress: 'Acme/1', owner: 'web-1' },
+      { state: 'dead', holdsGroup: true, value: '"to holder"' },
+      { state: 'ready', waitsForGroup: true },
+      { state: 'delayed' },
+    ])
+    await expect(find('4557')).rejects.toMatchObject({ code: 'not-found' })
+    const list = (
+      method: 'items' | 'finishedItems' | 'itemGroups' | 'deadLetters' | 'deadLetterErrors',
+      filter = '',
+    ) =>
+      readAllPages<object>((page) =>
+        inspect()[method]('receipts', { ...page, limit: 1, revision, filter }),
+      )
+    expect(await list('finishedItems')).toMatchObject([{ id: '4556' }, { id: '4555' }])
+    expect(await list('items', 'acme')).toMatchObject([{ id: 'behind' }])
+    expect(await list('deadLetters', 'acme')).toMatchObject([{ id: 'failed' }, { id: 'holder' }])
+    expect(await list('deadLetterErrors')).toMatchObject([{ count: 2 }, { count: 1 }])
+    const held = { name: 'Acme/1', waiting: 1, active: 0, heldBy: ['holder'] }
+    const busy = { name: 'busy', waiting: 0, active: 1, heldBy: [] }
+    expect(new Set(await list('itemGroups'))).toEqual(new Set([held, busy]))
+    for (const filter of ['Acme/1', 'acm']) expect(await list('itemGroups', filter)).toEqual([held])
+    expect(await inspect().queueStats('receipts', { revision })).toMatchObject({
+      limits: { concurrency: 5 },
+      workers: [{ owner: 'web-1', acked: 2, failed: 3 }],
+    })
+    expect(toNames((await inspect().queues({ filter: 'CEI' })).items)).toEqual(['receipts'])
+    expect((await inspect().queues({ filter: 'queues' })).items).toEqual([])
   })
 
   test('shows the items of released versions beside newer ones', async () => {

@@ -9,7 +9,7 @@ import {
   type Known,
 } from '../../client/internal.js'
 import { DEFAULT_PREFIX } from '../coordinator/keys.js'
-import { checkName, checkNotEmpty } from '../core/checks/names.js'
+import { checkName, checkNotEmpty, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import type { Cron } from '../cron/cron.js'
@@ -20,19 +20,26 @@ import type { QueueKeys } from '../queue/store/keys.js'
 import type { Listed, Slice } from './catalog.js'
 import { JobReader } from './jobs.js'
 import { LockReader } from './locks.js'
-import { listDead } from './queue/dead.js'
+import { listDead, listDeadErrors } from './queue/dead.js'
+import { listFinished, readDetails } from './queue/details.js'
+import { listGroups } from './queue/groups.js'
 import { listItems } from './queue/items.js'
+import { readStats } from './queue/stats.js'
 import { QueueReader } from './queues.js'
 import { Reader } from './reader.js'
 import { ServiceReader } from './services.js'
 import type {
   Contender,
   CronGroupSummary,
+  DeadLetterError,
   InspectorPage,
   InstanceSummary,
+  ItemDetails,
+  ItemGroupSummary,
   JobSummary,
   LockSummary,
   QueuedItem,
+  QueueStats,
   QueueSummary,
   ServiceSummary,
   ShownValue,
@@ -56,11 +63,22 @@ export interface InspectListOptions extends InspectOptions {
   readonly limit?: number | undefined
   /** `next` of the previous page. */
   readonly after?: string | undefined
+  /**
+   * Lists only rows whose name or id contains this text, in any case. It also compares the group and
+   * error of an item or a dead letter, an item's value of up to 512 bytes, and a run's outcome and
+   * error. A page may then be empty although `next` is set.
+   */
+  readonly filter?: string | undefined
 }
 
 const OPTION_NAMES: Known<keyof InspectorOptions> = { prefix: true }
 const READ_NAMES: Known<keyof InspectOptions> = { ...REQUEST_NAMES, revision: true }
-const LIST_NAMES: Known<keyof InspectListOptions> = { ...READ_NAMES, limit: true, after: true }
+const LIST_NAMES: Known<keyof InspectListOptions> = {
+  ...READ_NAMES,
+  limit: true,
+  after: true,
+  filter: true,
+}
 const JOBS_NAMES = { ...LIST_NAMES, group: true } as const
 const RELEASE_NAMES = { ...REQUEST_NAMES, fencingToken: true } as const
 
@@ -223,6 +241,46 @@ export class Inspector {
     return this.#listIn(queue, options, listDead)
   }
 
+  /** Counts the first 10,000 dead letters of a queue by error, the most frequent first. */
+  async deadLetterErrors(
+    queue: string,
+    options: InspectListOptions = {},
+  ): Promise<InspectorPage<DeadLetterError>> {
+    return this.#listIn(queue, options, listDeadErrors)
+  }
+
+  /** Lists the items that `keep.done` has kept, newest first; by id if there are more than 10,000. */
+  async finishedItems(
+    queue: string,
+    options: InspectListOptions = {},
+  ): Promise<InspectorPage<ItemDetails>> {
+    return this.#listIn(queue, options, listFinished)
+  }
+
+  /** Lists the groups that have items. A `filter` that is a group's whole name finds only that one. */
+  async itemGroups(
+    queue: string,
+    options: InspectListOptions = {},
+  ): Promise<InspectorPage<ItemGroupSummary>> {
+    return this.#listIn(queue, options, listGroups)
+  }
+
+  /** Returns an item in any state, with its progress, result or failure. An unknown id is `not-found`. */
+  async item(queue: string, id: string, options: InspectOptions = {}): Promise<ItemDetails> {
+    const reader = this.#read(queue, options)
+    checkSegment(id, 'id')
+    return readDetails(reader, await new QueueReader(reader).resolve(queue), id)
+  }
+
+  /**
+   * Returns the limits and workers of a queue, and their throughput in the last 10 s. Where the
+   * history lacks that time, as on etcd, it measures for 1 s.
+   */
+  async queueStats(name: string, options: InspectOptions = {}): Promise<QueueStats> {
+    const reader = this.#read(name, options)
+    return readStats(reader, await new QueueReader(reader).resolve(name))
+  }
+
   /** Returns a `Queue` with the JSON codec, to pause or purge it, or to requeue its dead letters. */
   async openQueue(name: string, options: RequestOptions = {}): Promise<Queue<unknown>> {
     const keys = await new QueueReader(this.#read(name, options, REQUEST_NAMES)).resolve(name)
@@ -257,9 +315,10 @@ export class Inspector {
     names: Known<string> = LIST_NAMES,
   ): Promise<InspectorPage<T>> {
     const reader = this.#createReader(options, names)
-    const { limit = LIMIT, after } = options
+    const { limit = LIMIT, after, filter = '' } = options
+    if (filter !== '') checkNotEmpty(filter, 'filter')
     checkInteger(limit, 'limit', 1, LIMIT_MAX)
-    const slice = { limit, after: after === undefined ? undefined : decodeCursor(after) }
+    const slice = { limit, filter, after: after === undefined ? undefined : decodeCursor(after) }
     const { items, next } = await read(reader, slice)
     const { revision, isPartial } = reader
     return { items, next: next && encodeCursor(next), revision, isPartial }

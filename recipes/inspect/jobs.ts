@@ -8,7 +8,14 @@ import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
 import { type RunRecord, runCodec } from '../cron/store/records.js'
-import { Catalog, type Listed, pickOne, type Slice, toListed } from './catalog.js'
+import {
+  Catalog,
+  countRowsToRead,
+  type Listed,
+  pickOne,
+  type Slice,
+  toFiltered,
+} from './catalog.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
 import { createValueTest, searchPaths } from './search.js'
@@ -68,20 +75,26 @@ export class JobReader {
     return { items, next }
   }
 
-  async list(group: string | undefined, { limit, after }: Slice): Promise<Listed<JobSummary>> {
+  async list(group: string | undefined, slice: Slice): Promise<Listed<JobSummary>> {
+    const [{ after }, count] = [slice, countRowsToRead(slice)]
     const [afterPath, afterJob] = after === undefined ? [] : splitLast(after)
     const found: FoundJob[] = []
     const add = async (path: string) => {
       const prefix = `${path}/jobs/`
       const span = toSpan(prefix, path === afterPath ? afterJob : undefined)
-      for (const kv of await this.#reader.scan(span, limit + 1 - found.length))
+      for (const kv of await this.#reader.scan(span, count - found.length))
         found.push({ path, job: kv.keyString.slice(prefix.length), kv })
-      return found.length > limit
+      return found.length === count
     }
     if (group !== undefined) await add(await this.#catalog.resolve(group))
     else if (!afterPath || !(await add(afterPath)))
       for await (const path of this.#catalog.paths(afterPath)) if (await add(path)) break
-    const { items, next } = toListed(found, limit, ({ path, job }) => `${path}/${job}`)
+    const { items, next } = toFiltered(
+      found,
+      slice,
+      ({ path, job }) => `${path}/${job}`,
+      (one) => this.#toName(one),
+    )
     return { items: await this.#summarize(items), next }
   }
 
@@ -89,12 +102,21 @@ export class JobReader {
     return (await this.#summarize([await this.#resolve(name)]))[0]!
   }
 
-  async listRuns(name: string, { limit, after }: Slice): Promise<Listed<RunRecord>> {
+  async listRuns(name: string, slice: Slice): Promise<Listed<RunRecord>> {
+    const { after } = slice
     const { path, job } = await this.#resolve(name)
     const prefix = toKeys(path).historyPrefix(job)
     const range = after ? { from: prefix, to: prefix + after } : { prefix }
-    const { kvs } = await this.#reader.read(range, { ...NEWEST, limit: limit + 1 })
-    const { items, next } = toListed(kvs, limit, (kv) => kv.keyString.slice(prefix.length))
+    const { kvs } = await this.#reader.read(range, { ...NEWEST, limit: countRowsToRead(slice) })
+    const { items, next } = toFiltered(
+      kvs,
+      slice,
+      (kv) => kv.keyString.slice(prefix.length),
+      (kv) =>
+        parseRun(kv)
+          .map(({ outcome, failure }) => `${outcome} ${failure?.message ?? ''}`)
+          .join(),
+    )
     return { items: items.flatMap(parseRun), next }
   }
 

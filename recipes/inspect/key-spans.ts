@@ -43,16 +43,32 @@ export function toKeyRange([from, to]: Span): Range {
 export async function listReadableSpans(client: Keyspace, request: RequestOptions) {
   const { auth, username } = client as Partial<Client>
   if (auth === undefined || username === undefined) return []
-  const spans: Span[] = []
   try {
-    for (const role of (await auth.users.get(username, request)).roles)
-      for (const { access, key, rangeEnd } of (await auth.roles.get(role, request)).permissions) {
-        const [from, to] = [toPosition(key), toPosition(rangeEnd)]
-        if (access !== 'write') spans.push([from, to === '\0' ? END : to || `${from}\0`])
-      }
+    return await listGrantedSpans(
+      auth,
+      (await auth.users.get(username, request)).roles,
+      'read',
+      request,
+    )
   } catch (error) {
     if (!hasCode(error, 'permission-denied')) throw error
+    return []
   }
+}
+
+/** Returns the spans that the roles may read or write, in order and without overlaps. */
+export async function listGrantedSpans(
+  auth: Client['auth'],
+  roles: readonly string[],
+  wanted: 'read' | 'write',
+  request: RequestOptions,
+): Promise<Span[]> {
+  const spans: Span[] = []
+  for (const role of roles)
+    for (const { access, key, rangeEnd } of (await auth.roles.get(role, request)).permissions) {
+      const [from, to] = [toPosition(key), toPosition(rangeEnd)]
+      if (access.includes(wanted)) spans.push([from, to === '\0' ? END : to || `${from}\0`])
+    }
   let end = ''
   return spans
     .sort(([a], [b]) => (a < b ? -1 : 1))

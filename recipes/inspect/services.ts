@@ -4,7 +4,7 @@ import type { KeyValue } from '../../client/index.js'
 import { hasCode } from '../core/errors.js'
 import type { Instance } from '../registry/instance.js'
 import { readInstance } from '../registry/instance-format.js'
-import { Catalog, type Listed, type Slice, toListed } from './catalog.js'
+import { Catalog, countRowsToRead, type Listed, type Slice, toFiltered } from './catalog.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
 import { createValueTest, searchPaths } from './search.js'
@@ -59,10 +59,11 @@ export class ServiceReader {
     return { items: items.filter(({ instances }) => instances > 0), next }
   }
 
-  async listInstances(service: string, { limit, after }: Slice): Promise<Listed<InstanceSummary>> {
+  async listInstances(service: string, slice: Slice): Promise<Listed<InstanceSummary>> {
     const path = await this.#catalog.resolve(service)
-    const found = await this.#reader.scan(toSpan(`${path}/`, after), limit + 1)
-    const { items: kvs, next } = toListed(found, limit, (kv) => toId(path, kv))
+    const found = await this.#reader.scan(toSpan(`${path}/`, slice.after), countRowsToRead(slice))
+    const getId = (kv: KeyValue) => toId(path, kv)
+    const { items: kvs, next } = toFiltered(found, slice, getId, getId)
     const times = await this.#reader.readTimes(kvs.map((kv) => kv.createRevision))
     const items = kvs.flatMap((kv) =>
       parse(path, kv).map((one) => ({ ...one, sinceMs: times.get(kv.createRevision) })),

@@ -3,7 +3,8 @@
 import type { JobInfo } from '../cron/store/job-info.js'
 import type { PauseRecord, RunRecord } from '../cron/store/records.js'
 import type { Participant } from '../locks/mutex.js'
-import type { WaitingItem } from '../queue/manage/inspect.js'
+import type { ItemReport, WaitingItem } from '../queue/manage/inspect.js'
+import type { QueueLimits } from '../queue/store/limits.js'
 import type { Instance } from '../registry/instance.js'
 
 /** One page of a list. */
@@ -143,4 +144,50 @@ export interface QueuedItem extends WaitingItem, ShownValue {
   readonly progress?: unknown
   /** Why the progress value could not be stored. */
   readonly problem?: string
+}
+
+/** An item in any state. For a dead letter, `endedMs` is when its last attempt failed. */
+export interface ItemDetails
+  extends ItemReport<string>,
+    ShownValue,
+    Partial<Pick<QueuedItem, 'enqueuedMs' | 'owner' | 'waitsForGroup' | 'isCancelled'>> {
+  /** Whether the group of a dead letter waits until that is requeued or deleted. */
+  readonly holdsGroup?: boolean
+}
+
+/** A group of items in a queue. */
+export interface ItemGroupSummary {
+  readonly name: string
+  /** Number of items that wait for their turn. */
+  readonly waiting: number
+  /** Number of items that have their turn: they run, or wait for a consumer or a delay. */
+  readonly active: number
+  /** Ids of the dead letters that hold the group, among the first 20 items that it has started. */
+  readonly heldBy: readonly string[]
+}
+
+/** The dead letters with one error. */
+export interface DeadLetterError {
+  readonly error: string
+  readonly count: number
+  /** When the latest of them failed. */
+  readonly lastMs: number
+}
+
+/** The limits, workers and throughput of a queue. Consumers of version 0.2 are not included. */
+export interface QueueStats {
+  readonly limits: QueueLimits
+  /** Up to 2,000. `acked` and `failed` count a worker's attempts since it joined. */
+  readonly workers: readonly {
+    readonly id: string
+    readonly owner: string
+    readonly slots: number
+    readonly inflight: number
+    readonly acked: number
+    readonly failed: number
+  }[]
+  /** Attempts of those workers in the last `spanMs`. Undefined if unknown for a past revision. */
+  readonly throughput:
+    | { readonly ackedPerSecond: number; readonly failedPerSecond: number; readonly spanMs: number }
+    | undefined
 }

@@ -1,5 +1,7 @@
 /** Formats durations, times and counts for people. The commands and the dashboard's page share it. */
 
+import type { QueueLimits } from '../queue/store/limits.js'
+
 const UNITS = [
   ['d', 86_400],
   ['h', 3_600],
@@ -27,4 +29,14 @@ export function formatWhen(timeMs: number | undefined, nowMs: number): string {
 /** Formats a number with its noun, such as `1 item` or `2 items`. */
 export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Describes the limits of a queue, such as `10 at a time, 5 per 1s`. */
+export function formatLimits({ concurrency, groupConcurrency, rate }: QueueLimits): string {
+  const parts = [
+    concurrency && `${concurrency} at a time`,
+    groupConcurrency && `${groupConcurrency} per group`,
+    rate && `${rate.limit} per ${rate.intervalMs / 1_000}s`,
+  ]
+  return parts.filter(Boolean).join(', ') || 'none'
 }

@@ -21,6 +21,7 @@ const CRON = /^(Cron|RunCoordinator|GoJob|newGoJob|parseSchedule)\b/
 const INSPECTOR_METHODS = [
   ...(['lock', 'releaseLock', 'leader', 'instances', 'job', 'runs', 'openJob'] as const),
   ...(['openCronGroup', 'queue', 'items', 'deadLetters', 'openQueue'] as const),
+  ...(['deadLetterErrors', 'finishedItems', 'itemGroups', 'queueStats'] as const),
 ]
 
 /** Wrong options, which the types would reject. */
@@ -127,6 +128,7 @@ function callsOn(
     'GroupMembership.members': (o) => group.members(o),
     httpCheck: (o) => recipes.httpCheck(o),
     Inspector: (o) => new recipes.Inspector(client, o),
+    'Inspector.item': (o) => inspector.item('a', 'b', o),
     ...Object.fromEntries([
       ...(['locks', 'leaders', 'services', 'cronGroups', 'jobs', 'queues'] as const).map((name) => [
         `Inspector.${name}`,

@@ -1,24 +1,20 @@
 /** Lists the ready, delayed and claimed items of a queue. */
 
 import type { KeyValue } from '../../../client/index.js'
-import { compareStrings } from '../../core/sorted-list.js'
 import { toWaitingItem } from '../../queue/manage/inspect.js'
 import type { Prefix, QueueKeys } from '../../queue/store/keys.js'
-import { listItemRanges, parseAnyItem } from '../../queue/store/locate.js'
+import { parseAnyItem } from '../../queue/store/locate.js'
 import { parseWorkerReport } from '../../queue/store/messages.js'
 import { fromJsonValue, type JsonValue } from '../../queue/store/outcomes.js'
 import { toHex } from '../../queue/store/positions.js'
 import { parseRecord } from '../../queue/store/records.js'
 import type { StoredItem } from '../../queue/store/stored-item.js'
 import { describeReleasedClaim, ReleasedKeys } from '../../queue/upgrade/released-keys.js'
-import { type Listed, passesFilter, type Slice, toListed } from '../catalog.js'
-import { COUNT, type Read, type Reader } from '../reader.js'
+import { type Listed, passesFilter, type Slice } from '../catalog.js'
+import type { Read, Reader } from '../reader.js'
 import type { QueuedItem } from '../summaries.js'
-import { SCANNED_KEYS_MAX, scanFolders } from './scan.js'
+import { scanSorted } from './scan.js'
 import { readValues } from './values.js'
-
-/** Longer queues are read in key order. */
-export const SORTED_ITEMS_MAX = SCANNED_KEYS_MAX
 
 /** Returns the folders with items, those that run sooner first. */
 export function listFolders(keys: QueueKeys): Prefix[] {
@@ -34,7 +30,13 @@ export async function listItems(
   keys: QueueKeys,
   slice: Slice,
 ): Promise<Listed<QueuedItem>> {
-  const { items, next } = await findItems(reader, keys, slice)
+  const pick = (kv: KeyValue) => {
+    const item = parseAnyItem(keys, kv)
+    const { group, error, text } = item?.record ?? {}
+    return passesFilter(slice, item?.id, group, error, text) ? item : undefined
+  }
+  // A move gives an item a new key, so a member cannot sort by age.
+  const { items, next } = await scanSorted(reader, listFolders(keys), slice, { pick, toRank })
   return { items: await describeItems(reader, keys, items), next }
 }
 
@@ -85,54 +87,30 @@ export async function readEnqueuedTimes(reader: Reader, items: readonly StoredIt
     isUnknown ? undefined : (record.atMs ?? times.get(revision))
 }
 
-/** A cursor is `/<key>` in key order, and otherwise that of {@link toAgeCursor}. */
-async function findItems(
+/** Returns the ready, delayed or claimed item for each id, as of a revision. */
+export async function findItems(
   reader: Reader,
   keys: QueueKeys,
-  slice: Slice,
-): Promise<Listed<StoredItem>> {
-  const { limit, after = '' } = slice
-  const pick = (kv: KeyValue) => {
-    const item = parseAnyItem(keys, kv)
-    const { group, error, text } = item?.record ?? {}
-    return passesFilter(slice, item?.id, group, error, text) ? item : undefined
-  }
-  const ranges = listItemRanges(keys)
-  const counts = after ? [] : await reader.readMany(ranges.map((range) => [range, COUNT]))
-  if (
-    after.startsWith('/') ||
-    counts.reduce((sum, { count }) => sum + count, 0) > SORTED_ITEMS_MAX
-  ) {
-    const page = await scanFolders(
-      reader,
-      listFolders(keys),
-      { limit, after: after.slice(1) },
-      pick,
-    )
-    return { ...page, next: page.next && `/${page.next}` }
-  }
-  // A move gives an item a new key, so a member cannot sort by age.
-  const all = await scanFolders(
-    reader,
-    ranges,
-    { limit: SORTED_ITEMS_MAX, after: undefined },
-    (kv) => {
-      const item = pick(kv)
-      return item && { item, cursor: toAgeCursor(item) }
-    },
-  )
-  if (all.next !== undefined) reader.isPartial = true
-  const rest = all.items
-    .filter(({ cursor }) => cursor > after)
-    .sort((a, b) => compareStrings(a.cursor, b.cursor))
-  return toListed(
-    rest.map(({ item }) => item),
-    limit,
-    toAgeCursor,
+  ids: readonly string[],
+  revision: number,
+): Promise<(StoredItem | undefined)[]> {
+  const pointers = await reader.readMany(ids.map((id) => [keys.in('at', id), { revision }]))
+  const found = await reader.readEach([...ids.entries()], ([i, id]) => {
+    const [pointer] = pointers[i]!.kvs
+    const waiting = pointer ? keys.name + pointer.text() : keys.in('v2/ready', id)
+    return [keys.in('v2/held', id), waiting, new ReleasedKeys(keys).item(id)].map((key) => [
+      key,
+      { revision },
+    ])
+  })
+  return found.map((places, i) =>
+    places
+      .map(({ kvs }) => kvs[0] && parseAnyItem(keys, kvs[0]))
+      .find((item) => item?.id === ids[i]),
   )
 }
 
 /** An item that has its group's turn has a later revision than those behind it, so they come last. */
-function toAgeCursor({ folder, revision, record, id }: StoredItem): string {
+function toRank({ folder, revision, record, id }: StoredItem): string {
   return `${Number(folder === 'group')}${toHex(revision)}${toHex(record.place, 4)}${id}`
 }

@@ -1,13 +1,16 @@
-/** Reads a bounded part of a queue's folders in key order. */
+/** Reads a bounded part of a queue's folders. */
 
 import type { KeyValue } from '../../../client/index.js'
+import { compareStrings } from '../../core/sorted-list.js'
 import type { Prefix } from '../../queue/store/keys.js'
-import type { Listed, Slice } from '../catalog.js'
+import { type Listed, type Slice, toListed } from '../catalog.js'
 import { toKeyRange, toSpan } from '../key-spans.js'
-import type { Reader } from '../reader.js'
+import { COUNT, type Reader } from '../reader.js'
 
 /** Upper bound on the keys that are read for one page. */
 export const SCANNED_KEYS_MAX = 10_000
+/** As much as one scan reads. */
+export const WHOLE_SCAN: Slice = { limit: SCANNED_KEYS_MAX, after: undefined }
 const REQUEST_KEYS = 500
 
 /**
@@ -19,6 +22,7 @@ export async function scanFolders<T>(
   folders: readonly Prefix[],
   { limit, after }: Slice,
   pick: (kv: KeyValue) => T | undefined,
+  keysOnly = false,
 ): Promise<Listed<T>> {
   // Items move between the folders, so all reads are at one revision.
   const revision = reader.pastRevision ?? reader.latestRevision
@@ -28,7 +32,7 @@ export async function scanFolders<T>(
   for (const { prefix } of folders.slice(Math.max(0, first)))
     for (let size = Math.min(limit + 1, REQUEST_KEYS); ; size = REQUEST_KEYS) {
       const span = toSpan(prefix, last?.startsWith(prefix) ? last.slice(prefix.length) : undefined)
-      const { kvs } = await reader.read(toKeyRange(span), { limit: size, revision })
+      const { kvs } = await reader.read(toKeyRange(span), { limit: size, revision, keysOnly })
       for (const kv of kvs) {
         const item = pick(kv)
         if (++scanned > SCANNED_KEYS_MAX || (item !== undefined && items.length === limit))
@@ -39,4 +43,47 @@ export async function scanFolders<T>(
       if (kvs.length < size) break
     }
   return { items, next: undefined }
+}
+
+/**
+ * Like {@link scanFolders}, but in the order of `toRank` if one scan reads all keys. A cursor is
+ * then a rank, which must not start with `/`.
+ */
+export async function scanSorted<T>(
+  reader: Reader,
+  folders: readonly Prefix[],
+  { limit, after = '' }: Slice,
+  {
+    pick,
+    toRank,
+    keysOnly,
+  }: { pick(kv: KeyValue): T | undefined; toRank(row: T): string; keysOnly?: boolean },
+): Promise<Listed<T>> {
+  const counts = await reader.readMany(folders.map((range) => [range, COUNT]))
+  const total = counts.reduce((sum, { count }) => sum + count, 0)
+  if (after ? after.startsWith('/') : total > SCANNED_KEYS_MAX) {
+    const page = await scanFolders(
+      reader,
+      folders,
+      { limit, after: after.slice(1) },
+      pick,
+      keysOnly,
+    )
+    return { ...page, next: page.next && `/${page.next}` }
+  }
+  const pickRanked = (kv: KeyValue) => {
+    const row = pick(kv)
+    return row === undefined ? undefined : { row, rank: toRank(row) }
+  }
+  const filled = folders.filter((_, i) => counts[i]!.count > 0)
+  const all = await scanFolders(reader, filled, WHOLE_SCAN, pickRanked, keysOnly)
+  if (all.next !== undefined) reader.isPartial = true
+  const rest = all.items
+    .filter(({ rank }) => rank > after)
+    .sort((a, b) => compareStrings(a.rank, b.rank))
+  return toListed(
+    rest.map(({ row }) => row),
+    limit,
+    toRank,
+  )
 }

@@ -7,10 +7,12 @@ import { compareAges, type StoredItem } from '../../queue/store/stored-item.js'
 import { ReleasedKeys } from '../../queue/upgrade/released-keys.js'
 import { COUNT, OLDEST, type Read, type Reader } from '../reader.js'
 import type { QueueSummary } from '../summaries.js'
-import { listFolders, readEnqueuedTimes, SORTED_ITEMS_MAX } from './items.js'
+import { listFolders, readEnqueuedTimes } from './items.js'
 
 /** A member sorts a range by visiting all its keys. Upper bound on those, for a page of queues. */
 const SORTED_PAGE_ITEMS_MAX = 20_000
+/** The same for one folder. */
+const SORTED_ITEMS_MAX = 10_000
 /** Number of items in a sample. */
 const FIRST_ITEMS = 10
 /** The same if none of those has been due. */

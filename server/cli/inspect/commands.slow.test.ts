@@ -2,7 +2,10 @@
 
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
-import { Coordinator, UnrecoverableError } from '../../../recipes/index.js'
+import { Coordinator, Queue, UnrecoverableError } from '../../../recipes/index.js'
+import { QueueKeys } from '../../../recipes/queue/store/keys.js'
+import { ReleasedKeys } from '../../../recipes/queue/upgrade/released-keys.js'
+import { fillReceipts } from '../../../test/support/dashboard/fill-queue.js'
 import { COMMAND, waitFor } from '../../../test/support/processes/process-cluster.js'
 import { testWithTools } from '../../../test/support/skip.js'
 import { RunningCommand } from '../../../test/support/tools/command-run.js'
@@ -191,6 +194,61 @@ test('cron triggers a job, tells why it failed, pauses, backfills and removes it
   expect((await conclave('cron rm invoices')).code).toBe(1)
   await print('cron rm invoices --yes')
   expect(await print('cron ls')).toBe('No jobs.\n')
+})
+
+test('queue tells what became of an item, and runs or cancels it', async () => {
+  const filled = await fillReceipts(client, HOSTILE)
+  await using queue = filled.queue
+  const lines = [
+    'get receipts 4556',
+    'get receipts holder',
+    'peek receipts',
+    'done receipts',
+    'groups receipts',
+    'dead receipts --by-error',
+  ]
+  for (const line of lines) expect(await print(`queue ${line}`)).toContain(ESCAPED.slice(2))
+  expect(JSON.parse(await print('queue get receipts 4556 -w json'))).toMatchObject({
+    state: 'done',
+    result: HOSTILE,
+  })
+  expect((await conclave('queue get receipts 4557')).stderr).toContain('keep.done')
+  expect(await print('queue dead receipts --filter mailbox')).toMatch(/^ID.*\nbounced.*\n$/)
+  expect(await print('queue stats receipts')).toMatch(/\d done .*5 at a time.*web-1 +\d +1 +2 +3/s)
+  expect(await print('queue run receipts later bounced')).toContain('Made 2 items ready')
+  expect(await queue.get('later')).toMatchObject({ state: 'ready' })
+  expect((await conclave('queue cancel receipts running')).code).toBe(1)
+  await print('queue cancel receipts running -y')
+  await waitFor('the signal', () => filled.running.signal.aborted)
+})
+
+test('queue rollback moves grouped items only if asked, and goes on after a failure', async () => {
+  await using busy = new Queue(client, 'busy')
+  await busy.enqueue(1)
+  await busy.receive()
+  await new Queue(client, 'mails').enqueueMany([{ value: 1 }, { value: 2, group: 'a' }])
+  const countReleased = () => client.kv.count(new ReleasedKeys(new QueueKeys('mails')).items)
+  expect((await conclave('queue rollback')).code).toBe(128)
+  expect(await print('queue rollback mails')).toMatch(/Moved 1 item.*Left 1 item.*--with-groups/s)
+  expect(await countReleased()).toBe(1)
+  const { code, stdout } = await conclave('queue rollback --all --with-groups -w json')
+  expect(JSON.parse(stdout).items).toEqual([
+    { name: 'busy', error: expect.stringContaining('Stop them first') },
+    { name: 'mails', moved: 1, left: 0 },
+  ])
+  expect([code, await countReleased()]).toEqual([1, 2])
+})
+
+test('a filter searches a long queue page by page', async () => {
+  const items = Array.from({ length: 10_002 }, (_, i) => ({
+    value: `<${i}>`,
+    priority: i ? 0 : -1,
+  }))
+  await new Queue(client, 'long').enqueueMany(items)
+  const line = 'queue peek long --filter <0>'
+  const { stdout, stderr } = await conclave(line)
+  expect(stdout).toBe('No items for this filter on this page.\n')
+  expect(await print(`${line} ${/--after \S+/.exec(stderr)}`)).toContain('"<0>"')
 })
 
 test('queue shows, requeues and purges items and dead letters', async () => {

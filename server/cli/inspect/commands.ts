@@ -29,11 +29,14 @@ export function addInspectCommands(program: Command, run: Runner): void {
     addPlain(...command).addOption(
       valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'),
     )
-  const addList: typeof add = (...command) =>
+  const addView: typeof add = (...command) =>
     add(...command)
       .option('--at <time>', AT_FLAG_HELP)
       .addOption(countFlag('rev', 'Read as of this revision', 0, 0, Number.MAX_SAFE_INTEGER))
       .option('--watch', 'Print again after each change, until interrupted')
+  const addList: typeof add = (...command) =>
+    addView(...command)
+      .option('--filter <text>', 'List only the rows that contain this text')
       .addOption(countFlag('limit', 'Rows on a page', 50, 1, 1_000))
       .option('--after <cursor>', 'Continue after an earlier page')
   const addGroup = (name: string, text: string) =>
@@ -100,7 +103,23 @@ export function addInspectCommands(program: Command, run: Runner): void {
     (await import('./queue.js'))[name]
   addList(queue, 'ls [queue]', 'List the queues with their depth and age', items('list'))
   addList(queue, 'peek <queue>', 'List the items of a queue, oldest first', items('peek'))
-  addList(queue, 'dead <queue>', 'List the dead letters of a queue', items('dead'))
+  addList(queue, 'dead <queue>', 'List the dead letters of a queue', items('dead')).option(
+    '--by-error',
+    'Count them by error instead',
+  )
+  addList(
+    queue,
+    'done <queue>',
+    'List the finished items of a queue, newest first',
+    items('finished'),
+  )
+  addList(queue, 'groups <queue>', 'List the groups of a queue', items('groups'))
+  addView(queue, 'get <queue> <id>', 'Show an item in any state', items('get'))
+  addView(queue, 'stats <queue>', 'Show the throughput, limits and workers', items('stats'))
+  add(queue, 'run <queue> <id...>', 'End the delay of items, or requeue dead ones', items('run'))
+  add(queue, 'cancel <queue> <id...>', 'Cancel waiting or running items', items('cancel')).option(
+    ...YES,
+  )
   add(queue, 'requeue <queue> [id...]', 'Put dead letters back', items('requeue')).option(
     '--all',
     'Requeue all dead letters',
@@ -110,4 +129,12 @@ export function addInspectCommands(program: Command, run: Runner): void {
   add(queue, 'purge <queue> [id...]', 'Delete the waiting items, or the given ones', items('purge'))
     .option('--dead', 'Delete dead letters instead')
     .option(...YES)
+  add(
+    queue,
+    'rollback [queue]',
+    'Move the items to where version 0.2 finds them',
+    async () => (await import('./queue-rollback.js')).rollback,
+  )
+    .option('--all', 'Roll back all queues that queue ls lists')
+    .option('--with-groups', 'Also move items with a group, which lose their order per group')
 }

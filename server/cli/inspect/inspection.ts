@@ -34,6 +34,9 @@ export interface InspectFlags {
   readonly to?: string
   readonly all?: boolean
   readonly dead?: boolean
+  readonly filter?: string
+  readonly byError?: boolean
+  readonly withGroups?: boolean
   readonly byKeys?: boolean
 }
 
@@ -129,6 +132,15 @@ export class Inspection {
       : formatColumns([head, ...rows])
   }
 
+  /** Formats one object, with a line for each field that is defined. */
+  describe<T>(item: T, fields: Columns<T>): string[] {
+    const rows = Object.entries(fields).flatMap(([label, cell]) => {
+      const value = cell(item, this.#pastMs ?? Date.now())
+      return value === undefined ? [] : [[`${label}:`, String(value)]]
+    })
+    return formatColumns(rows)
+  }
+
   /** Creates the view of a page. @param nouns what it lists, such as `locks`. */
   toView<T>(page: InspectorPage<T>, nouns: string, columns: Columns<T>): View {
     const { items, next, isPartial } = page
@@ -137,20 +149,21 @@ export class Inspection {
       ...(next === undefined ? [] : [`For the next page, add: --after ${next}`]),
     ]
     const where = isPartial ? ' among the keys that could be read' : ''
-    const none = `No ${nouns}${next === undefined ? where : ' on this page'}.`
+    const which = this.flags.filter ? ' for this filter' : ''
+    const none = `No ${nouns}${which}${next === undefined ? where : ' on this page'}.`
     return { data: page, lines: items.length > 0 ? this.tabulate(items, columns) : [none], notes }
   }
 
   /** Prints an answer, as of `--at` or `--rev`; with `--watch`, again after each change. */
   async show(load: (page: InspectListOptions) => Promise<View>): Promise<void> {
-    const { at, rev, watch, limit, after } = this.flags
+    const { at, rev, watch, limit, after, filter } = this.flags
     if ([at !== undefined, rev, watch].filter(Boolean).length > 1)
       throw badArguments('use only one of --at, --rev and --watch')
     const { client } = this.context
     if (at !== undefined) this.#pastMs = parseTime(at, client.clock.wall())
     else if (rev) [this.#pastMs] = await client.maintenance.revisionTimes([rev])
     const revision = at === undefined ? rev || undefined : await resolveAtFlag(client, at)
-    const page = { revision, limit, after }
+    const page = { revision, limit, after, filter }
     if (watch) return this.#watch(() => load(page))
     const view = await load(page)
     const past =

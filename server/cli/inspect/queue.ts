@@ -1,45 +1,18 @@
 /** The subcommands of `conclave queue`. */
 
-import type { QueuedItem, QueueSummary } from '../../../recipes/inspect/summaries.js'
-import { countOf, formatWhen } from '../../../recipes/inspect/wording.js'
-import type { DeadLetter } from '../../../recipes/queue/manage/dead-letters.js'
+import { countOf, formatLimits } from '../../../recipes/inspect/wording.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
-import type { Columns, Inspection } from './inspection.js'
-import { shorten } from './text.js'
-
-const QUEUES: Columns<QueueSummary> = {
-  QUEUE: ({ name }) => name,
-  DEPTH: ({ depth }) => depth,
-  INFLIGHT: ({ inflight }) => inflight,
-  OLDEST: ({ depth, oldestMs }, nowMs) => (depth === 0 ? undefined : formatWhen(oldestMs, nowMs)),
-  DEAD: ({ dead }) => dead,
-  CONSUMERS: ({ consumers }) => consumers,
-  STATE: ({ paused, error }) => {
-    if (paused) return 'paused'
-    return error === undefined ? 'active' : `failing: ${shorten(error)}`
-  },
-}
-
-const ITEMS: Columns<QueuedItem> = {
-  ID: ({ id }) => id,
-  STATE: ({ state, owner, dueMs }, nowMs) => {
-    if (state === 'delayed') return `delayed, due ${formatWhen(dueMs, nowMs)}`
-    return owner ? `${state} on ${owner}` : state
-  },
-  ENQUEUED: ({ enqueuedMs }, nowMs) => formatWhen(enqueuedMs, nowMs),
-  PRIORITY: ({ priority }) => priority,
-  ATTEMPTS: ({ attempts }) => attempts,
-  VALUE: ({ value, bytes }) => shorten(value ?? `(${bytes} bytes)`),
-  ERROR: ({ error = '' }) => shorten(error),
-}
-
-const DEAD_LETTERS: Columns<DeadLetter<string>> = {
-  ID: ({ id }) => id,
-  DIED: ({ diedMs }, nowMs) => formatWhen(diedMs || undefined, nowMs),
-  ATTEMPTS: ({ attempts }) => attempts,
-  VALUE: ({ value = '' }) => shorten(value),
-  ERROR: ({ error }) => error,
-}
+import type { Inspection } from './inspection.js'
+import {
+  DEAD_ERRORS,
+  DEAD_LETTERS,
+  FINISHED,
+  GROUPS,
+  ITEM_FIELDS,
+  ITEMS,
+  QUEUES,
+  WORKERS,
+} from './queue-columns.js'
 
 /** Lists the queues, or shows one. */
 export async function list(inspection: Inspection): Promise<void> {
@@ -64,9 +37,87 @@ export async function peek(inspection: Inspection): Promise<void> {
 export async function dead(inspection: Inspection): Promise<void> {
   const name = inspection.getName('queue')
   return inspection.show(async (page) => {
+    if (inspection.flags.byError) {
+      const errors = await inspection.inspector.deadLetterErrors(name, page)
+      return inspection.toView(errors, 'dead letters', DEAD_ERRORS)
+    }
     const letters = await inspection.inspector.deadLetters(name, page)
     return inspection.toView(letters, 'dead letters', DEAD_LETTERS)
   })
+}
+
+/** Lists the finished items. */
+export async function finished(inspection: Inspection): Promise<void> {
+  const name = inspection.getName('queue')
+  return inspection.show(async (page) =>
+    inspection.toView(
+      await inspection.inspector.finishedItems(name, page),
+      'finished items are kept',
+      FINISHED,
+    ),
+  )
+}
+
+/** Lists the groups. */
+export async function groups(inspection: Inspection): Promise<void> {
+  const name = inspection.getName('queue')
+  return inspection.show(async (page) =>
+    inspection.toView(await inspection.inspector.itemGroups(name, page), 'groups', GROUPS),
+  )
+}
+
+/** Shows one item. */
+export async function get(inspection: Inspection): Promise<void> {
+  const { args, inspector } = inspection
+  if (args.length !== 2) throw badArguments('give a queue, and the id of one item')
+  return inspection.show(async ({ revision }) => {
+    const item = await inspector.item(args[0]!, args[1]!, { revision })
+    const stack = item.failure?.stack?.split('\n') ?? []
+    return { data: item, lines: [...inspection.describe(item, ITEM_FIELDS), ...stack] }
+  })
+}
+
+/** Shows the throughput, the limits and the workers. */
+export async function stats(inspection: Inspection): Promise<void> {
+  const name = inspection.getName('queue')
+  return inspection.show(async ({ revision }) => {
+    const data = await inspection.inspector.queueStats(name, { revision })
+    const lines = inspection.describe(data, {
+      Throughput: ({ throughput: rates }) =>
+        rates
+          ? `${rates.ackedPerSecond.toFixed(1)} done and ${rates.failedPerSecond.toFixed(1)} failed per second`
+          : 'unknown',
+      Limits: ({ limits }) => formatLimits(limits),
+    })
+    if (data.workers.length > 0) lines.push('', ...inspection.tabulate(data.workers, WORKERS))
+    return { data, lines }
+  })
+}
+
+/** Makes delayed items and dead letters ready. */
+export async function run(inspection: Inspection): Promise<void> {
+  const { queue, name, ids, wait } = await openWithIds(inspection)
+  const done = await filterIds(
+    ids,
+    async (id) => (await queue.changeDelay(id, 0, wait)) || queue.dead.requeue(id, wait),
+  )
+  inspection.report(
+    { name, ready: done.length },
+    `Made ${countOf(done.length, 'item')} ready in '${name}'.`,
+  )
+  checkAllDone(ids, done, 'waiting item or dead letter')
+}
+
+/** Cancels waiting and running items. */
+export async function cancel(inspection: Inspection): Promise<void> {
+  const { queue, name, ids, wait } = await openWithIds(inspection)
+  await inspection.confirm(`Cancel ${countOf(ids.length, 'item')} in the queue '${name}'?`)
+  const done = await filterIds(ids, (id) => queue.cancel(id, wait))
+  inspection.report(
+    { name, cancelled: done.length },
+    `Cancelled ${countOf(done.length, 'item')} in '${name}'.`,
+  )
+  checkAllDone(ids, done, 'waiting or running item')
 }
 
 /** Puts dead letters back into their queue. */
@@ -122,6 +173,13 @@ async function open({ inspector }: Inspection, name: string | undefined) {
   if (name === undefined) throw badArguments('the name of a queue is missing')
   const summary = await inspector.queue(name)
   return { ...summary, queue: await inspector.openQueue(`./${summary.path}`) }
+}
+
+async function openWithIds(inspection: Inspection) {
+  const [name, ...ids] = inspection.args
+  if (ids.length === 0) throw badArguments('give a queue, and the ids of items')
+  const wait = { timeoutMs: inspection.context.options.commandTimeout }
+  return { ...(await open(inspection, name)), ids, wait }
 }
 
 async function filterIds(ids: readonly string[], change: (id: string) => Promise<boolean>) {
