@@ -83,6 +83,7 @@ function describeMember(member: Member, probe: Probe | undefined, leaderIndex: n
     state: findState(member, probe),
     problems: status?.errors ?? (probe?.problem === undefined ? [] : [probe.problem]),
     version: status?.version,
+    conclaveVersion: probe?.conclaveVersion,
     /** Log entries of the leader that the member has not applied. */
     lag:
       status && leaderIndex !== undefined

@@ -70,7 +70,7 @@ export function checkPast(client: Client, timeMs: number, subject: string): void
     throw invalidArgument(`${subject} is in the future. Choose a past time.`)
 }
 
-/** Returns the options for the page of a list that the parameter `after` names. */
+/** Returns the options for the page of a list that the parameters `after` and `filter` name. */
 export function toPage({ read }: Context, params: Params) {
-  return { ...read, after: params.findText('after') }
+  return { ...read, after: params.findText('after'), filter: params.findText('filter') }
 }

@@ -28,15 +28,17 @@ export async function probeEndpoint(
   endpoint: string,
 ) {
   const options = { ...request, timeoutMs: PROBE_TIMEOUT_MS }
-  const [status, metrics] = await Promise.allSettled([
+  const [status, metrics, version] = await Promise.allSettled([
     maintenance.status(endpoint, options),
     maintenance.memberMetrics(endpoint, METRICS, options),
+    maintenance.conclaveVersion(endpoint, options),
   ])
   return {
     endpoint,
     status: status.status === 'fulfilled' ? status.value : undefined,
     problem: status.status === 'rejected' ? messageOf(status.reason) : undefined,
     isDenied: status.status === 'rejected' && hasCode(status.reason, 'permission-denied'),
+    conclaveVersion: version.status === 'fulfilled' ? version.value : undefined,
     metrics: metrics.status === 'fulfilled' ? metrics.value : undefined,
     metricsProblem: metrics.status === 'rejected' ? messageOf(metrics.reason) : undefined,
   }

@@ -3,12 +3,16 @@
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/core/errors.js'
 import { findRevisionAt, readKeptHistory } from '../../recipes/inspect/kept-history.js'
+import { readStatus } from '../../recipes/inspect/queue/stats.js'
+import { Reader } from '../../recipes/inspect/reader.js'
 import { countOf } from '../../recipes/inspect/wording.js'
+import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 
 /** Each has a value of up to 16 KiB. */
 const ITEMS_PER_PAGE = 20
+const ERRORS_PER_PAGE = 5
 const SAMPLED_MS = 15 * 60_000
 /** The samples are 2 to the power of this. */
 const SAMPLE_BITS = 5
@@ -18,20 +22,25 @@ const SAMPLING_MS_MAX = 750
 export const queries = {
   queues: (context: Context, params: Params) => context.inspector.queues(toPage(context, params)),
 
-  queue: ({ inspector, read }: Context, params: Params) =>
-    inspector.queue(params.text('name'), read),
+  queue: (context: Context, params: Params) => readQueue(context, params.text('name')),
 
-  async queueItems(context: Context, params: Params) {
-    const path = params.text('path')
-    const options = { ...toPage(context, params), limit: ITEMS_PER_PAGE }
-    return context.inspector.items(`./${path}`, options)
-  },
+  queueItem: ({ inspector, read }: Context, params: Params) =>
+    inspector.item(`./${params.text('path')}`, params.text('id'), read),
 
-  async deadLetters(context: Context, params: Params) {
-    const path = params.text('path')
-    const options = { ...toPage(context, params), limit: ITEMS_PER_PAGE }
-    return context.inspector.deadLetters(`./${path}`, options)
-  },
+  queueItems: (context: Context, params: Params) =>
+    context.inspector.items(...toList(context, params)),
+
+  finishedItems: (context: Context, params: Params) =>
+    context.inspector.finishedItems(...toList(context, params)),
+
+  itemGroups: (context: Context, params: Params) =>
+    context.inspector.itemGroups(...toList(context, params)),
+
+  deadLetters: (context: Context, params: Params) =>
+    context.inspector.deadLetters(...toList(context, params)),
+
+  deadLetterErrors: (context: Context, params: Params) =>
+    context.inspector.deadLetterErrors(...toList(context, params, ERRORS_PER_PAGE)),
 
   /** States of a queue in the 15 minutes before the shown moment, oldest first. None on etcd. */
   async queueSamples(context: Context, params: Params) {
@@ -73,6 +82,36 @@ export const actions = {
     throw new ConclaveError('not-found', `The queue '${name}' no longer has a dead letter '${id}'.`)
   },
 
+  async runItem(context: Context, params: Params) {
+    const id = params.text('id')
+    const { queue, name } = await open(context, params)
+    if (await queue.changeDelay(id, 0, context.request)) return `Made '${id}' ready in '${name}'.`
+    throw new ConclaveError(
+      'not-found',
+      `The queue '${name}' no longer has a waiting item '${id}'.`,
+    )
+  },
+
+  async cancelItem(context: Context, params: Params) {
+    const id = params.text('id')
+    const { queue, name } = await open(context, params)
+    if (await queue.cancel(id, context.request)) return `Cancelled '${id}' in '${name}'.`
+    throw new ConclaveError(
+      'not-found',
+      `The queue '${name}' no longer has a waiting or running item '${id}'.`,
+    )
+  },
+
+  async deleteItem(context: Context, params: Params) {
+    const id = params.text('id')
+    const { queue, name } = await open(context, params)
+    if (await queue.remove(id, context.request)) return `Deleted '${id}' from '${name}'.`
+    throw new ConclaveError(
+      'not-found',
+      `The queue '${name}' no longer has a waiting item or dead letter '${id}'.`,
+    )
+  },
+
   // The next three make many requests. They time out only if the cluster stops responding.
 
   async requeueDeadLetters(context: Context, params: Params) {
@@ -91,6 +130,23 @@ export const actions = {
   },
 }
 
+function toList(context: Context, params: Params, limit = ITEMS_PER_PAGE) {
+  return [`./${params.text('path')}`, { ...toPage(context, params), limit }] as const
+}
+
+async function readQueue({ client, prefix, inspector, read }: Context, name: string) {
+  const queue = await inspector.queue(name, read)
+  const { limits, workers } = await readStatus(
+    new Reader(client, prefix, read),
+    new QueueKeys(queue.path),
+  )
+  return {
+    ...queue,
+    limits,
+    workers: workers.map(({ id, acked, failed }) => ({ id, acked, failed })),
+  }
+}
+
 async function open({ inspector, request }: Context, params: Params) {
   const exact = `./${params.text('path')}`
   const { name } = await inspector.queue(exact, request)
@@ -98,13 +154,18 @@ async function open({ inspector, request }: Context, params: Params) {
 }
 
 /** Returns no sample for a time that the history lacks. A queue without keys is empty. */
-async function readSample({ client, inspector, request }: Context, path: string, atMs: number) {
+async function readSample(context: Context, path: string, atMs: number) {
+  const { client, request } = context
   try {
     const revision = await findRevisionAt(client, atMs, request)
-    const { depth, dead, oldestMs } = await inspector.queue(`./${path}`, { ...request, revision })
-    return [{ atMs, depth, dead, oldestMs }]
+    const { depth, dead, oldestMs, workers } = await readQueue(
+      { ...context, read: { ...request, revision } },
+      `./${path}`,
+    )
+    return [{ atMs, depth, dead, oldestMs, workers }]
   } catch (error) {
-    if (hasCode(error, 'not-found')) return [{ atMs, depth: 0, dead: 0, oldestMs: undefined }]
+    if (hasCode(error, 'not-found'))
+      return [{ atMs, depth: 0, dead: 0, oldestMs: undefined, workers: [] }]
     if (hasCode(error, 'compacted')) return []
     throw error
   }

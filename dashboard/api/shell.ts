@@ -2,6 +2,7 @@
 
 import { type KeptHistory, readKeptHistory } from '../../recipes/inspect/kept-history.js'
 import type { Context } from './context.js'
+import { findWritableSpans } from './rights.js'
 
 /** Names of each kind that the search offers. Others are found by their whole name. */
 const NAMES_MAX = 200
@@ -19,8 +20,11 @@ export const queries = {
     return toStatus(context, await readKeptHistory(client, `${prefix}/`, request))
   },
 
-  /** The status without the history, which cannot be read without a quorum. */
-  settings: async (context: Context) => toStatus(context, NO_HISTORY),
+  /** The status without the history, which cannot be read without a quorum, and the visitor's rights. */
+  settings: async (context: Context) => ({
+    ...toStatus(context, NO_HISTORY),
+    writable: await findWritableSpans(context),
+  }),
 
   /** The time of the moment that is shown. */
   moment: async ({ nowMs }: Context) => ({ atMs: nowMs }),

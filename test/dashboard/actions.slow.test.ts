@@ -57,6 +57,18 @@ describeShop('under faults', { members: 3 }, ({ shop, open }) => {
     await act('Resume')
     expect(await inspector.queue('mails')).toMatchObject({ dead: 0, paused: false })
 
+    await using reports = new Queue(client, 'conclave/queues/reports')
+    await reports.enqueueMany(
+      ['first', 'second'].map((id) => ({ id, value: 1, delayMs: 3_600_000 })),
+    )
+    await visit('queues?name=reports')
+    await act('Delete', findRow(page, 'Items', 'second'))
+    await act('Run now', findRow(page, 'Items', 'first'))
+    const { signal } = await reports.receive()
+    await act('Cancel item')
+    await waitFor('the signal', () => signal.aborted)
+    expect(await reports.get('second')).toBeUndefined()
+
     await visit('locks?name=orders/ledger')
     await act('Release', findRow(page, 'Holder and waiters', 'orders-2'))
     await expect(inspector.lock('orders/ledger')).rejects.toMatchObject({ code: 'not-found' })

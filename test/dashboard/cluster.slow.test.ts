@@ -5,6 +5,7 @@ import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { type ConnectOptions, connect } from '../../client/index.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
+import { CONCLAVE_VERSION } from '../../server/config/version.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findDefects, findRow } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
@@ -25,6 +26,9 @@ function declareCommon({ shop, open, isEtcd }: ShopBed): void {
     const page = await open('cluster')
     const memory = isEtcd ? /process [\d.]+ MiB/ : /of [\d.,]+ [MG]iB\s*process/
     await findRow(page, 'Members', 'leader', 'of 2 GiB', memory).first().waitFor()
+    await findRow(page, 'Members', isEtcd ? /3\.\d+\.\d/ : `conclave ${CONCLAVE_VERSION}`)
+      .first()
+      .waitFor()
     const chart = page.getByRole('img', { name: /^Requests per second.*Puts [1-9]/ })
     await waitFor('puts in the chart', async () => {
       await shop().client.kv.put('load', '')

@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core'
 import type { Credentials } from '../../client/index.js'
 import { createDashboard } from '../../dashboard/index.js'
 import { cleanups } from '../support/cleanups.js'
-import { findDefects } from '../support/dashboard/browser.js'
+import { findDefects, findRow } from '../support/dashboard/browser.js'
 import { connectTo } from '../support/processes/tool-commands.js'
 import { addUsers, call, listen } from './call.js'
 import { holdLock } from './hold-lock.js'
@@ -69,13 +69,13 @@ function declare({ shop, open }: ShopBed): void {
     await root.auth.enable()
     const page = await open(LOCK, { url })
     await logIn(page, 'reader')
-    await release(page)
-    await page
-      .getByText(/permission/i)
-      .first()
-      .waitFor()
+    await page.getByText('read-only').waitFor()
+    await findRow(page, 'Holder and waiters').waitFor()
+    expect(await page.getByRole('button', RELEASE).count()).toBe(0)
+    const body = { username: 'reader', password: 'reader-pw' }
+    const token = String((await call(`${url}api/logIn`, { body })).data)
+    expect((await call(`${url}api/releaseLock`, { token, body: lock.release })).status).toBe(403)
     expect(await lock.isHeld()).toBe(true)
-    await page.keyboard.press('Escape')
 
     await root.auth.users.changePassword('reader', 'new')
     await logIn(page, 'reader', 'new')

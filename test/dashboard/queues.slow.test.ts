@@ -5,6 +5,7 @@ import { Queue } from '../../recipes/index.js'
 import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
+import { fillReceipts } from '../support/dashboard/fill-queue.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { call } from './call.js'
 import { findDefectsInAllLooks, press } from './looks.js'
@@ -103,6 +104,25 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       expect(await shop().client.kv.count(new QueueKeys(queue.name).all('v2'))).toBe(0)
     })
 
+    if (!isEtcd)
+      test('finds an item by its id, shows groups and progress, and filters by error', async () => {
+        const { queue } = await fillReceipts(shop().client, MARKUP)
+        cleanups.push(() => queue.close())
+        const page = await open('queues?name=receipts')
+        await page.getByLabel('Find an item by its id').fill('4556')
+        await page.keyboard.press('Enter')
+        await page.getByRole('region', { name: 'Item', exact: true }).getByText('<img').waitFor()
+        await findRow(page, 'Finished', '4555', 'done', '<img').waitFor()
+        await findRow(page, 'Items', 'running', 'progress "<img').waitFor()
+        await findRow(page, 'Groups', MARKUP, 'holder').waitFor()
+        await page.getByText('5 at a time').waitFor()
+        expect(await findDefectsInAllLooks(page)).toEqual([])
+        await findRow(page, 'Most frequent errors', MARKUP).getByRole('link').click()
+        await findRow(page, 'Dead letters', 'bounced').waitFor({ state: 'detached' })
+        await findRow(page, 'Dead letters', 'to failed').waitFor()
+        expect(await page.getByRole('button', { name: 'Requeue all' }).count()).toBe(0)
+      })
+
     test('fills the charts from the history, if the server records times', async () => {
       const queue = createQueue('thumbnails')
       await queue.enqueue('first')
@@ -112,7 +132,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
         return (data as { depth: number }[]).map(({ depth }) => depth)
       }
       if (isEtcd) {
-        await page.getByText('so the age is unknown').waitFor()
+        await page.getByRole('img', { name: /Oldest item: Age \d/ }).waitFor()
         expect(await readDepths()).toEqual([])
       } else {
         await page.getByRole('img', { name: /Oldest item: Age [1-9]\d*s/ }).waitFor()

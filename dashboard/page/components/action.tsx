@@ -6,8 +6,8 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { type ActionName, type ApiError, post } from '../state/api.js'
 import { refresh } from '../state/live-query.js'
 import { notify } from '../state/notices.js'
+import { useIsAllowed } from '../state/rights.js'
 import { past, type Values } from '../state/route.js'
-import { useStatus } from '../state/status.js'
 import { escapeText } from '../text/format.js'
 import { Command, type CommandWords } from './code.js'
 import { Dialog } from './dialog.js'
@@ -43,10 +43,10 @@ const close = () => {
 }
 addEventListener('hashchange', close)
 
-/** A button for an action. It is hidden on a read-only dashboard, and off while looking back. */
+/** A button for an action. It is hidden if the visitor may not use it, and off while looking back. */
 export function Action(props: ActionProps) {
   const isBusy = useSignal(false)
-  if (useStatus().isReadOnly) return null
+  if (!useIsAllowed(props.action, props.params)) return null
   const press = async () => {
     if (props.question !== undefined) asked.value = props
     else if (!isBusy.value) {

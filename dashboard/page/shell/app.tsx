@@ -9,6 +9,7 @@ import logo from '../logo.svg'
 import { needsLogin } from '../state/api.js'
 import { freshness, reportRevision, useQuery } from '../state/live-query.js'
 import { notice } from '../state/notices.js'
+import { SettingsContext } from '../state/rights.js'
 import { linkTo, past, route } from '../state/route.js'
 import { StatusContext } from '../state/status.js'
 import { theme, toggleTheme } from '../state/theme.js'
@@ -37,7 +38,9 @@ function Frame() {
         <Navigation />
         <header class="top">
           <Search />
-          {status.data?.isReadOnly && <Badge>read-only</Badge>}
+          {(status.data?.isReadOnly || settings.data?.writable?.length === 0) && (
+            <Badge>read-only</Badge>
+          )}
           <Connection isPast={hasPast && past.value !== undefined} />
           <button
             type="button"
@@ -60,7 +63,9 @@ function Frame() {
                 {hasPast && <TimeBar nowMs={nowMs} />}
                 <Staleness />
                 <div class="view">
-                  <CurrentView key={`${view}/${params['name']}`} />
+                  <SettingsContext.Provider value={settings.data}>
+                    <CurrentView key={`${view}/${params['name']}`} />
+                  </SettingsContext.Provider>
                 </div>
                 <ActionDialog />
               </>

@@ -37,7 +37,18 @@ export function Members({ members, leader }: Data<'cluster'>) {
             </>
           ),
           Role: (member) => <Role {...member} isLeader={member.id === leader} />,
-          Version: ({ version }) => version && <Name text={version} />,
+          Version: ({ version, conclaveVersion }) =>
+            version &&
+            (conclaveVersion ? (
+              <>
+                <Name text={`conclave ${conclaveVersion}`} />
+                <div class="muted">
+                  <Name text={`etcd API ${version}`} />
+                </div>
+              </>
+            ) : (
+              <Name text={version} />
+            )),
           'Entries behind': ({ id, lag }) =>
             id !== leader && lag !== undefined && formatNumber(lag),
           Database: ({ database }) =>

@@ -1,5 +1,6 @@
 /** The lists of jobs and of their groups. */
 
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, Name, NameLink, When } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
@@ -19,14 +20,22 @@ export function CronView() {
 }
 
 function Lists() {
-  const { after, groups: afterGroup } = route.value.params
+  const { groups: afterGroup } = route.value.params
   const group = route.value.params['group'] || undefined
-  const jobs = useQuery('jobs', { group, after })
+  const jobs = useQuery('jobs', { group, ...getListParams() })
   const groups = useQuery('cronGroups', { after: afterGroup })
   const names = groups.data?.items.map(({ name }) => name) ?? []
   return (
     <View title="Cron" command={{ words: ['cron', 'ls'], names: group ? [group] : [] }}>
-      <Card title="Jobs" aside={<GroupFilter names={names} group={group} />}>
+      <Card
+        title="Jobs"
+        aside={
+          <>
+            <Filter />
+            <GroupFilter names={names} group={group} />
+          </>
+        }
+      >
         <Loaded result={jobs}>{(page) => <Jobs page={page} />}</Loaded>
       </Card>
       {groups.data?.items.length !== 0 && (
@@ -64,10 +73,12 @@ function Jobs({ page }: { page: Data<'jobs'> }) {
         rows={page.items}
         toKey={({ name }) => name}
         empty={
-          <Empty
-            text="There are no jobs."
-            code="await app.schedule('invoices', '0 6 * * mon-fri', () => sendInvoices())"
-          />
+          showNoMatch(page) ?? (
+            <Empty
+              text="There are no jobs."
+              code="await app.schedule('invoices', '0 6 * * mon-fri', () => sendInvoices())"
+            />
+          )
         }
         columns={{
           Job: ({ name }) => <NameLink text={name} view="cron" params={{ name }} />,

@@ -1,5 +1,6 @@
 /** The lists of leaders, held locks and released locks. */
 
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, NameLink, When } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
@@ -45,16 +46,16 @@ export function LocksView() {
 /** The card with the leaders, or with the held locks. */
 export function LockList({ kind }: { kind: keyof typeof LISTS }) {
   const { title, holder, waiting, empty } = LISTS[kind]
-  const result = useQuery(kind, { after: route.value.params[kind] })
+  const result = useQuery(kind, getListParams(kind))
   return (
-    <Card title={title}>
+    <Card title={title} aside={route.value.view !== 'overview' && <Filter param={kind} />}>
       <Loaded result={result}>
         {(page) => (
           <>
             <Table
               rows={page.items}
               toKey={({ path }) => path}
-              empty={empty}
+              empty={showNoMatch(page, kind) ?? empty}
               columns={{
                 Name: (lock) => (
                   <>

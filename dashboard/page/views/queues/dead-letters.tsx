@@ -3,13 +3,14 @@
 import { useSignal } from '@preact/signals'
 import { Action } from '../../components/action.js'
 import { Details, FailureReport } from '../../components/failure.js'
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Name, When } from '../../components/inline.js'
 import { Card, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
-import { route } from '../../state/route.js'
 import { abbreviate, countOf } from '../../text/format.js'
+import { ItemActions } from './item-parts.js'
 import { IdCell, ValueCell, ValueSection } from './item-value.js'
 
 type DeadLetter = Data<'deadLetters'>['items'][number]
@@ -17,21 +18,30 @@ type DeadLetter = Data<'deadLetters'>['items'][number]
 /** The card. */
 export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
   const { path } = queue
-  const result = useQuery('deadLetters', { path, after: route.value.params['dead'] })
+  const result = useQuery('deadLetters', { path, ...getListParams('dead') })
   const opened = useSignal<DeadLetter | undefined>(undefined)
   const open = (letter?: DeadLetter) => {
     opened.value = letter
   }
   return (
-    <Card title="Dead letters" aside={<BulkActions {...queue} />}>
+    <Card
+      title="Dead letters"
+      aside={
+        <>
+          <Filter param="dead" by="id, group or error" />
+          <BulkActions {...queue} />
+        </>
+      }
+    >
       <Loaded result={result}>
         {(page) => (
           <>
             <Table
               rows={page.items}
               toKey={({ id }) => id}
+              empty={showNoMatch(page, 'dead')}
               columns={{
-                Id: ({ id }) => <IdCell id={id} />,
+                Id: (letter) => <IdCell {...letter} />,
                 Value: (letter) => <ValueCell {...letter} />,
                 Error: ({ error }) => <Name text={abbreviate(error)} />,
                 Died: ({ diedMs }) => <When ms={diedMs || undefined} />,
@@ -41,11 +51,7 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
                     <button type="button" class="button" onClick={() => open(letter)}>
                       Details
                     </button>
-                    <Action
-                      label="Requeue"
-                      action="requeueDeadLetter"
-                      params={{ path, id: letter.id }}
-                    />
+                    <ItemActions path={path} id={letter.id} state="dead" />
                   </>
                 ),
               }}
@@ -65,6 +71,8 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
 }
 
 function BulkActions({ name, path, dead }: Data<'queue'>) {
+  // They would also change the letters that the filter hides.
+  if (getListParams('dead').filter) return null
   const [count, names] = [countOf(dead, 'dead letter'), [`./${path}`]]
   return (
     <>

@@ -2,6 +2,7 @@
 
 import { Section } from '../../components/failure.js'
 import { Badge, Muted, Name } from '../../components/inline.js'
+import { linkWith } from '../../state/route.js'
 import { abbreviate } from '../../text/format.js'
 
 interface Valued {
@@ -9,18 +10,27 @@ interface Valued {
   readonly valueHex?: string | undefined
 }
 
-/** The id, for a table. A generated one fits on a line. */
-export function IdCell({ id }: { id: string }) {
+/** The id as a link to the item, and its group. A generated id fits on two lines. */
+export function IdCell({ id, group }: { id: string; group?: string | undefined }) {
   return (
-    <code style={{ display: 'block', minWidth: `${Math.min(id.length, 32)}ch` }}>
-      <Name text={id} />
-    </code>
+    <div>
+      <a href={linkWith({ id })}>
+        <code style={{ display: 'block', minWidth: `${Math.min(id.length, 17)}ch` }}>
+          <Name text={id} />
+        </code>
+      </a>
+      {group !== undefined && (
+        <Muted>
+          group <Name text={abbreviate(group, 40)} />
+        </Muted>
+      )}
+    </div>
   )
 }
 
 /** The start of the value, for a table. */
 export function ValueCell({ value, valueHex }: Valued) {
-  if (value === undefined) return <Muted>over 16 KiB, or deleted</Muted>
+  if (value === undefined) return <Muted>over 16 KiB, or not kept</Muted>
   return (
     <code>
       {valueHex && <Badge>hex</Badge>} <Name text={abbreviate(valueHex ?? value, 80)} />
@@ -30,6 +40,6 @@ export function ValueCell({ value, valueHex }: Valued) {
 
 /** The whole value, as it is stored. */
 export function ValueSection({ value, valueHex }: Valued) {
-  if (value === undefined) return <Muted>The value is over 16 KiB, or was deleted.</Muted>
+  if (value === undefined) return <Muted>The value is over 16 KiB, or was not kept.</Muted>
   return <Section title={valueHex ? 'Value in hexadecimal' : 'Value'} text={valueHex ?? value} />
 }

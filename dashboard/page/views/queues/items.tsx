@@ -2,45 +2,66 @@
 
 import { useSignal } from '@preact/signals'
 import { Action } from '../../components/action.js'
-import { Details, FailureReport } from '../../components/failure.js'
-import { Badge, Name, When } from '../../components/inline.js'
+import { Details } from '../../components/failure.js'
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
+import { Name, When } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
-import { route } from '../../state/route.js'
-import { countOf } from '../../text/format.js'
-import { IdCell, ValueCell, ValueSection } from './item-value.js'
+import { abbreviate, countOf } from '../../text/format.js'
+import { ItemActions, ItemSections, ItemState } from './item-parts.js'
+import { IdCell, ValueCell } from './item-value.js'
 
 type Item = Data<'queueItems'>['items'][number]
 
 /** The card. */
 export function Items({ queue }: { queue: Data<'queue'> }) {
-  const result = useQuery('queueItems', { path: queue.path, after: route.value.params['after'] })
+  const result = useQuery('queueItems', { path: queue.path, ...getListParams() })
   const opened = useSignal<Item | undefined>(undefined)
   const open = (item?: Item) => {
     opened.value = item
   }
   return (
-    <Card title="Items" aside={<Purge {...queue} />}>
+    <Card
+      title="Items"
+      aside={
+        <>
+          <Filter by="id, group, value or error" />
+          {!getListParams().filter && <Purge {...queue} />}
+        </>
+      }
+    >
       <Loaded result={result}>
         {(page) => (
           <>
             <Table
               rows={page.items}
               toKey={({ id }) => id}
-              empty={<Empty text="There are no items." />}
+              empty={showNoMatch(page) ?? <Empty text="There are no items." />}
               columns={{
-                Id: ({ id }) => <IdCell id={id} />,
+                Id: (item) => <IdCell {...item} />,
                 Value: (item) => <ValueCell {...item} />,
-                State: (item) => <ItemState {...item} />,
+                State: (item) => (
+                  <>
+                    <ItemState {...item} />
+                    {item.progress !== undefined && (
+                      <div class="muted">
+                        progress <Name text={abbreviate(JSON.stringify(item.progress), 40)} />
+                      </div>
+                    )}
+                  </>
+                ),
                 Enqueued: ({ enqueuedMs }) => <When ms={enqueuedMs} />,
                 '#Priority': ({ priority }) => priority,
                 '#Attempts': ({ attempts }) => attempts,
                 _Actions: (item) => (
-                  <button type="button" class="button" onClick={() => open(item)}>
-                    Details
-                  </button>
+                  <>
+                    <button type="button" class="button" onClick={() => open(item)}>
+                      Details
+                    </button>
+                    <ItemActions {...item} path={queue.path} />
+                  </>
                 ),
               }}
             />
@@ -50,24 +71,10 @@ export function Items({ queue }: { queue: Data<'queue'> }) {
       </Loaded>
       {opened.value && (
         <Details title={`Item ${opened.value.id}`} onClose={() => open()}>
-          <ValueSection {...opened.value} />
-          {opened.value.error && <FailureReport failure={{ message: opened.value.error }} />}
+          <ItemSections {...opened.value} />
         </Details>
       )}
     </Card>
-  )
-}
-
-function ItemState({ state, owner, dueMs }: Item) {
-  if (state === 'ready') return <Badge>ready</Badge>
-  return state === 'delayed' ? (
-    <>
-      <Badge tone="warn">delayed</Badge> due <When ms={dueMs} />
-    </>
-  ) : (
-    <>
-      <Badge tone="info">in flight</Badge> <Name text={owner ?? ''} />
-    </>
   )
 }
 

@@ -1,6 +1,7 @@
-/** Charts of a queue's depth and age. They start from the cluster's history, and go on live. */
+/** Charts of a queue's depth, age and throughput. They start from the history, and go on live. */
 
 import { useMemo } from 'preact/hooks'
+import { computeThroughput } from '../../../../recipes/inspect/queue/throughput.js'
 import { Chart } from '../../components/chart.js'
 import { Card, Empty } from '../../components/layout.js'
 import type { Data } from '../../state/api.js'
@@ -14,39 +15,49 @@ type State = Data<'queueSamples'>[number]
 
 const SHOWN_MS = 15 * 60_000
 
-/** The two cards. */
+/** The three cards. */
 export function QueueCharts({ queue, nowMs }: { queue: Data<'queue'>; nowMs: number }) {
   const states = useStates(queue, nowMs)
-  const hasTimes = useStatus().history.earliestMs !== undefined
-  const lack = 'This server does not record the times of revisions'
+  if (useStatus().history.earliestMs === undefined && past.value)
+    return (
+      <Empty text="This server does not record the times of revisions, so only the present has charts." />
+    )
   return (
-    <div class="columns">
+    <div class="columns narrow">
       <Card title="Depth">
-        {hasTimes || !past.value ? (
-          <Chart
-            label="Depth"
-            series={['Items', 'Dead letters']}
-            colors={[0, 2]}
-            samples={states.map(({ atMs, depth, dead }) => ({ atMs, values: [depth, dead] }))}
-          />
-        ) : (
-          <Empty text={`${lack}, so only the present has a chart.`} />
-        )}
+        <Chart
+          label="Depth"
+          series={['Items', 'Dead letters']}
+          colors={[0, 2]}
+          samples={states.map(({ atMs, depth, dead }) => ({ atMs, values: [depth, dead] }))}
+        />
       </Card>
       <Card title="Age of the oldest item">
-        {hasTimes ? (
-          <Chart
-            label="Oldest item"
-            series={['Age']}
-            samples={states.map((one) => ({ atMs: one.atMs, values: [toSeconds(one)] }))}
-            format={(seconds) => (seconds === 0 ? '0s' : formatSpan(seconds * 1_000))}
-          />
-        ) : (
-          <Empty text={`${lack}, so the age is unknown.`} />
-        )}
+        <Chart
+          label="Oldest item"
+          series={['Age']}
+          samples={states.map((one) => ({ atMs: one.atMs, values: [toSeconds(one)] }))}
+          format={(seconds) => (seconds === 0 ? '0s' : formatSpan(seconds * 1_000))}
+        />
+      </Card>
+      <Card title="Throughput per second">
+        <Chart
+          label="Throughput"
+          series={['Done', 'Failed']}
+          colors={[0, 2]}
+          samples={states.map((one, i) => ({
+            atMs: one.atMs,
+            values: toRates(states[i - 1], one),
+          }))}
+        />
       </Card>
     </div>
   )
+}
+
+function toRates(before: State | undefined, after: State) {
+  const rates = before && computeThroughput(before, after)
+  return [rates?.ackedPerSecond, rates?.failedPerSecond]
 }
 
 /** Returns the states of the last 15 minutes, oldest first. */

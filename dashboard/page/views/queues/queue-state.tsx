@@ -7,7 +7,7 @@ import { formatSpan } from '../../text/format.js'
 type Backlog = Pick<Data<'queue'>, 'depth' | 'oldestMs'>
 
 /** Whether items are being taken from a queue. */
-export function QueueState({ paused, consumers, depth, error }: Data<'queue'>) {
+export function QueueState({ paused, consumers, depth, error }: Data<'queues'>['items'][number]) {
   if (paused) return <Badge tone="warn">paused</Badge>
   if (consumers > 0 && error !== undefined) return <Badge tone="bad">failing</Badge>
   if (consumers > 0) return <Badge tone="good">active</Badge>

@@ -1,12 +1,18 @@
 /** One queue: its figures, its charts, its dead letters and its items. */
 
 import { Action } from '../../components/action.js'
+import { SearchInput } from '../../components/filter.js'
 import { Muted } from '../../components/inline.js'
 import { Facts, Loaded, View } from '../../components/layout.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
-import { formatNumber } from '../../text/format.js'
+import { linkWith, route } from '../../state/route.js'
+import { formatLimits, formatNumber } from '../../text/format.js'
+import { DeadErrors } from './dead-errors.js'
 import { DeadLetters } from './dead-letters.js'
+import { FinishedItems } from './finished-items.js'
+import { FoundItem } from './found-item.js'
+import { ItemGroups } from './item-groups.js'
 import { Items } from './items.js'
 import { QueueCharts } from './queue-charts.js'
 import { describeAge, QueueState } from './queue-state.js'
@@ -15,17 +21,30 @@ import { describeAge, QueueState } from './queue-state.js'
 export function QueueView({ name }: { name: string }) {
   const result = useQuery('queue', { name })
   const { data, error } = result
+  const { id } = route.value.params
   return (
     <View
       title={data?.name ?? name.replace(/^\.\//, '')}
       parent={{ view: 'queues', title: 'Queues' }}
       badges={data && <QueueState {...data} />}
-      actions={data && <PauseAction {...data} />}
-      command={{ words: ['queue', 'peek'], names: [name] }}
+      actions={
+        data && (
+          <>
+            <SearchInput
+              label="Find an item by its id"
+              text={id}
+              toLink={(text) => linkWith({ id: text || undefined })}
+            />
+            <PauseAction {...data} />
+          </>
+        )
+      }
+      command={{ words: ['queue', id ? 'get' : 'peek'], names: id ? [name, id] : [name] }}
     >
       <Loaded result={result}>
         {(queue, nowMs) => (
           <>
+            {id && <FoundItem path={queue.path} id={id} />}
             <Facts
               facts={{
                 Depth: formatNumber(queue.depth),
@@ -33,11 +52,15 @@ export function QueueView({ name }: { name: string }) {
                 'Oldest item': describeAge(queue, nowMs),
                 'Dead letters': formatNumber(queue.dead),
                 Consumers: formatNumber(queue.consumers),
+                Limits: formatLimits(queue.limits),
               }}
             />
             <QueueCharts queue={queue} nowMs={nowMs} />
+            {queue.dead > 1 && <DeadErrors path={queue.path} />}
             {queue.dead > 0 && <DeadLetters queue={queue} />}
+            <ItemGroups path={queue.path} />
             <Items queue={queue} />
+            {queue.finished > 0 && <FinishedItems path={queue.path} />}
           </>
         )}
       </Loaded>

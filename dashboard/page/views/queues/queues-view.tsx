@@ -1,5 +1,6 @@
 /** The list of queues. */
 
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, NameLink } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
@@ -16,10 +17,10 @@ export function QueuesView() {
 }
 
 function List() {
-  const result = useQuery('queues', { after: route.value.params['after'] })
+  const result = useQuery('queues', getListParams())
   return (
     <View title="Queues" command={{ words: ['queue', 'ls'] }}>
-      <Card title="All queues">
+      <Card title="All queues" aside={<Filter />}>
         <Loaded result={result}>
           {(page, nowMs) => (
             <>
@@ -27,10 +28,12 @@ function List() {
                 rows={page.items}
                 toKey={({ path }) => path}
                 empty={
-                  <Empty
-                    text="There are no queues."
-                    code="await app.queue('mails').enqueue({ to: 'ada@example.com' })"
-                  />
+                  showNoMatch(page) ?? (
+                    <Empty
+                      text="There are no queues."
+                      code="await app.queue('mails').enqueue({ to: 'ada@example.com' })"
+                    />
+                  )
                 }
                 columns={{
                   Queue: (queue) => (

@@ -1,11 +1,11 @@
 /** One service: its instances, and what each of them holds, leads and runs. */
 
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, Name, NameLink, When } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
-import { route } from '../../state/route.js'
 
 type Instance = Data<'instances'>['items'][number]
 
@@ -19,7 +19,7 @@ const NAMES_MAX = 5
 
 /** The view. */
 export function ServiceView({ name }: { name: string }) {
-  const result = useQuery('instances', { name, after: route.value.params['after'] })
+  const result = useQuery('instances', { name, ...getListParams() })
   const empty = <Empty text="The service has no instances. The time slider shows earlier ones." />
   return (
     <View
@@ -27,7 +27,7 @@ export function ServiceView({ name }: { name: string }) {
       parent={{ view: 'services', title: 'Services' }}
       command={{ words: ['services'], names: [name] }}
     >
-      <Card title="Instances">
+      <Card title="Instances" aside={<Filter by="id" />}>
         {result.error?.code === 'not-found' ? (
           empty
         ) : (
@@ -37,7 +37,7 @@ export function ServiceView({ name }: { name: string }) {
                 <Table
                   rows={page.items}
                   toKey={({ id }) => id}
-                  empty={empty}
+                  empty={showNoMatch(page) ?? empty}
                   columns={{
                     Instance: (one) => <Identity {...one} />,
                     Health: ({ status }) => <Badge tone={TONES[status]}>{status}</Badge>,

@@ -1,5 +1,6 @@
 /** The list of services. */
 
+import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
@@ -18,11 +19,18 @@ export function ServicesView() {
 }
 
 function AllServices() {
-  const { after } = route.value.params
+  const { after, filter } = getListParams()
   const lost = useQuery('lostServices').data ?? []
   return (
     <View title="Services" command={{ words: ['services'] }}>
-      <ServiceList result={useQuery('services', { after })} lost={after ? [] : lost} />
+      <ServiceList
+        result={useQuery('services', { after, filter })}
+        lost={
+          after
+            ? []
+            : lost.filter((name) => name.toLowerCase().includes(filter?.toLowerCase() ?? ''))
+        }
+      />
     </View>
   )
 }
@@ -47,7 +55,13 @@ export function ServiceList({ result, lost, rowsMax }: ServiceListProps) {
   return (
     <Card
       title="Services"
-      aside={rows.length > (rowsMax ?? rows.length) && <a href={linkTo('services')}>Show all</a>}
+      aside={
+        rowsMax === undefined ? (
+          <Filter />
+        ) : (
+          rows.length > rowsMax && <a href={linkTo('services')}>Show all</a>
+        )
+      }
     >
       <Loaded result={result}>
         {(page) => (
@@ -56,7 +70,12 @@ export function ServiceList({ result, lost, rowsMax }: ServiceListProps) {
               rows={rows.slice(0, rowsMax)}
               toKey={toExactName}
               empty={
-                <Empty text="No service is registered." code="await app.register({ port: 8080 })" />
+                showNoMatch(page) ?? (
+                  <Empty
+                    text="No service is registered."
+                    code="await app.register({ port: 8080 })"
+                  />
+                )
               }
               columns={{
                 Name: (one) => (

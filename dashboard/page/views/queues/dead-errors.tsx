@@ -1,0 +1,37 @@
+/** The dead letters of a queue, counted by error. An error links to its letters. */
+
+import { getListParams, linkToFilter } from '../../components/filter.js'
+import { Name, When } from '../../components/inline.js'
+import { Card, Loaded } from '../../components/layout.js'
+import { Pager, Table } from '../../components/table.js'
+import { useQuery } from '../../state/live-query.js'
+import { abbreviate, formatNumber } from '../../text/format.js'
+
+/** The card. */
+export function DeadErrors({ path }: { path: string }) {
+  const result = useQuery('deadLetterErrors', { path, ...getListParams('errors') })
+  return (
+    <Card title="Most frequent errors">
+      <Loaded result={result}>
+        {(page) => (
+          <>
+            <Table
+              rows={page.items}
+              toKey={({ error }) => error}
+              columns={{
+                Error: ({ error }) => (
+                  <a href={linkToFilter(error, 'dead')}>
+                    <Name text={abbreviate(error) || 'unknown'} />
+                  </a>
+                ),
+                Latest: ({ lastMs }) => <When ms={lastMs || undefined} />,
+                '#Dead letters': ({ count }) => formatNumber(count),
+              }}
+            />
+            <Pager page={page} param="errors" />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
