@@ -38,6 +38,17 @@ test(
 )
 
 test(
+  'a queue keeps its guarantees while its dispatchers fail',
+  async () => {
+    const { output, code } = await sim('--workload', 'queue', '--seeds', '2', '--jobs', '1')
+    if (code !== 0) throw new Error(output)
+    for (const count of ['(kill|pause|cut)Dispatcher', 'item results'])
+      expect(output).toMatch(new RegExp(`${count} +[1-9]`))
+  },
+  LIMIT_MS,
+)
+
+test(
   'a seed has the same event log in two processes',
   async () => {
     // Every tenth seed runs twice.

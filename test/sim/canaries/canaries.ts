@@ -5,6 +5,7 @@ import type { Canary } from './canary.js'
 import { CLIENT_CANARIES } from './client-canaries.js'
 import { LEASE_CANARIES } from './lease-canaries.js'
 import { PIPELINE_CANARIES } from './pipeline-canaries.js'
+import { QUEUE_CANARIES } from './queue-canaries.js'
 import { RAFT_CANARIES } from './raft-canaries.js'
 import { READ_CANARIES } from './read-canaries.js'
 import { STATE_CANARIES } from './state-canaries.js'
@@ -22,6 +23,7 @@ export const CANARIES: readonly Canary[] = [
   ...CLIENT_CANARIES,
   ...PIPELINE_CANARIES,
   ...AUTH_CANARIES,
+  ...QUEUE_CANARIES,
 ]
 
 /** @throws {Error} if no canary has this name. */

@@ -7,6 +7,7 @@
  */
 
 import { drawBasePlan, type Plan } from '../plans/plan.js'
+import { drawQueuePlan } from '../queues/queue-plan.js'
 import { applyFocus, type Focus } from './focus.js'
 
 /** Replaces a text in a compiled file. */
@@ -30,12 +31,19 @@ export interface Canary {
    * bug.
    */
   readonly focus?: Focus
+  /** Set if the search needs the plans of `--workload`. */
+  readonly workload?: 'queue'
   /** Maximum number of seeds that a search for the bug tries. */
   readonly seedsMax: number
 }
 
 /** Creates the plan for a seed in the search for a canary. */
-export function createCanaryPlan({ focus }: Canary, seed: number): Plan {
+export function createCanaryPlan(
+  { focus, workload: own }: Canary,
+  seed: number,
+  workload = own,
+): Plan {
+  if (workload) return drawQueuePlan(seed)
   const plan = drawBasePlan(seed)
   return focus === undefined ? plan : applyFocus(plan, focus)
 }

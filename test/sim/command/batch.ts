@@ -9,6 +9,7 @@ import { paintFor } from '../../support/paint.js'
 import { computeCoverage } from './coverage.js'
 import { runInLanes } from './lanes.js'
 import type { BatchCommand } from './options.js'
+import { resolveSubject } from './plan-file.js'
 import { Progress } from './progress.js'
 import { formatBrokenRules, formatCoverage, formatFailure, formatReport } from './report.js'
 import { SeedProcess, type SeedProcessOptions } from './seed-process.js'
@@ -29,7 +30,7 @@ export async function runBatch(
   command: BatchCommand,
   options: SeedProcessOptions = {},
 ): Promise<number> {
-  const { from, seeds, jobs, minutes, coverage } = command
+  const { from, seeds, jobs, minutes, coverage, workload } = command
   if (command.json !== undefined) checkWritable(command.json)
   const startMs = performance.now()
   const deadlineMs = minutes === undefined ? undefined : startMs + minutes * 60_000
@@ -53,12 +54,13 @@ export async function runBatch(
     await runInLanes({
       processes,
       directory,
-      next: () => (begun < seeds && !isOver() ? { seed: from + begun++ } : undefined),
+      next: () =>
+        begun < seeds && !isOver() ? resolveSubject({ seed: from + begun++, workload }) : undefined,
       onOutcome(outcome, isRepeat) {
         const failure = tally.add(outcome, isRepeat)
         if (failure !== undefined && tally.failures.length <= FAILURES_SHOWN) {
           progress.clear()
-          process.stdout.write(`${formatFailure(failure, paint)}\n`)
+          process.stdout.write(`${formatFailure(failure, paint, undefined, workload)}\n`)
         }
         const totals = tally.totals()
         const done = totals.passed + totals.failed

@@ -11,7 +11,7 @@ import { CANARIES, getCanary } from '../canaries/canaries.js'
 import { createCanaryPlan } from '../canaries/canary.js'
 import type { SimulationResult } from '../runs/run-plan.js'
 import { canaryOptions } from './canary-process.js'
-import type { ExecutionLimits } from './options.js'
+import type { ExecutionLimits, Workload } from './options.js'
 import { formatFailure } from './report.js'
 import { SeedProcess, type SeedProcessOptions, StartError } from './seed-process.js'
 
@@ -20,6 +20,7 @@ export interface CanaryCommand extends ExecutionLimits {
   /** Name of a canary, or `all`. */
   readonly name: string
   readonly from: number
+  readonly workload?: Workload
   /** Maximum number of seeds for each canary. Default: `seedsMax` of the canary. */
   readonly seeds: number | undefined
 }
@@ -60,7 +61,7 @@ export async function runCanary(
       searches.push(search)
       if (command.name !== 'all' && search.found?.violation !== undefined) {
         const failure = { ...search.found.violation, ...search.found }
-        process.stdout.write(formatFailure(failure, paint, name))
+        process.stdout.write(formatFailure(failure, paint, name, command.workload))
       }
       process.stdout.write(`${searchText(search)}\n`)
     }
@@ -74,7 +75,10 @@ export async function runCanary(
 
 function namesOf(command: CanaryCommand): readonly string[] {
   const names = CANARIES.map(({ name }) => name)
-  if (command.name === 'all') return names
+  if (command.name === 'all')
+    return names.filter(
+      (name) => !command.workload || getCanary(name).workload === command.workload,
+    )
   if (names.includes(command.name)) return [command.name]
   throw new UsageError(`No canary is named ${command.name}; use one of ${names.join(', ')}, or all`)
 }
@@ -102,7 +106,9 @@ async function findCanary(
   const canStart = () => found === undefined && started < seeds && performance.now() < endMs
   const search = async ({ withBug, withoutBug }: (typeof lanes)[number]) => {
     while (canStart()) {
-      const subject = { plan: createCanaryPlan(getCanary(name), from + started++) }
+      const subject = {
+        plan: createCanaryPlan(getCanary(name), from + started++, command.workload),
+      }
       const outcome = await withBug.run({ subject })
       if (outcome === undefined) return
       if (outcome.result.violation === undefined) continue

@@ -17,9 +17,10 @@ export async function runOne(
   options: SeedProcessOptions = {},
 ): Promise<number> {
   const { canary, trace, subject } = command
+  const workload = 'seed' in subject ? subject.workload : undefined
   const job =
     canary !== undefined && 'seed' in subject
-      ? { plan: createCanaryPlan(getCanary(canary), subject.seed) }
+      ? { plan: createCanaryPlan(getCanary(canary), subject.seed, workload) }
       : resolveSubject(subject)
   const seedProcess = new SeedProcess({
     ...options,
@@ -37,7 +38,7 @@ export async function runOne(
     if (failure !== undefined)
       process.stdout.write(
         // The trace already contains the last events.
-        formatFailure(trace ? { ...failure, lastEvents: [] } : failure, paint, canary),
+        formatFailure(trace ? { ...failure, lastEvents: [] } : failure, paint, canary, workload),
       )
     process.stdout.write(formatReport(tally.totals(), performance.now() - startMs, paint))
     const { logLines, logHash } = outcome.result

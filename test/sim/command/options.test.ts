@@ -32,6 +32,8 @@ describe('the command line', () => {
     ['--shrink a.json', { kind: 'shrink', subject: { file: 'a.json' } }],
     ['--canary all --seeds 9', { kind: 'canary', name: 'all', seeds: 9, from: 1 }],
     ['--canary lost', { kind: 'canary', name: 'lost', seeds: undefined }],
+    ['--workload queue', { kind: 'batch', workload: 'queue' }],
+    ['--shrink 3 --workload queue', { subject: { seed: 3, workload: 'queue' } }],
     ['--help', { kind: 'help' }],
   ])('parses %s', (line, command) => {
     expect(readOptions(line.split(' '))).toMatchObject(command)
@@ -48,6 +50,8 @@ describe('the command line', () => {
     ['--print-plan', /needs --seed S or --plan FILE/],
     ['--seed 1 --minutes 3', /--minutes does not apply to this command; see --help/],
     ['--sed 1', /Unknown option '--sed'.*; see --help/],
+    ['--workload cron', /must be queue, not "cron"/],
+    ['--workload queue --plan a.json', /needs a seed/],
     ['17', /see --help/],
   ])('%s causes a usage error with an explanation', (line, sentence) => {
     expect(() => readOptions(line.split(' '))).toThrow(UsageError)

@@ -14,8 +14,13 @@ import {
   wholeNumber,
 } from '../../support/command-line.js'
 
+/** The value of `--workload`. Undefined stands for the ordinary plans. */
+export type Workload = 'queue' | undefined
+
 /** A seed, or a file with a plan. */
-export type Subject = { readonly seed: number } | { readonly file: string }
+export type Subject =
+  | { readonly seed: number; readonly workload?: Workload }
+  | { readonly file: string }
 
 /** Limits for the commands that execute many runs. */
 export interface ExecutionLimits {
@@ -28,6 +33,7 @@ export interface ExecutionLimits {
 /** Runs the seeds `from`, `from + 1`, and so on. */
 export interface BatchCommand extends ExecutionLimits {
   readonly kind: 'batch'
+  readonly workload?: Workload
   readonly from: number
   readonly seeds: number
   /** Whether to measure the branch coverage of the server. */
@@ -56,6 +62,7 @@ export type Command =
   | (ExecutionLimits & { readonly kind: 'shrink'; readonly subject: Subject })
   | (ExecutionLimits & {
       readonly kind: 'canary'
+      readonly workload?: Workload
       /** Name of a canary, or `all`. */
       readonly name: string
       readonly from: number
@@ -85,6 +92,8 @@ export const USAGE = `npm run sim -- [options]
 
   --canary NAME|all      insert a known bug and run seeds until one finds it;
                          --seeds and --minutes limit the search for each bug
+  --workload queue       with any of these: draw short plans in which services share a queue;
+                         --canary all then inserts only the bugs of the queue
 `
 
 const FLAGS = {
@@ -101,17 +110,18 @@ const FLAGS = {
   'print-plan': { type: 'boolean', default: false },
   shrink: { type: 'string' },
   canary: { type: 'string' },
+  workload: { type: 'string' },
   help: { type: 'boolean', short: 'h', default: false },
 } as const
 
 /** Flags of each command. Other flags are usage errors. */
 const FLAGS_BY_COMMAND: Readonly<Record<Command['kind'], readonly string[]>> = {
   help: Object.keys(FLAGS),
-  batch: ['seeds', 'from', 'jobs', 'minutes', 'json', 'coverage', 'coverage-misses'],
-  one: ['seed', 'plan', 'trace', 'canary'],
-  'print-plan': ['print-plan', 'seed', 'plan'],
-  shrink: ['shrink', 'jobs', 'minutes'],
-  canary: ['canary', 'seeds', 'from', 'jobs', 'minutes'],
+  batch: ['workload', 'seeds', 'from', 'jobs', 'minutes', 'json', 'coverage', 'coverage-misses'],
+  one: ['workload', 'seed', 'plan', 'trace', 'canary'],
+  'print-plan': ['workload', 'print-plan', 'seed', 'plan'],
+  shrink: ['workload', 'shrink', 'jobs', 'minutes'],
+  canary: ['workload', 'canary', 'seeds', 'from', 'jobs', 'minutes'],
 }
 
 const SEEDS_DEFAULT = 100
@@ -132,21 +142,34 @@ export function readOptions(argv: readonly string[]): Command {
     minutes: values.minutes === undefined ? undefined : positiveNumber('minutes', values.minutes),
   }
   const from = wholeNumber('from', values.from, 1)
+  const { workload } = values
+  if (workload !== undefined && workload !== 'queue')
+    throw new UsageError(`--workload must be queue, not "${workload}"`)
+  const withWorkload = (subject: Subject): Subject => {
+    if (workload === undefined) return subject
+    if ('seed' in subject) return { ...subject, workload }
+    throw new UsageError('--workload needs a seed: a stored plan has its own workloads')
+  }
   switch (kind) {
     case 'help':
       return { kind }
     case 'one':
-      return { kind, subject: readSubject(values), trace: values.trace, canary: values.canary }
+      return {
+        kind,
+        subject: withWorkload(readSubject(values)),
+        trace: values.trace,
+        canary: values.canary,
+      }
     case 'print-plan':
-      return { kind, subject: readSubject(values) }
+      return { kind, subject: withWorkload(readSubject(values)) }
     case 'shrink':
-      return { kind, subject: seedOrFile(values.shrink!), ...limits }
+      return { kind, subject: withWorkload(seedOrFile(values.shrink!)), ...limits }
     case 'canary': {
       const seeds =
         values.seeds === undefined
           ? undefined
           : wholeNumber('seeds', values.seeds, SEEDS_DEFAULT, 1)
-      return { kind, name: values.canary!, seeds, from, ...limits }
+      return { kind, name: values.canary!, seeds, from, workload, ...limits }
     }
     case 'batch':
       return {
@@ -156,6 +179,7 @@ export function readOptions(argv: readonly string[]): Command {
         coverage: values.coverage || values['coverage-misses'],
         misses: values['coverage-misses'],
         json: values.json,
+        workload,
         ...limits,
       }
   }

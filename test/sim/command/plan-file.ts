@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../support/command-line.js'
 import { drawBasePlan, type Plan } from '../plans/plan.js'
+import { drawQueuePlan } from '../queues/queue-plan.js'
 import type { Job } from './job.js'
 import type { Subject } from './options.js'
 
@@ -19,9 +20,10 @@ export interface StoredPlan {
   readonly plan: Plan
 }
 
-/** Reads the plan if the subject is a file. @throws UsageError if the file has no valid plan. */
+/** Reads a file, or draws the plan of a workload. @throws UsageError if the file has no valid plan. */
 export function resolveSubject(subject: Subject): Job['subject'] {
-  return 'seed' in subject ? subject : { plan: readPlan(subject.file) }
+  if ('file' in subject) return { plan: readPlan(subject.file) }
+  return subject.workload ? { plan: drawQueuePlan(subject.seed) } : { seed: subject.seed }
 }
 
 /** Reads a plain or stored plan. @throws UsageError if the file has no valid plan. */

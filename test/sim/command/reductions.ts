@@ -44,6 +44,7 @@ export const REDUCTIONS: readonly Reduction[] = [
   { name: 'hang-ups', smaller: ({ hangUps, ...plan }) => (hangUps ? [plan] : []) },
   { name: 'workloads', smaller: fewerWorkloads },
   { name: 'work', smaller: lessWork },
+  { name: 'queue', smaller: smallerQueue },
   { name: 'fault rates', smaller: rarerFaults },
   { name: 'time', smaller: shorter },
   { name: 'members', smaller: fewerMembers },
@@ -91,6 +92,16 @@ function lessWork({ work, ...plan }: Plan): Plan[] {
       work: { ...work, [field]: value },
     })),
   )
+}
+
+function smallerQueue({ queue, ...plan }: Plan): Plan[] {
+  if (queue === undefined) return []
+  return [
+    ...downTo(queue.services, 1).map((services) => ({ services })),
+    ...downTo(queue.callsPerSecond, 1).map((callsPerSecond) => ({ callsPerSecond })),
+    ...(queue.groupedShare > 0 ? [{ groupedShare: 0 }] : []),
+    ...(queue.limits.length > 1 ? queue.limits.map((one) => ({ limits: [one] })) : []),
+  ].map((changes) => ({ ...plan, queue: { ...queue, ...changes } }))
 }
 
 function shorter(plan: Plan): Plan[] {

@@ -2,6 +2,7 @@
 
 import type { Paint } from '../../support/paint.js'
 import { BRANCH_DEFINITION, type FolderCoverage } from './coverage.js'
+import type { Workload } from './options.js'
 import { countFaults, type Failure, type MaterialTotal, type Totals } from './tally.js'
 
 const HOUR_MS = 3_600_000
@@ -13,13 +14,18 @@ const SEEDS_SHOWN = 20
 const FAULT_COLUMNS = 3
 
 /** Formats a failed seed: the rule, the last events, and the command that reruns it. */
-export function formatFailure(failure: Failure, paint: Paint, canary?: string): string {
+export function formatFailure(
+  failure: Failure,
+  paint: Paint,
+  canary?: string,
+  workload?: Workload,
+): string {
   const { seed, rule, message, lastEvents } = failure
   return [
     `${paint.red('FAILED')} seed ${seed}: ${rule}`,
     indentLines(message.split('\n')),
     ...(lastEvents.length > 0 ? [indentLines(eventsBefore(lastEvents), 4)] : []),
-    `  again: ${getRerunCommand(failure, canary)}`,
+    `  again: ${getRerunCommand(failure, canary, workload)}`,
     '',
   ].join('\n')
 }
@@ -32,10 +38,15 @@ function eventsBefore(lastEvents: readonly string[]): string[] {
 }
 
 /** Returns the command that reruns a failed seed. */
-export function getRerunCommand({ seed, rule }: Failure, canary?: string): string {
-  if (rule === 'determinism') return `npm run sim -- --from ${seed} --seeds 1`
+export function getRerunCommand(
+  { seed, rule }: Failure,
+  canary?: string,
+  workload?: Workload,
+): string {
+  const command = `npm run sim --${workload ? ` --workload ${workload}` : ''}`
+  if (rule === 'determinism') return `${command} --from ${seed} --seeds 1`
   const canaryOption = canary === undefined ? '' : ` --canary ${canary}`
-  return `npm run sim -- --seed ${seed}${canaryOption} --trace`
+  return `${command} --seed ${seed}${canaryOption} --trace`
 }
 
 /** Lists the violated rules with their seeds, most frequent first. */

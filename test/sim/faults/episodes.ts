@@ -19,7 +19,7 @@ const EPISODE_MS_MAX = 60_000
 
 /** Settings and functions for an episode. */
 export interface EpisodeContext {
-  readonly kind: FaultKind | BeyondPromise | 'invalidCertificate'
+  readonly kind: FaultKind | BeyondPromise | 'invalidCertificate' | 'queueService'
   readonly settings: FaultSettings
   /** Random source for this kind of fault. */
   readonly random: SeededRandom

@@ -5,7 +5,7 @@ import type { Simulation } from '../../support/simulator/simulation.js'
 import type { NETWORK_FAULTS } from '../plans/fault-kinds.js'
 import type { Fleet } from '../runs/fleet.js'
 import { type Episode, type EpisodeContext, pickSome, shuffle } from './episodes.js'
-import { type Direction, directionsAmong, directionsBetween, LinkCuts } from './link-cuts.js'
+import { type Direction, directionsAmong, directionsBetween, type LinkCuts } from './link-cuts.js'
 import { drawPartition } from './partitions.js'
 
 /** Fields of a link that hold the probability of a fault in each batch of Raft messages. */
@@ -76,7 +76,7 @@ class NetworkFaults {
   constructor(fleet: Fleet) {
     this.#fleet = fleet
     this.#simulation = fleet.simulation
-    this.#cuts = new LinkCuts(fleet.simulation)
+    this.#cuts = fleet.cuts
   }
 
   async partition(context: EpisodeContext): Promise<void> {

@@ -13,6 +13,7 @@ import type { WorkPlan } from '../../support/workloads/work-plan.js'
 import { drawHangUps, type HangUpPlan } from '../faults/hang-ups.js'
 import { drawMaintenance, type MaintenancePlan } from '../faults/maintenance.js'
 import { drawPeerTls, type PeerTlsPlan } from '../faults/peer-tls.js'
+import type { QueuePlan } from '../queues/queue-plan.js'
 import type { ResetPlan } from '../runs/reset-run.js'
 import { drawRunaway, type RunawayPlan } from '../runs/runaway-run.js'
 import { type AuthPlan, drawAuth } from '../users/auth-plan.js'
@@ -91,6 +92,8 @@ export interface Plan {
   readonly maintenance?: MaintenancePlan
   /** Without it, no session has `releaseOn`. */
   readonly hangUps?: HangUpPlan
+  /** Services that share a queue. Only the plans of `--workload queue` have them. */
+  readonly queue?: QueuePlan
 }
 
 /** Percentages of runs with authentication and with TLS, among those whose store is never lost. */
@@ -193,7 +196,8 @@ function withRoomForCron(plan: Plan): Plan {
   }
 }
 
-function withRoomForValues(tuning: Partial<Tuning>, valueBytes: number): Partial<Tuning> {
+/** Gives the leader room for several uncommitted values of this size. */
+export function withRoomForValues(tuning: Partial<Tuning>, valueBytes: number): Partial<Tuning> {
   const { uncommittedBytesMax: drawn } = tuning
   if (drawn === undefined) return tuning
   return { ...tuning, uncommittedBytesMax: Math.max(drawn, UNCOMMITTED_VALUES_MIN * valueBytes) }

@@ -13,6 +13,7 @@ import { MemberRemoved } from '../../../server/member/membership/removals.js'
 import type { SeededRandom } from '../../support/random.js'
 import type { ClientProcess } from '../../support/simulator/client-process.js'
 import type { Machine, Simulation } from '../../support/simulator/simulation.js'
+import { LinkCuts } from '../faults/link-cuts.js'
 import { ManagedMachine } from './managed-machine.js'
 import { isReadable, type MembershipView, readMembership } from './membership-view.js'
 
@@ -43,6 +44,7 @@ export interface FleetListener {
 export class Fleet {
   readonly simulation: Simulation
   readonly machines: ManagedMachine[]
+  readonly cuts: LinkCuts
   readonly #random: SeededRandom
   readonly #listener: FleetListener
   readonly #operator: ClientProcess
@@ -53,6 +55,7 @@ export class Fleet {
 
   constructor(simulation: Simulation, listener: FleetListener) {
     this.simulation = simulation
+    this.cuts = new LinkCuts(simulation)
     this.#listener = listener
     this.#random = simulation.fork('supervisor')
     this.#operator = simulation.process('operator')

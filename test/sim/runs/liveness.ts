@@ -126,7 +126,8 @@ export class LivenessCheck {
     )
     await this.#waitForWatchers()
     const boundMs = this.#leaseBoundMs(Math.max(leases, this.#leaseCount))
-    await this.#waitForLeaseEnd(boundMs)
+    // The services of a queue still renew their leases.
+    if (!this.#plan.queue) await this.#waitForLeaseEnd(boundMs)
     return { fromMs, toMs: simulation.clock.now(), boundMs }
   }
 

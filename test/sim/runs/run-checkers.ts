@@ -50,6 +50,8 @@ export interface CheckResult {
   /** The first violation. */
   readonly violation: Violation | undefined
   readonly pipeline: PipelineResult
+  /** Number of times that a worker became the dispatcher of a queue. */
+  readonly dispatcherTerms: number
 }
 
 /** Runs the checkers in order until one reports a violation. */
@@ -111,11 +113,14 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
     () => checkCronTimes(material.cronCalls, cronPuts),
     () => checkApplications(material.applications, storeHistory.events),
   ]
+  const dispatcherTerms = storeHistory.events.filter(
+    ({ kv }) => kv.version > 0 && kv.key.endsWith('/control/dispatcher'),
+  ).length
   for (const check of checks) {
     const [first] = check()
-    if (first !== undefined) return { violation: first, pipeline }
+    if (first !== undefined) return { violation: first, pipeline, dispatcherTerms }
   }
-  return { violation: undefined, pipeline }
+  return { violation: undefined, pipeline, dispatcherTerms }
 }
 
 /** Returns bounds for all clocks. Faults change the clock rates of members, but not of clients. */

@@ -14,7 +14,6 @@ import { isHangUpRevocation } from '../../support/checkers/check-loss-notificati
 import type { CalmPeriod } from '../../support/checkers/lease-rules.js'
 import { measureOverlap } from '../../support/checkers/lock-rules.js'
 import type { Violation } from '../../support/checkers/operation.js'
-import type { PipelineResult } from '../../support/checkers/pipeline-rules.js'
 import { checkSafeHalt } from '../../support/checkers/safe-halt.js'
 import { takeFirstBannedCall } from '../../support/simulator/banned.js'
 import { Simulation } from '../../support/simulator/simulation.js'
@@ -28,6 +27,7 @@ import { countNetworkFaults } from '../faults/network-faults.js'
 import { setLatencies } from '../faults/set-latencies.js'
 import { listClientEndpoints } from '../plans/client-endpoints.js'
 import type { Plan } from '../plans/plan.js'
+import { QueueServices } from '../queues/queue-services.js'
 import { ROOT_CREDENTIALS } from '../users/auth-plan.js'
 import { enableAuth, runUsers } from '../users/users.js'
 import { FirstViolation } from './first-violation.js'
@@ -35,7 +35,7 @@ import { Fleet } from './fleet.js'
 import { LiveCheckers } from './live-checkers.js'
 import { LivenessCheck, LivenessError } from './liveness.js'
 import { countMaterial, countSessionMaterial } from './material-counts.js'
-import { runCheckers } from './run-checkers.js'
+import { type CheckResult, runCheckers } from './run-checkers.js'
 import type { SimulationOptions, SimulationResult } from './run-plan.js'
 import { SpaceReclaimer } from './space-reclaimer.js'
 import { countExpiredLeases, countMembershipChanges, findLongestOutage } from './tally.js'
@@ -47,6 +47,8 @@ const SHUTDOWN_TIMEOUT_MS = 120_000
 
 /** Duration of the workloads after faults beyond the guarantees, in milliseconds. */
 const AFTERMATH_MS = 10_000
+/** Timeout for draining a queue that keeps making progress, in milliseconds. */
+const DRAIN_TIMEOUT_MS = 900_000
 
 /** Runs a plan that does not replace the store. */
 export class SimulationRun {
@@ -57,7 +59,7 @@ export class SimulationRun {
   readonly #fleet: Fleet
   readonly #defragmenter: Defragmenter
   readonly #clocks: ClockSetup
-  /** Also stops the holders with lifelines. */
+  /** Also stops the holders with lifelines, and the calls of the queue's services. */
   readonly #stoppingUsers = new AbortController()
   /** Resolves once the users have stopped; undefined without authentication. */
   #users: Promise<void> | undefined
@@ -65,7 +67,8 @@ export class SimulationRun {
   #episodes: Episodes | undefined
   #liveness: LivenessCheck | undefined
   #longestUnavailableMs = 0
-  #pipeline: PipelineResult | undefined
+  #checked: CheckResult | undefined
+  #services: QueueServices | undefined
 
   constructor(plan: Plan, options: SimulationOptions) {
     this.#plan = plan
@@ -124,6 +127,11 @@ export class SimulationRun {
     this.#episodes = startFaults(this.#fleet, this.#plan, (error) =>
       this.#firstViolation.reportCrash(error),
     )
+    const { queue } = this.#plan
+    if (queue)
+      this.#episodes.begin('queueService', queue.faults, (context) =>
+        this.#services?.injectFault(context),
+      )
     await this.#runFor(this.#plan.safetyMs)
     this.#defragmenter.stop()
     this.#longestUnavailableMs = findLongestOutage(
@@ -141,11 +149,18 @@ export class SimulationRun {
     const calm = isWithinPromise(this.#plan)
       ? await this.#checkLiveness(workloads)
       : await this.#aftermath()
+    const stall =
+      calm &&
+      this.#services &&
+      (await this.#simulation.runUntilSettled(this.#services.checkProgress(), DRAIN_TIMEOUT_MS))
+    this.#services?.stop()
     space.stop()
     workloads.stop()
     await this.#simulation.runUntilSettled(workloads.close(), SHUTDOWN_TIMEOUT_MS)
     this.#fleet.stop()
     if (!this.#hasViolation()) await this.#runCheckers(workloads, calm)
+    // Last, because a broken rule says more than the stall that it causes.
+    this.#firstViolation.report(stall)
   }
 
   async #enableAuth(): Promise<void> {
@@ -191,7 +206,17 @@ export class SimulationRun {
       },
     }
     this.#workloads = startWorkloads(workloadEnvironment, this.#plan.work)
-    const { auth, hangUps, work } = this.#plan
+    const { auth, hangUps, queue, work } = this.#plan
+    if (queue)
+      this.#services = new QueueServices(this.#fleet, {
+        simulation,
+        plan: queue,
+        work,
+        material: this.#workloads.material,
+        endpoints: reach,
+        createProcess,
+        signal: this.#stoppingUsers.signal,
+      })
     if (hangUps)
       runHangUps(hangUps, {
         simulation,
@@ -262,9 +287,8 @@ export class SimulationRun {
         this.#simulation.processes.some((one) => one.name === name && one.wasPausedAt(ms))
       const history = { committed, operations, material, pipelined, ends, calm, pauses }
       const evidence = { plan: this.#plan, ...history }
-      const { violation, pipeline } = runCheckers(evidence)
-      this.#pipeline = pipeline
-      this.#firstViolation.report(violation)
+      this.#checked = runCheckers(evidence)
+      this.#firstViolation.report(this.#checked.violation)
     } else this.#firstViolation.report(checkSafeHalt({ operations, turns, ends })[0])
   }
 
@@ -294,13 +318,18 @@ export class SimulationRun {
       logLines: log.count,
       simulatedMs: clock.now(),
       operations: work?.operations.length ?? 0,
-      faults: { ...this.#episodes?.counts, ...countNetworkFaults(this.#simulation) },
+      faults: {
+        ...this.#episodes?.counts,
+        ...this.#services?.counts,
+        ...countNetworkFaults(this.#simulation),
+      },
       material: {
         ...(work && countMaterial(work.operations, work.material)),
         'TLS handshakes': this.#simulation.network.counts.get('handshakes'),
         'hang-up revocations': committed.filter(isHangUpRevocation).length,
         defragmentations: this.#defragmenter.completed,
-        ...countSessionMaterial(this.#checkers, this.#pipeline),
+        ...countSessionMaterial(this.#checkers, this.#checked?.pipeline),
+        'dispatcher terms': this.#checked?.dispatcherTerms ?? 0,
       },
       lockOverlap: measureOverlap(work?.material.locks.grants ?? []),
       leasesExpired: countExpiredLeases(committed),
