@@ -47,7 +47,7 @@ export function drawQueuePlan(seed: number): Plan {
   return {
     ...plan,
     members: Math.min(plan.members, random.pick([1, 3, 3, 3, 3, 5])),
-    safetyMs: random.between(10_000, 16_000),
+    safetyMs: random.between(9_000, 13_000),
     member: {
       ...plan.member,
       // Frequent heartbeats and snapshots, and small limits, would take most of the CPU time.
@@ -76,7 +76,7 @@ export function drawQueuePlan(seed: number): Plan {
     },
     queue: {
       services: random.pick([2, 3, 3, 4, 4]),
-      callsPerSecond: random.pick([3, 4, 6]),
+      callsPerSecond: random.pick([2, 3, 4]),
       workMsMax: random.pick([0, 20, 200, 800]),
       failureShare: random.pick([0.05, 0.2, 0.5]),
       groups: random.pick([1, 3, 10]),
