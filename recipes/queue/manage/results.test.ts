@@ -76,6 +76,13 @@ describe('a result', () => {
     ])
   })
 
+  test('does not wait for ever for an item whose keys were deleted', async () => {
+    const running = queue.run('x')
+    await sim.run(500)
+    await sim.settle(queue.client.kv.delete({ prefix: 'q/' }))
+    expect((await sim.failure(running)).code).toBe('not-found')
+  })
+
   test('ends its wait at the time limit and when the queue closes, and leaves the item', async () => {
     expect((await sim.failure(queue.run('x', { id: 'x', timeoutMs: 500 }))).message).toMatch(
       /item x .*has not ended/,

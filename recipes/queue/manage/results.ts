@@ -1,7 +1,7 @@
 /** Waits for the outcome of an item. It is stored, so a caller that reconnects still gets it. */
 
 import { ConclaveError, type WatchEvent } from '../../../client/index.js'
-import type { WaitContext } from '../../core/waiting/wait-context.js'
+import { WaitContext } from '../../core/waiting/wait-context.js'
 import { type WatchTarget, waitForChange } from '../../core/waiting/wait-for-change.js'
 import { createCancelledError, ItemFailedError } from '../errors.js'
 import { createRewriteOps } from '../store/changes.js'
@@ -18,6 +18,10 @@ import {
 import { parseDeadRecord } from '../store/records.js'
 import { toDeadLetter } from './dead-letters.js'
 import type { ItemChanger, ItemWrites } from './item-changer.js'
+
+/** An item can end without an outcome, as in a full database, so it is looked up this often. */
+const RECHECK_MS = 60_000
+
 /**
  * Resolves with what the handler returned.
  *
@@ -61,7 +65,14 @@ export async function waitForResult(
     // A released consumer stores no result.
     if (item.folder === 'released') watched.push({ keyOrRange: item.key, filters: [] })
     waiting.setObstacle('the item has not ended')
-    await waitForChange(waiting, watched, revision)
+    const round = new WaitContext(client, { signal, timeoutMs: RECHECK_MS }, id)
+    try {
+      await waitForChange(round, watched, revision)
+    } catch (error) {
+      if (!round.hasEnded) throw error
+    } finally {
+      round.close()
+    }
     if (outcome !== undefined) return readOutcome(keys, id, outcome)
   }
 }
