@@ -96,3 +96,15 @@ console.log((await client.kv.getAll('node-cron/beat')).kvs.length > 0)
     expect(output).toBe('true\n')
   },
 )
+
+test('NestJS is told why it cannot use a linked clone', async () => {
+  const copy = join(project, 'node_modules/@nestjs/core')
+  await cp(join(ROOT, 'node_modules/@nestjs/core'), copy, { recursive: true })
+  await symlink(join(ROOT, 'node_modules'), join(dirname(copy), 'node_modules'))
+  const output = await run(`const { NestFactory } = await import('@nestjs/core')
+const { ConclaveModule } = await import('conclave/nestjs')
+const module = ConclaveModule.forRoot({ client, service: 'a' })
+await NestFactory.createApplicationContext(module, { logger: false, abortOnError: false })
+  .catch((error) => console.log(error.message))`)
+  expect(output).toContain('npm pack')
+})

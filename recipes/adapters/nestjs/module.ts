@@ -3,6 +3,7 @@
 
 import { type DynamicModule, Module, type Provider } from '@nestjs/common'
 import { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
+import { ConclaveError } from '../../../client/index.js'
 import {
   checkFunction,
   checkObject,
@@ -68,12 +69,17 @@ export class ConclaveModule {
           inject: [
             Coordinator,
             OPTIONS,
-            ModulesContainer,
-            HttpAdapterHost,
+            { token: ModulesContainer, optional: true },
+            { token: HttpAdapterHost, optional: true },
             SchedulerRegistry,
             ConsumerRegistry,
           ],
           useFactory: (...deps: ConstructorParameters<typeof Lifecycle>) => {
+            if (deps[2] === undefined)
+              throw new ConclaveError(
+                'failed-precondition',
+                'conclave has loaded another copy of @nestjs/core than the application, as a linked clone does. Install the package file that `npm pack` writes in the clone.',
+              )
             startLastAndStopFirst(deps[2])
             return new Lifecycle(...deps)
           },
