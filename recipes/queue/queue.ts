@@ -136,7 +136,12 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     if (lengthMax !== undefined) checkInteger(lengthMax, 'lengthMax', 1)
     if (keep !== undefined) checkKeep(keep)
     if (dedupSeconds !== 0)
-      checkInteger(dedupSeconds, 'dedupSeconds', DEDUP_SECONDS_MIN, DEDUP_SECONDS_MAX)
+      checkInteger(
+        dedupSeconds,
+        'dedupSeconds, unless it is 0,',
+        DEDUP_SECONDS_MIN,
+        DEDUP_SECONDS_MAX,
+      )
     checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
     this.client = client
     this.name = name

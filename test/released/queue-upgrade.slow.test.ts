@@ -150,6 +150,20 @@ describeReleased('a queue of version 0.2', () => {
     expect([await claiming, await old.length()]).toEqual([['a', 'b'], 2])
   })
 
+  test.each(['old', 'new'] as const)(
+    'gets a requeued letter of the %s version, even if its consumers are down',
+    async (version) => {
+      const name = `requeue-${version}`
+      const queue = open(version, name)
+      await queue.enqueue('x')
+      await (await queue.receive()).nack({ retry: false })
+      await queue.close()
+      if (version === 'new') await rollBack(name)
+      await open('new', name).dead.requeueAll()
+      expect(await open('old', name).length()).toBe(1)
+    },
+  )
+
   test('delivers the last value that an old producer upserts while a new consumer has the item', async () => {
     const [old, queue] = [open('old', 'upsert'), open('new', 'upsert')]
     await old.upsert('x', 'first')

@@ -22,7 +22,7 @@ import { createPosition, createStem, hashName, toHex } from '../store/positions.
 import { type DeadRecord, parseDeadRecord } from '../store/records.js'
 import { getFirstKeyValue } from '../store/responses.js'
 import { suitsReleasedConsumer } from '../upgrade/producer-route.js'
-import { createRoutedAddOp } from '../upgrade/released-keys.js'
+import { createReleasedPutOps, createRoutedAddOp } from '../upgrade/released-keys.js'
 import { type Change, ItemChanger, type ItemWrites } from './item-changer.js'
 
 /** An item whose last attempt failed. */
@@ -106,6 +106,8 @@ function createRequeue(
         ...createPutOps(keys, chooseKey(keys, position, record), { id, position }, record),
       ],
     }
+  if (letter.layout === undefined)
+    return { ops: [...ops, ...createReleasedPutOps(keys, id, record)] }
   const added = createAddOps(keys, { id, position }, record)
   if (suitsReleasedConsumer(record))
     return { ops: [...ops, createRoutedAddOp(keys, id, record, added)] }

@@ -220,6 +220,14 @@ test.each([
   },
 )
 
+test('if no dead letters are kept, a failed id can run again at once', async () => {
+  let count = 0
+  await sim.startConsumers(1, () => Promise.reject(new UnrecoverableError(`run ${++count}`)))
+  const user = sim.createUser('a', { dedupSeconds: 0, keep: { dead: { count: 0 } } })
+  for (const run of [1, 2, 3])
+    expect((await sim.failure(user.queue.run('x', { id: 'x' }))).message).toContain(`run ${run}`)
+})
+
 test('with dedupSeconds: 0, an id is free once its item has ended, but a late request has no effect', async () => {
   const user = sim.createUser('a', { dedupSeconds: 0 })
   const isDuplicate = async () =>

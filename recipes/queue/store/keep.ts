@@ -43,3 +43,8 @@ export function isKept(keep: KeepOptions | undefined, { terms }: ItemRecord): bo
   const rule = keep?.done ?? terms?.keep?.done
   return rule !== undefined && rule.count !== 0
 }
+
+/** Whether an item whose last attempt fails is deleted at once, so that its id is free. */
+export function isDropped(keep: KeepOptions | undefined, { terms }: ItemRecord): boolean {
+  return (keep?.dead ?? terms?.keep?.dead)?.count === 0 && !terms?.holdsGroup
+}

@@ -100,6 +100,8 @@ export interface DeadRecord {
   readonly failure?: Failure
   /** When the last attempt failed, by the worker's wall clock, in milliseconds since 1970. */
   readonly diedMs: number
+  /** Absent if the letter belongs to consumers of an older version. */
+  readonly layout?: 2 | undefined
   readonly group?: string | undefined
   readonly terms?: ItemTerms | undefined
 }
@@ -140,7 +142,17 @@ export function parseRecord<T>(
 export function createDeadRecord(client: Keyspace, item: ItemRecord, failure: Failure): DeadRecord {
   const { priority, attempts, bytes, group, terms } = item
   const diedMs = client.clock.wall()
-  return { priority, attempts, bytes, error: formatFailure(failure), failure, diedMs, group, terms }
+  return {
+    priority,
+    attempts,
+    bytes,
+    error: formatFailure(failure),
+    failure,
+    diedMs,
+    group,
+    terms,
+    layout: 2,
+  }
 }
 
 /** Replaces the failure in the record of a dead letter. */

@@ -1,6 +1,13 @@
 /** Moves items back into the released keys, in their order. It can be repeated after a failure. */
 
-import { ConclaveError, compare, type Keyspace, type Op, op } from '../../../client/index.js'
+import {
+  ConclaveError,
+  compare,
+  type Keyspace,
+  type KeyValue,
+  type Op,
+  op,
+} from '../../../client/index.js'
 import { SortedList } from '../../core/sorted-list.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitOptions } from '../../core/waiting/wait-context.js'
@@ -8,10 +15,15 @@ import { createGroupCleanUp } from '../store/changes.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
 import { changeAll, toBatches } from '../store/key-batches.js'
-import type { QueueKeys } from '../store/keys.js'
+import { getEnding, type QueueKeys } from '../store/keys.js'
 import { createLengthOps } from '../store/locate.js'
 import { createDeleteOps, getActiveKey } from '../store/moves.js'
-import type { ItemRecord } from '../store/records.js'
+import {
+  type DeadRecord,
+  encodeRecord,
+  type ItemRecord,
+  parseDeadRecord,
+} from '../store/records.js'
 import { getCount } from '../store/responses.js'
 import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
 import { createReleasedPutOps, ReleasedKeys } from './released-keys.js'
@@ -35,7 +47,7 @@ export interface RollbackReport {
 export function exportItems(
   client: Keyspace,
   keys: QueueKeys,
-  isChosen: (record: ItemRecord) => boolean,
+  isChosen: (record: Pick<ItemRecord, 'group' | 'terms'>) => boolean,
   options: WaitOptions,
 ): Promise<RollbackReport> {
   const info = { label: `the rollback of the queue '${keys.name}'` }
@@ -67,6 +79,14 @@ export function exportItems(
     })
     for (const batch of toBatches(items.toArray(), BATCH_ITEMS))
       await commit(batch.map((item, place) => createExportOp(client, keys, item, place)))
+    await changeAll(client, keys.all('dead'), waiting, async (kvs) => {
+      const ops = kvs.flatMap((kv) => {
+        const letter = parseDeadRecord(kv)
+        return letter?.layout && isChosen(letter) ? createLetterOp(keys, kv, letter) : []
+      })
+      for (const batch of toBatches(ops, BATCH_ITEMS)) await commit(batch)
+      return ops.length
+    })
     const left = getCount((await commit(createLengthOps(keys)))[0])
     if (before > 0 && left === 0) await commit([createGroupCleanUp(keys)])
     return { moved: Math.max(0, before - left), left }
@@ -97,4 +117,16 @@ function createExportOp(client: Keyspace, keys: QueueKeys, item: StoredItem, pla
     compare: [isUnchanged(item)],
     success: [...own.map((key) => op.delete(key)), put],
   })
+}
+
+/** Makes a dead letter return to the released keys when it is requeued. */
+function createLetterOp(
+  keys: QueueKeys,
+  { keyString: key, modRevision }: KeyValue,
+  letter: DeadRecord,
+): Op {
+  const { layout: _layout, terms: _terms, group, ...rest } = letter
+  const success: Op[] = [op.put(key, encodeRecord(rest))]
+  if (group !== undefined) success.push(op.delete(getActiveKey(keys, group, getEnding(key))))
+  return op.txn({ compare: [isUnchanged({ key, modRevision })], success })
 }

@@ -36,7 +36,7 @@ import {
   retryUntilAborted,
 } from '../store/guarded.js'
 import { toInlineValue } from '../store/item-value.js'
-import { isKept, type KeepOptions } from '../store/keep.js'
+import { isDropped, isKept, type KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import {
   createDeadOps,
@@ -267,7 +267,9 @@ export class ItemClaim {
     const [client, { keys }] = [this.#client, this.membership]
     const dead = createDeadRecord(client, this.record, failure)
     await this.#settleFailed(failure, (stored, lease) => [
-      ...createDeadOps(keys, this.#stored, withFailure(dead, stored)),
+      ...(isDropped(this.#settler.keep, this.record)
+        ? createDeleteOps(keys, this.#stored)
+        : createDeadOps(keys, this.#stored, withFailure(dead, stored))),
       ...createOutcomeOps(
         client,
         keys,

@@ -16,7 +16,8 @@ export async function rollback(inspection: Inspection): Promise<void> {
   const { inspector, flags } = inspection
   const given = inspection.findName()
   if ((given !== undefined) === !!flags.all) throw badArguments('give either a queue or --all')
-  const isChosen = ({ group }: ItemRecord) => !!flags.withGroups || group === undefined
+  const isChosen = ({ group }: Pick<ItemRecord, 'group'>) =>
+    !!flags.withGroups || group === undefined
   const move = async ({ name, path }: QueueSummary): Promise<Outcome> => ({
     name,
     ...(await exportItems(inspector.client, new QueueKeys(path), isChosen, {})),
