@@ -33,6 +33,9 @@ export function explainDenial<T>(error: T, path: string, request: object): T | C
   const needed = [...new Set(listPermissions(path, request))]
   if (needed.length === 0 || etcd === undefined) return error
   const hidden = needed.splice(SHOWN_PERMISSIONS_MAX)
+  // The conditions of a transaction must not hide all of its writes.
+  const isWrite = (permission: string) => permission.startsWith('write')
+  if (!needed.some(isWrite) && hidden.some(isWrite)) needed.splice(-1, 1, hidden.find(isWrite)!)
   if (hidden.length > 0) needed.push(`and ${hidden.length} more`)
   return new ConclaveError(
     code,
