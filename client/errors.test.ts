@@ -28,6 +28,7 @@ const ERRORS: readonly (readonly [error: Error, name: string, code: string])[] =
   [new recipes.UpgradeError('The lock a'), 'UpgradeError', 'upgrade'],
   [new recipes.LimitError('s', { limit: 1 }, 2), 'LimitError', 'limit'],
   [new recipes.QueueFullError('q', 1), 'QueueFullError', 'queue-full'],
+  [new recipes.ItemFailedError('q', 'a', { message: 'no' }), 'ItemFailedError', 'item-failed'],
   [new recipes.UnrecoverableError('no'), 'UnrecoverableError', 'unrecoverable'],
   [new recipes.BarrierFullError('b', 1), 'BarrierFullError', 'barrier-full'],
   [new recipes.CounterOverflowError('c', 1, 1), 'CounterOverflowError', 'overflow'],

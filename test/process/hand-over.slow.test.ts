@@ -32,7 +32,7 @@ const EXIT = { releaseOn: 'exit' } as const
 const DISCONNECT = { releaseOn: 'disconnect' } as const
 /** A job that goes to the node `holder` while that is alive. */
 const JOB = 'tick'
-const MARKER = /^app\/(queue\/seen\/|semaphore\/limit)/
+const MARKER = /\/control\/dispatcher$|^app\/(queue\/seen\/|semaphore\/limit)/
 
 async function hold(spec: HolderSpec) {
   const holder = await startHolder(spec)
@@ -149,7 +149,7 @@ test(
     const client = createClient()
     const holder = await hold({ connect: { endpoints: [url] }, release: EXIT, holds: 'everything' })
     const { kvs } = await client.kv.getAll({ prefix: 'app/' })
-    // Markers and limits have leases of their own, which only expire.
+    // Markers, limits and the role of a queue's dispatcher have leases of their own, which only expire.
     const held = kvs.filter(({ lease, keyString }) => lease !== 0n && !MARKER.test(keyString))
     const leases = new Set(held.map(({ lease }) => lease))
     expect(new Set(held.map(({ keyString }) => keyString.split('/')[1])).size).toBe(16)

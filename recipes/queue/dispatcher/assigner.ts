@@ -6,6 +6,7 @@
  */
 
 import type { Compare, Timer } from '../../../client/index.js'
+import { computeBackoffMs } from '../../../client/internal.js'
 import { onAbort } from '../../core/retry/abort.js'
 import type { ItemRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
@@ -165,7 +166,8 @@ export class Assigner {
       if (dueMs > nowMs) this.#wakeAt(dueMs)
       else {
         offers.recall(worker, 'slow')
-        if (isFree) worker.patience = Math.min(2 * worker.patience, PATIENCE_MAX)
+        if (isFree)
+          worker.patience = computeBackoffMs({ minMs: worker.patience, maxMs: PATIENCE_MAX }, 1)
       }
     }
   }

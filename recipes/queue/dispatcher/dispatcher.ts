@@ -14,6 +14,7 @@ import { getFirstKeyValue, getKeyValues } from '../store/responses.js'
 import { compareItems, parseItem, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
 import { Importer } from '../upgrade/importer.js'
+import { shareSpareItems } from '../upgrade/spare-items.js'
 import { Assigner, type LocalWorker } from './assigner.js'
 import { DelayedItems } from './delayed-items.js'
 import { GroupTurns } from './group-turns.js'
@@ -30,6 +31,7 @@ export class Dispatcher {
   readonly #delayed: DelayedItems
   readonly #groups: GroupTurns
   readonly #importer: Importer
+  readonly #shareSpareItems: () => void
   readonly #offers: Offers
   readonly #assigner: Assigner
   readonly #orphans: Task
@@ -45,6 +47,7 @@ export class Dispatcher {
       const { next } = this.#importer
       return this.#delayed.precedes(item) || (next !== undefined && compareItems(next, item) < 0)
     })
+    this.#shareSpareItems = shareSpareItems(term, this.#ready, this.#importer)
     this.#offers = new Offers(term, this.#ready, rate)
     this.#assigner = new Assigner(term, local, this.#ready, this.#offers, rate)
     this.#orphans = term.createTask(() => returnOrphans(term, local.getBackoffMs))
@@ -74,6 +77,11 @@ export class Dispatcher {
     return dispatcher
   }
 
+  /** Whether consumers of an older version run. */
+  get hasReleasedConsumers(): boolean {
+    return this.#importer.hasConsumers
+  }
+
   /** Offers what can be offered now. */
   assign(): void {
     if (this.term.signal.aborted) return
@@ -81,6 +89,7 @@ export class Dispatcher {
     if (!this.#isOpen) return
     this.#importer.want(this.#assigner.assign())
     this.#offers.flush()
+    this.#shareSpareItems()
   }
 
   /** Takes back items that the local worker has not claimed. */

@@ -1,7 +1,7 @@
 /** What remains of an item that has ended: its result, and its record among the finished items. */
 
 import { type Keyspace, type KeyValue, type Lease, type Op, op } from '../../../client/index.js'
-import { describeValue, messageOf } from '../../../client/internal.js'
+import { describeValue, invalidArgument, messageOf } from '../../../client/internal.js'
 import type { Failure } from '../../core/failure-record.js'
 import { LeasePool } from '../../core/session/lease-pool.js'
 import type { QueueKeys } from './keys.js'
@@ -46,7 +46,7 @@ export function toJsonValue(value: unknown, subject: string): JsonValue {
   if (value === undefined) return {}
   try {
     const text: string | undefined = JSON.stringify(value)
-    if (text === undefined) throw new Error(`it is ${describeValue(value)}`)
+    if (text === undefined) throw invalidArgument(`it is ${describeValue(value)}`)
     const bytes = Buffer.byteLength(text)
     if (bytes <= JSON_BYTES_MAX) return { json: text }
     return {

@@ -93,7 +93,13 @@ export function exportItems(
   })
 }
 
-function createExportOp(client: Keyspace, keys: QueueKeys, item: StoredItem, place: number): Op {
+/** Moves one item, if it is unchanged. @param place order within the transaction. */
+export function createExportOp(
+  client: Keyspace,
+  keys: QueueKeys,
+  item: StoredItem,
+  place: number,
+): Op {
   const { id, record } = item
   if (record.isCancelled)
     return op.txn({ compare: [isUnchanged(item)], success: createDeleteOps(keys, item) })

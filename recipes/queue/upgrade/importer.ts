@@ -25,7 +25,7 @@ import { createPosition, createStem, hashName } from '../store/positions.js'
 import type { ItemRecord } from '../store/records.js'
 import { compareItems, isUnchanged, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
-import { parseReleasedItem, ReleasedKeys } from './released-keys.js'
+import { parseReleasedHolder, parseReleasedItem, ReleasedKeys } from './released-keys.js'
 
 const PAGE_KEYS = 2_000
 
@@ -37,9 +37,9 @@ export class Importer {
   readonly #items = new Map<string, TimedItem>()
   readonly #ready = new SortedList<TimedItem>(compareItems)
   readonly #delayed = new SortedList<TimedItem>(compareDueTimes)
-  /** The keys of claims and consumers. */
+  /** The keys of claims, and those of consumers with their slots. */
   readonly #claims = new Set<string>()
-  readonly #consumers = new Set<string>()
+  readonly #consumers = new Map<string, number>()
   readonly #task: Task
   #moving: StoredItem | undefined
   #wantedCount = 0
@@ -53,6 +53,17 @@ export class Importer {
   /** The first item that is about to become ready. Later ones must wait for it. */
   get next(): StoredItem | undefined {
     return this.#consumers.size > 0 ? undefined : (this.#moving ?? this.#ready.first)
+  }
+
+  get hasConsumers(): boolean {
+    return this.#consumers.size > 0
+  }
+
+  /** Number of items that released consumers would take, and do not find in their keys. */
+  get consumerRoom(): number {
+    let room = -this.#claims.size - this.#ready.size
+    for (const slots of this.#consumers.values()) room += slots
+    return room
   }
 
   /** Lists the released keys, and then follows them. */
@@ -81,10 +92,13 @@ export class Importer {
   #apply(kv: KeyValue, type: 'listed' | 'put' | 'delete'): void {
     const [key, keys, { client }] = [kv.keyString, this.#keys, this.#term]
     const id = getEnding(key)
-    const note = (set: Set<string>) => void (type === 'delete' ? set.delete(key) : set.add(key))
-    if (key.startsWith(keys.consumers.prefix)) return void note(this.#consumers)
+    if (key.startsWith(keys.consumers.prefix)) {
+      if (type === 'delete') this.#consumers.delete(key)
+      else this.#consumers.set(key, parseReleasedHolder(kv).slots ?? 0)
+      return
+    }
     this.#unlist(this.#items.get(id))
-    if (key === keys.claim(id)) note(this.#claims)
+    if (key === keys.claim(id)) this.#claims[type === 'delete' ? 'delete' : 'add'](key)
     else if (key === keys.item(id)) {
       const item = parseReleasedItem(kv)
       if (item) this.#items.set(id, toTimedItem(client, item, type === 'put'))

@@ -16,6 +16,7 @@ import {
 } from '../../../client/index.js'
 import { messageOf } from '../../../client/internal.js'
 import { ClientMap } from '../../core/client-map.js'
+import { hasCode } from '../../core/errors.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { ItemRecord } from '../store/records.js'
 import { getCount, getNested } from '../store/responses.js'
@@ -58,17 +59,23 @@ export class ProducerRoute {
     if (!consumers && dispatchers) handOvers.delete(client, name)
     if (!consumers || this.released) return false
     if (handOvers.get(client, name) === undefined)
-      handOvers.set(client, name, dispatchers ? Promise.resolve() : this.#handOver())
+      handOvers.set(
+        client,
+        name,
+        dispatchers ? Promise.resolve() : handOverItems(client, this.#keys),
+      )
     return true
   }
+}
 
-  async #handOver(): Promise<void> {
-    try {
-      await exportItems(this.#client, this.#keys, suitsReleasedConsumer, {})
-    } catch (error) {
-      this.#client.log?.warn(
-        `The queue '${this.#keys.name}' has items that its consumers of an older version cannot see. Run \`conclave queue rollback\`, or upgrade them. Moving the items failed: ${messageOf(error)}`,
-      )
-    }
+/** Moves all suitable items to released consumers, unless one of today's runs. Never rejects. */
+export async function handOverItems(client: Keyspace, keys: QueueKeys): Promise<void> {
+  try {
+    await exportItems(client, keys, suitsReleasedConsumer, {})
+  } catch (error) {
+    if (hasCode(error, 'failed-precondition')) return
+    client.log?.warn(
+      `The queue '${keys.name}' has items that its consumers of an older version cannot see. Run \`conclave queue rollback\`, or upgrade them. Moving the items failed: ${messageOf(error)}`,
+    )
   }
 }

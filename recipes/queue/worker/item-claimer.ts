@@ -30,6 +30,7 @@ import { type Decoder, decodeItemValue, tryDecodeItemValue } from '../store/item
 import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import { toStoredItem } from '../store/stored-item.js'
+import { handOverItems } from '../upgrade/producer-route.js'
 import { type ClaimingConsumer, type Delivery, Demand } from './demand.js'
 import { HeldClaims } from './held-claims.js'
 import { QueueItem } from './item.js'
@@ -146,8 +147,11 @@ export class ItemClaimer<T> {
     await this.#steps?.running
     await this.#claims.waitForWrites()
     const { demand } = this
-    if (this.#claims.size + demand.count() + demand.getSize().concurrency === 0)
-      await this.#steps?.membership.leave()
+    if (this.#claims.size + demand.count() + demand.getSize().concurrency > 0) return
+    const membership = this.#steps?.membership
+    const handsOver = membership?.dispatcher?.hasReleasedConsumers
+    await membership?.leave()
+    if (handsOver) await handOverItems(this.#client, this.#keys)
   }
 
   /**
