@@ -97,7 +97,7 @@ console.log((await client.kv.getAll('node-cron/beat')).kvs.length > 0)
   },
 )
 
-test('NestJS is told why it cannot use a linked clone', async () => {
+test('NestJS fails with advice on a linked clone', async () => {
   const copy = join(project, 'node_modules/@nestjs/core')
   await cp(join(ROOT, 'node_modules/@nestjs/core'), copy, { recursive: true })
   await symlink(join(ROOT, 'node_modules'), join(dirname(copy), 'node_modules'))

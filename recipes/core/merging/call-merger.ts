@@ -43,15 +43,15 @@ export class CallMerger<Call, Result> {
     const busy = keys.get(client, key) ?? keys.set(client, key, { waiting: [], runningCount: 0 })
     return new Promise((resolve, reject) => {
       const count = busy.waiting.push({ call, resolve, reject })
-      if (count === this.#overlap?.callsMax) this.flush(client, key)
+      if (count === this.#overlap?.callsMax) this.#flush(client, key)
       if (count > 1) return
-      if (busy.runningCount === 0) void Promise.resolve().then(() => this.flush(client, key))
-      else if (this.#overlap) client.clock.soon(() => this.flush(client, key))
+      if (busy.runningCount === 0) void Promise.resolve().then(() => this.#flush(client, key))
+      else if (this.#overlap) client.clock.soon(() => this.#flush(client, key))
     })
   }
 
   /** Sends the waiting calls now. */
-  flush(client: Keyspace, key: string): void {
+  #flush(client: Keyspace, key: string): void {
     const waiting = this.#busyKeys.get(client, key)?.waiting.splice(0) ?? []
     const calls = waiting.map(({ call }) => call)
     for (let from = 0, to = 0; from < calls.length; from = to) {
@@ -73,6 +73,6 @@ export class CallMerger<Call, Result> {
     await undefined
     if (--busy.runningCount > 0) return
     if (busy.waiting.length === 0) this.#busyKeys.delete(client, key)
-    else if (!this.#overlap) this.flush(client, key)
+    else if (!this.#overlap) this.#flush(client, key)
   }
 }

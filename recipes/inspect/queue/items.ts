@@ -1,11 +1,11 @@
 /** Lists the ready, delayed and claimed items of a queue. */
 
 import type { KeyValue } from '../../../client/index.js'
-import { toWaitingItem } from '../../queue/manage/inspect.js'
+import { toValueFields, toWaitingItem } from '../../queue/manage/inspect.js'
 import type { Prefix, QueueKeys } from '../../queue/store/keys.js'
 import { parseAnyItem } from '../../queue/store/locate.js'
 import { parseWorkerReport } from '../../queue/store/messages.js'
-import { fromJsonValue, type JsonValue } from '../../queue/store/outcomes.js'
+import type { JsonValue } from '../../queue/store/outcomes.js'
 import { toHex } from '../../queue/store/positions.js'
 import { parseRecord } from '../../queue/store/records.js'
 import type { StoredItem } from '../../queue/store/stored-item.js'
@@ -61,7 +61,6 @@ export async function describeItems(
   return items.map((item, i) => {
     const { id, folder, record } = item
     const [claim, progress] = claims[i]!.map(({ kvs }) => kvs[0])
-    const { json, problem } = parseRecord<JsonValue>(progress, []) ?? {}
     return {
       ...toWaitingItem(id, record),
       ...(claim && { attempts: record.attempts }),
@@ -71,8 +70,7 @@ export async function describeItems(
       ...values[i]!,
       ...(folder === 'group' && { waitsForGroup: true }),
       ...(record.isCancelled && { isCancelled: true }),
-      ...(json !== undefined && { progress: fromJsonValue({ json }) }),
-      ...(problem !== undefined && { problem }),
+      ...toValueFields('progress', parseRecord<JsonValue>(progress, [])),
     }
   })
 }

@@ -8,7 +8,7 @@ import { toKeyRange, toSpan } from '../key-spans.js'
 import { COUNT, type Reader } from '../reader.js'
 
 /** Upper bound on the keys that are read for one page. */
-export const SCANNED_KEYS_MAX = 10_000
+const SCANNED_KEYS_MAX = 10_000
 /** As much as one scan reads. */
 export const WHOLE_SCAN: Slice = { limit: SCANNED_KEYS_MAX, after: undefined }
 const REQUEST_KEYS = 500

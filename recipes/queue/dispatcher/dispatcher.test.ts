@@ -51,7 +51,7 @@ describe('when the dispatcher', () => {
     await sim.until('the item has started', () => count === 1, 3_200)
   })
 
-  test('has nothing to do, nobody writes', async () => {
+  test('is idle, no process writes', async () => {
     await sim.startConsumers(5, () => {})
     await sim.fill(producer, 1, { delayMs: 3_600_000 })
     await sim.run(1_000)

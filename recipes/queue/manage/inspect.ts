@@ -149,7 +149,7 @@ export async function readItem<T>(
     const waiting = { ...toWaitingItem(id, record), value: decode(record) }
     if (holder === undefined)
       return { ...waiting, state: isDelayed(client, record) ? 'delayed' : 'ready' }
-    const fields = toFields('progress', parseRecord<JsonValue>(progress, []))
+    const fields = toValueFields('progress', parseRecord<JsonValue>(progress, []))
     return { ...waiting, state: 'inflight', attempts: record.attempts, ...fields }
   }
   const deadRecord = parseDeadRecord(dead)
@@ -179,11 +179,12 @@ export function toFinishedItem<T>(
     value,
     state,
     endedMs,
-    ...toFields('result', result),
+    ...toValueFields('result', result),
   }
 }
 
-function toFields(name: 'progress' | 'result', value: JsonValue | undefined) {
+/** Returns the field of a report for a stored value, or else its `problem`. */
+export function toValueFields(name: 'progress' | 'result', value: JsonValue | undefined) {
   if (value?.problem !== undefined) return { problem: value.problem }
   return value?.json === undefined ? {} : { [name]: fromJsonValue(value) }
 }

@@ -76,7 +76,7 @@ describe('a result', () => {
     ])
   })
 
-  test('does not wait for ever for an item whose keys were deleted', async () => {
+  test('rejects for an item whose keys were deleted', async () => {
     const running = queue.run('x')
     await sim.run(500)
     await sim.settle(queue.client.kv.delete({ prefix: 'q/' }))

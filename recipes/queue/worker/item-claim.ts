@@ -4,7 +4,7 @@
  *
  * One transaction settles it, on the condition that its key under `held/` is unchanged, and is
  * retried until the cluster responds. If a retry finds the item gone while the worker still has its
- * key, an earlier request was applied, because nobody else moves the items of a live worker.
+ * key, an earlier request was applied, because only a live worker itself moves its items.
  *
  * Others may rewrite the record: `cancel`, `upsert` and `result` do. The worker then follows the new
  * record, whichever way it wanted to settle the item.
