@@ -134,6 +134,8 @@ export async function startMember(
   const { storage = 'disk', lockWaitMs = 0 } = options
   if (storage !== 'disk' && storage !== 'memory')
     throw new ConfigError(`\`storage\` must be 'disk' or 'memory', not '${storage}'`)
+  if (storage === 'memory' && config.backupDir !== '')
+    throw new ConfigError('`backupDir` needs `storage` disk: a member in memory writes no files')
   if (!(lockWaitMs >= 0))
     throw new ConfigError(`\`lockWaitMs\` must be 0 or more milliseconds, not ${lockWaitMs}`)
   const fatalErrorHandler = new FatalErrorHandler()

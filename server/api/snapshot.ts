@@ -9,19 +9,13 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { SnapshotRequest, SnapshotResponse } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
-import { streamBackup } from '../backup/backup-stream.js'
+import { BACKUP_STALL_MS_MAX, streamBackup } from '../backup/backup-stream.js'
 import { STORAGE_VERSION } from '../config/version.js'
 import type { Member } from '../member/member.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
 
 /** Upper bound on the backups that a member sends at the same time. */
 export const BACKUPS_MAX = 4
-
-/**
- * A backup fails if the client reads nothing for this many milliseconds. The database cannot reuse
- * free pages while a backup is open.
- */
-export const BACKUP_STALL_MS_MAX = 60_000
 
 type BackupStream = MessageStream<SnapshotRequest, Init<SnapshotResponse>>
 

@@ -8,6 +8,12 @@ import { exportState } from './export-state.js'
 /** Upper bound on the data in one message, in bytes, as in etcd. */
 const BLOB_BYTES_MAX = 32 * 1024
 
+/**
+ * A backup fails if its receiver takes nothing for this many milliseconds. The database cannot reuse
+ * free pages while a backup is open.
+ */
+export const BACKUP_STALL_MS_MAX = 60_000
+
 /** A part of a backup. */
 export interface BackupChunk {
   readonly blob: Uint8Array

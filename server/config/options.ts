@@ -401,6 +401,16 @@ export const OPTIONS = {
     'History to keep: a duration such as 5m, a number of hours, or a number of revisions; 0: as much as the quota allows',
     { placeholder: 'duration|n', type: 'stringOrNumber', defaultText: '0' },
   ),
+  /** Folder for scheduled backups. Members of one cluster may share it. Default `''`: none. */
+  backupDir: path('Folder in which this member saves backups on a schedule'),
+  /** Milliseconds between two backups of this member, in whole seconds. Default one hour. */
+  backupIntervalMs: duration(3_600_000, 'Interval between backups', {
+    defaultText: '1h',
+    check: (ms) =>
+      ms > 0 && ms % 1000 === 0 ? undefined : `must be whole seconds above 0, not ${ms} ms`,
+  }),
+  /** Number of its backups that this member keeps. Default 24. */
+  backupCount: integer(24, 'Number of backups that this member keeps', { min: 1 }),
   ...TLS_OPTIONS,
   /**
    * Type of the users' tokens and its options, as for etcd's `--auth-token`: `simple` (default) or

@@ -8,6 +8,7 @@
 
 import type { ServiceTable } from '../../client/host/service.js'
 import { createClientServices } from '../api/services.js'
+import { BackupSchedule } from '../backup/backup-schedule.js'
 import { createPeerService } from '../cluster/peer-service.js'
 import type { MemberConfig } from '../config/config.js'
 import {
@@ -22,6 +23,7 @@ import type { HttpHandler } from '../host/network/http.js'
 import type { ListeningServer, ListenOptions } from '../host/network/listener.js'
 import type { MemberTls } from '../host/tls/member-tls.js'
 import { Member, type MemberHooks } from '../member/member.js'
+import { collectBackupMetrics } from './backup-metrics.js'
 import { createHttpHandlers, type HttpHandlers } from './http-handler.js'
 
 /** Options for {@link assembleMember}. */
@@ -58,7 +60,10 @@ export async function assembleMember(
   try {
     const member = await Member.open(host, config, { ...hooks, onDirectoryLocked })
     const services = createClientServices(member, host)
-    const http = createHttpHandlers(member, host, services)
+    const backups = config.backupDir === '' ? undefined : new BackupSchedule(member, host)
+    const http = createHttpHandlers(member, host, services, () =>
+      collectBackupMetrics(backups?.state, config.backupIntervalMs),
+    )
     listeners.serve(createPeerService(member.peerTarget), services, http)
     return { member, listeners, services }
   } catch (error) {

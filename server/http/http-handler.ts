@@ -4,6 +4,7 @@ import type { ServiceTable } from '../../client/host/service.js'
 import type { Host } from '../host/host.js'
 import type { HttpHandler } from '../host/network/http.js'
 import type { Member } from '../member/member.js'
+import type { MetricFamily } from '../metrics/family.js'
 import { withAccessControl } from './access.js'
 import { createMonitoringRoutes } from './monitoring/routes.js'
 import { JSON_HEADERS, send } from './responses.js'
@@ -19,16 +20,22 @@ export interface HttpHandlers {
   readonly peer: HttpHandler
 }
 
-/** Creates the HTTP handlers of a member. @param services its gRPC routes for clients. */
+/**
+ * Creates the HTTP handlers of a member.
+ *
+ * @param services its gRPC routes for clients.
+ * @param collectMetrics returns the metrics of the parts that run beside the member.
+ */
 export function createHttpHandlers(
   member: Member,
   host: Host,
   services: ServiceTable,
+  collectMetrics: () => MetricFamily[],
 ): HttpHandlers {
   const { config } = member
   const toHandler = (routes: readonly HttpRoute[]) =>
     withAccessControl(createRouter(routes, host.log), config, host.log)
-  const { client, metrics } = createMonitoringRoutes(member, host)
+  const { client, metrics } = createMonitoringRoutes(member, host, collectMetrics)
   const gateway = config.enableGrpcGateway ? createGatewayRoutes(member, host, services) : []
   const v2 = config.enableV2 ? createV2Routes(member, host, services) : []
   return {

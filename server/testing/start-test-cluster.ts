@@ -24,6 +24,7 @@ export interface TestClusterOptions
     | 'initialAdvertisePeerUrls'
     | 'initialCluster'
     | 'initialClusterState'
+    | `backup${string}`
   > {
   /** Number of members, 1 to 9. Default 3. */
   readonly size?: number

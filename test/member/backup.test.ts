@@ -4,7 +4,8 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { SnapshotResponse } from '../../client/wire/generated/rpc.js'
 import { KV, Lease, Maintenance } from '../../client/wire/methods.js'
-import { BACKUP_STALL_MS_MAX, BACKUPS_MAX } from '../../server/api/snapshot.js'
+import { BACKUPS_MAX } from '../../server/api/snapshot.js'
+import { BACKUP_STALL_MS_MAX } from '../../server/backup/backup-stream.js'
 import { AuthCluster, toMetadata } from '../support/auth/auth-cluster.js'
 import {
   ClusterSimulation,

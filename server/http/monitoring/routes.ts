@@ -4,6 +4,7 @@ import { readClusterVersion } from '../../api/downgrade.js'
 import { ETCD_VERSION } from '../../config/version.js'
 import type { Host } from '../../host/host.js'
 import type { Member } from '../../member/member.js'
+import type { MetricFamily } from '../../metrics/family.js'
 import { JSON_HEADERS, send } from '../responses.js'
 import type { HttpRoute } from '../router.js'
 import { createDebugVarsRoute } from './debug-vars.js'
@@ -27,7 +28,11 @@ export interface MonitoringRoutes {
 }
 
 /** Creates the monitoring routes of a member. */
-export function createMonitoringRoutes(member: Member, host: Host): MonitoringRoutes {
+export function createMonitoringRoutes(
+  member: Member,
+  host: Host,
+  collectMetrics: () => MetricFamily[],
+): MonitoringRoutes {
   const health = new HealthRoute(member)
   const probes = new Probes(member)
   const version: HttpRoute = {
@@ -40,7 +45,11 @@ export function createMonitoringRoutes(member: Member, host: Host): MonitoringRo
     path: '/metrics',
     async handle({ response }) {
       scraper ??= import('./scraper.js').then((loaded) => new loaded.Scraper(member, host))
-      await (await scraper).respond(response, [...health.collect(), ...probes.collect()])
+      await (await scraper).respond(response, [
+        ...health.collect(),
+        ...probes.collect(),
+        ...collectMetrics(),
+      ])
     },
   }
   const metrics = [health, scrape, ...probes.routes]

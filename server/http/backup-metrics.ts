@@ -1,0 +1,22 @@
+/** Metrics of a member's scheduled backups. */
+
+import type { BackupState } from '../backup/backup-schedule.js'
+import { counter, gauge, type MetricFamily } from '../metrics/family.js'
+
+/** Returns the current values. A member without scheduled backups has none. */
+export function collectBackupMetrics(
+  state: BackupState | undefined,
+  intervalMs: number,
+): MetricFamily[] {
+  if (state === undefined) return []
+  return [
+    gauge('conclave_backup_interval_seconds', 'Time between two backups.', intervalMs / 1000),
+    gauge(
+      'conclave_backup_last_success_timestamp_seconds',
+      'Time of the newest backup; 0 if there is none.',
+      Math.floor(state.lastSuccessMs / 1000),
+    ),
+    counter('conclave_backup_failures_total', 'Failed attempts to save a backup.', state.failures),
+    gauge('conclave_backup_failing', 'Whether the last attempt failed.', state.isFailing),
+  ]
+}
