@@ -11,8 +11,11 @@ const PRECEDENCE = [
   'auth check completion defrag downgrade make-mirror options role snapshot user',
 ].map((names) => names.split(' '))
 
-/** Top-level commands that a prefix means only if it matches no other. */
-const LAST_CHOICES = ['cron', 'leaders', 'locks', 'queue', 'services']
+/** Top-level commands that a prefix means only if it matches none that came before them. */
+const LAST_CHOICES = [
+  'cron leaders locks queue services',
+  'certs credentials doctor init register',
+].map((names) => names.split(' '))
 
 /** Returns the subcommands that a word may mean: exactly one unless it is unknown or ambiguous. */
 export function matchCommands(parent: Command, word: string): Command[] {
@@ -23,9 +26,13 @@ export function matchCommands(parent: Command, word: string): Command[] {
   if (exact.length > 0) return exact
   const found = filter((name) => name.startsWith(word))
   if (parent.parent !== null) return found
-  const preferred = PRECEDENCE.map((names) =>
-    found.filter((one) => names.includes(one.name())),
-  ).find((commands) => commands.length > 0)
-  const others = found.filter((one) => !LAST_CHOICES.includes(one.name()))
-  return preferred ?? (others.length > 0 ? others : found)
+  const best = Math.min(...found.map(rank))
+  return found.filter((one) => rank(one) === best)
+}
+
+/** Of the commands that a prefix matches, it means those with the lowest rank. */
+function rank(command: Command): number {
+  const find = (groups: string[][]) => groups.findIndex((names) => names.includes(command.name()))
+  const preferred = find(PRECEDENCE)
+  return preferred >= 0 ? preferred : PRECEDENCE.length + 1 + find(LAST_CHOICES)
 }
