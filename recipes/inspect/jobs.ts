@@ -5,7 +5,7 @@ import { hasCode } from '../core/errors.js'
 import { Cron } from '../cron/cron.js'
 import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
-import { CronKeys, WHOLE_GROUP } from '../cron/store/keys.js'
+import { CronKeys, parseJobKey, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
 import { type RunRecord, runCodec } from '../cron/store/records.js'
 import {
@@ -34,8 +34,6 @@ const OVERDUE_MS = 5_000
 const RECORDS = { limit: 10_000 } as const
 const NEWEST = { sort: 'key', order: 'descending' } as const
 
-const JOB_KEY = /^(.*[^/]\/[^/]+)\/jobs\/([^/]+)$/s
-
 /** The cron groups and their jobs. */
 export class JobReader {
   readonly #reader: Reader
@@ -45,7 +43,7 @@ export class JobReader {
     this.#reader = reader
     const isGroup = createValueTest(reader, isJobRecord)
     const recognize = async (kv: KeyValue) => {
-      const path = JOB_KEY.exec(kv.keyString)?.[1]
+      const path = parseJobKey(kv.keyString)?.path
       return path !== undefined && (await isGroup(path, kv)) ? path : undefined
     }
     this.#catalog = new Catalog(reader, {
@@ -224,7 +222,7 @@ function findOverdueTick(index: LiveIndex, name: string, info: JobInfo, nowMs: n
 }
 
 function isJobRecord(kv: KeyValue): boolean {
-  const [, path, job = ''] = JOB_KEY.exec(kv.keyString) ?? []
+  const { path, job = '' } = parseJobKey(kv.keyString) ?? {}
   if (path === undefined) return false
   const index = new LiveIndex(toKeys(path))
   index.put(kv)

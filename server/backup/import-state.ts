@@ -4,11 +4,12 @@ import { LeaseRecord } from '../../client/wire/generated/command.js'
 import { ConfigError } from '../config/config.js'
 import { STORAGE_VERSION } from '../config/version.js'
 import type { Database } from '../host/database/database.js'
-import { decodeRecord, encodeRecord, KV_TABLE } from '../mvcc/kv-record.js'
-import { isTombstone } from '../mvcc/revision.js'
+import { decodeRecord, encodeRecord, encodeTombstone, KV_TABLE } from '../mvcc/kv-record.js'
+import { isTombstone, revisionKey, tombstoneKey } from '../mvcc/revision.js'
 import { writeMark } from '../mvcc/store-meta.js'
 import { idKey } from '../state/id-key.js'
 import { LEASE_TTL_SECONDS_MAX } from '../state/leases/lease.js'
+import { crc32c } from '../storage/crc32c.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
 import { BatchWriter } from './batch-writer.js'
 import type { BoltReader } from './bolt-reader.js'
@@ -27,36 +28,55 @@ import { importAuth } from './import-auth.js'
  */
 const GRANTED_INDEX = 1
 
+/** Reads the keys of a backup, and changes some. A key has one character for each of its bytes. */
+export interface RestoreEditor {
+  /** Takes each version of each key, oldest first. @param value undefined for a deletion. */
+  visit(key: string, value: Uint8Array | undefined, lease: bigint): void
+  /**
+   * Returns puts, and deletions of live keys, for different keys. A put creates its key again.
+   * There must be none unless the revision is bumped.
+   */
+  listEdits(): readonly { readonly key: string; readonly value?: Uint8Array }[]
+}
+
+/** Options for {@link importState}. */
+export interface ImportOptions {
+  /** If above 0, is added to the revision, and all earlier history is compacted. Default 0. */
+  readonly bumpRevision?: number | undefined
+  /** A bumped revision is at least this high. Default 0. */
+  readonly revisionMin?: number | undefined
+  /** Its edits get the bumped revision. */
+  readonly editor?: RestoreEditor | undefined
+  /** Receives the bytes of keys and values restored so far, and the size of the backup. */
+  readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined
+}
+
 /** Result of {@link importState}. */
 export interface ImportedState {
   /** Revision of the new database. */
   readonly revision: number
   /** Number of live keys whose lease is not in the file. They are kept without a lease. */
   readonly detachedKeys: number
+  /** CRC-32C of the editor's changes; undefined if there are none. */
+  readonly editsHash: number | undefined
 }
 
 /**
  * Fills an empty database. The data is durable when the promise resolves.
  *
- * @param bumpRevision if above 0, is added to the revision, and all earlier history is compacted.
  * @throws {SnapshotDamaged} if a record is not valid; {@link ConfigError} if the bump is too large.
  */
 export async function importState(
   source: BoltReader,
   database: Database,
-  bumpRevision: number,
-  onProgress: (bytes: number) => void = () => {},
+  options: ImportOptions,
 ): Promise<ImportedState> {
+  const { bumpRevision = 0, revisionMin = 0, editor } = options
   await assertKnownVersion(source)
   const target = new BatchWriter(database)
   await importAuth(source, target)
   const leases = await importLeases(source, target)
-  const { lastRevision, withMissingLease } = await importVersions(
-    source,
-    target,
-    leases,
-    onProgress,
-  )
+  const { lastRevision, withMissingLease } = await importVersions(source, target, leases, options)
   await target.flush()
   // etcd starts with such keys and never expires them. A member would refuse to start.
   for (const position of withMissingLease.values()) {
@@ -66,17 +86,34 @@ export async function importState(
   }
   const finished = await readCompactionMark(source, 'finishedCompactRev')
   const scheduled = Math.max(finished, await readCompactionMark(source, 'scheduledCompactRev'))
-  const revision = Math.max(lastRevision, scheduled) + bumpRevision
+  const revision = Math.max(Math.max(lastRevision, scheduled) + bumpRevision, revisionMin)
   if (revision > RESTORED_REVISION_MAX)
     throw new ConfigError(
       `--bump-revision ${bumpRevision} raises the revision above ${RESTORED_REVISION_MAX}: choose a smaller value`,
     )
+  const editsHash = await writeEdits(target, editor?.listEdits() ?? [], revision)
   const compactRevision = bumpRevision > 0 ? revision : scheduled
   writeMark(target, 'mvcc/revision', revision)
   if (compactRevision >= 0) writeMark(target, 'mvcc/compact/scheduled', compactRevision)
   if (finished >= 0) writeMark(target, 'mvcc/compact/finished', finished)
   await target.flush()
-  return { revision, detachedKeys: withMissingLease.size }
+  return { revision, detachedKeys: withMissingLease.size, editsHash }
+}
+
+async function writeEdits(
+  target: BatchWriter,
+  edits: ReturnType<RestoreEditor['listEdits']>,
+  revision: number,
+): Promise<number | undefined> {
+  let hash: number | undefined
+  const created = { createRevision: revision, modRevision: revision, version: 1, lease: 0n }
+  for (const [sub, { key, value }] of edits.entries()) {
+    const record = value ? encodeRecord({ key, value, ...created }) : encodeTombstone(key)
+    target.put(KV_TABLE, (value ? revisionKey : tombstoneKey)(revision, sub), record)
+    hash = crc32c(record, hash)
+    await target.writeIfFull()
+  }
+  return hash
 }
 
 async function assertKnownVersion(source: BoltReader): Promise<void> {
@@ -113,7 +150,7 @@ async function importVersions(
   source: BoltReader,
   target: BatchWriter,
   leases: Set<bigint>,
-  onProgress: (bytes: number) => void,
+  { editor, onProgress }: ImportOptions,
 ) {
   /** Positions of the versions whose lease does not exist, by key, until a later one follows. */
   const withMissingLease = new Map<string, string>()
@@ -129,6 +166,7 @@ async function importVersions(
     bytes += position.length + record.length
     const kv = parseVersion(position, record)
     if (kv === undefined) return
+    editor?.visit(kv.key, isTombstone(position) ? undefined : kv.value, kv.lease)
     if (kv.lease !== 0n && !leases.has(kv.lease)) withMissingLease.set(kv.key, position)
     else if (withMissingLease.size > 0) withMissingLease.delete(kv.key)
     // The reader has checked the order, so the record can be appended.
@@ -136,7 +174,7 @@ async function importVersions(
   }
   for await (const leaf of source.leaves('key')) {
     for (const [position, record] of leaf) importVersion(position, record)
-    onProgress(bytes)
+    onProgress?.(bytes, source.totalBytes)
     await target.writeIfFull()
   }
   return { lastRevision, withMissingLease }

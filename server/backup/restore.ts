@@ -12,7 +12,7 @@ import type { DataDirectory } from '../storage/data-directory.js'
 import { TABLES } from '../storage/tables.js'
 import { Wal } from '../storage/wal.js'
 import { type BackupFile, withBackupFile } from './backup-file.js'
-import { type ImportedState, importState } from './import-state.js'
+import { type ImportedState, type ImportOptions, importState } from './import-state.js'
 import { withRestoreDirectory } from './restore-directory.js'
 
 /**
@@ -22,15 +22,11 @@ import { withRestoreDirectory } from './restore-directory.js'
 const RESTORED_POSITION = { index: 2, term: 1 } as const
 
 /** Options for {@link restoreBackup}. */
-export interface RestoreOptions {
+export interface RestoreOptions extends ImportOptions {
   /** The path of the backup, or a function that saves the backup at a temporary path. */
   readonly source: string | ((path: string) => Promise<void>)
   /** Accepts a file with a missing or wrong digest. Default false. */
   readonly skipHashCheck?: boolean
-  /** If above 0, is added to the revision, and all earlier history is compacted. Default 0. */
-  readonly bumpRevision?: number
-  /** Receives the bytes of keys and values restored so far, and the size of the backup. */
-  readonly onProgress?: (bytes: number, totalBytes: number) => void
 }
 
 /** The member that a restore has created. */
@@ -47,7 +43,7 @@ export interface RestoredMember extends ImportedState {
 export async function restoreBackup(
   host: Host,
   config: MemberConfig,
-  { source, skipHashCheck = false, bumpRevision = 0, onProgress }: RestoreOptions,
+  { source, skipHashCheck = false, ...options }: RestoreOptions,
 ): Promise<RestoredMember> {
   const cluster = await planNewCluster(host, config)
   // A mistyped path must not leave a directory behind.
@@ -59,7 +55,7 @@ export async function restoreBackup(
       host.disk,
       path,
       skipHashCheck ? 'skip' : 'required',
-      (backup) => createDatabase(host, directory, backup, cluster, bumpRevision, onProgress),
+      (backup) => createDatabase(host, directory, backup, cluster, options),
     )
     const wal = await Wal.create({
       disk: host.disk,
@@ -81,19 +77,17 @@ async function createDatabase(
   directory: DataDirectory,
   backup: BackupFile,
   cluster: ClusterBootstrap,
-  bumpRevision: number,
-  onProgress: RestoreOptions['onProgress'],
+  options: ImportOptions,
 ): Promise<RestoredMember> {
   const database = await databases.open(directory.databasePath, TABLES)
   // `commit` reports errors.
   const backend = new Backend({ database, clock, onFatal: () => {} })
   try {
-    const imported = await importState(backup.database, database, bumpRevision, (bytes) =>
-      onProgress?.(bytes, backup.database.totalBytes),
-    )
+    const imported = await importState(backup.database, database, options)
     // Raft assumes that founders have the same state. With the data in the id, members refuse peers
     // that were restored from another file, or not at all.
     const data = [backup.digest.readBigUInt64BE(), BigInt(imported.revision)]
+    if (imported.editsHash !== undefined) data.push(BigInt(imported.editsHash))
     const clusterId = computeClusterId([cluster.clusterId, ...data])
     new Members(backend).bootstrap(clusterId, cluster.members)
     const applied = new AppliedState(backend)

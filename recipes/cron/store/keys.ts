@@ -138,6 +138,14 @@ export class CronKeys {
   }
 }
 
+/** Splits a key that has the form of a job's into `<prefix>/<group>` and the job. */
+export function parseJobKey(key: string): { path: string; job: string } | undefined {
+  // Most keys are rejected here, in linear time.
+  if (!key.endsWith('/jobs', key.lastIndexOf('/'))) return undefined
+  const [, path, job = ''] = /^(.*[^/]\/[^/]+)\/jobs\/([^/]+)$/s.exec(key) ?? []
+  return path === undefined ? undefined : { path, job }
+}
+
 /** Returns the name of a lane as it appears in keys. */
 export function laneName({ job, lane }: LaneId): string {
   return lane === '' ? job : `${job}@${lane}`

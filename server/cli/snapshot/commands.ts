@@ -25,7 +25,7 @@ export function addSnapshotCommands(program: Command, run: Runner): void {
   // As in etcdctl, the default of --command-timeout does not apply to a download.
   const hasTimeout = () => program.getOptionValueSource('commandTimeout') !== 'default'
 
-  add('save', 'Save the data of one member to a file').action(
+  add('save', 'Save the data of the most recent endpoint to a file').action(
     run(async (context, args) => (await import('./save.js')).save(context, args, hasTimeout())),
   )
   add('status', 'Check a file, and print its hash, revision, keys and size')
@@ -35,6 +35,10 @@ export function addSnapshotCommands(program: Command, run: Runner): void {
       run<StatusFlags>(async (...call) => (await import('./status.js')).status(...call), OFFLINE),
     )
   addMemberFlags(add('restore', 'Create the data directory of a new member from a file'))
+    .option(
+      '--ran-until <time>',
+      'When the old cluster stopped: keep fencing tokens rising, and run no earlier cron tick',
+    )
     .option(...SKIP_HASH_CHECK)
     .addOption(createLockTimeout().hideHelp())
     .option('--initial-memory-map-size <bytes>', 'No effect: the map grows as needed')

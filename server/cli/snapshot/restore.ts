@@ -1,5 +1,6 @@
 /** `conclave snapshot restore`: creates a data directory from a backup, with etcdutl's flags. */
 
+import type { ImportOptions } from '../../backup/import-state.js'
 import { type RestoredMember, restoreBackup } from '../../backup/restore.js'
 import { ConfigError, resolveConfig } from '../../config/config.js'
 import { parseInitialCluster } from '../../config/initial-cluster.js'
@@ -12,6 +13,7 @@ import { type Progress, withProgress } from '../output/progress.js'
 import { toFlagNames } from '../server/server-flags.js'
 import { convertDatabaseFile } from './database-file.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
+import { parseRanUntil, RecipeRecovery } from './recipe-recovery.js'
 
 /** Flags of `snapshot restore`. */
 export interface RestoreFlags {
@@ -24,6 +26,7 @@ export interface RestoreFlags {
   readonly skipHashCheck?: boolean
   readonly bumpRevision?: number
   readonly markCompacted?: boolean
+  readonly ranUntil?: string
 }
 
 /** The path of a file, or a function that saves a backup at a temporary path. */
@@ -33,7 +36,12 @@ type Source = string | ((path: string, progress: Progress) => Promise<void>)
 export const restore: Action<RestoreFlags> = async (context, args, flags) => {
   if (args.length !== 1) throw badArguments('snapshot restore requires exactly one argument')
   checkBumpFlags(flags)
-  await restoreMember(context, args[0]!, flags)
+  const { ranUntil, initialCluster = '', bumpRevision } = flags
+  const isAlone = Object.keys(parseInitialCluster(initialCluster)).length <= 1
+  const untilMs = ranUntil === undefined ? undefined : parseRanUntil(ranUntil, Date.now(), isAlone)
+  const recovery = new RecipeRecovery(untilMs, bumpRevision)
+  await restoreMember(context, args[0]!, flags, recovery.options)
+  context.printError(recovery.describe())
   return ExitCode.SUCCESS
 }
 
@@ -50,6 +58,7 @@ export async function restoreMember(
   context: CliContext,
   given: Source,
   flags: RestoreFlags,
+  options: ImportOptions = {},
 ): Promise<RestoredMember> {
   const { name, initialCluster, initialClusterToken, skipHashCheck, bumpRevision } = flags
   try {
@@ -73,6 +82,7 @@ export async function restoreMember(
             source: typeof source === 'string' ? source : (path) => source(path, progress),
             skipHashCheck,
             bumpRevision,
+            ...options,
             onProgress: progress.update,
           }),
       )

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { KV } from '../../../client/wire/methods.js'
+import { startCluster } from '../../../server/index.js'
 import { COMMAND } from '../../support/processes/process-cluster.js'
 import { run } from '../../support/tools/command-run.js'
 import { conclave, type MemberSetup, succeed, Workspace } from './workspace.js'
@@ -42,7 +43,6 @@ test('status prints the columns of etcdutl', async () => {
 
 test.each([
   ['snapshot save', 128, 'snapshot save expects one argument'],
-  ['snapshot save NEW --endpoints URL,URL', 5, 'must be requested to one selected node'],
   ['snapshot save NEW/file --endpoints URL', 5, 'no such file or directory'],
   ['snapshot status', 128, 'requires exactly one argument'],
   ['snapshot status NEW', 1, 'no such file or directory'],
@@ -59,6 +59,13 @@ test.each([
     'snapshot restore FILE --data-dir NEW --initial-cluster default=URL',
     1,
     '--initial-cluster has',
+  ],
+  ['snapshot restore FILE --data-dir NEW --ran-until soon', 128, '--ran-until must be a time'],
+  ['snapshot restore FILE --data-dir NEW --ran-until 2999-01-01t00:00z', 128, 'in the future'],
+  [
+    'snapshot restore FILE --data-dir NEW --ran-until now --initial-cluster a=URL,b=URL',
+    128,
+    'would mean another time on each member: use --ran-until 2',
   ],
   ['import --data-dir NEW', 128, 'import needs --from-etcd'],
   ['import --from-etcd URL --data-dir NEW --initial-cluster a=URL,b=URL', 128, '--save-snapshot'],
@@ -143,6 +150,28 @@ test('an import and a restore of its --save-snapshot create members of one clust
   )
   const [clusterId] = /of cluster \w+\n$/.exec(imported.stderr)!
   expect((await restore(kept, b, '--name=b', cluster)).stderr).toContain(clusterId)
+})
+
+test('save skips endpoints that are down, and refuses those of two clusters', async () => {
+  const [down, other] = [await workspace.planMember(), await workspace.planMember()]
+  const path = workspace.path('several.db')
+  const save = (...endpoints: string[]) =>
+    conclave('snapshot', 'save', path, '--command-timeout=3s', `--endpoints=${endpoints}`)
+  expect(await save(down.endpoint, other.endpoint)).toEqual(failure(5, 'deadline exceeded'))
+  await workspace.startConclave(other)
+  expect(await save(source.endpoint, other.endpoint)).toEqual(failure(5, 'different clusters'))
+  expect(existsSync(path)).toBe(false)
+
+  const cluster = await startCluster({ storage: 'memory' })
+  try {
+    await succeed(conclave('put', 'k', 'v', `--endpoints=${cluster.endpoints}`))
+    await cluster.members[0]!.stop()
+    await succeed(conclave('get', 'k', `--endpoints=${cluster.endpoints[1]}`))
+    await succeed(save(...cluster.endpoints))
+    expect(await succeed(conclave('snapshot', 'status', path))).toMatch(/^\w+, 2, 1, /)
+  } finally {
+    await cluster.stop()
+  }
 })
 
 test('save refuses a directory', async () => {
