@@ -72,6 +72,16 @@ export function resolveConfig(options: MemberOptions = {}): MemberConfig {
   }
   checkTimeouts(config)
   checkUrls(config)
+  const hasRetention =
+    config.autoCompactionRetentionMs + config.autoCompactionRetentionRevisions > 0
+  if (hasRetention && config.maxHistoryBytes > 0)
+    throw new ConfigError(
+      '`autoCompactionRetention` and `maxHistoryBytes` both decide which history is kept: set one of them to 0',
+    )
+  if (config.initialClusterAuth && !options.clientCertAuth)
+    throw new ConfigError(
+      '`initialClusterAuth` needs `clientCertAuth`: the user root has no password, and is identified by a certificate with the common name root',
+    )
   return config
 }
 

@@ -290,6 +290,12 @@ export const OPTIONS = {
     ['new', 'existing'],
     'Create a cluster or join one on the first start',
   ),
+  /**
+   * Whether a new cluster starts with authentication enabled. Its only user is `root`, without a
+   * password, so this needs `clientCertAuth`. Must be the same on all founders. Has no effect if the
+   * member already has data, or joins a cluster. Default false.
+   */
+  initialClusterAuth: bool(false, 'Create the cluster with authentication and the user root'),
   ...DISCOVERY_OPTIONS,
   /** Milliseconds between heartbeats. Default 100. */
   heartbeatIntervalMs: integer(100, 'Interval between heartbeats', { placeholder: 'ms', min: 1 }),
@@ -401,6 +407,13 @@ export const OPTIONS = {
     'History to keep: a duration such as 5m, a number of hours, or a number of revisions; 0: as much as the quota allows',
     { placeholder: 'duration|n', type: 'stringOrNumber', defaultText: '0' },
   ),
+  /**
+   * Size in bytes below which the leader keeps the history, by compacting it. Cannot be combined
+   * with `autoCompactionRetention`. Default 0: as much as the quota allows.
+   */
+  maxHistoryBytes: integer(0, 'Size of the history to keep at most; 0: as the quota allows', {
+    placeholder: 'bytes',
+  }),
   /** Folder for scheduled backups. Members of one cluster may share it. Default `''`: none. */
   backupDir: path('Folder in which this member saves backups on a schedule'),
   /** Milliseconds between two backups of this member, in whole seconds. Default one hour. */

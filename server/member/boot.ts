@@ -159,6 +159,7 @@ async function bootWithoutLog(
     index: snapshot.index,
     term: snapshot.term,
     confState,
+    hasAuth: config.initialClusterAuth && !joining,
   })
   const wal = await closeOnError(state, async () => {
     await state.commit()
@@ -234,7 +235,8 @@ export async function planNewCluster(host: Host, config: MemberConfig): Promise<
   members.sort((a, b) => (a.ID < b.ID ? -1 : 1))
   const ids = members.map((member) => member.ID)
   return {
-    clusterId: computeClusterId(ids),
+    // Founders must have the same first state. With different ids, they refuse each other.
+    clusterId: computeClusterId(config.initialClusterAuth ? [...ids, 0n] : ids),
     memberId: computeMemberId(ownUrls, config.initialClusterToken),
     members,
     confState: createConfState(ids),

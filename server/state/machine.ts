@@ -99,6 +99,8 @@ export interface BootstrapState {
   readonly index: number
   readonly term: number
   readonly confState: ConfState
+  /** Whether authentication starts enabled. Default false. */
+  readonly hasAuth?: boolean
 }
 
 /** The replicated state of one member. */
@@ -207,9 +209,10 @@ export class StateMachine {
    * Initializes an empty state machine. All initial members pass the same arguments, so they start
    * with the same state.
    */
-  bootstrap({ clusterId, members, index, term, confState }: BootstrapState): void {
+  bootstrap({ clusterId, members, index, term, confState, hasAuth }: BootstrapState): void {
     if (this.appliedIndex !== 0) throw new Error('Cannot bootstrap: the state is not empty')
     this.members.bootstrap(clusterId, members)
+    if (hasAuth) this.auth.bootstrap()
     this.#applied.setConfState(confState)
     this.#applied.advance(index, term)
   }

@@ -207,6 +207,27 @@ describe('automatic compaction', () => {
     expect(machine!.member!.sizes.usedBytes).toBeLessThan(150_000)
   })
 
+  test.each([
+    ['slowly', 5_000, 5 * MINUTE_MS],
+    ['faster than the limit allows for five minutes', 100, 2_000],
+  ])('maxHistoryBytes bounds history that grows %s', async (_, everyMs, keptMs) => {
+    const maxHistoryBytes = 100_000
+    const leader = await start(3, { quotaBackendBytes: -1, maxHistoryBytes })
+    for (let i = 0; i < 50; i++) await sim.put(leader, `live/${i}`, 'x'.repeat(5_000))
+    const liveBytes = sizes()[0]!.usedBytes
+    const { store } = leader.member!.machine
+    for (let round = 0; round < 50; round++) {
+      await lock(leader, 20, everyMs)
+      for (const { usedBytes } of sizes())
+        expect(usedBytes - liveBytes).toBeLessThan(1.2 * maxHistoryBytes)
+      if (store.compactRevision > 0)
+        expect(store.revision - store.compactRevision).toBeGreaterThan(keptMs / everyMs)
+    }
+    await expect(
+      ClusterSimulation.start(1, { maxHistoryBytes, autoCompactionRetention: 1 }),
+    ).rejects.toThrow(/set one of them to 0/)
+  })
+
   test('the history that a slow watch needs is kept', async () => {
     const { events, ends, written } = await watchSlowly(0.85)
     expect(ends).toEqual([])

@@ -10,6 +10,7 @@
  *     some member uses 90 %   compact all history that no active client needs
  *     history fills a heap    as at 75 % or 90 %, but seconds of history are enough
  *     history fills 90 %      of a database with queues or topics: the same
+ *     history nears a limit   as at 75 % and 90 % of the quota; at 100 %, seconds are enough
  *     producers wait          as at 90 %, but keep only seconds of history
  *     a NOSPACE alarm         as at 90 %, but keep only seconds of history instead of minutes
  *     an alarm, but room      disarm it
@@ -90,7 +91,9 @@ export interface SpaceManagerOptions {
   readonly isReadable: () => boolean
   readonly usedBytes: () => number
   /** Used bytes at which history is compacted, regardless of the quota. */
-  readonly historyBytesMax: number
+  readonly compactAtBytes: number
+  /** Limit on the size of the history alone, in bytes; 0 for none. */
+  readonly maxHistoryBytes: number
   readonly alarm: SpaceAlarm
   readonly historyUse: HistoryUse
   /** Sends progress notifications to idle watches, so that they can resume after a compaction. */
@@ -231,7 +234,7 @@ export class SpaceManager {
   }
 
   #createReport(nowMs: number): SpaceReport {
-    const { machine, usedBytes, historyBytesMax, historyUse } = this.#options
+    const { machine, usedBytes, compactAtBytes, historyUse } = this.#options
     const bytes = usedBytes()
     const { quota, heapQuota, lessor, store } = machine()
     const heapShare = heapQuota.usedBytes / heapQuota.bytesMax
@@ -242,9 +245,11 @@ export class SpaceManager {
       this.#hasProducers &&
       1000 * bytes >= FULL_PERMILLE * quota.bytesMax &&
       1000 * store.liveBytes < COMPACT_PERMILLE * quota.bytesMax
-    const needsCompaction =
-      (heapQuota.needsCompaction || isFullOfHistory || hasWaitingProducers) && !store.isCompacting
-    const usedPermille = bytes < historyBytesMax ? ofQuota : Math.max(ofQuota, COMPACT_PERMILLE)
+    const ofHistory = this.#measureHistory(bytes)
+    const isUrgent = heapQuota.needsCompaction || isFullOfHistory || ofHistory >= 1000
+    const needsCompaction = (isUrgent || hasWaitingProducers) && !store.isCompacting
+    const ofMemory = bytes < compactAtBytes ? 0 : COMPACT_PERMILLE
+    const usedPermille = Math.max(ofQuota, ofMemory, Math.min(ofHistory, FULL_PERMILLE))
     const mayDisarm = this.#mayDisarm(usedPermille, nowMs)
     const { needed = 0, active = 0 } = historyUse.neededHistory(this.#retentionMs(nowMs))
     return {
@@ -257,6 +262,16 @@ export class SpaceManager {
       quotaBytes: Number.isFinite(quota.bytesMax) ? quota.bytesMax : 0,
       heapQuotaBytes: Number.isFinite(heapQuota.bytesMax) ? heapQuota.bytesMax : 0,
     }
+  }
+
+  /** Returns the size of the history in thousandths of its limit; 0 without a limit. */
+  #measureHistory(usedBytes: number): number {
+    const { machine, maxHistoryBytes } = this.#options
+    const { liveBytes, historyBytes } = machine().store
+    // The difference includes partly filled pages of live data. The store's own estimate leaves
+    // out deletions, of which each old version has at most one.
+    const bytes = Math.max(historyBytes, Math.min(usedBytes - liveBytes, 2 * historyBytes))
+    return maxHistoryBytes > 0 ? Math.round((1000 * bytes) / maxHistoryBytes) : 0
   }
 
   /** Whether this member has an alarm that can be disarmed. */

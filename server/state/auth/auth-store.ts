@@ -118,6 +118,15 @@ export class AuthStore {
     return permissions
   }
 
+  /** Enables authentication in a new cluster, with the user root, which has no password. */
+  bootstrap(): void {
+    const options = { noPassword: true }
+    this.addUser({ name: ROOT, password: '', hashedPassword: '', options })
+    this.addRole(ROOT)
+    this.grantRole({ user: ROOT, role: ROOT })
+    this.enable()
+  }
+
   // Replicated part, changed only when a log entry is applied.
 
   /** Enables authentication. @throws rootUserNotExist, rootRoleNotExist */
