@@ -1,4 +1,4 @@
-# Limits access, because these manifests enable neither TLS nor users.
+# Limits who can connect. Without TLS and users, this is the only protection.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -9,6 +9,7 @@ import { type CommandLine, readCommandLine } from './flags/command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './flags/global-options.js'
 import { addInspectCommands } from './inspect/commands.js'
 import { addOfflineCommands } from './offline/commands.js'
+import { addSetupCommands } from './setup/commands.js'
 import { addSnapshotCommands } from './snapshot/commands.js'
 import { addToolCommands } from './tool-commands.js'
 import { addUiCommand } from './ui/commands.js'
@@ -118,6 +119,7 @@ function createProgram(
     .option('--auto-compaction-retention <value>', 'History to keep, such as 5m (default 0: off)')
     .option('--no-ui', 'Do not serve the dashboard')
     .action(up)
+  addSetupCommands(program, run)
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
   addV2Commands(program, run)

@@ -1,0 +1,53 @@
+/**
+ * `conclave certs renew`: signs every certificate in a cluster's folder again. Keys and names stay,
+ * so old and new files work together, in whatever order they reach members and services.
+ */
+
+import { createPublicKey, X509Certificate } from 'node:crypto'
+import { join } from 'node:path'
+import { renewCertificate } from '../../host/tls/certificate-issuer.js'
+import type { Action } from '../cli-context.js'
+import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { withFileErrors } from '../snapshot/file-errors.js'
+import { AUTHORITY_VALID_MS, ClusterFolder, DAY_MS, writeFiles } from './cluster-folder.js'
+import { formatDeployCommand } from './next-steps.js'
+
+/** Flags of `certs renew`. */
+export interface RenewFlags {
+  readonly dir: string
+  readonly days: number
+}
+
+/** Runs `certs renew`. It checks all certificates before it replaces any. */
+export const renew: Action<RenewFlags> = async (context, words, { dir, days }) => {
+  if (words.length > 0)
+    throw badArguments('certs renew takes no arguments: give the folder with --dir')
+  const folder = await ClusterFolder.open(dir)
+  const authority = folder.readAuthority()
+  const ca = renewCertificate(authority.cert, AUTHORITY_VALID_MS, authority)
+  const files: Record<string, string> = { 'authority/cert.pem': ca }
+  const services = folder.list('credentials').map((name) => `credentials/${name}`)
+  const members = folder.list('members').map((name) => `members/${name}`)
+  for (const subfolder of ['admin', ...members, ...services]) {
+    const { cert } = folder.readKeyPair(subfolder)
+    if (!new X509Certificate(cert).verify(createPublicKey(authority.key)))
+      throw new CliError(
+        ExitCode.ERROR,
+        `another authority has signed ${join(dir, subfolder, 'cert.pem')}: move its folder away`,
+      )
+    files[`${subfolder}/cert.pem`] = renewCertificate(cert, days * DAY_MS, authority)
+    files[`${subfolder}/ca.pem`] = ca
+  }
+  await withFileErrors(`write ${dir}`, () => writeFiles(dir, files))
+  const until = new Date(new X509Certificate(files['admin/cert.pem']!).validTo).toISOString()
+  context.print([
+    `Renewed the certificates in ${dir} until ${until.slice(0, 10)}. Bring them to the members:`,
+    `  ${formatDeployCommand(dir)}`,
+    ...(services.length > 0
+      ? ['Then copy ca.pem and cert.pem again to wherever these are in use:']
+      : []),
+    ...services.map((subfolder) => `  ${join(dir, subfolder)}`),
+    'Neither members nor services need a restart.',
+  ])
+  return ExitCode.SUCCESS
+}
