@@ -176,6 +176,9 @@ export class Client implements Keyspace, AsyncDisposable {
   /**
    * Watches a key or a range.
    *
+   * All of a client's watches share one stream, except that those with `requireLeader: false` share
+   * another. With etcd's grpc-proxy and with kine, the client starts watches one at a time.
+   *
    * @example
    * for await (const { type, kv } of client.watch({ prefix: 'config/' }))
    *   console.log(type, kv.keyString, kv.text())
@@ -212,6 +215,9 @@ export class Client implements Keyspace, AsyncDisposable {
    * Returns a view of this client that is limited to keys with the given prefix. The view adds the
    * prefix to the keys of requests and conditions, and removes it from the keys of responses, watch
    * events and leases. Namespaces can be nested. The same prefix returns the same view.
+   *
+   * Views share the client's connection, and the recipes of one view share a session. A view has no
+   * `close`: it ends with the client.
    *
    * @param prefix must not be empty. It usually ends with `/`.
    * @example

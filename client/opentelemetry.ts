@@ -59,6 +59,9 @@ const BOUNDARIES_SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10]
 /**
  * Starts recording spans and metrics for all clients and recipes in this process.
  *
+ * Attributes follow the conventions for database clients. Needs the types of `@opentelemetry/api`,
+ * an optional peer dependency.
+ *
  * @example
  * import * as api from '@opentelemetry/api'
  * import { instrument } from 'conclave/opentelemetry'

@@ -15,6 +15,8 @@ import { invalidVariable } from '../options/environment.js'
 /**
  * TLS options. Pass certificates and keys in PEM format, as a string, as bytes or as the path to a
  * file. `cert` and `key` must be set together. If a file changes, the next connection uses it.
+ *
+ * `connect()` checks the certificates.
  */
 export interface TlsSettings extends TlsOptions {
   /** File with the trusted CA certificates. */

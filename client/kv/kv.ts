@@ -100,6 +100,10 @@ export class KvClient {
    * Reads all keys in a range in one response. For large ranges, set a `limit`, or use
    * {@link pages} or {@link stream}.
    *
+   * The response has up to 2 GiB, and the client's later calls on the pipeline wait for it. If the
+   * call times out or is aborted, the client reopens the pipeline to cancel it, unless a read that
+   * precedes a write is also pending.
+   *
    * @param range a key prefix, or a range.
    */
   async getAll(
@@ -141,6 +145,9 @@ export class KvClient {
    *
    * Uses `RangeStream` if the server supports it (conclave, and etcd from 3.7 on), and pages
    * otherwise.
+   *
+   * Leaving the loop or aborting the signal also ends the read on the server. In descending order,
+   * each page costs the server as much as reading the whole range.
    *
    * @param range a key prefix, or a range.
    * @param options.timeoutMs time limit for each response.
@@ -239,6 +246,8 @@ export class KvClient {
    * Reads a key, calls a function with the key-value pair, and puts the value that the function
    * returns. Starts over if the key has changed in the meantime. The key keeps its lease unless
    * `lease` is set.
+   *
+   * Does not retry after `outcome-unknown`: read the key to find out whether it was changed.
    *
    * @param change receives the current key-value pair, or null, and returns the new value, or
    *   undefined to leave the key unchanged. May be called several times.

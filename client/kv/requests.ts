@@ -80,6 +80,13 @@ export interface TtlOptions {
    * Time from the call until the key is deleted, in whole seconds. It may stay a sixteenth and 3 s
    * longer. The key shares a lease with others, so do not revoke or renew that lease. Not allowed
    * with `lease` or `ignoreLease`. Default: the key does not expire.
+   *
+   * Also works in typed views and namespaces, and on etcd. Another `put` replaces or removes the
+   * TTL; `replace` and `update` keep it.
+   *
+   * For one TTL, a client has about 32 leases at most, and one more for each 1,000 keys, up to 64
+   * times as many. If such a lease was revoked or could not be granted, the client repeats the put,
+   * which then follows your later writes.
    */
   readonly ttlSeconds?: number | undefined
 }

@@ -154,6 +154,10 @@ export class LeaseClient {
    * Renews a lease every third of its TTL, until the returned object is closed or the lease is
    * lost. All of a client's renewals share one stream.
    *
+   * If a member does not respond within a sixth of the TTL (two seconds at most), the client sends
+   * the renewal to another member. The lease therefore survives two silent members, as long as a
+   * third one responds. The loss of a lease does not affect the client's other leases.
+   *
    * @param lease if only an id is given, the TTL is unknown until the first response. Until then,
    *   the client does not notice that the lease has expired.
    * @param listener `onLost` is called at most once, and is the last callback.

@@ -57,19 +57,41 @@ export interface RetryOptions {
 /**
  * Options for `connect`. An option that is not set is read from the environment variable in
  * parentheses, with the prefix `CONCLAVE_` or else `ETCDCTL_`.
+ *
+ * Times in variables are Go durations, such as `5s`, `1m30s` or `250ms`. `DIAL_TIMEOUT` and
+ * `COMMAND_TIMEOUT` take `0s` for no limit. `INSECURE_SKIP_TLS_VERIFY` is `true` or `false`. With
+ * `INSECURE_TRANSPORT=false`, endpoints without a scheme use https.
  */
 export interface ConnectOptions {
   /**
    * Client URLs of the members: `http://host:port`, `https://host:port`, `host:port` or
    * `unix:///path`. An address without a scheme uses TLS if `tls` is set. For failover, list
    * several members of the same cluster. Default `http://127.0.0.1:2379`. (`ENDPOINTS`)
+   *
+   * The client switches to the next healthy endpoint when the one in use
+   * - refuses connections, or does not accept one within `connectTimeoutMs`
+   * - reports that it is unavailable, that it has no leader, or that it is a learner
+   * - has sent no response to pending calls for a second, or within a call's shorter time limit,
+   *   and then reports that it has no leader, or does not respond to a status request within
+   *   another second
+   * - does not respond to pings
+   *
+   * A write that was never sent, or was rejected for lack of a leader, is retried on any server.
    */
   readonly endpoints?: string | readonly string[]
   /** Finds the members in DNS; replaces `endpoints`. (`DISCOVERY_SRV`, `DISCOVERY_SRV_NAME`) */
   readonly discovery?: DiscoveryOptions
-  /** Interval for updating the endpoints from the member list, in milliseconds. Default: never. */
+  /**
+   * Interval for updating the endpoints from the member list, in milliseconds. Default: never.
+   *
+   * If an update fails, the client adds its initial endpoints back.
+   */
   readonly syncIntervalMs?: number
-  /** Name and password, a token, or false to ignore the environment. (`USER`, `PASSWORD`) */
+  /**
+   * Name and password, a token, or false to ignore the environment. (`USER`, `PASSWORD`)
+   *
+   * A wrong password, or a rejected token that was issued elsewhere, fails with `unauthenticated`.
+   */
   readonly auth?: Credentials | TokenCredentials | false
   /**
    * TLS options for `https` endpoints, or true for TLS with the CA certificates that Node trusts.
@@ -115,6 +137,10 @@ export interface ConnectOptions {
   /**
    * Whether a client that keeps writing on the pipeline switches from a follower to the leader, if
    * the leader is one of its endpoints. Saves a round trip between members per call. Default true.
+   *
+   * The client stays if the leader does not accept the stream within 200 ms. Calls keep their
+   * order, and none is sent twice. Open watches and keep-alives stay on the follower, so a new
+   * watch without a start revision may report a write that has just completed.
    */
   readonly preferLeader?: boolean
   /**

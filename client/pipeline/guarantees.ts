@@ -12,6 +12,12 @@ export type PipelineMode = 'auto' | 'off' | 'require'
  *
  * All other calls are unary requests, at most once and in no fixed order: serializable reads,
  * physical compactions, calls with their own metadata, and all other methods.
+ *
+ * A call with its own `requireLeader` is also a unary request. A transaction with nothing but
+ * serializable reads uses the pipeline, but may return outdated data.
+ *
+ * A cluster that has run out of space grants no leases, so a client without a session cannot start
+ * one. It then sends its writes as unary requests, so that deletes and compactions still work.
  */
 export interface Guarantees {
   /**

@@ -35,6 +35,15 @@ export interface ClientEvents {
    * Keys, leases and revisions of the previous store may not exist, so re-create the keys that your
    * program needs. Watches and caches have already recovered, or have failed with `compacted`.
    * Emitted once per replacement, before the call that revealed it resolves.
+   *
+   * To detect this, the client checks the cluster id and the revision in every response. After a
+   * stream has broken, it also rereads a key that it has read, written, or seen in a watch without
+   * the filter `no-delete`.
+   *
+   * A client with several endpoints accepts another cluster only if none of its endpoints still
+   * belongs to the previous one. Servers without a cluster id, such as kine, are not checked. If a
+   * restore keeps the cluster id, a client that has seen nothing newer than the backup emits no
+   * event.
    */
   readonly 'store-reset': StoreReset
 }

@@ -127,7 +127,11 @@ export class DoubleBarrier {
     }
   }
 
-  /** Returns the participants, in order of arrival. */
+  /**
+   * Returns the participants, in order of arrival.
+   *
+   * Takes 1 round trip.
+   */
   async participants(options: RequestOptions = {}): Promise<BarrierParticipant[]> {
     const oldest = { sort: 'createRevision', order: 'ascending' } as const
     const { responses } = await this.#sessionRunner.client

@@ -50,6 +50,8 @@ const RETRY_MS = 100
  * generation, which lasts until {@link reset}. Each caller that has counted down has a key
  * `<name>/down/<id>`. The keys have no lease, so a caller that crashes stays counted.
  *
+ * If an operator deletes the key of a caller, that caller must count down again.
+ *
  * @example
  * const latch = new Latch(client, 'imports/monday', 3, { id: 'part-1' })
  * await latch.countDown()

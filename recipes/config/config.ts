@@ -95,6 +95,8 @@ export class Config<T> extends LastValidValue<T> {
    * Concurrent updates through one client run one after another. `signal` and `timeoutMs` also end
    * the wait for `change`.
    *
+   * If `change` does not return, other updates continue after 1 s.
+   *
    * @param change returns the new value. May be called several times.
    * @returns the revision of the write.
    * @throws the error thrown by `change`.

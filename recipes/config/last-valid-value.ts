@@ -29,6 +29,8 @@ export interface ConfigEvents<T> {
   /**
    * The stored value is invalid, or was deleted and there is no default. The last valid value stays
    * in use.
+   *
+   * A value is also invalid if the codec or the schema throws, or the schema returns no result.
    */
   readonly invalid: { readonly error: ConclaveError; readonly revision: number }
   /** The connection was lost. The value remains available, but may be outdated. */

@@ -106,6 +106,8 @@ const PROBLEMS_MAX = 20
  * Registers a service, and gives it locks, leaders, jobs, queues and other recipes. Create one per
  * process. It connects on first use.
  *
+ * A second one for the same service, as after a hot reload, logs a warning.
+ *
  * @example
  * const app = new Coordinator({ service: 'orders' })
  * app.lead('reconciler', ({ fencingToken }) => console.log('leading', fencingToken))
@@ -227,6 +229,12 @@ export class Coordinator implements AsyncDisposable {
    * and OPTIONS are also repeated if the connection breaks or the instance's lease ends. Other
    * methods follow redirects only if `redirect` or a `Request` says so. `close()` waits for pending
    * requests.
+   *
+   * A redirect within the service goes to the same instance. It may name another service that has
+   * no dot in its name. Pass a `dispatcher` in the options, since that of a `Request` is not used.
+   *
+   * On Deno, whose `fetch` has no dispatchers, requests have the instance's address as their host,
+   * and only a `signal` ends the wait for a silent instance.
    *
    * @throws {ConclaveError} `unavailable`: no instance within `waitMs`, or the instance has stopped
    *   responding; `invalid-argument`; `closed`. Otherwise the errors of the global `fetch`.
@@ -352,6 +360,13 @@ export class Coordinator implements AsyncDisposable {
    * Runs `work` on one instance, and stores its result. All other calls with this name, concurrent or
    * later, return that result. If `work` throws or its process dies, the next caller runs it.
    *
+   * If a response is lost or the store is full, the runner keeps the lock, and tries to store the
+   * result for as long as it has its lease. If `work` calls `once` with its own name, that call
+   * fails with `busy` after 10 s.
+   *
+   * After a result that is too large or not JSON, every call fails with `invalid-value`. Once you
+   * put `{}` into the key, they return undefined.
+   *
    * @returns the result as JSON gives it back, also to the caller that ran the work.
    * @throws the error thrown by this call's `work`.
    * @throws {LostError} if the lease was lost before the result was known to be stored.
@@ -376,6 +391,8 @@ export class Coordinator implements AsyncDisposable {
    * Returns a semaphore whose permits this instance holds. `close()` waits for the callbacks of
    * `using`, and frees other permits without waiting.
    *
+   * Pass the options in each call: the coordinator does not keep the object.
+   *
    * @throws {ConclaveError} `invalid-argument`; `closed`.
    */
   semaphore(name: Name, options: CoordinatorSemaphoreOptions = {}): Semaphore {
@@ -387,6 +404,8 @@ export class Coordinator implements AsyncDisposable {
   /**
    * Returns a rate limiter that all instances share. Call it for each request if you like: the
    * coordinator keeps only the last 1,000 limiters, and the key of an idle one expires.
+   *
+   * Topics without options count towards that number. `close()` fails waiting calls with `closed`.
    *
    * @throws {ConclaveError} `invalid-argument`; `closed`.
    */
@@ -411,6 +430,9 @@ export class Coordinator implements AsyncDisposable {
   /**
    * Returns the topic with this name, which all services share. The first call with options sets
    * them for later calls. `close()` waits for pending messages, and ends subscriptions without an error.
+   *
+   * A topic with options stays in memory. One without stays only among the last 1,000 limiters and
+   * topics.
    *
    * @throws {ConclaveError} `invalid-argument`, also if a later call has other options; `closed`.
    */
@@ -463,6 +485,9 @@ export class Coordinator implements AsyncDisposable {
   /**
    * Closes the coordinator on SIGTERM and SIGINT. The process then exits, unless the program has
    * listeners of its own for the signal. A second signal ends it at once. Idempotent.
+   *
+   * If a signal arrives during the start, nothing more is started. `register` and `schedule` wait
+   * for the end of `close()`, and fail with `closed` if the process is still running.
    */
   closeOnSignals(): this {
     if (this.closed) return this
@@ -479,6 +504,8 @@ export class Coordinator implements AsyncDisposable {
    *
    * Called from a running callback of this coordinator, or from a timer or promise that such a
    * callback has created, it starts to close and resolves at once: it has to wait for that callback.
+   *
+   * A later call waits for the first one.
    *
    * @param options.timeoutMs in milliseconds. Default: the option `closeTimeoutMs`.
    * @throws {ConclaveError} `invalid-argument`.

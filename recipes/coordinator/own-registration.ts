@@ -26,7 +26,17 @@ export interface ClosableServer {
 export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'> {
   /** Port that clients connect to. Default: that of `server`. */
   readonly port?: number
-  /** Server that `close()` shuts down once the instance has left the registry. */
+  /**
+   * Server that `close()` shuts down once the instance has left the registry.
+   *
+   * Its connections end as follows:
+   * - HTTP/1: after the response, which has `Connection: close` from the start of closing on. An
+   *   idle one ends when the shutdown begins.
+   * - HTTP/2: after its streams. It gets a GOAWAY when the shutdown begins.
+   * - WebSocket, `EventSource`, silent socket: after a second without traffic, or 3 s into the
+   *   shutdown, but not before `idle` has settled.
+   * - Another protocol: when the program ends it; with `idle`, like a WebSocket.
+   */
   readonly server?: ClosableServer
   /**
    * Host name or IP address that clients connect to. Default: the address to which `server` is

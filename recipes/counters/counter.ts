@@ -89,6 +89,11 @@ export class Counter {
   /**
    * Adds an integer, which may be negative.
    *
+   * The amount is not counted if the call is aborted or times out before its request is sent, or
+   * after a hundred conflicts in a row (`ConflictError`). An overflow does not affect concurrent
+   * calls. If another program has written a value that is not an integer, the call fails with
+   * `invalid-value`.
+   *
    * @returns the new value.
    * @throws {CounterOverflowError} if the counter would leave the range of safe integers.
    * @throws {ConclaveError} `outcome-unknown`: the amount was added once or not at all; `conflict`,

@@ -96,6 +96,8 @@ export class Sequence {
    * Returns the next number, or the first of `count` consecutive ones. Retries after transient
    * errors until the call times out, by default after the client's `timeoutMs`, or is aborted.
    *
+   * If the stored value is not an integer, the call fails with `invalid-value`.
+   *
    * @throws {ConclaveError} `failed-precondition`: there are no safe integers left, or the stored
    *   number has decreased; `invalid-argument`, `cancelled`, `deadline-exceeded`, ….
    */

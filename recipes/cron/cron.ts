@@ -85,7 +85,11 @@ const HISTORY_NAMES = { limit: true, ...REQUEST_NAMES } as const
 
 /** Options for a {@link Cron}. */
 export interface CronOptions extends ReleaseOptions {
-  /** Name of the node, unique among the running nodes in the group. Default: random. */
+  /**
+   * Name of the node, unique among the running nodes in the group. Default: random.
+   *
+   * If two running nodes have the same name, both claim its ticks, but no tick runs twice.
+   */
   readonly node?: string
   /** Properties of the node that jobs can require. */
   readonly tags?: NodeTags
@@ -101,6 +105,10 @@ export interface CronOptions extends ReleaseOptions {
   /**
    * Upper bound on the runs that are active on this node at the same time. Further runs wait for
    * this or another node, and are not missed. Default: no limit.
+   *
+   * For later ticks of the same job, a waiting run counts as active, and `overlap` applies. If
+   * `put` changes the schedule, `runAtMs` or `runInMs` while a tick waits, the tick is skipped,
+   * unless `overlap` is `buffer-one` or `buffer-all`.
    */
   readonly concurrency?: number
 }
@@ -143,6 +151,15 @@ const EVENTS = {
  * Each tick, which is a scheduled time of a job, is claimed at most once. If the node that claimed
  * it crashes during the run, the job's `recover` option applies: with `mark-lost`, a tick runs at
  * most once; with `rerun`, at least once.
+ *
+ * Concurrent calls of one client that change one job take effect in the order in which they were
+ * made. Their `timeoutMs` includes the wait for the earlier calls; the client's default starts
+ * again whenever one of those succeeds. While the cluster is unreachable, they fail within the
+ * client's `timeoutMs`.
+ *
+ * If the cluster comes back empty or from a backup, running nodes register again, and restore the
+ * latest definition of the jobs that they had put (of those put before `start()`, the first
+ * 10,000). Other jobs stay as they are in the store.
  *
  * @example
  * const cron = new Cron(client, 'billing', { node: 'worker-1' })
@@ -268,6 +285,19 @@ export class Cron implements AsyncDisposable {
    * the schedule has changed, only ticks after this call run. Every node can put the same job when
    * it starts. If one client changes a job with concurrent calls, the last call wins.
    *
+   * A change affects the ticks as follows:
+   * - `schedule`, `timeZone`, `dst`, `nodes`, `runsMax`: only ticks that come due afterwards run.
+   * - `startMs`, `endMs`: the same if the change adds or removes a tick in the past.
+   * - A different `runAtMs`: the job runs once more, immediately if the time has passed.
+   * - `runInMs` or the same `runAtMs`, after the run has started or was missed: the job runs again
+   *   only with `removeWhenDone`. Without it, a warning is logged if `runInMs` or another option of
+   *   such a delayed job differs, or if the node is running it.
+   * - Any other option: ticks that are due stay due.
+   *
+   * After {@link remove}, the job counts as a new one. If the response is lost, the call finds out
+   * whether it was applied, so a job that has run and been removed since does not come back. If a
+   * compaction has removed the evidence, it fails with `outcomeUnknown`.
+   *
    * @returns false if nothing changed.
    * @throws {ConclaveError} `invalid-argument`, `conflict`, `unavailable`, ….
    */
@@ -279,6 +309,8 @@ export class Cron implements AsyncDisposable {
   /**
    * Deletes a job and its history. Running handlers continue. Returns false if there was no such
    * job.
+   *
+   * If the response is lost, the call tries again. A job that is put after the removal stays.
    */
   async remove(name: string, options: RequestOptions = {}): Promise<boolean> {
     checkOptionNames(options, REQUEST_NAMES)
@@ -293,6 +325,13 @@ export class Cron implements AsyncDisposable {
   /**
    * Pauses the given job or, without `job`, the whole group. Once the call resolves, no more ticks
    * run. Running handlers continue, and {@link trigger} and {@link backfill} still work.
+   *
+   * Ticks that were due before the pause stay due. If the only tick of a job comes due during the
+   * pause, `missed` reports it, and `trigger` can run it.
+   *
+   * `{ job: undefined }` pauses the whole group, with a warning. A string fails with
+   * `invalid-argument` if a job has this name; any other text is a deprecated way to pause the
+   * group with a note. {@link resume} does likewise.
    *
    * @throws {ConclaveError} `invalid-argument`; `not-found`: there is no such job; `unavailable`,
    *   ….
@@ -402,6 +441,9 @@ export class Cron implements AsyncDisposable {
    * Waits for a cluster that is down, unless `options` sets a limit. The node keeps trying after
    * that limit, until it is closed.
    *
+   * After `permission-denied`, grant the permission and create a new `Cron`. A node that is already
+   * running emits `error` and retries.
+   *
    * @throws {ConclaveError} `closed`; `permission-denied`; `deadline-exceeded`, `cancelled`, ….
    */
   async start(options: WaitOptions = {}): Promise<void> {
@@ -429,6 +471,9 @@ export class Cron implements AsyncDisposable {
    * aborts the signals of those still running, and revokes its lease. Other nodes take over
    * immediately. If the cluster does not respond, the call resolves after 6 s, plus the time that
    * handlers take. Idempotent. A handler must not await it, because the two would wait for each other.
+   *
+   * While the node closes, its handlers can still put and trigger jobs. A run that is aborted and
+   * not repeated has the outcome `aborted`.
    *
    * @throws {ConclaveError} `invalid-argument`; the server's error if it rejects the revocation of
    *   the lease.

@@ -102,6 +102,10 @@ export class Mutex {
    * Acquires the lock, waiting for earlier contenders. If the wait fails, the caller leaves the
    * queue.
    *
+   * Concurrent acquisitions of a busy session can share one transaction. If one of these locks is
+   * not free, each call takes 1 more round trip, and the client sends its acquisitions one by one
+   * for a second.
+   *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `permission-denied`, ….
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */

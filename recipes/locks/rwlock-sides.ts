@@ -137,7 +137,11 @@ export class ReadSide extends RWLockSide {
   }
 }
 
-/** Acquires a read-write lock for writing, exclusively; see {@link RWLock.write}. */
+/**
+ * Acquires a read-write lock for writing, exclusively; see {@link RWLock.write}.
+ *
+ * After `Session.resume()`, call {@link resume} until it returns undefined, before any `acquire`.
+ */
 export class WriteSide extends RWLockSide {
   /** @internal */
   constructor(sessionRunner: SessionRunner, keys: RWLockKeys, owner: string) {

@@ -34,6 +34,10 @@ export interface RWParticipant extends Participant {
  * A write lock can be downgraded. A read lock cannot be upgraded, since two readers could then wait
  * for each other: requesting the write lock inside `read.using` throws an {@link UpgradeError}.
  *
+ * The keys are `<name>/read/<lease id in hex>` and `<name>/write/<lease id in hex>`, with the
+ * suffix `-1`, `-2`, … for further locks of the same session. The key of a downgraded writer has
+ * `version` 2.
+ *
  * @example
  * const catalogue = new RWLock(client, 'catalogue')
  * await catalogue.read.using(() => client.kv.getAll('items/'))

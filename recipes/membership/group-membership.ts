@@ -255,6 +255,10 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * Returns the members, sorted by id. With `consistent`, the list is at least as recent as the
    * call.
    *
+   * If the list cannot be read (`permission-denied`, `too-many-keys`), the group emits `error`,
+   * keeps the last list, and requests a new one after a delay of up to 5 s. Until then, a call with
+   * `consistent` fails.
+   *
    * @throws {ConclaveError} `failed-precondition`: the list is not {@link ready}. With
    *   `consistent`, also the errors of the read.
    */

@@ -20,6 +20,9 @@ export interface PersistentNodeOptions<T> extends SessionSourceOptions {
    * Returns whether to replace the key if another client, for example an earlier process, already
    * holds it when the node starts. Default for ephemeral keys: false, so the node waits until the
    * key is free. Default for persistent keys: true, since they never expire.
+   *
+   * If it throws or rejects, the node emits `error`, waiting calls fail, and it is asked again
+   * after a delay.
    */
   readonly takeOver?: (holder: KeyValue) => boolean | Promise<boolean>
 }

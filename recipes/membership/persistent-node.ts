@@ -56,6 +56,9 @@ const EVENTS: Known<keyof PersistentNodeEvents> = {
  * deleted. After a lost session, a key that still exists on the old lease is replaced in one
  * transaction, so other clients see an update and not a deletion.
  *
+ * If two nodes in one process use the same key and session, the second one waits for the first. If
+ * the client or the shared session source is closed first, calls fail with `closed`.
+ *
  * @example
  * const node = new PersistentNode(client, 'workers/7', { address: '10.0.0.7:80' })
  * node.on('absent', ({ reason }) => console.log('key missing:', reason))

@@ -77,6 +77,17 @@ export class RendezvousOrder {
 /**
  * Returns the `n` members that own a key, first owner first; see {@link RendezvousOrder}.
  *
+ * Test vectors for other implementations, with the members `a` and `b` of weight 1 and `c` of
+ * weight 2:
+ *
+ * | key | XXH64 of the key | draw of a | draw of b | draw of c | order |
+ * | --- | --- | --- | --- | --- | --- |
+ * | customer/1 | d7e6715293d90d21 | f7cf51288fe1926d | d49449aa53cd893b | 5f8c4778a6d2a8f1 | a b c |
+ * | customer/2 | de9455c4749c9933 | 8324a61ad0be4b33 | 4ca4391c081d9389 | 1bd2812dd7449013 | a c b |
+ * | customer/3 | 48552caac2245a67 | eab5d712a62fc3cb | 54056258762c9bdb | ffaf692ab241474c | c a b |
+ * | (empty) | ef46db3751d8e999 | d5fbecc28696d012 | b0782d9a8f55ae4c | 4d86fd4ab3eae929 | a b c |
+ * | größe | e6bebd6647f502a5 | 6ade84afa9130d19 | aaa3dde8d3fc97f3 | 2c2e7eb2c1ce1fa5 | b a c |
+ *
  * @example
  * rendezvous(['a', 'b', { id: 'big', weight: 3 }], 'customer/42', 2) // the owner and its successor
  *

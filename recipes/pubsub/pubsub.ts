@@ -116,6 +116,9 @@ export class Topic<Out, In = Out> {
   /**
    * Publishes a message, exactly once even if requests are retried.
    *
+   * If old messages cannot be dropped, for example without permission, the call succeeds and logs a
+   * warning. The next one tries again.
+   *
    * @returns the revision of the message: its position in the order of all messages.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
    *   `no-space`: the topic needs as much of the store's quota as is still free;

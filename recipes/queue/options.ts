@@ -13,11 +13,23 @@ export interface QueueOptions<Out, In = Out>
   extends RetryOptions,
     ReleaseOptions,
     Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'owner'> {
-  /** How values are stored. Default: JSON. */
+  /**
+   * How values are stored. Default: JSON.
+   *
+   * If the codec rejects a value, the consumer logs a warning, and other consumers try it. When
+   * none is left, the attempt counts as failed.
+   *
+   * If `decode` is async, `value` is a promise. A consumer starts the handler once it has resolved,
+   * and treats a rejection as above. After `claim`, `receive`, `get` and `dead.list`, await it
+   * yourself: it rejects with `invalid-value`.
+   */
   readonly codec?: ValueCodec<Out, In>
   /**
    * Upper bound on ready, delayed and claimed items; dead letters do not count. It is exact if all
    * producers set the same value. Default: no limit.
+   *
+   * Near the limit, an enqueue takes one more round trip to count the items. While the queue is
+   * full, it needs a watch.
    */
   readonly lengthMax?: number
   /**

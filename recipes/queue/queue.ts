@@ -94,6 +94,10 @@ const DEDUP_SECONDS_MAX = 86_400
  * `Out` and `In` are the values as handlers get them and as producers pass them. `Result` is what
  * handlers return.
  *
+ * If an operator deletes `<name>/value/<id>`, which holds a value of more than 512 bytes, the item
+ * becomes a dead letter. If an operator deletes a worker's key under `<name>/status/worker/`, the
+ * signals of its items abort with the reason `deleted`, and the items are delivered again.
+ *
  * @example
  * const mails = new Queue<{ to: string }>(client, 'mails')
  * await mails.enqueue({ to: 'ann@example.org' }, { priority: 5 })
@@ -167,6 +171,14 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   /**
    * Enqueues an item, exactly once even if requests are retried.
    *
+   * Up to 31 concurrent calls on one client share a transaction if they have the same `signal` and
+   * `timeoutMs`, or if the queue has `lengthMax`. Each has its own result, error and time limit,
+   * and none waits for others to arrive. A client has about 500 items in flight to a queue.
+   *
+   * If the server rejects a shared transaction, or if one of its calls times out before it is sent,
+   * the other calls are sent again. Concurrent calls can then change their order, as they can when
+   * the store is short of room.
+   *
    * @returns its id, even if the item was dropped as a duplicate; see {@link upsert}.
    * @throws {QueueFullError} if the queue has `lengthMax` items.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
@@ -229,6 +241,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * after a failure, earlier batches may be in the queue. Throws the same errors as
    * {@link enqueue}.
    *
+   * Checks all items first. A later call can overtake one that needs several batches.
+   *
    * @returns for each item its id, and whether it already existed.
    */
   async enqueueMany(
@@ -279,6 +293,9 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   /**
    * Runs a handler for every item, until the consumer is closed. It recovers from lost sessions and
    * connections.
+   *
+   * Consumers with fast handlers are offered 400 ms of work ahead. An urgent item recalls such
+   * offers, and so does a free consumer after 50 ms, or four round trips if that is longer.
    *
    * @param handler when it returns, the item is acknowledged; when it throws, the item goes back to
    *   the queue.
@@ -350,6 +367,11 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * It also replaces a dead letter, and ignores `dedupSeconds`. If a consumer has claimed the item,
    * its handler continues, and the new value is delivered afterwards. With `delayMs`, this debounces.
    *
+   * After a handler that has started, the new value is delivered even if that handler fails.
+   * Consumers then measure the delay on their wall clocks.
+   *
+   * Replacing takes 3 round trips, and enqueuing 3 or 4, so a later call can overtake this one.
+   *
    * @param options `priority` and `delayMs` default to 0, as in {@link enqueue}. An item that
    *   exists stays in its group.
    * @throws the same errors as {@link enqueue}.
@@ -397,6 +419,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * finish, prefetched items are returned, and producers can still enqueue. Idempotent.
    *
    * Consumers of versions without this method continue; a warning names them.
+   *
+   * Consumers of version 0.1 check nothing but the item itself when they claim it.
    */
   async pause(options: RequestOptions = {}): Promise<void> {
     checkRequest(options, 'pause')

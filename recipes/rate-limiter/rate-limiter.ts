@@ -152,6 +152,9 @@ export class RateLimiter {
    * Acquires permits once earlier calls on this object have been served. Retries while the cluster
    * does not respond.
    *
+   * If the client is closed, waiting calls fail with `closed` within a second. If another program
+   * has written an invalid value to the key, calls fail with `invalid-value`.
+   *
    * @throws {ConclaveError} `too-many-requests`: `waitersMax` calls are waiting;
    *   `invalid-argument`: more permits than `burst`; `cancelled`, `deadline-exceeded`, ….
    */

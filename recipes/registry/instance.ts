@@ -62,7 +62,9 @@ export interface NewInstance {
   readonly id?: string
   /**
    * Host name or IP address that clients connect to. Brackets around an IPv6 address are removed.
-   * An address that other machines cannot reach, such as `0.0.0.0`, is logged as a warning.
+   * An address that other machines cannot reach, such as `0.0.0.0`, is logged as a warning. So are
+   * `::`, `10.0.0.7:8080`, `fe80::1%eth0` and the text `undefined`. An empty address, a URL and
+   * `[::1]:80` fail with `invalid-argument`.
    */
   readonly address: string
   readonly port: number

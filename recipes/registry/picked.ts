@@ -57,6 +57,10 @@ export class PickedInstance implements Disposable {
   /**
    * Reports that the request has finished. Later calls have no effect.
    *
+   * An instance seems to hang if the request waited at least 50 ms and 5 times as long as recent
+   * responses took, the instance responded to nothing meanwhile, and other instances keep
+   * responding.
+   *
    * @param error the failure, if the instance caused it. A status such as 404 is not a failure. An
    *   error that says that the caller cancelled the request counts only if it is a timeout, or if
    *   the instance has been silent for much longer than others take to respond.

@@ -183,6 +183,8 @@ export class Registration implements AsyncDisposable {
    * Leaves without losing requests: writes `draining`, waits for `waitMs` and for `idle`, and
    * deletes the key. Idempotent. Finishes even if the cluster does not respond or `idle` fails.
    *
+   * If the cluster does not respond, resolves within 10 s, not counting the time for `idle`.
+   *
    * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link close}.
    */
   async drain(options: DrainOptions = {}): Promise<void> {

@@ -125,6 +125,8 @@ export class Service implements AsyncDisposable {
    * Picks an instance and calls `work` with it. An error thrown by `work` counts as a failure of
    * the instance, unless the caller cancelled the work; see {@link PickedInstance.done}.
    * `timeoutMs`, by default the client's, limits the wait for the instances to load.
+   *
+   * While the store cannot be reached, the call fails only if the view has never loaded.
    */
   async using<T>(
     work: (instance: Instance) => T | Promise<T>,

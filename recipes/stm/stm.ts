@@ -119,6 +119,11 @@ const BACKOFF = { minMs: 5, maxMs: 250 }
  * Runs a transaction. The body may run several times, so it must only read, compute and write
  * through `tx`. If it throws, nothing is written. A nested `stm` is a separate transaction.
  *
+ * Await all calls inside the body: using `tx` after it has returned fails with
+ * `failed-precondition`. If the revision of the reads is compacted, the body runs again. If
+ * `timeoutMs` or the signal ends a body that does not return, `tx.signal` aborts, and every use of
+ * `tx` throws.
+ *
  * @returns what the body returned in the attempt that was committed.
  * @throws {ConflictError} if all `attemptsMax` attempts met a conflict.
  * @throws {ConclaveError} `too-many-operations`, `outcome-unknown`, `cancelled`,

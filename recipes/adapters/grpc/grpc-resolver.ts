@@ -79,6 +79,12 @@ const registeredCopies = shareWithCopies('grpc-modules', new WeakSet<object>())
  * Registers a resolver, so that grpc-js clients can connect to the services in a registry by name.
  * Close the resolver before the registry.
  *
+ * Policies such as `pick_first` and `outlier_detection` get a list that repeats instances by
+ * weight, down to a share of 0.1 %. `ejection` does not apply to them.
+ *
+ * For TLS, a service name that is not valid in a host name is converted: `bücher` to Punycode, `my
+ * service` to `my-service`.
+ *
  * @throws {ConclaveError} `invalid-argument`; `already-exists`: another registry uses the
  *   authority.
  * @example

@@ -81,6 +81,9 @@ export function Leader(
  * async generator. The last two keep the lock until they end or their consumer stops. A call fails
  * with the errors of `Coordinator.lock`, such as `busy` and `unavailable`. It is not reentrant.
  *
+ * A second subscription acquires the lock again, and so does a first one that comes more than 1 s
+ * after the method has returned.
+ *
  * @param name the name, or a function of the method's arguments that returns it. Default:
  *   `<class>.<method>`.
  */

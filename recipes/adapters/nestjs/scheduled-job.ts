@@ -72,7 +72,12 @@ export class ScheduledJob {
     return { source: this.#time, timeZone: this.#options.timeZone }
   }
 
-  /** Lets this replica take part from the next tick on. Logs a failure. Idempotent. */
+  /**
+   * Lets this replica take part from the next tick on. Logs a failure. Idempotent.
+   *
+   * Also enables a `disabled` job. Does not call the method for earlier ticks, unless the job has
+   * `catchUp`.
+   */
   start(): void {
     if (this.#state === 'active') return
     if (this.#state === 'stopped') this.#stopped.toMs = this.#app.client.clock.wall()

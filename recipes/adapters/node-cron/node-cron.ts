@@ -74,6 +74,9 @@ const TASK_NAMES: Known<keyof TaskOptions> = {
  * Makes tasks with `distributed: true` and a `name` run in only one process at a time. Call it
  * before scheduling the tasks.
  *
+ * node-cron runs background tasks in a child process. For these, the process that created the task
+ * contacts the cluster.
+ *
  * @returns the coordinator.
  * @throws {ConclaveError} `invalid-argument`; `failed-precondition`: the program's node-cron is
  *   older than 4.4.1, and would run the tasks in every process.

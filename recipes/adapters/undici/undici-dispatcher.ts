@@ -70,6 +70,20 @@ const SCHEME = 'svc://'
  * Creates a dispatcher for `fetch`, `request` and other undici functions. Close it before the
  * registry.
  *
+ * A URL changes its host to lower case and Punycode. If no service has exactly that name, the
+ * dispatcher looks for it in another case, so `http://userService.conclave` finds `userService`. If
+ * two services match, the request fails. For `dispatcher.request({ origin, path, method })`, the
+ * origin may also be `svc://orders`, which takes the exact name, even with spaces.
+ *
+ * The view of a service opens at the first request to it. It closes 5 to 10 s after the last one if
+ * it has no instances, and after an hour otherwise. There is no limit on the number of services.
+ * The connections to an instance close when it drains or leaves; with the option `agent`, that
+ * agent decides.
+ *
+ * `AbortSignal.timeout()` counts as a timeout of the instance, and so does an abort whose reason
+ * mentions one. Any other abort counts only if the instance seems to hang; see
+ * `PickedInstance.done`.
+ *
  * @throws {ConclaveError} `invalid-argument`.
  * @example
  * import { request } from 'undici'

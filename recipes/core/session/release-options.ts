@@ -13,10 +13,24 @@ import {
  * - `expiry`: only the TTL.
  * - `exit`: also the end of the process, if it has a direct connection to a member.
  * - `disconnect`: also broken connections through a proxy. `signal` can then abort too late.
+ *
+ * A connection is direct if the member sees the same addresses and ports as the client, on four
+ * connections at once. An endpoint at which only the source port has ever differed, as with `ssh
+ * -L`, counts as a proxy for the life of the client.
+ *
+ * The operating system frees the memory of a process before it closes its sockets, so a large
+ * process takes longer. If it resets the connection instead, as it does for a process that dies
+ * with unread data, the TTL applies. A queue item that kills its worker also reaches the next
+ * worker sooner.
  */
 export type ReleaseOn = 'expiry' | 'exit' | 'disconnect'
 
-/** When the keys of a process that has died are freed. */
+/**
+ * When the keys of a process that has died are freed.
+ *
+ * A recipe that gets a session or a session source refuses these options. A partitioner uses those
+ * of its group.
+ */
 export interface ReleaseOptions {
   /**
    * `exit` frees the keys as soon as the process has ended, and `disconnect` also does so through a
@@ -27,6 +41,8 @@ export interface ReleaseOptions {
   /**
    * Time from the end of the connection to the release, in whole milliseconds up to 60,000. Default:
    * 0, or 50 through a proxy.
+   *
+   * If the lease expires first, its keys are freed then. Has no effect with `expiry`.
    */
   readonly releaseDelayMs?: number
 }

@@ -102,7 +102,12 @@ export interface CronJob {
    * for the same times. Default: `unix`, with a warning about signs of another dialect.
    */
   readonly dialect?: CronDialect
-  /** IANA time zone of the schedule. Default: that of its prefix `CRON_TZ=`, or else UTC. */
+  /**
+   * IANA time zone of the schedule. Default: that of its prefix `CRON_TZ=`, or else UTC.
+   *
+   * Abbreviations such as `BST` are refused. A stored job that has one runs as before, and `put`
+   * accepts it as long as the zone stays the same. Both log a warning.
+   */
   readonly timeZone?: string
   /** What happens to fixed times of day when the clocks change. Default: `debian`. */
   readonly dst?: DstRule
@@ -136,6 +141,9 @@ export interface CronJob {
   /**
    * What happens to a run that is due while an earlier one is active. Default: `skip`; the tick of
    * a job with `runAtMs` or `runInMs` waits.
+   *
+   * So a handler can put its own job again: with a new `runAtMs`, or with `runInMs` and
+   * `removeWhenDone`.
    */
   readonly overlap?: OverlapOption
   /**
@@ -171,9 +179,17 @@ export interface CronJob {
   readonly runsMax?: number
   /** Whether to pause the job after a failed run. Default: false. */
   readonly pauseOnFailure?: boolean
-  /** Number of runs kept in the history. 0 keeps none. Default: 100. */
+  /**
+   * Number of runs kept in the history. 0 keeps none. Default: 100.
+   *
+   * At times, up to 8 more exist.
+   */
   readonly historyMax?: number
-  /** How long runs are kept after their end, in milliseconds. Default: 7 days. */
+  /**
+   * How long runs are kept after their end, in milliseconds. Default: 7 days.
+   *
+   * While any node of the group is running, older runs are deleted within about a minute.
+   */
   readonly historyAgeMs?: number
 }
 

@@ -14,7 +14,13 @@ export interface StartedRun {
   readonly fencingToken: number
 }
 
-/** Events of a `Cron`, by name. They report what this node does and detects. */
+/**
+ * Events of a `Cron`, by name. They report what this node does and detects.
+ *
+ * Without a listener, the client logs `error`, `clock-skew`, missed and skipped ticks, and runs
+ * that failed, were lost or were aborted. It logs each problem of a job at most once a minute, and
+ * at most 20 of them a minute.
+ */
 export interface CronEvents {
   /** A run started on this node. */
   readonly started: StartedRun
@@ -25,7 +31,11 @@ export interface CronEvents {
   readonly finished: RunRecord
   /** An attempt failed, or `close()` aborted it. The run starts again, perhaps on another node. */
   readonly retried: { readonly record: RunRecord; readonly retryAtMs: number }
-  /** This node skipped a run, because of an earlier run or because its schedule has changed. */
+  /**
+   * This node skipped a run, because of an earlier run or because its schedule has changed.
+   *
+   * Reports ticks, triggers and chained runs.
+   */
   readonly skipped: { readonly job: string; readonly lane: string; readonly scheduledMs: number }
   /** This node found ticks that no node ran in time, or a single tick that was due in a pause. */
   readonly missed: {
@@ -53,6 +63,9 @@ export interface CronEvents {
   /**
    * The wall clock of this node is ahead of most other nodes (positive) or behind them (negative);
    * 0 once it agrees again. Check the time synchronization (NTP) on its machine.
+   *
+   * If there are only two nodes, the clock that is ahead counts as wrong, unless they differ by
+   * more than ten minutes.
    */
   readonly 'clock-skew': { readonly node: string; readonly byMs: number }
   /** @deprecated Use `clock-skew`. */

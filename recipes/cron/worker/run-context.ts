@@ -23,6 +23,9 @@ export interface RunContext {
   /**
    * Aborts when the run must end: because it is lost, exceeds its time limit or is replaced, or
    * because its node is stopped.
+   *
+   * If an operator deletes the key of the run, the signal aborts, and the run is recorded as
+   * `lost`.
    */
   readonly signal: AbortSignal
   /** Whether this node holds the run. Also checks the lease deadline. */

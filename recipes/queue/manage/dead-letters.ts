@@ -25,7 +25,12 @@ import { suitsReleasedConsumer } from '../upgrade/producer-route.js'
 import { createReleasedPutOps, createRoutedAddOp } from '../upgrade/released-keys.js'
 import { type Change, ItemChanger, type ItemWrites } from './item-changer.js'
 
-/** An item whose last attempt failed. */
+/**
+ * An item whose last attempt failed.
+ *
+ * If the store is short of room, only the error's name, its code and 100 characters of its text are
+ * stored. The consumer's events still have the whole error.
+ */
 export interface DeadLetter<T> {
   readonly id: string
   /** Undefined if the value was deleted or the codec rejects it. */

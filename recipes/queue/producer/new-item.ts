@@ -22,7 +22,14 @@ export interface ItemOptions {
    * Items with a higher priority are delivered first. An integer from -1000 to 1000. Default: 0.
    */
   readonly priority?: number
-  /** Delay before the item is ready, in milliseconds, from 0 to 100 years. Default: 0. */
+  /**
+   * Delay before the item is ready, in milliseconds, from 0 to 100 years. Default: 0.
+   *
+   * Delays of up to 10 minutes are measured on the monotonic clock of the consumer that dispatches,
+   * for 10,000 items at a time. Wall clocks decide for longer delays, for the first delay of an
+   * item with a group, and if that consumer has started to dispatch since the item was written. The
+   * item may then be early or late by the difference between two clocks.
+   */
   readonly delayMs?: number
   /**
    * Prevents duplicates: an item is not enqueued if one with the same id is in the queue, is a dead
@@ -33,6 +40,8 @@ export interface ItemOptions {
   /**
    * Items of one group run one at a time and in order, also through delays, retries and crashes.
    * Groups take turns. Any text of 1 to 1024 bytes. Default: none.
+   *
+   * At equal priority, items with and without a group alternate.
    */
   readonly group?: string | undefined
   /**

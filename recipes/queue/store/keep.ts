@@ -13,7 +13,13 @@ export interface KeepRule {
   readonly ageMs?: number
 }
 
-/** What a queue keeps of the items that have ended. */
+/**
+ * What a queue keeps of the items that have ended.
+ *
+ * Finished items are kept with values of up to 16 KiB. Running consumers delete the oldest, up to a
+ * tenth of the count or the age late; with `count: 0`, none is stored. Give all consumers the same
+ * option; if they have none, that of the producers applies.
+ */
 export interface KeepOptions {
   /** Acknowledged and cancelled items, for `get` and `result`. Default: none. */
   readonly done?: KeepRule

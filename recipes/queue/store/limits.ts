@@ -9,13 +9,22 @@ import {
 } from '../../../client/internal.js'
 import { DELAY_MS_MAX } from './delays.js'
 import { parseRecord } from './records.js'
-/** Limits for all consumers of a queue together. Items wait for them unclaimed. */
+/**
+ * Limits for all consumers of a queue together. Items wait for them unclaimed.
+ *
+ * With `concurrency` or `rate`, consumers do not prefetch. With `groupConcurrency`, the items of a
+ * group get their turns in order.
+ */
 export interface QueueLimits {
   /** Upper bound on the claimed items, at least 1. Default: no limit. */
   readonly concurrency?: number | undefined
   /** Upper bound on the unfinished items that each group has started, from 1 to 1000. Default: 1. */
   readonly groupConcurrency?: number | undefined
-  /** At most `limit` claims in any `intervalMs` milliseconds, retries included. Default: no limit. */
+  /**
+   * At most `limit` claims in any `intervalMs` milliseconds, retries included. Default: no limit.
+   *
+   * With an interval above 2 s, a consumer that starts to dispatch relies on its wall clock once.
+   */
   readonly rate?: { readonly limit: number; readonly intervalMs: number } | undefined
 }
 

@@ -66,7 +66,11 @@ const OPTION_NAMES: Known<keyof ConsumeOptions> = {
   signal: true,
 }
 
-/** Events of a {@link Consumer}. An error from a listener is logged, and has no other effect. */
+/**
+ * Events of a {@link Consumer}. An error from a listener is logged, and has no other effect.
+ *
+ * `acked` and `failed` are emitted only if the handler has not settled the item itself.
+ */
 export interface ConsumerEvents<T> extends RecoveryEvents {
   /** An item was acknowledged. */
   readonly acked: QueueItem<T>
@@ -269,6 +273,9 @@ export class Consumer<T> implements AsyncDisposable {
    * also after `signal` has aborted, return the same promise and ignore their options.
    *
    * A handler must not await this call: they would wait for each other, and the item would run again.
+   *
+   * A warning is logged if items are returned, and another one names each item that closes have
+   * interrupted 3 times or more.
    *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
    * @throws {ConclaveError} `invalid-argument`.

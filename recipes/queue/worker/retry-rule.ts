@@ -31,6 +31,13 @@ export interface RetryOptions extends BackoffOptions {
   /**
    * Number of failed attempts after which an item becomes a dead letter, at least 1. Attempts that
    * end in a crash count too, but not those that end because the consumer closes. Default: 5.
+   *
+   * If the consumers of a client have a total `concurrency` above 1, a last attempt that ends in a
+   * crash is repeated in isolation: the client waits up to 10 s for its other handlers to end, and
+   * starts no others for up to 10 s.
+   *
+   * A worker that has lost its session takes the attempt back when it reaches the cluster again. If
+   * another consumer has claimed the item or made it a dead letter by then, the attempt counts.
    */
   readonly attemptsMax?: number | undefined
   /**
