@@ -2,8 +2,9 @@
  * Compiles and runs every example in the documentation.
  *
  * Examples are the blocks marked `ts` or `js` in README.md, docs/*.md and docs/recipes/*.md; those
- * marked `ts compile-only` are not run. Examples in the doc comments of public exports are only
- * compiled. They can use exports of the package and a `client` without declaring them.
+ * marked `ts compile-only` are not run. They can use a `client`, and a coordinator named `app`,
+ * without declaring them. Examples in the doc comments of public exports are only compiled. They can
+ * use exports of the package and a `client` without declaring them.
  */
 
 import { readdirSync, readFileSync } from 'node:fs'
@@ -57,8 +58,26 @@ function importsFor(code: string, entryPoints: readonly string[]): string {
   return imports.join('')
 }
 
+/** Statements that create what a page's examples may assume, by name. */
+const ASSUMED = {
+  client: `import { connect as connectAssumed } from 'conclave'; const client = connectAssumed();`,
+  app: `import { Coordinator as Assumed } from 'conclave/recipes'; const app = new Assumed({ service: 'docs' });`,
+}
+
+/** Adds what an example uses but does not declare, on its first line to keep line numbers. */
+function withAssumed(example: Example): Example {
+  const { code } = example
+  const missing = Object.entries(ASSUMED).filter(
+    ([name]) =>
+      new RegExp(`(?<![\\w.'/])${name}\\s*[.,)]`).test(code) &&
+      !new RegExp(`(const|using) (\\{[^}]*)?\\b${name}\\b`).test(code),
+  )
+  return { ...example, code: missing.map(([, statement]) => statement).join('') + code }
+}
+
 const documents = [
   'README.md',
+  'docs/getting-started.md',
   'docs/testing-your-code.md',
   'docs/frameworks.md',
   'docs/inspecting.md',
@@ -74,7 +93,10 @@ const documents = [
 ]
 const commented = new Set([...exportsByEntryPoint.values()].flat().map(({ file }) => file))
 const examples = [
-  ...documents.filter((name) => name.endsWith('.md')).flatMap(examplesOf),
+  ...documents
+    .filter((name) => name.endsWith('.md'))
+    .flatMap(examplesOf)
+    .map(withAssumed),
   ...[...commented].sort().flatMap(commentExamples),
 ]
 

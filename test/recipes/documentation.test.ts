@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
 
 const FOLDER = 'docs/recipes'
-/** These examples show services that run until they are stopped. */
-const SERVICES = new Set(['node-cron.md 1', 'registry.md 3'])
+/** This example shows a service that runs until it is stopped. */
+const SERVICES = new Set(['node-cron.md 1'])
 
 const examples = readdirSync(FOLDER).flatMap((file) => {
   const text = readFileSync(`${FOLDER}/${file}`, 'utf8')

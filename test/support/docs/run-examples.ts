@@ -33,7 +33,7 @@ declare function stopEverything(reason: unknown): void`
 /** Modules that replace the entry points, so that examples use the test cluster. */
 const STAND_INS: Readonly<Record<string, string>> = {
   conclave: 'test/support/docs/conclave.ts',
-  'conclave/recipes': 'recipes/index.ts',
+  'conclave/recipes': 'test/support/docs/recipes.ts',
   'conclave/dashboard': 'dashboard/index.ts',
   'conclave/server': 'test/support/docs/server.ts',
   'conclave/raft': 'server/replica/index.ts',
