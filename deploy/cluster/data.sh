@@ -12,6 +12,8 @@ case $1 in
     cat >"$data.backup"
     conclave snapshot status "$data.backup" >/dev/null
     ;;
+  # The old cluster may have claimed a tick within this second.
+  time) sleep 1 && date -u +%Y-%m-%dT%H:%M:%SZ ;;
   restore)
     rm -rf "$data.restored"
     conclave snapshot restore "$data.backup" --ran-until "$2" --data-dir "$data.restored" \

@@ -55,9 +55,7 @@ restore() {
   fi
   for member in $(list_members); do run_data_script "$member" receive <"$backup"; done
   stop_members
-  # The old cluster may have claimed a tick within this second.
-  sleep 1
-  ran_until=$(date -u +%Y-%m-%dT%H:%M:%SZ)
+  ran_until=$(run_data_script "$member" time </dev/null)
   for member in $(list_members); do
     run_data_script "$member" restore "$ran_until" "$(format_initial_cluster)" </dev/null ||
       fail "could not restore $member. Remove the cause, and run this command again."

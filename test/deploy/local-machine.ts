@@ -1,6 +1,6 @@
 /** Runs the commands of deployment files with their URLs on loopback and their paths in a directory. */
 
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '../../client/index.js'
@@ -22,6 +22,8 @@ export function parseVariables(words: readonly string[]): Variables {
 export class LocalMachine {
   /** The directory that stands for `/`. */
   readonly root = mkdtempSync(join(tmpdir(), 'conclave-deploy-'))
+  /** For a member that requires client certificates: a folder that `conclave init` has written. */
+  clusterFolder: string | undefined
   readonly #ports: readonly number[]
   readonly #hosts: ReadonlyMap<string, LocalMachine>
   #member: ProcessMember | undefined
@@ -54,11 +56,14 @@ export class LocalMachine {
   /** Replaces the URLs and the paths of conclave in a text. @throws for an unknown host. */
   map(text: string): string {
     return text
-      .replace(/(?<=^|=)\/(opt|var\/lib|usr\/local\/bin)\/conclave\b/gm, `${this.root}$&`)
-      .replace(/https?:\/\/([^,\s]+):(\d+)/g, (_, host: string, port: string) => {
+      .replace(
+        /(?<=^|=)\/(etc|opt|var\/lib|var\/backups|usr\/local\/bin)\/conclave\b/gm,
+        `${this.root}$&`,
+      )
+      .replace(/(https?):\/\/([^,\s]+):(\d+)/g, (_, scheme: string, host: string, port: string) => {
         const machine = OWN_HOSTS.includes(host) ? this : this.#hosts.get(host)
         if (machine === undefined) throw new Error(`No machine has the host name ${host}`)
-        return machine.url(Number(port))
+        return machine.url(Number(port)).replace('http', scheme)
       })
   }
 
@@ -67,6 +72,13 @@ export class LocalMachine {
     const settings = Object.entries(variables).map(([name, value]) => `${name}=${value}`)
     const mapped = [...settings, ...words].map((word) => this.map(word))
     return { program: 'env', first: ['-i', `PATH=${process.env['PATH']}`, ...mapped] }
+  }
+
+  /** Writes files to a mapped directory. */
+  writeFiles(directory: string, files: Readonly<Record<string, string | Buffer>>): void {
+    mkdirSync(this.map(directory), { recursive: true })
+    for (const [name, data] of Object.entries(files))
+      writeFileSync(join(this.map(directory), name), data)
   }
 
   /** Starts the member. */
@@ -98,7 +110,19 @@ export class LocalMachine {
 
   /** Calls a function with a client of the member. */
   async withClient<T>(use: (client: ReturnType<typeof connect>) => Promise<T>): Promise<T> {
-    const client = connect({ endpoints: [this.url(2379)] })
+    const toPath = (name: string) => join(this.clusterFolder!, 'admin', name)
+    const client = connect(
+      this.clusterFolder === undefined
+        ? { endpoints: [this.url(2379)] }
+        : {
+            endpoints: [this.map('https://localhost:2379')],
+            tls: {
+              caFile: toPath('ca.pem'),
+              certFile: toPath('cert.pem'),
+              keyFile: toPath('key.pem'),
+            },
+          },
+    )
     try {
       return await use(client)
     } finally {

@@ -1,8 +1,9 @@
 /** Checks the unit with systemd-analyze, and runs its command with its environment. Needs `dist`. */
 
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { initCluster } from '../support/cluster-folder.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
@@ -16,6 +17,7 @@ const unit = readSettings('conclave.service')
 
 let machine: LocalMachine
 let unitPath: string
+let securedUnitPath: string
 
 beforeAll(async () => {
   machine = (await LocalMachine.create('m1'))[0]!
@@ -24,19 +26,32 @@ beforeAll(async () => {
   writeFileSync(program, `#!/bin/sh\nexec node '${COMMAND}' "$@"\n`, { mode: 0o755 })
   unitPath = join(machine.root, 'conclave.service')
   writeFileSync(unitPath, machine.map(read('conclave.service')))
+  securedUnitPath = join(
+    await initCluster('--hosts=a,b,c', '--for=systemd'),
+    'members/a/conclave.service',
+  )
+  writeFileSync(securedUnitPath, machine.map(readFileSync(securedUnitPath, 'utf8')))
+  chmodSync(securedUnitPath, 0o644)
 })
 afterAll(() => machine.remove())
 
 describeWithTools({ 'systemd-analyze': analyze.program }, 'systemd-analyze', () => {
-  test('verifies the unit without a warning', async () => {
-    const result = await run(analyze, ['verify', '--recursive-errors=no', unitPath])
-    expect(result).toEqual({ code: 0, stdout: '', stderr: '' })
+  test('verifies the unit, also as init writes it, without a warning', async () => {
+    for (const path of [unitPath, securedUnitPath]) {
+      const result = await run(analyze, ['verify', '--recursive-errors=no', path])
+      expect(result).toEqual({ code: 0, stdout: '', stderr: '' })
+    }
   })
 
   test('rates the exposure at 2 of 10 or less', async () => {
     const { stdout } = await run(analyze, ['security', '--offline=true', unitPath])
     expect(Number(/Overall exposure level.*: ([\d.]+)/.exec(stdout)?.[1])).toBeLessThanOrEqual(2)
   })
+})
+
+test('the unit may write to the folder for backups that init sets', () => {
+  const settings = readFileSync(join(securedUnitPath, '../conclave.env'), 'utf8')
+  expect(settings).toContain(`\nETCD_BACKUP_DIR=${unit['ReadWritePaths']!.replace(/^-/, '')}\n`)
 })
 
 test('the command keeps its keys in the state directory across a crash, and stops with 0', async () => {

@@ -2,17 +2,14 @@
 
 import { execFileSync, type SpawnOptions, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, existsSync, mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs'
+import { chmodSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { UsageError } from '../../support/command-line.js'
 import { endWithParent } from '../../support/processes/end-with-parent.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
-import { findTool } from '../../support/tools/find-tool.js'
-
-/** Debian keeps the programs of PostgreSQL here, in a folder for each version. */
-const DEBIAN_POSTGRES = '/usr/lib/postgresql'
+import { findPostgres, findTool } from '../../support/tools/find-tool.js'
 
 /** PostgreSQL refuses to run as root. */
 const UNPRIVILEGED_USER = { uid: 65534, gid: 65534 }
@@ -50,6 +47,8 @@ export async function startRedis(): Promise<PeerServer> {
  */
 export async function startPostgres(): Promise<PeerServer> {
   const program = findPostgres()
+  if (program === undefined)
+    throw new UsageError('postgres is not on the PATH: install PostgreSQL, or set POSTGRES_BIN')
   assertRunnable(program, 'POSTGRES_BIN')
   const directory = createDirectory()
   const user = process.getuid?.() === 0 ? UNPRIVILEGED_USER : {}
@@ -66,18 +65,6 @@ export async function startPostgres(): Promise<PeerServer> {
     stopSignal: 'SIGQUIT',
     user,
   })
-}
-
-function findPostgres(): string {
-  const versions = existsSync(DEBIAN_POSTGRES) ? readdirSync(DEBIAN_POSTGRES) : []
-  const program =
-    process.env['POSTGRES_BIN'] ??
-    versions
-      .map((version) => join(DEBIAN_POSTGRES, version, 'bin/postgres'))
-      .findLast(existsSync) ??
-    findTool('postgres', 'POSTGRES_BIN')
-  if (program !== undefined) return program
-  throw new UsageError('postgres is not on the PATH: install PostgreSQL, or set POSTGRES_BIN')
 }
 
 function assertRunnable(program: string, variable: string): void {

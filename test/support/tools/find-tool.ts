@@ -1,6 +1,6 @@
 /** Finds programs that some tests need and that may not be installed, such as etcd. */
 
-import { accessSync, constants } from 'node:fs'
+import { accessSync, constants, existsSync, readdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
 /**
@@ -33,4 +33,15 @@ export function findEtcd(): string | undefined {
 /** Like {@link findTool}, as a command that tests can run. Its program is '' if there is none. */
 export function findCommand(name: string, variable: string): { program: string; first: [] } {
   return { program: findTool(name, variable) ?? '', first: [] }
+}
+
+/** Returns the server of PostgreSQL. Debian has it in a folder for each version, not on the PATH. */
+export function findPostgres(): string | undefined {
+  const debian = '/usr/lib/postgresql'
+  const versions = existsSync(debian) ? readdirSync(debian) : []
+  return (
+    process.env['POSTGRES_BIN'] ??
+    versions.map((version) => join(debian, version, 'bin/postgres')).findLast(existsSync) ??
+    findTool('postgres', 'POSTGRES_BIN')
+  )
 }
