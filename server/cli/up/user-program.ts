@@ -1,18 +1,9 @@
 /** The program after `conclave up --`, and the signals that this process receives on its behalf. */
 
 import type { ChildProcess } from 'node:child_process'
-import { constants } from 'node:os'
 import { isatty } from 'node:tty'
-import spawn from 'cross-spawn'
-import { terminate } from '../commands/child.js'
+import { SAME_SIGNAL_MS, startProgram, terminate, toExitCode } from '../commands/child.js'
 import { onShutdownSignals } from '../interruption.js'
-
-/** Signals within this many milliseconds count as one: `npx` repeats the terminal's Ctrl-C. */
-const SAME_SIGNAL_MS = 1_000
-
-/** The shell's exit codes for a program that is missing, and for one that cannot be executed. */
-const NOT_FOUND = 127
-const NOT_EXECUTABLE = 126
 
 const IS_WINDOWS = process.platform === 'win32'
 
@@ -46,20 +37,11 @@ export class UserProgram {
    * Resolves with its exit code as a shell would report it.
    */
   run(env: Readonly<Record<string, string>>): Promise<number> {
-    const [file = '', ...args] = this.#argv
-    return new Promise<number>((resolve, reject) => {
-      this.#child = spawn(file, args, { stdio: 'inherit', env: { ...process.env, ...env } })
-        .on('error', reject)
-        .once('exit', (code, signal) => resolve(code ?? toExitCode(signal!)))
+    const { child, exited } = startProgram(this.#argv, { env: { ...process.env, ...env } })
+    this.#child = child
+    return exited.finally(() => {
+      this.#child = undefined
     })
-      .catch(({ code, message }: NodeJS.ErrnoException) => {
-        const reason = code === 'ENOENT' ? 'no such program. Check its name and the PATH.' : message
-        process.stderr.write(`conclave: cannot run ${JSON.stringify(file)}: ${reason}\n`)
-        return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE
-      })
-      .finally(() => {
-        this.#child = undefined
-      })
   }
 
   #onSignal(name: NodeJS.Signals): void {
@@ -79,8 +61,4 @@ export class UserProgram {
 /** Whether the program has received the signal too. Many programs exit at once on a second one. */
 function isFromTerminal(name: NodeJS.Signals): boolean {
   return IS_WINDOWS || (name === 'SIGINT' && [0, 1, 2].some(isatty))
-}
-
-function toExitCode(signal: NodeJS.Signals): number {
-  return 128 + constants.signals[signal]
 }
