@@ -17,6 +17,7 @@ const FLAGS = new Map<string, ValueKind>([
   ['sort-by', ['CREATE', 'KEY', 'MODIFY', 'VALUE', 'VERSION']],
   ['log-level', ['debug', 'info', 'warn', 'error']],
   ['lease', 'lease'],
+  ['service', 'service'],
 ])
 
 /** By placeholder, or by top-level command and placeholder. */
@@ -35,7 +36,7 @@ const PLACEHOLDERS = new Map<string, ValueKind>([
   ['locks release', 'lock'],
   ['locks lock', 'lock'],
   ['leaders leader', 'leader'],
-  ['services service', 'service'],
+  ['services export', 'service'],
   ['cron group', 'group'],
   ['cron job', 'job'],
   ['queue queue', 'queue'],

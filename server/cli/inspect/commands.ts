@@ -5,6 +5,7 @@ import type { Action } from '../cli-context.js'
 import type { Runner } from '../commands/client-commands.js'
 import { AT_FLAG_HELP } from '../flags/at-flag.js'
 import { countFlag, valueFlag } from '../flags/flag-builders.js'
+import { addExportFlags, addRegisterCommand } from '../registry/commands.js'
 import type { InspectAction, InspectFlags } from './inspection.js'
 
 /** Adds the commands to the program. Their code loads when they run. */
@@ -56,12 +57,14 @@ export function addInspectCommands(program: Command, run: Runner): void {
     )
     .option(...YES)
   addList(program, 'leaders [leader]', 'List the leaders', async () => (await locks()).leaders)
-  addList(
+  const services = addList(
     program,
-    'services [service]',
-    'Show the services, or the instances of one',
+    'services [export] [service]',
+    'Show the services, or the instances of one; with export, keep them in other formats',
     async () => (await import('./services.js')).services,
   )
+  addExportFlags(services)
+  addRegisterCommand(program, run)
   addPlain(
     program,
     'du [prefix]',

@@ -1,10 +1,16 @@
 /** `conclave services`. */
 
+import { hasCode } from '../../../recipes/core/errors.js'
+import type { InspectListOptions } from '../../../recipes/inspect/inspector.js'
 import type { InstanceSummary, ServiceSummary } from '../../../recipes/inspect/summaries.js'
 import { formatWhen } from '../../../recipes/inspect/wording.js'
 import { hostPort } from '../../../recipes/registry/instance.js'
-import type { Columns, Inspection } from './inspection.js'
+import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { type ExportFlags, hasExportTarget } from '../registry/commands.js'
+import type { Columns, InspectFlags, Inspection } from './inspection.js'
 import { shorten } from './text.js'
+
+const TARGET_FLAGS = '--coredns, --traefik and --prometheus'
 
 const SERVICES: Columns<ServiceSummary> = {
   SERVICE: ({ name }) => name,
@@ -28,13 +34,33 @@ const INSTANCES: Columns<InstanceSummary> = {
     ),
 }
 
-/** Lists the services, or the instances of one. */
+/**
+ * Lists the services, or the instances of one. With a flag that names a format, `export` runs the
+ * exporter; without one, it is the name of a service like any other.
+ */
 export async function services(inspection: Inspection): Promise<void> {
-  const { inspector } = inspection
+  const { inspector, context } = inspection
+  const flags = inspection.flags as InspectFlags & ExportFlags
   const name = inspection.findName()
+  if (hasExportTarget(flags)) {
+    const { at, rev, watch, filter, after } = flags
+    if (name !== 'export')
+      throw badArguments(`${TARGET_FLAGS} need the word export: conclave services export --traefik`)
+    if (at || rev || watch || filter || after)
+      throw badArguments('services export takes none of --at, --rev, --watch, --filter and --after')
+    return (await import('../registry/export-command.js')).exportCommand(context, flags)
+  }
+  const listInstances = (service: string, page: InspectListOptions) =>
+    inspector.instances(service, page).catch((error) => {
+      if (service !== 'export' || flags.watch || !hasCode(error, 'not-found')) throw error
+      throw new CliError(
+        ExitCode.ERROR,
+        `no service is named 'export'. To export services, pass at least one of ${TARGET_FLAGS}`,
+      )
+    })
   return inspection.show(async (page) =>
     name === undefined
       ? inspection.toView(await inspector.services(page), 'services', SERVICES)
-      : inspection.toView(await inspector.instances(name, page), 'instances', INSTANCES),
+      : inspection.toView(await listInstances(name, page), 'instances', INSTANCES),
   )
 }

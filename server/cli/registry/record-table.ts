@@ -1,0 +1,153 @@
+/**
+ * The records that the store should have, and those that may differ from it.
+ *
+ * A record is named `conclave-<hash of the registry's prefix>-<hash of the instance's id>`. That
+ * name is what marks a key as the exporter's own.
+ */
+
+import type { StoreFormat } from './formats.js'
+import { hashName } from './names.js'
+import type { InstanceState, RegistryView, ViewListener } from './registry-view.js'
+
+/** A record to compare with the store. */
+export interface DueRecord {
+  readonly keys: readonly string[]
+  /** A value for each key, or undefined if the keys should not exist. */
+  readonly values: readonly string[] | undefined
+}
+
+/** What the table knows about one label. Records are identified by their key without a suffix. */
+class LabelRecords {
+  /** The values of the instances that are up. */
+  readonly values = new Map<string, readonly string[]>()
+  /** Those of them with weight 0. */
+  readonly standbys = new Set<string>()
+  /** Other writers' keys that records would hide or break. */
+  readonly conflicts = new Set<string>()
+  /** Records of an earlier exporter that stay while the label is in doubt. */
+  readonly kept = new Set<string>()
+
+  get hasOnlyStandbys(): boolean {
+    return this.standbys.size === this.values.size
+  }
+
+  get isEmpty(): boolean {
+    return this.values.size + this.conflicts.size + this.kept.size === 0
+  }
+
+  findValues(record: string): readonly string[] | undefined {
+    const isUnused = this.standbys.has(record) && !this.hasOnlyStandbys
+    return isUnused || this.conflicts.size > 0 ? undefined : this.values.get(record)
+  }
+}
+
+const ID_HASH_LENGTH = 16
+
+/** Combines the changes of the registry and of the format's keys. */
+export class RecordTable implements ViewListener {
+  readonly #view: RegistryView
+  readonly #format: StoreFormat
+  readonly #onDue: () => void
+  readonly #namePrefix: string
+  /** Matches what follows the format's prefix in an own key: the label, and the rest of the record. */
+  readonly #ownPath: RegExp
+  readonly #labels = new Map<string, LabelRecords>()
+  /** The label of each record that may differ from the store. */
+  readonly #due = new Map<string, string>()
+
+  /** @param onDue called when {@link takeDue} has something to return. */
+  constructor(view: RegistryView, format: StoreFormat, onDue: () => void) {
+    this.#view = view
+    this.#format = format
+    this.#onDue = onDue
+    this.#namePrefix = `${format.infix}conclave-${hashName(view.prefix, 6)}-`
+    const name = `${this.#namePrefix}[\\da-f]{${ID_HASH_LENGTH}}`
+    this.#ownPath = new RegExp(`^([a-z\\d-]+)(${name})(?:${format.suffixes.join('|')})$`)
+  }
+
+  onInstance({ label, instance, isUp }: InstanceState): void {
+    const { prefix, program, toValues } = this.#format
+    const record = `${prefix}${label}${this.#namePrefix}${hashName(instance.id, ID_HASH_LENGTH)}`
+    const values = isUp ? toValues(instance) : undefined
+    this.#change(label, (records) => {
+      if (values !== undefined && records.values.size === 0) {
+        if (label !== instance.name)
+          this.#warn(`The service '${instance.name}' has the name '${label}' in ${program}.`)
+        this.#warnOfConflict(label, records)
+      }
+      const hadOnlyStandbys = records.hasOnlyStandbys
+      if (values === undefined) records.values.delete(record)
+      else records.values.set(record, values)
+      if (values !== undefined && instance.weight === 0) records.standbys.add(record)
+      else records.standbys.delete(record)
+      this.#markDue(label, [record, ...records.kept])
+      records.kept.clear()
+      if (records.hasOnlyStandbys !== hadOnlyStandbys) this.#markDue(label, records.standbys)
+    })
+  }
+
+  onDoubtEnded(): void {
+    for (const label of this.#labels.keys())
+      this.#change(label, ({ kept }) => {
+        this.#markDue(label, kept)
+        kept.clear()
+      })
+  }
+
+  /** Notes that a key under the format's prefix has been found, changed or deleted. */
+  onStoredKey(key: string, exists: boolean): void {
+    const { prefix, findConflict } = this.#format
+    const path = key.slice(prefix.length)
+    const [, label, rest] = this.#ownPath.exec(path) ?? []
+    if (label === undefined) this.#noteOtherKey(findConflict(path), key, exists)
+    else if (!this.#view.isInDoubt(label)) this.#markDue(label, [prefix + label + rest])
+    else this.#change(label, ({ kept }) => kept.add(prefix + label + rest))
+  }
+
+  /** Removes and returns up to `count` records that may differ from the store. */
+  takeDue(count: number): DueRecord[] {
+    const taken: DueRecord[] = []
+    for (const [record, label] of this.#due) {
+      if (taken.length === count) break
+      this.#due.delete(record)
+      const keys = this.#format.suffixes.map((suffix) => record + suffix)
+      taken.push({ keys, values: this.#labels.get(label)?.findValues(record) })
+    }
+    return taken
+  }
+
+  #noteOtherKey(label: string | undefined, key: string, exists: boolean): void {
+    if (label === undefined) return
+    this.#change(label, (records) => {
+      const hadConflict = records.conflicts.size > 0
+      if (exists) records.conflicts.add(key)
+      else records.conflicts.delete(key)
+      if (hadConflict === records.conflicts.size > 0 || records.values.size === 0) return
+      this.#warnOfConflict(label, records)
+      this.#markDue(label, records.values.keys())
+    })
+  }
+
+  #change(label: string, change: (records: LabelRecords) => void): void {
+    const records = this.#labels.get(label) ?? new LabelRecords()
+    change(records)
+    if (records.isEmpty) this.#labels.delete(label)
+    else this.#labels.set(label, records)
+  }
+
+  #markDue(label: string, records: Iterable<string>): void {
+    for (const record of records) this.#due.set(record, label)
+    this.#onDue()
+  }
+
+  #warnOfConflict(label: string, { conflicts: [key] }: LabelRecords): void {
+    if (key !== undefined)
+      this.#warn(
+        `Skipped the service '${label}' for ${this.#format.program}: the key '${key}' already defines that name. Delete the key, or rename the service.`,
+      )
+  }
+
+  #warn(message: string): void {
+    this.#view.client.log?.warn(message)
+  }
+}

@@ -1,0 +1,247 @@
+/** Runs CoreDNS, Traefik and Prometheus with the settings in docs/other-programs.md. */
+
+import { Resolver } from 'node:dns/promises'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from '@jest/globals'
+import { request } from 'undici'
+import { silentLog } from '../../client/host/log.js'
+import type { Client } from '../../client/index.js'
+import { Coordinator } from '../../recipes/index.js'
+import { findFreePorts } from '../../server/host/network/free-port.js'
+import { enableUsers, ROOT } from '../support/auth/enable-users.js'
+import { cleanups } from '../support/cleanups.js'
+import { connectPatiently } from '../support/client/patient.js'
+import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { testWithTools } from '../support/skip.js'
+import { makeCertificates, runOpenssl } from '../support/tools/certificates.js'
+import { findTool } from '../support/tools/find-tool.js'
+import { createFolder, Program, startConclave } from './programs.js'
+
+const PAGE = readFileSync('docs/other-programs.md', 'utf8')
+const NAMES = ['coredns', 'traefik', 'prometheus', 'python3', 'openssl'] as const
+const tools = Object.fromEntries(
+  NAMES.map((name) => [name, findTool(name, `${name.toUpperCase()}_BIN`)]),
+) as Record<(typeof NAMES)[number], string>
+
+/** Both servers take an address and a port, and respond with the address. */
+const PYTHON_SERVER = `
+import socketserver, sys
+from http.server import BaseHTTPRequestHandler
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(sys.argv[1].encode())
+socketserver.ThreadingTCPServer((sys.argv[1], int(sys.argv[2])), Handler).serve_forever()`
+const NODE_SERVER = `
+import { createServer } from 'node:http'
+import { Coordinator } from 'conclave/recipes'
+const [, address, port] = process.argv
+const server = createServer((_, response) => response.end(address)).listen(port, address)
+await new Coordinator({ service: 'billing' }).closeOnSignals().register({ server })`
+
+/** Starts a member that needs a client certificate and a user, with the users of the page. */
+async function startSecuredCluster() {
+  const { ca, server, client: own, directory, remove } = makeCertificates(tools.openssl)
+  cleanups.push(remove)
+  // The certificates of services have no common name.
+  const signer = ['-CA', ca.certFile, '-CAkey', ca.keyFile, '-out', own.certFile]
+  runOpenssl(tools.openssl, [
+    'req',
+    '-x509',
+    '-key',
+    own.keyFile,
+    '-subj',
+    '/O=services',
+    ...signer,
+  ])
+  const tls = { ca: ca.cert, cert: readFileSync(own.certFile), key: own.key }
+  const files = [`--cert-file=${server.certFile}`, `--key-file=${server.keyFile}`]
+  const trust = ['--client-cert-auth', `--trusted-ca-file=${ca.certFile}`]
+  const flags = ['--bcrypt-cost=4', ...files, ...trust]
+  const cluster = await ProcessCluster.start(1, { tls, flags })
+  cleanups.push(() => cluster.stop())
+  const { endpoints } = cluster
+  await enableUsers({ endpoints, tls })
+  const client = connectPatiently({ endpoints, tls, auth: ROOT, log: silentLog })
+  cleanups.push(() => client.close())
+  await addUser(client, 'billing', '--write conclave/services/billing/')
+  for (const [, name, grants] of PAGE.matchAll(/^conclave credentials (\S+) (.*)$/gm))
+    await addUser(client, name!, grants!)
+  const toVariables = (user: string) => ({
+    CONCLAVE_ENDPOINTS: endpoints.join(),
+    CONCLAVE_USER: user,
+    CONCLAVE_PASSWORD: 'PASSWORD',
+    CONCLAVE_CACERT: ca.certFile,
+    CONCLAVE_CERT: own.certFile,
+    CONCLAVE_KEY: own.keyFile,
+  })
+  return { cluster, client, directory, toVariables }
+}
+
+async function addUser({ auth }: Client, name: string, grants: string): Promise<void> {
+  await auth.users.add(name, 'PASSWORD')
+  await auth.roles.add(name)
+  await auth.users.grantRole(name, name)
+  for (const [, access, prefix] of grants.matchAll(/--(read|write) (\S+)/g))
+    await auth.roles.grant(name, access === 'read' ? 'read' : 'readwrite', { prefix: prefix! })
+}
+
+/** Starts the three programs. Returns functions that ask each of them for the instances. */
+async function startReaders(endpoint: string, certificates: string, folder: string) {
+  const [dnsPort, webPort, apiPort] = await findFreePorts(3)
+  const configure = (heading: string, more = '') => {
+    const section = PAGE.split(/^### /m).find((one) => one.startsWith(heading))!
+    const settings = /^```\w+\n(.*?)^```/ms
+      .exec(section)![1]!
+      .replace('10.0.0.1:2379', new URL(endpoint).host)
+      .replace(':53 {', `:${dnsPort} {\n  bind 127.0.0.1`)
+      .replace('0.0.0.0:80', `127.0.0.1:${webPort}`)
+      .replaceAll('/etc/conclave', certificates)
+      .replace('/var/lib/conclave', folder)
+    const path = join(folder, `${heading}.yaml`)
+    writeFileSync(path, settings + more)
+    return path
+  }
+  const offline = 'global: { checkNewVersion: false, sendAnonymousUsage: false }'
+  // No server of the test is behind the other services, so Prometheus must not scrape them.
+  const onlyBilling =
+    '    relabel_configs: [{ source_labels: [service], regex: billing, action: keep }]'
+  const programs = [
+    [tools.coredns, '-conf', configure('CoreDNS')],
+    [tools.traefik, '--configFile', configure('Traefik', offline)],
+    [
+      tools.prometheus,
+      `--config.file=${configure('Prometheus', onlyBilling)}`,
+      `--storage.tsdb.path=${join(folder, 'data')}`,
+      `--web.listen-address=127.0.0.1:${apiPort}`,
+      '--log.level=error',
+    ],
+  ].map((argv) => new Program(argv))
+  const resolver = new Resolver({ timeout: 1_000, tries: 1 })
+  resolver.setServers([`127.0.0.1:${dnsPort}`])
+  const askTraefik = async () => {
+    const headers = { host: 'billing.example.com' }
+    const { statusCode, body } = await request(`http://127.0.0.1:${webPort}`, { headers })
+    const text = await body.text()
+    return statusCode === 200 ? text : `status ${statusCode}`
+  }
+  const askPrometheus = async () => {
+    const response = await fetch(`http://127.0.0.1:${apiPort}/api/v1/targets`)
+    const { data } = (await response.json()) as {
+      data: { activeTargets: { labels: { instance: string } }[] }
+    }
+    return data.activeTargets.map(({ labels }) => labels.instance.split(':')[0]!)
+  }
+  const lists = {
+    CoreDNS: () => resolver.resolve4('billing.svc.internal'),
+    Traefik: () => Promise.all(Array.from({ length: 6 }, askTraefik)),
+    Prometheus: askPrometheus,
+  }
+  /** Waits until each program has exactly these addresses. */
+  const waitForAddresses = async (addresses: string[], names = Object.keys(lists)) => {
+    for (const name of names as (keyof typeof lists)[]) {
+      let found: string[] = []
+      await waitFor(`${addresses} in ${name}`, async () => {
+        found = [...new Set(await lists[name]().catch((error) => [`${error}`]))].sort()
+        return found.join() === addresses.join()
+      }).catch(({ message }) => {
+        throw new Error(`${message}, which has ${found}: ${programs.map(({ output }) => output)}`)
+      })
+    }
+  }
+  return { resolver, askTraefik, waitForAddresses }
+}
+
+testWithTools(
+  { ...tools, Linux: process.platform === 'linux' },
+  'three programs follow two instances through a kill, a deploy and restarts, with TLS and users',
+  async () => {
+    const { cluster, client, directory, toVariables } = await startSecuredCluster()
+    const folder = createFolder()
+    for (const [, key, value] of PAGE.matchAll(/^conclave put (\S+) '?(.*?)'?$/gm))
+      await client.kv.put(key!, value!)
+    const exportLine = /^conclave (services export .*)$/m.exec(PAGE)![1]!
+    const startExporter = () =>
+      startConclave(exportLine.replace('/var/lib/conclave', folder), toVariables('exporter'))
+    const exporter = startExporter()
+    const readers = await startReaders(cluster.endpoints[0]!, directory, folder)
+    const { resolver, askTraefik, waitForAddresses } = readers
+    const [port] = await findFreePorts(1)
+    const startPython = (address: string) => {
+      const line = `register --service billing --address ${address} --port ${port} --drain 2s --`
+      const argv = [tools.python3, '-c', PYTHON_SERVER, address, `${port}`]
+      return startConclave(line, toVariables('billing'), ...argv)
+    }
+    const startNode = (address: string) => {
+      const argv = [process.execPath, '--input-type=module', '-e', NODE_SERVER, address, `${port}`]
+      return new Program(argv, toVariables('billing'))
+    }
+
+    // Services whose names and addresses the programs would reject, and a name of the operator's.
+    const careless = {
+      'Billing/1': '127.0.0.9',
+      '7/0': '127.0.0.9',
+      'a.b@c d/[0]': '127.0.0.9',
+      'billing/typo': '%zz',
+      'six/1': '[::1]',
+      'named/1': 'db.svc.internal',
+      'db/1': '127.0.0.9',
+    }
+    await client.kv.put('/skydns/internal/svc/db', '{"host":"127.0.0.8"}')
+    for (const [key, host] of Object.entries(careless))
+      await client.kv.put(
+        `conclave/services/${key}`,
+        JSON.stringify({ Addr: `${host}:${port}`, weight: 0.5 }),
+      )
+
+    const python = startPython('127.0.0.2')
+    const node = startNode('127.0.0.3')
+    await waitForAddresses(['127.0.0.2', '127.0.0.3'])
+    const record = { port, weight: 50 }
+    expect(await resolver.resolveSrv('billing.svc.internal')).toMatchObject([record, record])
+    expect(await resolver.resolve6('six.svc.internal')).toEqual(['::1'])
+    expect(await resolver.resolve4('named.svc.internal')).toEqual(['127.0.0.8'])
+    expect(await resolver.resolve4('db.svc.internal')).toEqual(['127.0.0.8'])
+
+    const readRecords = async () => ({
+      dns: (await client.kv.getAll({ prefix: '/skydns/' })).kvs.map((kv) => kv.modRevision),
+      traefik: (await client.kv.getAll({ prefix: 'traefik/' })).kvs.map((kv) => kv.modRevision),
+      file: statSync(join(folder, 'targets.json')).ino,
+    })
+    const before = await readRecords()
+    expect(await exporter.end('SIGTERM')).toBe(0)
+    const restarted = startExporter()
+    for (const name of ['CoreDNS', 'Traefik', 'Prometheus'])
+      await restarted.waitForOutput(`Exporting for ${name}`)
+    expect(await readRecords()).toEqual(before)
+
+    // A deploy, under load.
+    const responses = new Set<string>()
+    let isLoaded = true
+    const load = (async () => {
+      while (isLoaded) responses.add(await askTraefik())
+    })()
+    cleanups.push(() => (isLoaded = false))
+    const newPython = startPython('127.0.0.4')
+    await waitForAddresses(['127.0.0.2', '127.0.0.3', '127.0.0.4'], ['CoreDNS', 'Traefik'])
+    expect(await python.end('SIGTERM')).toBe(143)
+    isLoaded = false
+    await load
+    expect([...responses].sort()).toEqual(['127.0.0.2', '127.0.0.3', '127.0.0.4'])
+    await waitForAddresses(['127.0.0.3', '127.0.0.4'])
+
+    // The programs log in again after a restart of the cluster.
+    await cluster.restart(true)
+    startNode('127.0.0.5')
+    await node.end('SIGTERM')
+    await waitForAddresses(['127.0.0.4', '127.0.0.5'], ['CoreDNS', 'Traefik'])
+
+    await newPython.end('SIGKILL')
+    await waitForAddresses(['127.0.0.5'])
+    const app = new Coordinator({ service: 'orders', client })
+    cleanups.push(() => app.close())
+    expect(await (await app.fetch('http://billing/')).text()).toBe('127.0.0.5')
+  },
+)
