@@ -331,7 +331,8 @@ export class KeyReconciler {
         for await (const { type, kv } of this.#client.watch(key, { startRevision, signal }))
           this.#updateKeyState(type === 'put' ? kv : undefined, kv.modRevision)
       } catch (error) {
-        if (signal.aborted) return
+        // Once the key is being deleted, the delays below end at once.
+        if (signal.aborted || this.#signal.aborted) return
         const isCompacted = hasCode(error, 'compacted')
         if (isCompacted) await this.#backOff.wait(0)
         else await this.#reportFailure(error)

@@ -471,3 +471,33 @@ describe('misuse of a persistent node', () => {
     expect(await sim.keys()).toEqual([])
   })
 })
+
+test.each([
+  ['a persistent node', () => node({ sessions: new SessionSource(worker.client) }).node],
+  [
+    'a member of a group',
+    () =>
+      new GroupMembership(worker.client, 'group', {
+        memberId: 'a',
+        sessions: new SessionSource(worker.client),
+      }),
+  ],
+])('%s does not spin if the client is closed while it deletes its key', async (_, create) => {
+  const recipe = create()
+  await sim.settle<unknown>('join' in recipe ? recipe.join(1) : recipe.start())
+  await sim.run(100)
+  const { client } = worker
+  const watch = client.watch.bind(client)
+  let watches = 0
+  // The last resort ends a loop that never yields to the event loop.
+  const never = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }
+  Object.assign(client, {
+    watch: (...args: Parameters<typeof watch>) => (++watches < 100 ? watch(...args) : never),
+  })
+  const held = worker.injectFault('Txn', 'held')
+  recipe.close().catch(() => {})
+  await sim.settle(held)
+  client.close()
+  await sim.run(1_000)
+  expect(watches).toBe(0)
+})
