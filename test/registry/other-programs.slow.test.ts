@@ -2,24 +2,24 @@
 
 import { Resolver } from 'node:dns/promises'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect } from '@jest/globals'
 import { request } from 'undici'
 import { silentLog } from '../../client/host/log.js'
-import type { Client } from '../../client/index.js'
 import { Coordinator } from '../../recipes/index.js'
+import { applyEnvFile } from '../../server/cli/proc/env-file.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
-import { enableUsers, ROOT } from '../support/auth/enable-users.js'
 import { cleanups } from '../support/cleanups.js'
 import { connectPatiently } from '../support/client/patient.js'
+import { initCluster } from '../support/cluster-folder.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { testWithTools } from '../support/skip.js'
-import { makeCertificates, runOpenssl } from '../support/tools/certificates.js'
 import { findTool } from '../support/tools/find-tool.js'
+import { runInProcess } from '../support/tools/own-command.js'
 import { createFolder, Program, startConclave } from './programs.js'
 
 const PAGE = readFileSync('docs/other-programs.md', 'utf8')
-const NAMES = ['coredns', 'traefik', 'prometheus', 'python3', 'openssl'] as const
+const NAMES = ['coredns', 'traefik', 'prometheus', 'python3'] as const
 const tools = Object.fromEntries(
   NAMES.map((name) => [name, findTool(name, `${name.toUpperCase()}_BIN`)]),
 ) as Record<(typeof NAMES)[number], string>
@@ -41,64 +41,44 @@ const [, address, port] = process.argv
 const server = createServer((_, response) => response.end(address)).listen(port, address)
 await new Coordinator({ service: 'billing' }).closeOnSignals().register({ server })`
 
-/** Starts a member that needs a client certificate and a user, with the users of the page. */
+/** Starts a member with the certificates of `conclave init`, and the users of the page. */
 async function startSecuredCluster() {
-  const { ca, server, client: own, directory, remove } = makeCertificates(tools.openssl)
-  cleanups.push(remove)
-  // The certificates of services have no common name.
-  const signer = ['-CA', ca.certFile, '-CAkey', ca.keyFile, '-out', own.certFile]
-  runOpenssl(tools.openssl, [
-    'req',
-    '-x509',
-    '-key',
-    own.keyFile,
-    '-subj',
-    '/O=services',
-    ...signer,
-  ])
-  const tls = { ca: ca.cert, cert: readFileSync(own.certFile), key: own.key }
-  const files = [`--cert-file=${server.certFile}`, `--key-file=${server.keyFile}`]
-  const trust = ['--client-cert-auth', `--trusted-ca-file=${ca.certFile}`]
-  const flags = ['--bcrypt-cost=4', ...files, ...trust]
+  const directory = await initCluster('--hosts=localhost', '--for=systemd')
+  const read = (name: string) => readFileSync(join(directory, 'admin', name))
+  const tls = { ca: read('ca.pem'), cert: read('cert.pem'), key: read('key.pem') }
+  const member = join(directory, 'members', 'localhost')
+  const files = [`--cert-file=${member}/cert.pem`, `--key-file=${member}/key.pem`]
+  const trust = ['--client-cert-auth', `--trusted-ca-file=${member}/ca.pem`]
+  const flags = ['--bcrypt-cost=4', '--initial-cluster-auth', ...files, ...trust]
   const cluster = await ProcessCluster.start(1, { tls, flags })
   cleanups.push(() => cluster.stop())
   const { endpoints } = cluster
-  await enableUsers({ endpoints, tls })
-  const client = connectPatiently({ endpoints, tls, auth: ROOT, log: silentLog })
+  const client = connectPatiently({ endpoints, tls, log: silentLog })
   cleanups.push(() => client.close())
-  await addUser(client, 'billing', '--write conclave/services/billing/')
-  for (const [, name, grants] of PAGE.matchAll(/^conclave credentials (\S+) (.*)$/gm))
-    await addUser(client, name!, grants!)
-  const toVariables = (user: string) => ({
-    CONCLAVE_ENDPOINTS: endpoints.join(),
-    CONCLAVE_USER: user,
-    CONCLAVE_PASSWORD: 'PASSWORD',
-    CONCLAVE_CACERT: ca.certFile,
-    CONCLAVE_CERT: own.certFile,
-    CONCLAVE_KEY: own.keyFile,
-  })
-  return { cluster, client, directory, toVariables }
-}
-
-async function addUser({ auth }: Client, name: string, grants: string): Promise<void> {
-  await auth.users.add(name, 'PASSWORD')
-  await auth.roles.add(name)
-  await auth.users.grantRole(name, name)
-  for (const [, access, prefix] of grants.matchAll(/--(read|write) (\S+)/g))
-    await auth.roles.grant(name, access === 'read' ? 'read' : 'readwrite', { prefix: prefix! })
+  for (const line of ['credentials billing', ...PAGE.match(/(?<=^conclave )credentials .*/gm)!]) {
+    const args = [...line.split(' '), `--dir=${directory}`, `--endpoints=${endpoints}`]
+    expect(await runInProcess(args)).toMatchObject({ code: 0 })
+  }
+  const toVariables = (user: string): NodeJS.ProcessEnv => {
+    const text = readFileSync(join(directory, 'credentials', user, 'conclave.env'), 'utf8')
+    return { ...applyEnvFile(text, {}), CONCLAVE_ENDPOINTS: endpoints.join() }
+  }
+  return { cluster, client, toVariables }
 }
 
 /** Starts the three programs. Returns functions that ask each of them for the instances. */
-async function startReaders(endpoint: string, certificates: string, folder: string) {
+async function startReaders(toVariables: (user: string) => NodeJS.ProcessEnv, folder: string) {
   const [dnsPort, webPort, apiPort] = await findFreePorts(3)
   const configure = (heading: string, more = '') => {
     const section = PAGE.split(/^### /m).find((one) => one.startsWith(heading))!
+    const variables = toVariables(heading === 'Traefik' ? 'traefik' : 'coredns')
     const settings = /^```\w+\n(.*?)^```/ms
       .exec(section)![1]!
-      .replace('10.0.0.1:2379', new URL(endpoint).host)
+      .replace('10.0.0.1:2379', new URL(variables['CONCLAVE_ENDPOINTS']!).host)
+      .replace('PASSWORD', variables['CONCLAVE_PASSWORD']!)
       .replace(':53 {', `:${dnsPort} {\n  bind 127.0.0.1`)
       .replace('0.0.0.0:80', `127.0.0.1:${webPort}`)
-      .replaceAll('/etc/conclave', certificates)
+      .replaceAll('/etc/conclave', dirname(variables['CONCLAVE_CERT']!))
       .replace('/var/lib/conclave', folder)
     const path = join(folder, `${heading}.yaml`)
     writeFileSync(path, settings + more)
@@ -158,7 +138,7 @@ testWithTools(
   { ...tools, Linux: process.platform === 'linux' },
   'three programs follow two instances through a kill, a deploy and restarts, with TLS and users',
   async () => {
-    const { cluster, client, directory, toVariables } = await startSecuredCluster()
+    const { cluster, client, toVariables } = await startSecuredCluster()
     const folder = createFolder()
     for (const [, key, value] of PAGE.matchAll(/^conclave put (\S+) '?(.*?)'?$/gm))
       await client.kv.put(key!, value!)
@@ -166,7 +146,7 @@ testWithTools(
     const startExporter = () =>
       startConclave(exportLine.replace('/var/lib/conclave', folder), toVariables('exporter'))
     const exporter = startExporter()
-    const readers = await startReaders(cluster.endpoints[0]!, directory, folder)
+    const readers = await startReaders(toVariables, folder)
     const { resolver, askTraefik, waitForAddresses } = readers
     const [port] = await findFreePorts(1)
     const startPython = (address: string) => {
