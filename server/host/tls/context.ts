@@ -6,6 +6,7 @@ import { toBuffer } from '../../../client/host/stream-grpc.js'
 import { createVerifyingContext, type TlsContext } from '../../../client/host/tls/context.js'
 import type { ServerCertificate } from '../network/listener.js'
 import { toOpensslCiphers } from './cipher-suites.js'
+import type { CertificateTexts } from './expiry.js'
 
 /** Protocol versions and cipher suites, in the format of `node:tls`. */
 export interface TlsProtocol {
@@ -13,6 +14,9 @@ export interface TlsProtocol {
   readonly maxVersion: SecureVersion
   readonly ciphers: string
 }
+
+/** A TLS context, with the certificates that it was created from. */
+export type MemberTlsContext = TlsContext & CertificateTexts
 
 /**
  * Creates a TLS context.
@@ -23,7 +27,7 @@ export interface TlsProtocol {
 export function createTlsContext(
   { cert, key, clientCa }: Partial<ServerCertificate>,
   protocol?: TlsProtocol,
-): TlsContext {
+): MemberTlsContext {
   const toPem = (pem?: string | Uint8Array) => (typeof pem === 'object' ? toBuffer(pem) : pem)
   try {
     const options = {
@@ -37,7 +41,7 @@ export function createTlsContext(
       secureOptions: constants.SSL_OP_NO_TICKET,
       sessionIdContext: 'conclave',
     }
-    return createVerifyingContext(options, clientCa)
+    return { ...createVerifyingContext(options, clientCa), cert, clientCa }
   } catch (error) {
     const reason = (error as Error).message
     throw new TypeError(`cannot use the TLS certificate: ${reason}`, { cause: error })

@@ -3,14 +3,14 @@
 import { join } from 'node:path'
 import { parseAddress } from '../../../client/host/address-grpc.js'
 import type { TlsTarget } from '../../../client/host/tls/connect.js'
-import type { TlsContext } from '../../../client/host/tls/context.js'
 import type { MemberConfig } from '../../config/config.js'
 import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../config/urls.js'
 import type { Host } from '../host.js'
 import type { ListenTlsOptions } from '../network/listener.js'
 import { CertificateRules } from './certificate-rules.js'
 import type { TlsConfig, TlsSide } from './config.js'
-import { createTlsContext } from './context.js'
+import { createTlsContext, type MemberTlsContext } from './context.js'
+import { trackCertificates } from './expiry.js'
 import { readKeyPair } from './files.js'
 import { checkPeerAddress } from './peer-address.js'
 import { createReloadingContext } from './reloading-context.js'
@@ -43,6 +43,9 @@ export async function loadMemberTls(
   const getOutgoingContext = outgoingKeyPair
     ? createReloadingContext(outgoingKeyPair, ca, config.protocol, host.log)
     : getContext
+  // Peers do not verify self-signed certificates, so their expiry has no effect.
+  if (config.peer.keyPair) trackCertificates(member, 'peer', getContext)
+  if (outgoingKeyPair) trackCertificates(member, 'peer-client', getOutgoingContext)
   return {
     clients: await loadClientTls(host, member, config),
     peers: {
@@ -77,8 +80,10 @@ export async function loadClientTls(
   const { outgoingKeyPair, requiresCertificate } = config.client
   if (outgoingKeyPair !== undefined) readKeyPair(outgoingKeyPair)
   const rules = new CertificateRules(config.client)
+  const getContext = await loadContext('client', host, member, config)
+  trackCertificates(member, 'client', getContext)
   return {
-    certificate: await loadContext('client', host, member, config),
+    certificate: getContext,
     requireClientCertificate: requiresCertificate,
     async verifyClient(certificate) {
       rules.check(certificate)
@@ -92,7 +97,7 @@ async function loadContext(
   { log, isVolatile }: TlsHost,
   member: TlsOwner,
   config: TlsConfig,
-): Promise<() => TlsContext> {
+): Promise<() => MemberTlsContext> {
   const { protocol, selfSignedYears } = config
   const { isSelfSigned, keyPair, ca } = config[side]
   if (!isSelfSigned) return createReloadingContext(keyPair, ca, protocol, log)

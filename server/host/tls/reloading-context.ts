@@ -1,11 +1,10 @@
 /** A TLS context that follows its files. */
 
 import type { Log } from '../../../client/host/log.js'
-import type { TlsContext } from '../../../client/host/tls/context.js'
 import { cacheUntilChanged } from '../../../client/host/tls/file-cache.js'
 import { ConfigError } from '../../config/config.js'
 import { RepeatedWarning } from '../log/repeated-warning.js'
-import { createTlsContext, type TlsProtocol } from './context.js'
+import { createTlsContext, type MemberTlsContext, type TlsProtocol } from './context.js'
 import {
   hasExpired,
   type KeyPairFiles,
@@ -25,7 +24,7 @@ export function createReloadingContext(
   ca: TlsFile | undefined,
   protocol: TlsProtocol,
   log: Log,
-): () => TlsContext {
+): () => MemberTlsContext {
   const files = [keyPairFiles?.cert, keyPairFiles?.key, ca].filter((file) => file !== undefined)
   const paths = files.map(({ path }) => path).join(', ')
   const load = cacheUntilChanged(files, () => {

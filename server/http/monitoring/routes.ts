@@ -12,6 +12,7 @@ import { HealthRoute } from './health.js'
 import { createLogLevelRoute } from './log-level-route.js'
 import { Probes } from './probes.js'
 import { createProfileRoutes } from './profiles.js'
+import { RecentSyncs } from './recent-syncs.js'
 import type { Scraper } from './scraper.js'
 
 function formatVersions(member: Member): string {
@@ -40,16 +41,16 @@ export function createMonitoringRoutes(
     methods: ['GET'],
     handle: ({ response }) => send(response, 200, JSON_HEADERS, formatVersions(member)),
   }
+  const syncs = host.meters && new RecentSyncs(host.clock, host.meters.walSync.durations)
+  if (member.isRunning) member.onStop(() => syncs?.stop())
+  else syncs?.stop()
   let scraper: Promise<Scraper> | undefined
   const scrape: HttpRoute = {
     path: '/metrics',
     async handle({ response }) {
       scraper ??= import('./scraper.js').then((loaded) => new loaded.Scraper(member, host))
-      await (await scraper).respond(response, [
-        ...health.collect(),
-        ...probes.collect(),
-        ...collectMetrics(),
-      ])
+      const others = [health, probes, syncs].flatMap((source) => source?.collect() ?? [])
+      await (await scraper).respond(response, [...others, ...collectMetrics()])
     },
   }
   const metrics = [health, scrape, ...probes.routes]

@@ -6,6 +6,7 @@ import type { Member } from '../../member/member.js'
 import type { MetricFamily } from '../../metrics/family.js'
 import { type HttpResponse, send } from '../responses.js'
 import { collectCallMetrics } from './call-metrics.js'
+import { MachineMetrics } from './machine-metrics.js'
 import { PeerMetrics } from './peer-metrics.js'
 import { collectServerMetrics } from './server-metrics.js'
 import { collectStoreMetrics } from './store-metrics.js'
@@ -15,17 +16,20 @@ export class Scraper {
   readonly #member: Member
   readonly #host: Host
   readonly #peers: PeerMetrics
+  readonly #machine: MachineMetrics
   readonly #registry = new MetricsRegistry()
 
   constructor(member: Member, host: Host) {
     this.#member = member
     this.#host = host
     this.#peers = new PeerMetrics(member)
+    this.#machine = new MachineMetrics(member.config, host)
   }
 
   /** Sends the member's metrics, followed by `others`. */
   async respond(response: HttpResponse, others: readonly MetricFamily[]): Promise<void> {
     const text = await this.#registry.format([
+      ...(await this.#machine.collect()),
       ...collectServerMetrics(this.#member),
       ...collectStoreMetrics(this.#member, this.#host),
       ...collectCallMetrics(this.#member),

@@ -1,0 +1,62 @@
+/** Metrics of what a member depends on: its clock, its certificates and free disk space. */
+
+import { join } from 'node:path'
+import { sleep } from '../../../client/host/clock.js'
+import type { MemberConfig } from '../../config/config.js'
+import type { Host } from '../../host/host.js'
+import { listValidities } from '../../host/tls/expiry.js'
+import { gauge, type Labels, type MetricFamily } from '../../metrics/family.js'
+
+/** A scrape waits this long for the file system, and then reports the previous values. */
+const DISK_WAIT_MS = 500
+
+/** Reads these metrics for one member. */
+export class MachineMetrics {
+  readonly #config: MemberConfig
+  readonly #host: Host
+  #freeBytes: (readonly [Labels, number])[] = []
+  /** At most one read is in progress, so that a stalled disk cannot fill the thread pool. */
+  #reading: Promise<void> | undefined
+
+  constructor(config: MemberConfig, host: Host) {
+    this.#config = config
+    this.#host = host
+  }
+
+  /** Returns the current values. */
+  async collect(): Promise<MetricFamily[]> {
+    const { clock } = this.#host
+    const ended = new AbortController()
+    this.#reading ??= this.#readFreeBytes().finally(() => {
+      this.#reading = undefined
+    })
+    await Promise.race([this.#reading, sleep(clock, DISK_WAIT_MS, ended.signal)])
+    ended.abort()
+    const certificates = listValidities(this.#config)
+    return [
+      gauge('conclave_clock_seconds', 'Unix time by the wall clock.', clock.wall() / 1000),
+      gauge('conclave_disk_free_bytes', 'Free space on the disk of a directory.', this.#freeBytes),
+      gauge(
+        'conclave_certificate_expiry_timestamp_seconds',
+        'Unix time at which a certificate in use expires.',
+        certificates.map(([kind, { notAfterMs }]) => [{ kind }, notAfterMs / 1000]),
+      ),
+      gauge(
+        'conclave_certificate_lifetime_seconds',
+        'Time from the start of a certificate to its expiry.',
+        certificates.map(([kind, one]) => [{ kind }, (one.notAfterMs - one.notBeforeMs) / 1000]),
+      ),
+    ]
+  }
+
+  async #readFreeBytes(): Promise<void> {
+    const { dataDir, walDir } = this.#config
+    const directories = Object.entries({ data: dataDir, ...(walDir && { wal: walDir }) })
+    const found = directories.map(async ([directory, path]) => {
+      // The port takes the path of a file in the directory. The file need not exist.
+      const bytes = await this.#host.databases.readFreeBytes?.(join(path, 'db')).catch(() => {})
+      return Number.isFinite(bytes) ? [[{ directory }, bytes!] as const] : []
+    })
+    this.#freeBytes = (await Promise.all(found)).flat()
+  }
+}
