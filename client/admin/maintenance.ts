@@ -21,6 +21,7 @@ import type { RequestOptions } from '../options/request-options.js'
 import { AlarmAction, AlarmType, DowngradeAction } from '../wire/generated/rpc.js'
 import { History, Maintenance } from '../wire/methods.js'
 import { toMemberId } from './cluster.js'
+import { EndpointProbe } from './endpoint-probe.js'
 import { findConclaveVersion, sumMetrics } from './member-metrics.js'
 import { type SnapshotChunk, type SnapshotOptions, takeSnapshot } from './snapshot.js'
 
@@ -167,6 +168,11 @@ export class MaintenanceClient {
     checkRequestOptions(options, 'maintenance.conclaveVersion()')
     checkString(endpoint, 'endpoint')
     return findConclaveVersion(await this.#connection.getText(endpoint, '/metrics', options))
+  }
+
+  /** @internal Returns the requests with which the checks of a cluster ask one endpoint. */
+  probe(endpoint: string, options: RequestOptions): EndpointProbe {
+    return new EndpointProbe(this.#connection, endpoint, options)
   }
 
   /** Returns all active alarms. */

@@ -1,13 +1,33 @@
 /** Picks values from the Prometheus text that a member serves at `/metrics`. */
 
-const SAMPLE = /^([a-zA-Z_:][\w:]*)(?:\{.*\})? (\S+)/gm
+const SAMPLE = /^([a-zA-Z_:][\w:]*)(\{.*\})? (\S+)/gm
+const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g
+
+/** One line of the text. Label values keep their escapes. */
+export interface Sample {
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly value: number
+}
+
+/** Returns the samples of the named metrics. */
+export function parseSamples(text: string, names: readonly string[]): Sample[] {
+  const samples: Sample[] = []
+  for (const [, name, labels = '', value] of text.matchAll(SAMPLE))
+    if (names.includes(name!))
+      samples.push({
+        name: name!,
+        labels: Object.fromEntries([...labels.matchAll(LABEL)].map(([, ...pair]) => pair)),
+        value: Number(value!.replace('Inf', 'Infinity')),
+      })
+  return samples
+}
 
 /** Returns the sum of each named metric over its labels. A metric without samples is left out. */
 export function sumMetrics<Name extends string>(text: string, names: readonly Name[]) {
   const sums = new Map<string, number>()
-  for (const [, name, value] of text.matchAll(SAMPLE))
-    if (names.includes(name as Name))
-      sums.set(name!, (sums.get(name!) ?? 0) + Number(value!.replace('Inf', 'Infinity')))
+  for (const { name, value } of parseSamples(text, names))
+    sums.set(name, (sums.get(name) ?? 0) + value)
   return Object.fromEntries(sums) as Partial<Record<Name, number>>
 }
 

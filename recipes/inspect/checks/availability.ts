@@ -1,0 +1,236 @@
+/** Checks the way to the cluster, its quorum, its members and its alarms. */
+
+import { messageOf } from '../../../client/internal.js'
+import { hasCode } from '../../core/errors.js'
+import { isUnixSocket } from './addresses.js'
+import { isLoginRefusal, isRefusal } from './auth-state.js'
+import { hasExpiredCertificate } from './certificates.js'
+import { type EndpointReading, parseMemberId } from './endpoint-reading.js'
+import type { Finding, Outcome } from './report.js'
+import type { Survey, SurveyedMember } from './survey.js'
+
+/** Finds endpoints that cannot be used from here, and credentials that the cluster refuses. */
+export function* checkConnection(survey: Survey): Iterable<Outcome> {
+  const check = 'connection'
+  for (const { endpoint } of survey.foreignEndpoints)
+    yield {
+      check,
+      severity: 'error',
+      subject: endpoint,
+      problem: 'another cluster',
+      detail: `It is not in the cluster of ${survey.endpoints.find(({ status, metrics }) => status ?? metrics)?.endpoint}, to which the other results apply.`,
+      remedy:
+        'Remove it from the endpoints. If it should be a member, add it with an empty data directory.',
+    }
+  const errors = [
+    ...survey.endpoints.map(({ error }) => error),
+    survey.alarms?.status === 'rejected' && survey.alarms.reason,
+  ]
+  const refusal = errors.find(isLoginRefusal)
+  if (refusal !== undefined)
+    yield {
+      check,
+      severity: 'error',
+      subject: 'credentials',
+      problem: 'login refused',
+      detail: `The cluster responded: ${(hasCode(refusal, 'unauthenticated') && refusal.etcd?.text) || messageOf(refusal)}`,
+      remedy: "Pass --user with the right password, or a user's --cert and --key.",
+    }
+  for (const reading of survey.endpoints) {
+    const { endpoint, status, error, metrics } = reading
+    if (status || isRefusal(error) || hasExpiredCertificate(reading)) continue
+    if (metrics?.find('etcd_server_has_leader') === 0 || hasCode(error, 'learner')) {
+      yield { check, reason: `${endpoint}: a login needs a voting member with a quorum.` }
+      continue
+    }
+    const member = survey.members.find((one) => one.reading?.endpoint === endpoint)
+    const state = member && findState(member, survey)
+    if (state !== 'down') yield describeUnreachable(reading, state === 'up' ? member : undefined)
+  }
+}
+
+function describeUnreachable(
+  { endpoint, error }: EndpointReading,
+  running?: SurveyedMember,
+): Finding {
+  const isTls = hasCode(error, 'tls')
+  return {
+    check: 'connection',
+    severity: running ? 'warning' : 'error',
+    subject: endpoint,
+    problem: isTls ? 'TLS failed' : 'unreachable',
+    detail: `${running ? 'The member runs, but calls from here fail. ' : ''}${describeError(error)}`,
+    remedy: isTls
+      ? 'Check the scheme of the endpoint, --cacert, --cert and --key.'
+      : 'Check that this is the client URL of a running member, and the network to it.',
+  }
+}
+
+/** Returns the cause of a failed call, without the client's general advice. */
+function describeError(error: unknown): string {
+  const { etcd } = error as { etcd?: { text: string } }
+  if (hasCode(error, 'deadline-exceeded')) return 'No response arrived in time.'
+  return etcd?.text ? `The call failed: ${etcd.text.replace(/\.$/, '')}.` : messageOf(error)
+}
+
+/** Checks that the cluster has a leader and commits entries. */
+export function* checkQuorum({ members, alarms, endpoints }: Survey): Iterable<Outcome> {
+  const check = 'quorum'
+  const finding = { check, severity: 'error', subject: 'cluster' } as const
+  const leaderless = members.filter(({ hasLeader }) => hasLeader === false)
+  if (alarms?.status === 'fulfilled' || isRefusal(alarms?.reason)) return
+  if (alarms !== undefined)
+    yield {
+      ...finding,
+      problem: 'no quorum',
+      detail: `A member knows a leader, but no majority has stored a request. ${describeError(alarms.reason)}`,
+      remedy: 'Check that a majority of the members runs, and their disks and network.',
+    }
+  else if (members.some(({ hasLeader }) => hasLeader)) {
+    // A leader steps down without a majority, so a member that responds normally is evidence.
+    if (!endpoints.some(({ status, error }) => status ?? isRefusal(error)))
+      yield { check, reason: 'A member knows a leader, but no endpoint has responded to a call.' }
+  } else if (leaderless.length === 0) yield { check, reason: 'No member has reported its leader.' }
+  else
+    yield {
+      ...finding,
+      problem: 'no quorum',
+      detail: `The members that respond have no leader: ${leaderless.map(({ name }) => name).join(', ')}. They serve no writes and no password logins.`,
+      remedy:
+        'Start a majority of the members, and check the network between them. If a majority is lost, restore a backup.',
+    }
+}
+
+/** Finds members that are down, cut off or not started. */
+export function* checkMembers(survey: Survey): Iterable<Outcome> {
+  const check = 'members'
+  const { members } = survey
+  for (const member of members) {
+    const { name: subject, listed, reading, hasLeader } = member
+    const state = findState(member, survey)
+    const lost = members.filter((other) => isConnected(other, member) === false)
+    const names = lost.map(({ name }) => name).join(', ')
+    if (listed?.name === '')
+      yield {
+        check,
+        severity: 'warning',
+        subject,
+        problem: 'not started',
+        detail: `The member at ${listed.peerURLs.join(', ')} was added, but has never joined.`,
+        remedy: "Start it, or remove it with 'conclave member remove'.",
+      }
+    else if (state === 'unknown')
+      yield {
+        check,
+        reason: `${subject}: it has not responded, and its peers do not show whether it runs.`,
+      }
+    else if (state === 'down')
+      yield {
+        check,
+        severity: 'error',
+        subject,
+        problem: 'unreachable',
+        detail: `${reading ? `It does not respond at ${reading.endpoint}, and` : 'It'} is disconnected from ${names}.`,
+        remedy: 'Read its log, and restart or replace it before another member fails.',
+      }
+    else if (hasLeader === false && members.some((other) => other.hasLeader))
+      yield {
+        check,
+        severity: 'error',
+        subject,
+        problem: 'no leader',
+        detail: 'Other members have a leader, but this one has none, and serves no writes.',
+        remedy: 'Check the network to its peers, its peer URLs and its peer certificate.',
+      }
+    else if (lost.some((other) => other.hasLeader))
+      yield {
+        check,
+        severity: 'warning',
+        subject,
+        problem: 'disconnected',
+        detail: `It runs, but is disconnected from ${names}.`,
+        remedy: 'Check the network between them, their peer URLs and their peer certificates.',
+      }
+  }
+}
+
+/**
+ * A member that does not respond here is up as long as a member with a leader is connected to it.
+ * Without a leader, that may only mean that the connection has not timed out yet.
+ */
+function findState(member: SurveyedMember, { members }: Survey): 'up' | 'down' | 'unknown' {
+  const connected = members.filter((other) => isConnected(other, member))
+  if (member.hasResponded || connected.some(({ hasLeader }) => hasLeader)) return 'up'
+  const isMissed = members.some((other) => isConnected(other, member) === false)
+  return isMissed && connected.length === 0 ? 'down' : 'unknown'
+}
+
+/** Undefined if `from` has not reported it. etcd lists only peers that it has been connected to. */
+function isConnected(from: SurveyedMember, to: SurveyedMember): boolean | undefined {
+  if (from === to || from.metrics === undefined) return undefined
+  return from.metrics.find('etcd_network_active_peers', { Remote: to.id.toString(16) }) === 1
+}
+
+const ALARMS: Readonly<Record<string, Pick<Finding, 'problem' | 'remedy'>>> = {
+  NOSPACE: {
+    problem: 'alarm: no-space',
+    remedy:
+      "Find what fills the store with 'conclave du'. Delete keys and compact, or raise the quota or the heap. Then run 'conclave alarm disarm'.",
+  },
+  CORRUPT: {
+    problem: 'alarm: corrupt',
+    remedy: "Stop and replace the member. Then run 'conclave alarm disarm'.",
+  },
+}
+
+/** Finds active alarms. Without a quorum or a login, takes those that single members know. */
+export function* checkAlarms({ members, alarms }: Survey): Iterable<Outcome> {
+  const check = 'alarms'
+  const active = alarms?.status === 'fulfilled' ? alarms.value : members.flatMap(listKnownAlarms)
+  // The metrics of etcd 3.4 have no alarms.
+  if (!members.some(({ status, metrics }) => status ?? metrics?.find('etcd_network_known_peers')))
+    yield { check, reason: 'No member has reported its alarms.' }
+  for (const [id, type = ''] of new Map(active.map((one) => [one.join(), one])).values())
+    yield {
+      check,
+      severity: 'error',
+      subject: members.find((one) => one.id === id)?.name ?? (id ? id.toString(16) : 'cluster'),
+      detail: 'The cluster refuses writes until the alarm is disarmed.',
+      ...(ALARMS[type] ?? { problem: 'alarm: unknown', remedy: "Run 'conclave alarm list'." }),
+    }
+}
+
+function listKnownAlarms({ status, metrics }: SurveyedMember) {
+  if (status !== undefined)
+    return status.errors.flatMap((text) => {
+      const [, id = '0', type] = /(?:memberID:(\d+)\s+)?alarm:(\w+)/.exec(text) ?? []
+      return type === undefined ? [] : [[BigInt(id), type] as const]
+    })
+  return (metrics?.list('etcd_debugging_server_alarms') ?? [])
+    .filter(({ value }) => value > 0)
+    .map(({ labels }) => [parseMemberId(labels['server_id']), labels['alarm_type']] as const)
+}
+
+/** Finds endpoints that do not lead straight to a member. */
+export function* checkProxy({ endpoints }: Survey): Iterable<Outcome> {
+  const check = 'proxy'
+  const unknown: string[] = []
+  for (const { endpoint, route, status, metrics } of endpoints) {
+    const hasOtherMetrics = status && metrics && metrics.memberId !== status.header.memberId
+    if (hasOtherMetrics || (route === 'proxied' && !isUnixSocket(endpoint)))
+      yield {
+        check,
+        severity: 'warning',
+        subject: endpoint,
+        problem: 'proxy in the path',
+        detail: `${hasOtherMetrics ? 'Its metrics are not those of the member that answers its calls' : 'The member sees other addresses or ports than this end, as behind a proxy, a tunnel or NAT'}. For a service that connects this way, releaseOn: 'exit' has no effect, and the locks of a dead process stay until their TTL.`,
+        remedy: "Give services the members' own URLs as endpoints, or use releaseOn: 'disconnect'.",
+      }
+    else if (route !== 'direct') unknown.push(endpoint)
+  }
+  if (unknown.length > 0)
+    yield {
+      check,
+      reason: `${unknown.join(', ')}: no lifeline over TCP. It needs conclave, a quorum and a login.`,
+    }
+}
