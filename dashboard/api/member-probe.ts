@@ -1,8 +1,9 @@
 /** Asks one endpoint for its status and metrics, and finds the member that it belongs to. */
 
 import type { Member } from '../../client/index.js'
-import { messageOf, parseEndpoint } from '../../client/internal.js'
+import { messageOf } from '../../client/internal.js'
 import { hasCode } from '../../recipes/core/errors.js'
+import { isAmong } from '../../recipes/inspect/checks/addresses.js'
 import type { Context } from './context.js'
 
 /** A member that takes longer counts as unreachable. */
@@ -46,18 +47,8 @@ export async function probeEndpoint(
 
 /** Finds a member's endpoint by the id in its response, or else by the advertised URLs. */
 export function findProbe({ id, clientUrls }: Member, probes: readonly Probe[]): Probe | undefined {
-  const names = clientUrls.map(toName)
   return (
     probes.find(({ status }) => status?.header.memberId === id) ??
-    probes.find(({ status, endpoint }) => !status && names.includes(toName(endpoint)))
+    probes.find(({ status, endpoint }) => !status && isAmong(endpoint, clientUrls))
   )
-}
-
-function toName(address: string): string {
-  try {
-    return parseEndpoint(address).name.replace(/^localhost:/, '127.0.0.1:')
-  } catch {
-    // A custom transport can have any address.
-    return address
-  }
 }

@@ -16,7 +16,7 @@ import type { Visitors } from './visitors.js'
 const ACTION_BYTES_MAX = 4 * 1024 * 1024
 const LOGIN_BYTES_MAX = 16 * 1024
 /** Queries that show no keys, and work without a quorum. */
-const LOCAL_QUERIES = ['cluster', 'settings']
+const LOCAL_QUERIES = ['cluster', 'checkCluster', 'settings']
 
 /** A call of the API. */
 export interface ApiRequest extends Admitted {

@@ -2,8 +2,9 @@
 
 import { randomBytes } from 'node:crypto'
 import { type Client, ConclaveError, type Credentials } from '../../client/index.js'
-import { Auth, sleep } from '../../client/internal.js'
+import { sleep } from '../../client/internal.js'
 import { hasCode } from '../../recipes/core/errors.js'
+import { readAuthEnabled } from '../../recipes/inspect/checks/auth-state.js'
 import { REQUEST_TIMEOUT_MS, type Visitor } from '../api/context.js'
 import { Refusal } from './responses.js'
 
@@ -132,21 +133,7 @@ export class Visitors {
   }
 }
 
-/** Asks the cluster. That a call succeeds proves nothing: a client certificate may name a user. */
-export async function isAuthEnabled(client: Client): Promise<boolean> {
-  try {
-    return await client.auth.status(REQUEST).then(
-      ({ enabled }) => enabled,
-      async (error: unknown) => {
-        if (!hasCode(error, 'unimplemented')) throw error
-        // etcd 3.4 says it only when it rejects a login.
-        await client.rpc(Auth.authenticate, {}, { ...REQUEST, intent: 'read' })
-        return true
-      },
-    )
-  } catch (error) {
-    if (hasCode(error, 'auth-state')) return false
-    if (hasCode(error, 'unauthenticated') || hasCode(error, 'permission-denied')) return true
-    throw error
-  }
+/** Asks the cluster whether it has authentication enabled. */
+export function isAuthEnabled(client: Client): Promise<boolean> {
+  return readAuthEnabled(client, REQUEST)
 }

@@ -120,6 +120,7 @@ describeShop('the cluster on conclave', { members: 3, hasWorkers: false }, (bed)
       await page.getByText('no quorum').waitFor()
       await page.getByText('Could not read the alarms.').waitFor()
     }
+    expect((await call(`${used.url}api/checkCluster`)).content).toContain('no quorum')
     expect((await call(`${unused.url}api/cluster`)).status).toBe(503)
   })
 })

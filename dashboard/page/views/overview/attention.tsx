@@ -1,6 +1,6 @@
 /** The list of what needs attention, most urgent first, and how much has been checked. */
 
-import type { Finding } from '../../../api/attention.js'
+import type { Finding as CheckFinding } from '../../../../recipes/inspect/checks/report.js'
 import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
 import { Callout, Card, Loaded } from '../../components/layout.js'
 import { Table } from '../../components/table.js'
@@ -9,12 +9,15 @@ import { type Result, useQuery } from '../../state/live-query.js'
 import { formatNumber, toExactName } from '../../text/format.js'
 import { byUrgency, type Check } from './use-check.js'
 
-const NOUNS = {
-  cron: 'Job',
-  queues: 'Queue',
-  locks: 'Lock',
-  services: 'Service',
-  cluster: 'Cluster',
+/** The page checks the services itself, because it reads them anyway. */
+type Finding = Omit<CheckFinding, 'check'> & { readonly check: string }
+
+/** What the subject of a check is, and the view that shows it. The default is the cluster. */
+const KINDS: Readonly<Record<string, { noun: string; view: string }>> = {
+  jobs: { noun: 'Job', view: 'cron' },
+  queues: { noun: 'Queue', view: 'queues' },
+  locks: { noun: 'Lock', view: 'locks' },
+  services: { noun: 'Service', view: 'services' },
 }
 /** For each kind, so that many failing jobs do not hide a dead letter. */
 const SHOWN_MAX = 20
@@ -30,8 +33,9 @@ interface AttentionProps {
 export function Attention({ checks, services, lost }: AttentionProps) {
   const cluster = useQuery('checkCluster', {}, { pauseMs: CLUSTER_PAUSE_MS })
   const all = Object.values(checks)
-  const lists = [
-    cluster.data ?? [],
+  const notChecked = [...new Set(cluster.data?.notChecked.map(({ check }) => check))]
+  const lists: (readonly Finding[])[] = [
+    cluster.data?.findings ?? [],
     checkServices(services.data, lost),
     ...all.map(({ findings }) => findings),
   ]
@@ -56,19 +60,28 @@ export function Attention({ checks, services, lost }: AttentionProps) {
     >
       <Table
         rows={shown}
-        toKey={({ view, name, problem }) => `${view}/${name}/${problem.replace(/\d.*/, '')}`}
+        toKey={({ check, subject, problem }) =>
+          `${check}/${subject}/${problem.replace(/\d.*/, '')}`
+        }
         columns={{
-          Name: ({ view, name }) => (
+          Name: ({ check, subject }) => (
             <NameLink
-              text={name.replace(/^\.\//, '')}
-              view={view}
-              params={view === 'cluster' ? {} : { name }}
+              text={subject.replace(/^\.\//, '')}
+              view={KINDS[check]?.view ?? 'cluster'}
+              params={KINDS[check] ? { name: subject } : {}}
             />
           ),
-          Kind: ({ view }) => NOUNS[view],
-          Problem: ({ tone, problem }) => <Badge tone={tone}>{problem}</Badge>,
-          Detail: ({ detail }) => (
-            <Name text={detail.length > 200 ? `${detail.slice(0, 199)}…` : detail} />
+          Kind: ({ check }) => KINDS[check]?.noun ?? 'Cluster',
+          Problem: ({ severity, problem }) => (
+            <Badge tone={severity === 'error' ? 'bad' : 'warn'}>{problem}</Badge>
+          ),
+          Detail: ({ detail, remedy }) => (
+            <>
+              <Name text={detail.length > 300 ? `${detail.slice(0, 299)}…` : detail} />
+              <div>
+                <Muted>{remedy}</Muted>
+              </div>
+            </>
           ),
         }}
       />
@@ -87,6 +100,11 @@ export function Attention({ checks, services, lost }: AttentionProps) {
           )
         }
       </Loaded>
+      {notChecked.length > 0 && (
+        <div class="pager">
+          <Muted>Not fully checked: {notChecked.join(', ')}. 'conclave doctor' says why.</Muted>
+        </div>
+      )}
       {Object.entries(checks).map(
         ([nouns, check]) => check.isLimited && <Coverage key={nouns} nouns={nouns} check={check} />,
       )}
@@ -111,29 +129,31 @@ function Coverage({ nouns, check }: { nouns: string; check: Check }) {
 }
 
 function checkServices(page: Data<'services'> | undefined, lost: readonly string[]): Finding[] {
-  const view = 'services'
+  const check = 'services'
   const listed = page?.items ?? []
   return [
     ...lost
       .filter((name) => !listed.some((one) => one.name === name))
       .map(
         (name): Finding => ({
-          view,
-          name,
-          tone: 'bad',
+          check,
+          subject: name,
+          severity: 'error',
           problem: 'no instances',
           detail: 'It had instances in the last 12 hours.',
+          remedy: 'Start the service, unless it is obsolete.',
         }),
       ),
     ...listed
       .filter(({ up, instances }) => up < instances)
       .map(
         (one): Finding => ({
-          view,
-          name: toExactName(one),
-          tone: one.up === 0 ? 'bad' : 'warn',
+          check,
+          subject: toExactName(one),
+          severity: one.up === 0 ? 'error' : 'warning',
           problem: `${one.up} of ${one.instances} up`,
           detail: 'Instances are starting, draining or down.',
+          remedy: 'Read the logs of the instances that stay down.',
         }),
       ),
   ]

@@ -76,6 +76,6 @@ export function useCheck(name: 'checkJobs' | 'checkQueues' | 'checkLocks') {
 }
 
 /** Sorts errors before warnings. */
-export function byUrgency(a: { tone: string }, b: { tone: string }): number {
-  return Number(b.tone === 'bad') - Number(a.tone === 'bad')
+export function byUrgency(a: { severity: string }, b: { severity: string }): number {
+  return Number(b.severity === 'error') - Number(a.severity === 'error')
 }
