@@ -156,3 +156,60 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
           description: Look for clients that leak connections, or raise the limit.
+
+      - alert: ConclaveDiskNearlyFull
+        expr: conclave_disk_free_bytes{job=~"conclave.*"} / 2^20 < 512
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.directory }} directory of {{ $labels.instance }} has under 512 MiB free"
+          description: A member stops when it cannot write. Delete other files, or enlarge the disk.
+
+      # A short-lived certificate is usually renewed when a third of its lifetime is left.
+      - alert: ConclaveCertificateExpiring
+        expr: |-
+          (conclave_certificate_expiry_timestamp_seconds{job=~"conclave.*"} - time())
+          / clamp(conclave_certificate_lifetime_seconds{job=~"conclave.*"} / 5, 1, 30 * 86400) < 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} is near its end"
+          description: Run "conclave certs renew", or replace the file. Members need no restart. "conclave doctor" shows the date.
+
+      - alert: ConclaveCertificateLastDays
+        expr: |-
+          (conclave_certificate_expiry_timestamp_seconds{job=~"conclave.*"} - time())
+          / clamp(conclave_certificate_lifetime_seconds{job=~"conclave.*"} / 20, 1, 7 * 86400) < 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} is about to expire, or has expired"
+          description: New connections fail after its end. Run "conclave certs renew", or replace the file.
+
+      - alert: ConclaveNoBackups
+        expr: |-
+          count by (job) (conclave_clock_seconds{job=~"conclave.*"})
+          unless count by (job) (conclave_backup_interval_seconds)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "No running member of {{ $labels.job }} saves backups"
+          description: Start the members with --backup-dir. Remove this rule if you take backups in another way.
+
+      - alert: ConclaveBackupFailing
+        expr: conclave_backup_failing{job=~"conclave.*"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot save a backup"
+          description: Search the log of the member for "could not save a backup". Check the space and the permissions of --backup-dir.
+
+      - alert: ConclaveBackupOverdue
+        expr: |-
+          min by (job) ((time() - conclave_backup_last_success_timestamp_seconds{job=~"conclave.*"})
+          / conclave_backup_interval_seconds{job=~"conclave.*"}) > 2
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member of {{ $labels.job }} has saved a backup for two intervals"
+          description: A restore would lose all writes since the last backup. Run "conclave doctor", and read the logs of the members.

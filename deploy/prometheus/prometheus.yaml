@@ -8,6 +8,13 @@ rule_files:
   - recipe-alerts.yaml
 scrape_configs:
   - job_name: conclave
+    # Without TLS, remove scheme and tls_config.
+    scheme: https
+    # The files that "conclave credentials prometheus --viewer" writes, copied next to this one.
+    tls_config:
+      ca_file: ca.pem
+      cert_file: cert.pem
+      key_file: key.pem
     static_configs:
-      # The --listen-metrics-urls of the members.
-      - targets: ["m1.example.com:2381", "m2.example.com:2381", "m3.example.com:2381"]
+      # The client URLs of the members, with the hosts that their certificates name.
+      - targets: ["m1.example.com:2379", "m2.example.com:2379", "m3.example.com:2379"]

@@ -22,6 +22,22 @@ const histogram = (name: string, below: number, above: number): Input[] => [
   [`${name}_seconds_bucket{le="+Inf"}`, '0+60x20', '0+60x20'],
 ]
 
+const DAY = 86_400
+
+/** The rules are evaluated 20 minutes after the time 0. */
+const certificate = (kind: string, lifetimeDays: number, good: number, bad: number): Input[] => [
+  [
+    `conclave_certificate_expiry_timestamp_seconds{kind="${kind}"}`,
+    `${good * DAY}x20`,
+    `${bad * DAY}x20`,
+  ],
+  [
+    `conclave_certificate_lifetime_seconds{kind="${kind}"}`,
+    `${lifetimeDays * DAY}x20`,
+    `${lifetimeDays * DAY}x20`,
+  ],
+]
+
 const INPUTS: Record<string, Input[]> = {
   ConclaveNotScraped: [['up{}', '0x20', '1 stale']],
   ConclaveClusterDown: [
@@ -71,6 +87,28 @@ const INPUTS: Record<string, Input[]> = {
     ['process_open_fds{}', '79x20', '81x20'],
     ['process_max_fds{}', '100x20', '100x20'],
   ],
+  ConclaveDiskNearlyFull: [['conclave_disk_free_bytes{}', '600000000x20', '500000000x20']],
+  // A short-lived certificate with a quarter of its lifetime left is good.
+  ConclaveCertificateExpiring: [
+    ...certificate('client', 365, 31, 29),
+    ...certificate('peer', 4, 1, 1),
+  ],
+  ConclaveCertificateLastDays: [
+    ...certificate('client', 365, 8, 6),
+    ...certificate('peer', 4, 1, 1),
+  ],
+  ConclaveNoBackups: [
+    ['conclave_clock_seconds{instance="a"}', '0+60x20', '0+60x20'],
+    ['conclave_backup_interval_seconds{instance="b"}', '3600x20', '3600 stale'],
+  ],
+  ConclaveBackupFailing: [['conclave_backup_failing{}', '0x15 1x4', '0x5 1x14']],
+  // One member with recent backups is enough.
+  ConclaveBackupOverdue: [
+    ['conclave_backup_last_success_timestamp_seconds{instance="a"}', '0x20', '0x20'],
+    ['conclave_backup_last_success_timestamp_seconds{instance="b"}', '0+60x20', '0+60x5 300x14'],
+    ['conclave_backup_interval_seconds{instance="a"}', '120x20', '120x20'],
+    ['conclave_backup_interval_seconds{instance="b"}', '120x20', '120x20'],
+  ],
 }
 
 const RECIPE_INPUTS: Record<string, Input[]> = {
@@ -110,10 +148,11 @@ test('every alert has inputs here and a row in the documentation', () => {
 
 describeWithTools({ promtool: promtool.program }, 'promtool', () => {
   test.each([
-    ['rules', RULES_PATH],
-    ['config', 'deploy/prometheus/prometheus.yaml'],
-  ])('check %s passes', async (kind, path) => {
-    expect(await run(promtool, ['check', kind, path])).toMatchObject({ code: 0, stderr: '' })
+    ['rules', [RULES_PATH, RECIPE_RULES_PATH]],
+    // The files of its TLS settings exist only in prometheus.slow.test.ts.
+    ['config', ['--syntax-only', 'deploy/prometheus/prometheus.yaml']],
+  ])('check %s passes', async (kind, args) => {
+    expect(await run(promtool, ['check', kind, ...args])).toMatchObject({ code: 0, stderr: '' })
   })
 
   test('test rules passes', async () => {

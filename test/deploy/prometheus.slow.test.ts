@@ -1,12 +1,15 @@
-/** Prometheus scrapes three members, and runs the queries of the dashboard and the alert rules. */
+/** Prometheus scrapes three members with mutual TLS, and runs the queries of the dashboard and the alert rules. */
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { parse, stringify } from 'yaml'
+import { getText } from '../../client/host/http-get.js'
+import type { TlsOptions } from '../../client/host/transport.js'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { KV, Maintenance } from '../../client/wire/methods.js'
@@ -14,12 +17,14 @@ import { findFreePorts } from '../../server/host/network/free-port.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
+import { type Certificates, makeCertificates } from '../support/tools/certificates.js'
 import { run } from '../support/tools/command-run.js'
 import { findCommand } from '../support/tools/find-tool.js'
 import { DASHBOARD, RULES, RULES_PATH } from './monitoring-files.js'
 
 const prometheus = findCommand('prometheus', 'PROMETHEUS_BIN')
 const promtool = findCommand('promtool', 'PROMTOOL_BIN')
+const openssl = findCommand('openssl', 'OPENSSL_BIN')
 
 interface Sample {
   readonly metric: Record<string, string>
@@ -28,6 +33,8 @@ interface Sample {
 
 let cluster: ProcessCluster
 let channel: ReturnType<GrpcTransport['connect']>
+let certificates: Certificates
+let tls: TlsOptions
 let directory: string
 let address: string
 let server: ChildProcess | undefined
@@ -37,9 +44,10 @@ async function startPrometheus(): Promise<void> {
   const targets = cluster.endpoints.map((endpoint) => new URL(endpoint).host)
   config.global = { scrape_interval: '1s', evaluation_interval: '1s' }
   config.rule_files = [RULES_PATH]
-  config.scrape_configs = [
-    { job_name: config.scrape_configs[0].job_name, static_configs: [{ targets }] },
-  ]
+  config.scrape_configs = [{ ...config.scrape_configs[0], static_configs: [{ targets }] }]
+  const { ca, client } = certificates
+  const files = { 'ca.pem': ca.cert, 'cert.pem': client.cert, 'key.pem': client.key }
+  for (const [name, pem] of Object.entries(files)) writeFileSync(join(directory, name), pem)
   writeFileSync(join(directory, 'config.yaml'), stringify(config))
   address = `127.0.0.1:${(await findFreePorts(1))[0]}`
   const flags = [
@@ -87,11 +95,22 @@ const expectAlert = (name: string) =>
     RULES.find(({ alert }) => alert === name)!.annotations.summary,
   )
 
-describeWithTools({ prometheus: prometheus.program }, 'a cluster that Prometheus scrapes', () => {
+const tools = { prometheus: prometheus.program, openssl: openssl.program }
+
+describeWithTools(tools, 'a cluster that Prometheus scrapes', () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'conclave-prometheus-'))
-    cluster = await ProcessCluster.start(3)
-    channel = new GrpcTransport().connect(cluster.endpoints[0]!)
+    certificates = makeCertificates(openssl.program)
+    const { ca, server: own, other, client } = certificates
+    tls = { ca: ca.cert, cert: client.cert, key: client.key }
+    const flags = [
+      ...[`--cert-file=${own.certFile}`, `--key-file=${own.keyFile}`],
+      ...[`--peer-cert-file=${other.certFile}`, `--peer-key-file=${other.keyFile}`],
+      `--trusted-ca-file=${ca.certFile}`,
+      ...[`--backup-dir=${join(directory, 'backups')}`, '--backup-interval=3s'],
+    ]
+    cluster = await ProcessCluster.start(3, { flags, tls })
+    channel = new GrpcTransport().connect(cluster.endpoints[0]!, { tls })
     await startPrometheus()
     await waitFor(
       'three scrapes of each member',
@@ -109,10 +128,16 @@ describeWithTools({ prometheus: prometheus.program }, 'a cluster that Prometheus
     if (server?.pid !== undefined && server.kill('SIGKILL')) await once(server, 'exit')
     await cluster?.stop()
     rmSync(directory, { recursive: true })
+    certificates?.remove()
   })
 
   test("passes promtool check metrics, except for the style of etcd's own names", async () => {
-    const stdin = await (await fetch(`${cluster.endpoints[0]}/metrics`)).text()
+    const stdin = await getText(
+      cluster.endpoints[0]!,
+      '/metrics',
+      tls,
+      new AbortController().signal,
+    )
     expect(stdin).toContain('etcd_server_has_leader')
     const { stderr } = await run(promtool, ['check', 'metrics'], { stdin })
     const etcdNames = /^etcd_\w+ .* (have "_total" suffix|instead of "milliseconds")\n/gm
@@ -140,13 +165,33 @@ describeWithTools({ prometheus: prometheus.program }, 'a cluster that Prometheus
   test.each(RULES.filter(({ alert }) => alert !== 'ConclaveAlarm'))(
     'has the series for $alert',
     async ({ expr, annotations }) => {
-      const withoutCondition = expr.replace(/^absent|\s(>|==) [\d.]+$/, '')
+      const withoutCondition = expr.replace(/^absent|\s([<>]|==) [\d.]+$|\sunless .*$/, '')
       await expectSeries(withoutCondition, annotations.summary)
     },
   )
 
-  test('has no critical alert until an alarm is raised and its members fail', async () => {
+  test('has no critical alert until certificates, backups and then the members fail', async () => {
     await expectSeries('absent(ALERTS{severity="critical"})')
+    await expectSeries('absent(ALERTS{alertname=~".*(Certificate|Backup).*"})')
+    const { expired, other } = certificates
+    copyFileSync(expired.certFile, other.certFile)
+    copyFileSync(expired.keyFile, other.keyFile)
+    // A member may create the folder again at any time, but cannot replace a file.
+    const backups = join(directory, 'backups')
+    await waitFor('a file in place of the folder', () => {
+      renameSync(backups, mkdtempSync(`${backups}-`))
+      return writeFile(backups, '').then(
+        () => true,
+        () => false,
+      )
+    })
+    for (const name of [
+      'CertificateExpiring',
+      'CertificateLastDays',
+      'BackupFailing',
+      'BackupOverdue',
+    ])
+      await expectAlert(`Conclave${name}`)
     const [first, second, third] = cluster.members
     const alarm = {
       action: AlarmAction.ACTIVATE,
