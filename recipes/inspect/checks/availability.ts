@@ -59,7 +59,7 @@ function describeUnreachable(
     severity: running ? 'warning' : 'error',
     subject: endpoint,
     problem: isTls ? 'TLS failed' : 'unreachable',
-    detail: `${running ? 'The member runs, but calls from here fail. ' : ''}${describeError(error)}`,
+    detail: `${running ? 'Its peers report no problem, but calls from here fail. ' : ''}${describeError(error)}`,
     remedy: isTls
       ? 'Check the scheme of the endpoint, --cacert, --cert and --key.'
       : 'Check that this is the client URL of a running member, and the network to it.',
@@ -155,14 +155,15 @@ export function* checkMembers(survey: Survey): Iterable<Outcome> {
 }
 
 /**
- * A member that does not respond here is up as long as a member with a leader is connected to it.
- * Without a leader, that may only mean that the connection has not timed out yet.
+ * A member that does not respond here is up if all members with a leader are connected to it. The
+ * others count only if there is no leader, and their connections may just not have timed out yet.
  */
 function findState(member: SurveyedMember, { members }: Survey): 'up' | 'down' | 'unknown' {
-  const connected = members.filter((other) => isConnected(other, member))
-  if (member.hasResponded || connected.some(({ hasLeader }) => hasLeader)) return 'up'
-  const isMissed = members.some((other) => isConnected(other, member) === false)
-  return isMissed && connected.length === 0 ? 'down' : 'unknown'
+  if (member.hasResponded) return 'up'
+  const led = members.filter(({ hasLeader }) => hasLeader)
+  const views = (led.length > 0 ? led : members).map((other) => isConnected(other, member))
+  if (views.includes(false)) return 'down'
+  return led.length > 0 && views.includes(true) ? 'up' : 'unknown'
 }
 
 /** Undefined if `from` has not reported it. etcd lists only peers that it has been connected to. */

@@ -9,6 +9,7 @@ import { checkCluster } from '../../../recipes/inspect/checks/cluster-checks.js'
 import {
   CLUSTER_CHECKS,
   createReport,
+  type Finding,
   type Outcome,
   RECIPE_CHECKS,
 } from '../../../recipes/inspect/checks/report.js'
@@ -83,7 +84,12 @@ async function runChecks(
   ]
 }
 
-/** Asks a second time if the first result may only show an election. */
+/** The peers of a member notice its end up to 2 s later than this command. */
+function isRunningButLost({ check, severity }: Finding): boolean {
+  return check === 'connection' && severity === 'warning'
+}
+
+/** Asks a second time if the first result may only show an election, or a member that has just ended. */
 async function surveyUntilSettled(connector: Connector, endpoints: string[]): Promise<Survey> {
   // Each endpoint has a client of its own, so that one that fails does not affect the others.
   const findClient = (endpoint: string) => {
@@ -99,7 +105,8 @@ async function surveyUntilSettled(connector: Connector, endpoints: string[]): Pr
   const settledAtMs = nodeClock.now() + SETTLE_MS
   const first = await ask()
   const mayPass = checkCluster(first, nodeClock.wall()).some(
-    (one) => 'problem' in one && ['quorum', 'members'].includes(one.check),
+    (one) =>
+      'severity' in one && (['quorum', 'members'].includes(one.check) || isRunningButLost(one)),
   )
   if (!mayPass || nodeClock.now() > settledAtMs) return first
   await sleep(nodeClock, settledAtMs - nodeClock.now())
