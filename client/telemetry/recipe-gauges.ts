@@ -97,9 +97,11 @@ export class RecipeGauges {
     if (reading !== undefined) this.#addQueue(readings, this.#labels.ofQueue(source.name), reading)
   }
 
-  #addQueue(readings: Readings, labels: Attributes, { depth, ready, ageMs }: QueueReading): void {
+  #addQueue(readings: Readings, labels: Attributes, reading: QueueReading): void {
+    const { depth, ready, ageMs, dead } = reading
     readings.add(this.#gauges.queueDepth, labels, depth)
     readings.add(this.#gauges.queueReady, labels, ready)
+    readings.add(this.#gauges.queueDead, labels, dead)
     if (ageMs !== undefined) readings.raise(this.#gauges.queueAge, labels, ageMs / 1000)
   }
 
@@ -118,6 +120,7 @@ function createGauges(meter: Meter) {
     overdue: gauge('job.overdue', 's', 'Time for which a due run has not started.'),
     queueDepth: gauge('queue.depth', '{item}', 'Ready, delayed and claimed items.'),
     queueReady: gauge('queue.ready', '{item}', 'Items that wait for a consumer.'),
+    queueDead: gauge('queue.dead', '{item}', 'Dead letters.'),
     queueAge: gauge('queue.age', 's', 'Time for which the oldest ready item has waited.'),
   }
 }

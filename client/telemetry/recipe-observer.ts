@@ -62,6 +62,8 @@ export interface QueueReading {
   readonly ready?: number
   /** How long the oldest ready item has been waiting; 0 without one. */
   readonly ageMs?: number
+  /** Dead letters. */
+  readonly dead?: number
 }
 
 /** A recipe whose state is read when metrics are collected. */

@@ -37,3 +37,28 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has held a lock for 10 minutes"
           description: Find the lock with "conclave locks". Restart the process if it hangs or has forgotten to release the lock.
+
+      # The first failure of a process starts a series, which increase() does not count.
+      - alert: ConclaveJobFailing
+        expr: >-
+          sum by (conclave_job_group, conclave_job_handler) (
+            increase({__name__=~"conclave_job_run_duration(_seconds)?_count", conclave_outcome=~"failure|timeout"}[15m]) > 0
+            or ({__name__=~"conclave_job_run_duration(_seconds)?_count", conclave_outcome=~"failure|timeout"}
+              unless {__name__=~"conclave_job_run_duration(_seconds)?_count"} offset 15m))
+          unless sum by (conclave_job_group, conclave_job_handler) (
+            increase({__name__=~"conclave_job_run_duration(_seconds)?_count", conclave_outcome="success"}[15m]) > 0
+            or ({__name__=~"conclave_job_run_duration(_seconds)?_count", conclave_outcome="success"}
+              unless {__name__=~"conclave_job_run_duration(_seconds)?_count"} offset 15m))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The job {{ $labels.conclave_job_handler }} of {{ $labels.conclave_job_group }} has failed, and has not succeeded since"
+          description: Read the error with "conclave cron history", fix the cause, and trigger the job again.
+
+      - alert: ConclaveDeadLetters
+        expr: max by (conclave_queue_name) (conclave_queue_dead) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The queue {{ $labels.conclave_queue_name }} has dead letters"
+          description: Read their errors with "conclave queue dead --by-error", fix the cause, and requeue or purge them.

@@ -111,12 +111,24 @@ const INPUTS: Record<string, Input[]> = {
   ],
 }
 
+const runs = (instance: string, handler: string, outcome: string) =>
+  `conclave_job_run_duration_seconds_count{instance="${instance}",conclave_job_handler="${handler}",conclave_outcome="${outcome}"}`
+
 const RECIPE_INPUTS: Record<string, Input[]> = {
   ConclaveJobLate: [['conclave_job_overdue_seconds{}', '0x16 60+60x3', '0x10 60+60x9']],
   // A long queue that shrinks is good.
   ConclaveQueueGrowing: [['conclave_queue_depth{}', '9000-10x30', '200+10x30']],
   ConclaveQueueStalled: [['conclave_queue_age_seconds{}', '60x20', '0+60x20']],
   ConclaveLockHeldTooLong: [['conclave_lock_held_age_seconds{}', '0+60x9 0+60x10', '0+60x20']],
+  ConclaveJobFailing: [
+    // A rare job fails for the first time. In the good case, its retry succeeds on another instance.
+    [runs('a', 'rare', 'failure'), '_x10 1x10', '_x10 1x10'],
+    [runs('b', 'rare', 'success'), '1x11 2x8', '1x20'],
+    // A frequent job has one timeout among its successes.
+    [runs('a', 'frequent', 'timeout'), '3x10 4x9', '3x20'],
+    [runs('a', 'frequent', 'success'), '1+1x20', '1+1x20'],
+  ],
+  ConclaveDeadLetters: [['conclave_queue_dead{}', '2x10 0x9', '0x10 1x9']],
 }
 
 /** @param unit the suffix of times, which the Prometheus exporter for Node does not add. */
@@ -124,7 +136,9 @@ function createRuleTest(alert: string, isBad: boolean, unit = '_seconds') {
   return {
     interval: '1m',
     input_series: (INPUTS[alert] ?? RECIPE_INPUTS[alert]!).map(([series, good, bad]) => ({
-      series: series.replace('_seconds{', `${unit}{`).replace('{', '{job="conclave-staging",'),
+      series: series
+        .replace(/_seconds(?=(_count)?\{)/, unit)
+        .replace('{', '{job="conclave-staging",'),
       values: isBad ? bad : good,
     })),
     promql_expr_test: [
@@ -140,7 +154,7 @@ function createRuleTest(alert: string, isBad: boolean, unit = '_seconds') {
 test('every alert has inputs here and a row in the documentation', () => {
   expect(Object.keys(INPUTS)).toEqual(RULES.map(({ alert }) => alert))
   const page = readFileSync('docs/deployment/prometheus.md', 'utf8')
-  const rows = [...page.matchAll(/^\| `(\w+)` \|.*\| (\d+) min \| (\w+) \|$/gm)]
+  const rows = [...page.matchAll(/^\| `(\w+)` \|.*\| (\d+) \| (\w+) \|$/gm)]
   expect(rows.map(([, alert, minutes, severity]) => [alert, `${minutes}m`, severity])).toEqual(
     RULES.map((rule) => [rule.alert, rule.for, rule.labels.severity]),
   )
