@@ -160,7 +160,7 @@ test('a queue shows its depth without a consumer, and its age with one', async (
     [await gauge('queue.depth'), await gauge('queue.ready'), await gauge('queue.age')].flat()
   expect(await read()).toEqual([3, 1, 22])
   await sim.run(9_000)
-  expect(await read()).toEqual([1, 0, 0])
+  expect([await read(), await gauge('queue.dead')]).toEqual([[1, 0, 0], [1]])
   expect(recorded('queue.wait.duration')).toEqual(['20', '25'])
   expect(recorded('queue.handler.duration')).toEqual(['5 success', '5 failure'])
   expectParent('child', 'conclave.queue.handler')
@@ -184,12 +184,14 @@ test('the alerts use only metrics and labels that are emitted', async () => {
   const { app } = sim.createInstance('a')
   await sim.settle(app.lock('x'))
   await sim.settle(app.schedule('invoices', '@daily', never))
+  await sim.settle(app.schedule('tick', '* * * * * *', () => {}))
   app.queue('mails').consume(never)
-  await sim.run(1_500)
+  await sim.run(2_500)
   // How OpenTelemetry's exporters translate names for Prometheus. Some also add the unit.
   const translate = (name: string) => name.replaceAll('.', '_')
+  const runs = telemetry.recorded('conclave.job.run.duration')
   const labelsByMetric = new Map(
-    (await sim.settle(telemetry.collect())).map(({ name, unit, attributes = {} }) => [
+    [...(await sim.settle(telemetry.collect())), ...runs].map(({ name, unit, attributes = {} }) => [
       translate(name),
       [
         translate(name) + (unit === 's' ? '_seconds' : ''),

@@ -26,7 +26,8 @@ export async function measureQueue(client: Keyspace, keys: QueueKeys): Promise<Q
         .commit(METRIC_REQUEST)
     ).responses
   const folders = [keys.all('v2/ready'), keys.all('v2/turn')]
-  const responses = await read([
+  const [dead, ...responses] = await read([
+    op.get(keys.all('dead'), { countOnly: true }),
     ...folders.map((range) => op.get(range, { limit: 1 })),
     ...createLengthOps(keys),
   ])
@@ -41,7 +42,8 @@ export async function measureQueue(client: Keyspace, keys: QueueKeys): Promise<Q
       item = parseItem(keys, getFirstKeyValue((await read([op.get(lower, { limit: 1 })]))[0]))
     }
   }
-  return { depth: sumCounts(responses.slice(folders.length)), ready: sumCounts(firsts), ageMs }
+  const depth = sumCounts(responses.slice(folders.length))
+  return { depth, ready: sumCounts(firsts), ageMs, dead: sumCounts([dead!]) }
 }
 
 /** Returns how long an item has been ready, by wall clocks. Undefined if it has no such time. */
