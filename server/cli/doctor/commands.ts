@@ -2,8 +2,7 @@
 
 import type { Command } from 'commander'
 import type { Runner } from '../commands/client-commands.js'
-import { valueFlag } from '../flags/flag-builders.js'
-import { parseEndpoints as parseList } from '../flags/flag-values.js'
+import { listFlag, prefixFlag } from '../flags/flag-builders.js'
 import type { DoctorFlags } from './doctor-command.js'
 
 const HELP = `
@@ -38,12 +37,8 @@ export function addDoctorCommand(program: Command, run: Runner): void {
     .usage('[options]')
     .description('Say what is wrong with a cluster, and what to do')
     .argument('[words...]')
-    .addOption(valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'))
-    .option(
-      '--skip <checks>',
-      'Comma-separated checks to report as not checked',
-      (text, earlier: string[] = []) => [...earlier, ...parseList(text)],
-    )
+    .addOption(prefixFlag())
+    .addOption(listFlag('skip', 'checks', 'Comma-separated checks to report as not checked'))
     .addHelpText('after', HELP)
     .action(
       run<DoctorFlags>(async (context, words, flags) =>

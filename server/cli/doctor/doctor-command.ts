@@ -38,7 +38,7 @@ const SETTLE_MS = 2_000
 export async function doctorCommand(
   context: CliContext,
   words: readonly string[],
-  { prefix: rawPrefix, skip = [] }: DoctorFlags,
+  { prefix, skip = [] }: DoctorFlags,
 ): Promise<number> {
   const { options } = context
   if (words.length > 0) throw badArguments('doctor takes no arguments: use --endpoints')
@@ -46,7 +46,6 @@ export async function doctorCommand(
   const unknown = skip.find((name) => !CHECKS.some((check) => check === name))
   if (unknown !== undefined)
     throw badArguments(`--skip has no check '${escapeText(unknown)}': use ${CHECKS.join(', ')}`)
-  const prefix = rawPrefix.replace(/(?<=.)\/+$/, '')
   checkName(prefix, '--prefix')
 
   const connector = new Connector(options)

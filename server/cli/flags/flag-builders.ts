@@ -1,8 +1,8 @@
-/** Creates the flags of the load tools and the proxies. */
+/** Creates the kinds of flags that several commands have. */
 
 import { Option } from 'commander'
 import { GoSyntaxError, parseCount, parseDurationMs } from '../../config/go-values.js'
-import { createFlagParser } from './flag-values.js'
+import { createFlagParser, parseEndpoints } from './flag-values.js'
 
 /** Upper bound on the requests or events of a run. The latency of each is kept in memory. */
 export const SAMPLES_MAX = 50_000_000
@@ -50,4 +50,23 @@ export function valueFlag(
   return new Option(`--${name} <${placeholder}>`, text)
     .argParser(createFlagParser(name, parse))
     .default(parse(initial), initial)
+}
+
+/** Creates a flag for a comma-separated list, which may be repeated. */
+export function listFlag(name: string, placeholder: string, text: string): Option {
+  const parse = createFlagParser(name, (text) => {
+    const items = parseEndpoints(text)
+    if (items.length === 0) throw new GoSyntaxError('must not be empty')
+    return items
+  })
+  return new Option(`--${name} <${placeholder}>`, text).argParser(
+    (text, earlier: string[] | undefined) => [...(earlier ?? []), ...parse(text)],
+  )
+}
+
+/** Creates `--prefix` for the Coordinators' keys. Its value has no final slash. */
+export function prefixFlag(): Option {
+  return valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave', (text) =>
+    text.replace(/(?<=.)\/+$/, ''),
+  )
 }

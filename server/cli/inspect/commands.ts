@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { Action } from '../cli-context.js'
 import type { Runner } from '../commands/client-commands.js'
 import { AT_FLAG_HELP } from '../flags/at-flag.js'
-import { countFlag, valueFlag } from '../flags/flag-builders.js'
+import { countFlag, prefixFlag } from '../flags/flag-builders.js'
 import { addExportFlags, addRegisterCommand } from '../registry/commands.js'
 import type { InspectAction, InspectFlags } from './inspection.js'
 
@@ -26,10 +26,7 @@ export function addInspectCommands(program: Command, run: Runner): void {
       .argument('[words...]')
       .action(run(action))
   }
-  const add: typeof addPlain = (...command) =>
-    addPlain(...command).addOption(
-      valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'),
-    )
+  const add: typeof addPlain = (...command) => addPlain(...command).addOption(prefixFlag())
   const addView: typeof add = (...command) =>
     add(...command)
       .option('--at <time>', AT_FLAG_HELP)

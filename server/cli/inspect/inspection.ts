@@ -102,7 +102,7 @@ export class Inspection {
     readonly args: readonly string[],
     readonly flags: InspectFlags,
   ) {
-    const prefix = (flags.prefix ?? DEFAULT_PREFIX).replace(/(?<=.)\/+$/, '')
+    const prefix = flags.prefix ?? DEFAULT_PREFIX
     this.inspector = new Inspector(context.client, { prefix })
   }
 

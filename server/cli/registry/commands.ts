@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander'
 import { GoSyntaxError } from '../../config/go-values.js'
 import { badArguments } from '../cli-error.js'
 import type { Runner } from '../commands/client-commands.js'
-import { countFlag, durationFlag, valueFlag } from '../flags/flag-builders.js'
+import { countFlag, durationFlag, prefixFlag, valueFlag } from '../flags/flag-builders.js'
 import { createFlagParser } from '../flags/flag-values.js'
 
 /** The flags of `register`. Durations are in milliseconds. */
@@ -72,7 +72,7 @@ export function addRegisterCommand(program: Command, run: Runner): void {
     .addOption(durationFlag('health-interval', 'Pause between checks', '2s'))
     .addOption(durationFlag('health-timeout', 'Time limit for a check', '1s'))
     .addOption(durationFlag('drain', 'Time for clients to notice a shutdown', '5s'))
-    .addOption(valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'))
+    .addOption(prefixFlag())
     .action(
       run<RegisterFlags>(async (...call) =>
         (await import('./register-command.js')).registerCommand(...call),

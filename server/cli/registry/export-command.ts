@@ -9,7 +9,7 @@ import { createShutdownSignal } from '../interruption.js'
 import type { ExportFlags } from './commands.js'
 import { createCoreDnsFormat, createTraefikFormat } from './formats.js'
 import { PrometheusExport } from './prometheus-export.js'
-import { createLoggingClient, toRegistryPrefix, trimPrefix } from './registry-client.js'
+import { createLoggingClient, toRegistryPrefix } from './registry-client.js'
 import { RegistryView } from './registry-view.js'
 import { StoreExport } from './store-export.js'
 
@@ -46,7 +46,7 @@ export async function exportServices(
       : [createCoreDnsFormat(coredns, flags.corednsPath, flags.corednsTtl)]),
     ...(traefik ? [createTraefikFormat(flags.traefikRootKey)] : []),
   ]
-  const locks = `${trimPrefix(prefix)}/exports/`
+  const locks = `${prefix}/exports/`
   const parts = [
     view,
     ...formats.map((format) => new StoreExport(view, format, sessions, locks)),

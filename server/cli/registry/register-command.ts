@@ -26,7 +26,6 @@ import {
   explainRefusal,
   isRefusal,
   toRegistryPrefix,
-  trimPrefix,
 } from './registry-client.js'
 
 /** Longest pause between checks until the first one passes, in milliseconds. */
@@ -101,7 +100,7 @@ function readFlags(flags: RegisterFlags): { instance: Instance; check: HealthChe
     throw badArguments(`--health-path must start with '/', such as /healthz, not '${path}'`)
   try {
     const id = flags.instance ?? createInstanceName()
-    checkCoordinatorOptions({ service, instance: id, prefix: trimPrefix(flags.prefix) })
+    checkCoordinatorOptions({ service, instance: id, prefix: flags.prefix })
     const { address = 'localhost', serviceVersion: version = '', metadata = {} } = flags
     const fields = { name: service, address, port, protocol, version, weight, metadata }
     return {

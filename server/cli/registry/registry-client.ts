@@ -15,14 +15,9 @@ export function createLoggingClient(context: CliContext): Client {
   return createClient(context.options, context.options.endpoints, { log })
 }
 
-/** Returns the value of `--prefix` without final slashes. */
-export function trimPrefix(prefix: string): string {
-  return prefix.replace(/(?<=.)\/+$/, '')
-}
-
 /** Returns the prefix of the Coordinators' registry, without a final slash. */
 export function toRegistryPrefix(prefix: string): string {
-  return new CoordinatorKeys(trimPrefix(prefix)).services
+  return new CoordinatorKeys(prefix).services
 }
 
 /** Whether the cluster has refused the user's login or permissions. */

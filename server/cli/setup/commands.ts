@@ -1,10 +1,8 @@
 /** Names, flags and help texts of the commands that set up a secured cluster. */
 
-import { type Command, Option } from 'commander'
-import { GoSyntaxError } from '../../config/go-values.js'
+import type { Command } from 'commander'
 import type { Runner } from '../commands/client-commands.js'
-import { countFlag, valueFlag } from '../flags/flag-builders.js'
-import { createFlagParser, parseEndpoints } from '../flags/flag-values.js'
+import { countFlag, listFlag, prefixFlag, valueFlag } from '../flags/flag-builders.js'
 import type { CredentialsFlags } from './credentials.js'
 import type { InitFlags } from './init.js'
 import type { RenewFlags } from './renew.js'
@@ -48,7 +46,7 @@ export function addSetupCommands(program: Command, run: Runner): void {
     .addOption(listFlag('write', 'prefixes', 'Allow reading and writing them'))
     .option('--viewer', 'Allow reading the keys of all services, and nothing else')
     .option('--revoke', 'Take away what the other options name; without any, delete the user')
-    .addOption(valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'))
+    .addOption(prefixFlag())
     .option('--mount-path <path>', "Where the service's machine will have the files")
   credentials.action(
     run<CredentialsFlags>(
@@ -70,17 +68,5 @@ export function addSetupCommands(program: Command, run: Runner): void {
     .helpCommand(false)
   add(certs, 'renew', '[options]', 'Renew all certificates, and keep their keys').action(
     run<RenewFlags>(async (...call) => (await import('./renew.js')).renew(...call), OFFLINE),
-  )
-}
-
-/** Creates a flag for a comma-separated list, which may be repeated. */
-function listFlag(name: string, placeholder: string, text: string): Option {
-  const parse = createFlagParser(name, (text) => {
-    const items = parseEndpoints(text)
-    if (items.length === 0) throw new GoSyntaxError('must not be empty')
-    return items
-  })
-  return new Option(`--${name} <${placeholder}>`, text).argParser(
-    (text, earlier: string[] | undefined) => [...(earlier ?? []), ...parse(text)],
   )
 }

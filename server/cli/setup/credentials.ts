@@ -52,10 +52,9 @@ interface Call {
 export async function credentials(
   context: CliContext,
   words: readonly string[],
-  given: CredentialsFlags,
+  flags: CredentialsFlags,
   isGiven: (flag: string) => boolean,
 ): Promise<number> {
-  const flags = { ...given, prefix: given.prefix.replace(/(?<=.)\/+$/, '') }
   const name = parseName(words)
   checkName(flags.prefix, '--prefix')
   const grants = listFlagGrants(flags)

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { GoSyntaxError } from '../../config/go-values.js'
 import type { Runner } from '../commands/client-commands.js'
 import { addDoctorCommand } from '../doctor/commands.js'
-import { valueFlag } from '../flags/flag-builders.js'
+import { prefixFlag, valueFlag } from '../flags/flag-builders.js'
 import { parseEndpoints } from '../flags/flag-values.js'
 import type { UiFlags } from './ui-command.js'
 
@@ -28,7 +28,7 @@ export function addUiCommand(program: Command, run: Runner): void {
     .argument('[words...]')
     .addOption(valueFlag('listen', 'host:port', 'Address to listen on', listen, parseListenAddress))
     .option('--read-only', 'Refuse all actions')
-    .addOption(valueFlag('prefix', 'prefix', "Prefix of the Coordinators' keys", 'conclave'))
+    .addOption(prefixFlag())
     .option(
       '--allow-host <names>',
       'Host names under which browsers reach it, besides localhost',

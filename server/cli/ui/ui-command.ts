@@ -48,7 +48,7 @@ export async function uiCommand(context: CliContext, words: readonly string[], f
         login: connectAs,
         requireLogin,
         readOnly: flags.readOnly,
-        prefix: flags.prefix.replace(/(?<=.)\/+$/, ''),
+        prefix: flags.prefix,
         hosts: [...(flags.allowHost ?? []), ...(isIP(host) ? [] : [host])],
       },
       { host: address, port },
