@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { initCluster } from '../support/cluster-folder.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
-import { describeWithTools } from '../support/skip.js'
+import { describeWithTools, LINUX, testWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { findCommand } from '../support/tools/find-tool.js'
 import { LocalMachine, parseVariables } from './local-machine.js'
@@ -54,18 +54,22 @@ test('the unit may write to the folder for backups that init sets', () => {
   expect(settings).toContain(`\nETCD_BACKUP_DIR=${unit['ReadWritePaths']!.replace(/^-/, '')}\n`)
 })
 
-test('the command keeps its keys in the state directory across a crash, and stops with 0', async () => {
-  machine.start(unit['ExecStart']!.split(' '), {
-    ...parseVariables(unit['Environment']!.split(' ')),
-    ...readSettings('conclave.env'),
-  })
-  await machine.waitUntilReady()
-  await machine.withClient(({ kv }) => kv.put('a', 'kept'))
-  expect(machine.member.stderr).not.toMatch(/unrecognized|no effect/)
-  await machine.member.end('SIGKILL')
-  expect(readdirSync(join(machine.root, 'var/lib', unit['StateDirectory']!))).toEqual(['data'])
-  machine.member.start()
-  await machine.waitUntilReady()
-  expect((await machine.withClient(({ kv }) => kv.get('a')))?.text()).toBe('kept')
-  expect(await machine.member.end('SIGTERM')).toBe(0)
-})
+testWithTools(
+  LINUX,
+  'the command keeps its keys in the state directory across a crash, and stops with 0',
+  async () => {
+    machine.start(unit['ExecStart']!.split(' '), {
+      ...parseVariables(unit['Environment']!.split(' ')),
+      ...readSettings('conclave.env'),
+    })
+    await machine.waitUntilReady()
+    await machine.withClient(({ kv }) => kv.put('a', 'kept'))
+    expect(machine.member.stderr).not.toMatch(/unrecognized|no effect/)
+    await machine.member.end('SIGKILL')
+    expect(readdirSync(join(machine.root, 'var/lib', unit['StateDirectory']!))).toEqual(['data'])
+    machine.member.start()
+    await machine.waitUntilReady()
+    expect((await machine.withClient(({ kv }) => kv.get('a')))?.text()).toBe('kept')
+    expect(await machine.member.end('SIGTERM')).toBe(0)
+  },
+)

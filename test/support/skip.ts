@@ -8,6 +8,15 @@ export type Tools = Readonly<Record<string, unknown>>
 /** For tests that install packages from the npm registry. They run only with `CI=true`. */
 export const REGISTRY: Tools = { 'the npm registry and CI=true': process.env['CI'] === 'true' }
 
+/** Whether the system has file modes, signals, Unix sockets and `/bin/sh`. Windows does not. */
+export const IS_POSIX = process.platform !== 'win32'
+
+/** For tests of behavior that does not exist on Windows. */
+export const POSIX: Tools = { 'a POSIX system': IS_POSIX }
+
+/** For tests of behavior that depends on `/proc`. */
+export const LINUX: Tools = { Linux: process.platform === 'linux' }
+
 /** Declares a group of tests. If a tool is missing, declares one skipped test instead. */
 export function describeWithTools(tools: Tools, title: string, declare: () => void): void {
   if (!skipIfMissing(tools, title)) describe(title, declare)
