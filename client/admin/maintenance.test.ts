@@ -10,6 +10,7 @@ import {
   flushPromises,
   MemberStream,
 } from '../../test/support/client/fake-members.js'
+import { IS_POSIX } from '../../test/support/skip.js'
 import { type Route, streaming, unary } from '../host/service.js'
 import type {
   AlarmRequest,
@@ -202,7 +203,7 @@ describe('a saved snapshot', () => {
     expect(saved).toEqual({ bytes: whole.length, version: '' })
     expect(progress).toEqual([500, 1000, 1032])
     expect(readFileSync(path).equals(whole)).toBe(true)
-    expect(statSync(path).mode & 0o777).toBe(0o600)
+    if (IS_POSIX) expect(statSync(path).mode & 0o777).toBe(0o600)
     expect(readdirSync(directory)).toEqual(['backup.db'])
     client.close()
   })

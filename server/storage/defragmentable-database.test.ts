@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { nodeClock } from '../../client/host/clock-node.js'
 import { SeededRandom } from '../../test/support/random.js'
+import { IS_POSIX, POSIX, testWithTools } from '../../test/support/skip.js'
 import type { DatabaseReader, Databases, DatabaseWrite } from '../host/database/database.js'
 import { LmdbDatabases } from '../host/database/lmdb.js'
 import { MemoryDatabases } from '../host/database/memory.js'
@@ -90,9 +91,9 @@ type Step = <T>(name: string, call: () => Promise<T>) => Promise<T>
 /** Passes each call that a defragmentation makes for its copy through `step`. */
 function withSteps(inner: Databases, step: Step): Databases {
   return {
-    async open(at, tables) {
+    async open(at, tables, replaces) {
       if (at === path) return inner.open(at, tables)
-      const database = await step('open', () => inner.open(at, tables))
+      const database = await step('open', () => inner.open(at, tables, replaces))
       const write = database.write.bind(database)
       database.write = (batch) => step('write', () => write(batch))
       return database
@@ -173,12 +174,13 @@ test('the file shrinks, and values that were read from the old one stay valid', 
   expect(statSync(path).size).toBeGreaterThan(4e6)
   await database.defragment()
   expect(statSync(path).size).toBeLessThan(1e6)
-  expect(readdirSync(directory).sort()).toEqual(['db', 'db-lock'])
+  // On Windows, the copy keeps its own name until it is closed.
+  if (IS_POSIX) expect(readdirSync(directory).sort()).toEqual(['db', 'db-lock'])
   for (const bytes of read) expect(value.equals(bytes)).toBe(true)
   await database.close()
 })
 
-test.each(['hard link', 'snapshot'])('a large old file stays whole for a %s', async (user) => {
+async function expectOldFileStaysWhole(user: 'hard link' | 'snapshot'): Promise<void> {
   const database = await open(new LmdbDatabases())
   const value = Buffer.alloc(20e6, 7)
   await database.write([{ table: 'kv', key: 'a', value }])
@@ -189,7 +191,13 @@ test.each(['hard link', 'snapshot'])('a large old file stays whole for a %s', as
   expect(value.equals(old.get('kv', 'a')!)).toBe(true)
   await old.close()
   await database.close()
-})
+}
+
+test('a large old file stays whole for a snapshot', () => expectOldFileStaysWhole('snapshot'))
+
+testWithTools(POSIX, 'a large old file stays whole for a hard link', () =>
+  expectOldFileStaysWhole('hard link'),
+)
 
 test('stops before the disk is full, and removes the copy', async () => {
   const databases = new LmdbDatabases()

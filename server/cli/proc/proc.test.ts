@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { createProcSession } from '../../../test/support/processes/proc-session.js'
+import { POSIX, testWithTools } from '../../../test/support/skip.js'
 import { applyEnvFile } from './env-file.js'
 import { loadProcesses } from './load-processes.js'
 import { readProcOptions } from './proc-options.js'
@@ -39,8 +40,6 @@ test.each([
   ['-p x check', {}, "-p must be a number from 0 to 65535, not 'x'"],
   ['-x check', {}, 'not defined: -x'],
   ['---f check', {}, 'bad flag syntax: ---f'],
-  ['start -- -x', {}, 'unknown proc: -x'],
-  ['start c', {}, 'unknown proc: c'],
   ['run stop', {}, 'needs the name of a process'],
 ])("'%s' with %j fails: %s", async (line, files, message) => {
   const { proc } = await createProcSession({ Procfile: 'a: x\nb: y', ...files })
@@ -48,6 +47,18 @@ test.each([
   expect(stderr).toContain(message)
   expect(stderr).not.toContain('secret')
   expect(code).toBe(1)
+})
+
+testWithTools(POSIX, 'start fails for an unknown name, also after --', async () => {
+  const { proc } = await createProcSession({ Procfile: 'a: x' })
+  for (const [line, name] of [
+    ['start c', 'c'],
+    ['start -- -x', '-x'],
+  ] as const)
+    expect(await proc(line)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`unknown proc: ${name}`),
+    })
 })
 
 test('a command can be continued at any space', () => {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
+import { IS_POSIX } from '../../../test/support/skip.js'
 import type { DatabaseReader, Databases, DatabaseWrite, KeyRange } from './database.js'
 import { LmdbDatabases } from './lmdb.js'
 import { MemoryDatabases } from './memory.js'
@@ -318,7 +319,8 @@ test('LMDB creates files with mode 0600, and no temporary files remain', async (
   const database = await new LmdbDatabases().open(path, TABLES)
   const names = readdirSync(directory).filter((name) => name.startsWith(`${count}.`))
   expect(names.sort()).toEqual([`${count}.db`, `${count}.db-lock`])
-  for (const name of names) expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600)
+  if (IS_POSIX)
+    for (const name of names) expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600)
   await database.close()
 })
 

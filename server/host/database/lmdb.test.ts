@@ -10,17 +10,14 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { afterAll, describe, expect, test } from '@jest/globals'
 import { LmdbDatabases } from './lmdb.js'
 import { checkDatabase } from './lmdb-check.js'
 
 const databases = new LmdbDatabases()
-let directory = ''
+const directory = mkdtempSync(join(tmpdir(), 'lmdb-'))
 let count = 0
 const newPath = () => join(directory, `${++count}.db`)
-beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'lmdb-'))
-})
 afterAll(() => rmSync(directory, { recursive: true }))
 
 const entry = (n: number, size: number) => ({
@@ -37,6 +34,9 @@ async function createDatabase(entries: number, size = 700): Promise<string> {
   return path
 }
 
+/** LMDB takes the page size of the system: 16 KiB on Apple's processors, and mostly 4 KiB elsewhere. */
+const PAGE = readFileSync(await createDatabase(0)).readUInt32LE(48)
+
 describe('a database file is rejected if it is', () => {
   const expectDamaged = async (path: string) => {
     const opening = databases.open(path, ['a', 'b'])
@@ -45,24 +45,24 @@ describe('a database file is rejected if it is', () => {
     await expect(opening).rejects.toThrow('join the cluster again, or restore a backup')
   }
 
-  test.each([0, 24, 28, 4096, 4096 + 24])('damaged from offset %i on', async (from) => {
+  test.each([0, 24, 28, PAGE, PAGE + 24])('damaged from offset %i on', async (from) => {
     const path = await createDatabase(100)
     const content = readFileSync(path)
-    writeFileSync(path, content.fill(0x5a, from, from + 4096))
+    writeFileSync(path, content.fill(0x5a, from, from + PAGE))
     await expectDamaged(path)
   })
 
   test.each([0, 0x5a])('filled with %i after its second page', async (byte) => {
     const path = await createDatabase(100)
-    writeFileSync(path, readFileSync(path).fill(byte, 8192))
+    writeFileSync(path, readFileSync(path).fill(byte, 2 * PAGE))
     await expectDamaged(path)
   })
 
   test('damaged below its root pages, once it is read or checked thoroughly', async () => {
     const path = await createDatabase(300)
     const content = readFileSync(path)
-    for (let at = 0; at < content.length; at += 4096) {
-      const page = content.subarray(at, at + 4096)
+    for (let at = 0; at < content.length; at += PAGE) {
+      const page = content.subarray(at, at + PAGE)
       if (page.includes(Buffer.alloc(700, 150))) page.fill(0)
     }
     writeFileSync(path, content)
@@ -72,11 +72,14 @@ describe('a database file is rejected if it is', () => {
     await database.close()
   })
 
-  test.each([0, 100, 4096, 5000, 8192, 20_000, 65_536])('truncated to %i bytes', async (length) => {
-    const path = await createDatabase(300)
-    truncateSync(path, length)
-    await expectDamaged(path)
-  })
+  test.each([0, 100, PAGE, PAGE + 904, 2 * PAGE, 5 * PAGE - 480, 65_536])(
+    'truncated to %i bytes',
+    async (length) => {
+      const path = await createDatabase(300)
+      truncateSync(path, length)
+      await expectDamaged(path)
+    },
+  )
 
   test('truncated within a large value, while its root pages are intact', async () => {
     const path = await createDatabase(20)
@@ -134,9 +137,9 @@ describe('a database file can be opened', () => {
     await filled.close()
     const content = readFileSync(path)
     // Makes both meta pages count ten more pages, as if a commit had allocated and freed them.
-    for (const page of [0, 4096]) {
+    for (const page of [0, PAGE]) {
       const at = page + 144
-      content.writeBigUInt64LE(BigInt(content.length / 4096 + 9), at)
+      content.writeBigUInt64LE(BigInt(content.length / PAGE + 9), at)
     }
     writeFileSync(path, content)
     const database = await databases.open(path, ['a', 'b'])

@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { transform } from '@swc/core'
-import { testWithTools } from '../../../test/support/skip.js'
+import { LINUX, POSIX, testWithTools } from '../../../test/support/skip.js'
 import { LmdbDatabases } from '../database/lmdb.js'
 import { NodeDisk } from './node.js'
 
@@ -60,12 +60,12 @@ beforeAll(async () => {
   await install('server/host/disk/node')
   await writeFile(join(installed, 'package.json'), '{"type":"module"}')
   await writeFile(program, STARTER)
-  await symlink(resolve('node_modules'), join(installed, 'node_modules'))
+  await symlink(resolve('node_modules'), join(installed, 'node_modules'), 'junction')
 })
 afterEach(() => {
   for (const child of children.splice(0)) child.kill('SIGKILL')
 })
-afterAll(() => rm(root, { recursive: true }))
+afterAll(() => rm(root, { recursive: true, maxRetries: 5 }))
 
 /** Compiles a module and its imports. */
 async function install(module: string, done = new Set<string>()): Promise<void> {
@@ -106,7 +106,7 @@ async function start(
   children.push(child)
   const output = await new Promise<string>((resolve, reject) => {
     child.stdout!.once('data', (text) => resolve(String(text)))
-    child.once('exit', (code) => reject(new Error(`the program ended with ${code}`)))
+    child.once('close', (code) => reject(new Error(`the program ended with ${code}`)))
   })
   return { child, output: output.trim() }
 }
@@ -161,7 +161,7 @@ describe('the lock of a directory', () => {
     expect((await start(directory, { inContainer: true })).output).toBe('held')
   })
 
-  test('excludes older servers, and is excluded by them', async () => {
+  testWithTools(LINUX, 'excludes older servers, and is excluded by them', async () => {
     const directory = await newDirectory()
     const old = await start(directory, { version: 'older' })
     expect(old.output).toBe('held')
@@ -171,15 +171,19 @@ describe('the lock of a directory', () => {
     expect((await start(directory, { version: 'older' })).output).toContain(`process ${child.pid} `)
   })
 
-  test('detects an older server in another container by its open database', async () => {
-    const directory = await newDirectory()
-    await mkdir(join(directory, 'member'))
-    const databases = new LmdbDatabases()
-    const database = await databases.open(join(directory, 'member', 'db'), ['table'])
-    expect((await start(directory)).output).toContain('ELOCKED: a process in another container')
-    await database.close()
-    expect((await start(directory)).output).toBe('held')
-  })
+  testWithTools(
+    LINUX,
+    'detects an older server in another container by its open database',
+    async () => {
+      const directory = await newDirectory()
+      await mkdir(join(directory, 'member'))
+      const databases = new LmdbDatabases()
+      const database = await databases.open(join(directory, 'member', 'db'), ['table'])
+      expect((await start(directory)).output).toContain('ELOCKED: a process in another container')
+      await database.close()
+      expect((await start(directory)).output).toBe('held')
+    },
+  )
 
   test('works without the native module, but logs a warning', async () => {
     const alone = join(root, 'alone')
@@ -190,7 +194,9 @@ describe('the lock of a directory', () => {
     const { child, output } = await start(directory, { program: file })
     expect(output).toMatch(/^held no file lock is available/)
     expect((await start(directory, { program: file })).output).toContain(`process ${child.pid} `)
-    expect((await start(directory)).output).toContain(`process ${child.pid} `)
+    // A server with the kernel lock respects a ticket only if `/proc` confirms it.
+    if (process.platform === 'linux')
+      expect((await start(directory)).output).toContain(`process ${child.pid} `)
   })
 
   test('ignores the ticket in a copy of a directory that is in use', async () => {
@@ -200,21 +206,25 @@ describe('the lock of a directory', () => {
     expect((await start(copy)).output).toBe('held')
   })
 
-  test('ignores the ticket of a dead process whose pid has been reused', async () => {
-    const directory = await newDirectory()
-    const releaseFirst = await new NodeDisk().lock(directory)
-    const ticket = (await readdir(directory)).find((name) => name !== 'LOCK')
-    await releaseFirst()
-    const other = ticket!.replace(/[0-9]+$/, (ticks) => `${Number(ticks) - 1}`)
-    await writeFile(join(directory, other), 'held\n')
-    const release = await new NodeDisk().lock(directory)
-    expect((await readdir(directory)).sort()).toEqual(['LOCK', ticket])
-    await release()
-  })
+  testWithTools(
+    LINUX,
+    'ignores the ticket of a dead process whose pid has been reused',
+    async () => {
+      const directory = await newDirectory()
+      const releaseFirst = await new NodeDisk().lock(directory)
+      const ticket = (await readdir(directory)).find((name) => name !== 'LOCK')
+      await releaseFirst()
+      const other = ticket!.replace(/[0-9]+$/, (ticks) => `${Number(ticks) - 1}`)
+      await writeFile(join(directory, other), 'held\n')
+      const release = await new NodeDisk().lock(directory)
+      expect((await readdir(directory)).sort()).toEqual(['LOCK', ticket])
+      await release()
+    },
+  )
 })
 
 describe('NodeDisk', () => {
-  test('creates directories with mode 0700 and files with mode 0600', async () => {
+  testWithTools(POSIX, 'creates directories with mode 0700 and files with mode 0600', async () => {
     const disk = new NodeDisk()
     const directory = join(root, 'private', 'deep')
     await disk.makeDirectory(directory)

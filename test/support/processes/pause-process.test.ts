@@ -6,7 +6,8 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test } from '@jest/globals'
+import { expect } from '@jest/globals'
+import { POSIX, testWithTools } from '../skip.js'
 import { endWithParent } from './end-with-parent.js'
 import { pauseProcess } from './pause-process.js'
 
@@ -23,7 +24,7 @@ const append = \`
 for (let i = 0; i < 3; i++) new Worker(append, { eval: true, workerData: process.argv[1] })
 `
 
-test('the threads of a paused process write nothing', async () => {
+testWithTools(POSIX, 'the threads of a paused process write nothing', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'conclave-pause-'))
   const path = join(directory, 'output')
   const size = () => statSync(path, { throwIfNoEntry: false })?.size ?? 0

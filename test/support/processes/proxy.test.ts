@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, test } from '@jest/globals'
 import { cleanups } from '../cleanups.js'
+import { LINUX, testWithTools } from '../skip.js'
 import { Link } from './link.js'
 import { TcpProxy } from './proxy.js'
 import { findSocketOwner } from './socket-owner.js'
@@ -146,7 +147,7 @@ test('effects add up and can be removed separately', async () => {
   await farReceiver.until(({ text }) => text === 'x')
 })
 
-test('the process that opened a connection can be identified', async () => {
+testWithTools(LINUX, 'the process that opened a connection can be identified', async () => {
   const { proxy, dial } = await openLink()
   const socket = await dial()
   const processes = new Map([

@@ -1,10 +1,11 @@
 /** Which addresses refuse connections. */
 
-import { link, mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from '@jest/globals'
+import { POSIX, testWithTools } from '../../../../test/support/skip.js'
 import { refusesConnections } from './transport.js'
 
 const TIMEOUT_MS = 50
@@ -51,13 +52,13 @@ test('a connection that is accepted and closed is not refused', async () => {
   expect(await refusesConnections(address, 10_000)).toBe(false)
 })
 
-test('the Unix socket of a killed process refuses connections', async () => {
+testWithTools(POSIX, 'the Unix socket of a killed process refuses connections', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'refusal-'))
   const { server, address } = await listen(join(directory, 'socket'))
   expect(await refusesConnections(address, TIMEOUT_MS)).toBe(false)
   // A killed process leaves its socket file behind, but a server that closes deletes it.
   const remaining = join(directory, 'remaining')
-  await link(join(directory, 'socket'), remaining)
+  await rename(join(directory, 'socket'), remaining)
   await stop(server)
   expect(await refusesConnections(`unix://${remaining}`, TIMEOUT_MS)).toBe(true)
   await rm(directory, { recursive: true })
