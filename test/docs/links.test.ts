@@ -1,13 +1,13 @@
 /** Every relative link and anchor in the documentation resolves, and the index reaches every page. */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join } from 'node:path/posix'
 import { expect, test } from '@jest/globals'
 
 const pagesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.md'))
-    .map((path) => join(folder, path))
+    .map((path) => join(folder, path.replaceAll('\\', '/')))
 
 const MANUAL = ['CONTRIBUTING.md', 'SECURITY.md', ...pagesIn('docs')]
 
@@ -32,7 +32,7 @@ function anchorsOf(page: string): string[] {
 }
 
 test('every link leads to a file, and every anchor to a heading', () => {
-  const broken = ['README.md', ...MANUAL, ...pagesIn('examples')].flatMap((page) =>
+  const broken = ['README.md', 'CHANGELOG.md', ...MANUAL, ...pagesIn('examples')].flatMap((page) =>
     linksOf(page)
       .filter(
         ({ path, anchor }) => !existsSync(path) || (anchor && !anchorsOf(path).includes(anchor)),
