@@ -31,7 +31,10 @@ export interface Host {
   readonly passwords: Passwords
   /** The state machine of a replica. If omitted, the member is a key-value server. */
   readonly application?: Application | undefined
-  /** If omitted, a member measures no durations. */
+  /**
+   * Measures durations without the clock, so that measuring does not change a simulated run. If
+   * omitted, a member measures none.
+   */
   readonly meters?: Meters
   /** If omitted, a member keeps no audit log. @throws {ConfigError} */
   readonly openAuditFile?: (path: string) => Promise<AuditFile>

@@ -41,7 +41,10 @@ export class MemberRaftEvents implements RaftEvents {
     if (others.length > 0) peers.send(others)
   }
 
-  /** An application's state machine counts as a client. */
+  /**
+   * Whether this member has watchers or calls in progress, or has recently served more than puts. An
+   * application's state machine counts as a client.
+   */
   hasClients(): boolean {
     const { watchHub, machine, calls, deps } = this.#components
     const nowMs = deps.host.clock.now()

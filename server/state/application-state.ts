@@ -1,7 +1,7 @@
 /**
  * Stores the state of an application in the table `meta`: its last snapshot, and the commands that
  * it has applied since. The database thus holds the whole state at its applied index, as restarts,
- * log compaction and snapshot transfers require.
+ * log compaction and snapshot transfers require. The cost is a second write of each command.
  */
 
 import { ConclaveError } from '../../client/errors.js'

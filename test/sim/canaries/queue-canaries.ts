@@ -13,7 +13,7 @@ function createCanary(
   return { name, description, patches, workload: 'queue', seedsMax: 100 }
 }
 
-/** Canaries in the queue. */
+/** In this order, they break the rules Q1, Q4 and Q7 to Q11 of `queue-rules.ts`, and progress. */
 export const QUEUE_CANARIES: readonly Canary[] = [
   createCanary(
     'queue-orphan-deleted',

@@ -1,4 +1,7 @@
-/** Simulates an operator who defragments members, and has enabled the corruption checks. */
+/**
+ * Simulates an operator who defragments members, and has enabled the corruption checks. A false
+ * alarm stops all writes, so the run fails.
+ */
 
 import { ConclaveError } from '../../../client/index.js'
 import type { MemberOptions } from '../../../server/config/config.js'

@@ -43,6 +43,7 @@ export const MATERIAL_KINDS = [
   'calls denied',
   'TLS handshakes',
   'defragmentations',
+  // Sessions of the pipeline, not those of the recipes.
   'sessions',
   'session writes',
   'session writes answered',
