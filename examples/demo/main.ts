@@ -116,7 +116,7 @@ function printResult(): void {
   const { run, twice, missed } = reports.countTicks()
   if (twice > 0) throw new Error(`${twice} ticks of the job ran twice`)
   success(`${bold(run)} ticks of "invoices" ran, ${bold(0)} twice, ${bold(missed)} missed`)
-  process.stdout.write('\nRun your own service with `npx conclave up -- node service.mjs`.\n')
+  process.stdout.write('\nRun your own service with `npx --no conclave up -- node service.mjs`.\n')
 }
 
 async function waitForTicks(): Promise<void> {

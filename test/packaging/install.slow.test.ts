@@ -209,7 +209,7 @@ describeWithTools(REGISTRY, 'installing', () => {
       },
     )
 
-    test('npx conclave up prints an address that serves the dashboard', async () => {
+    test('`conclave up` prints an address that serves the dashboard', async () => {
       const args = ['conclave', 'up', '--size=1', `--port=${await findConsecutivePorts(2)}`]
       // The cluster ends with this program, and so with the test's end of the pipe.
       const program = ['--', 'node', '-e', 'process.stdin.resume()']
