@@ -157,5 +157,5 @@ export class MemoryDisk implements Disk {
 
 function normalizePath(path: string): string {
   const normal = normalize(path)
-  return normal.length > 1 && normal.endsWith(sep) ? normal.slice(0, -1) : normal
+  return dirname(normal) !== normal && normal.endsWith(sep) ? normal.slice(0, -1) : normal
 }
