@@ -14,7 +14,7 @@ import {
 import { dirname, join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { createFolderPath, initCluster } from '../../../test/support/cluster-folder.js'
-import { testWithTools } from '../../../test/support/skip.js'
+import { POSIX, testWithTools } from '../../../test/support/skip.js'
 import { runInProcess } from '../../../test/support/tools/own-command.js'
 import { resolveConfig } from '../../config/config.js'
 import { applyEnvFile } from '../proc/env-file.js'
@@ -79,17 +79,13 @@ test('a member on localhost is not reachable from other machines', async () => {
   ])
 })
 
-testWithTools(
-  { 'file modes': process.platform !== 'win32' },
-  'only the owner can read the files',
-  async () => {
-    const folder = await initCluster(...SYSTEMD)
-    await runInProcess(['certs', 'renew', `--dir=${folder}`])
-    expect(
-      ['.', ...listPaths(folder)].filter((path) => statSync(join(folder, path)).mode & 0o077),
-    ).toEqual([])
-  },
-)
+testWithTools(POSIX, 'only the owner can read the files', async () => {
+  const folder = await initCluster(...SYSTEMD)
+  await runInProcess(['certs', 'renew', `--dir=${folder}`])
+  expect(
+    ['.', ...listPaths(folder)].filter((path) => statSync(join(folder, path)).mode & 0o077),
+  ).toEqual([])
+})
 
 test.each([
   ...[
