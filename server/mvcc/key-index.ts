@@ -26,6 +26,8 @@ const ATTACHMENT_BYTES = 64
 const RECORD_OVERHEAD_BYTES = 32
 /** The database gives whole pages to a record of more than half a page. */
 const PAGE_BYTES = 4096
+/** Up to this many numbers, a list of versions is copied whenever a compaction shortens it. */
+const SHORT_LIST_LENGTH = 32
 /** Number of entries from which the size of an interval is estimated. */
 const SAMPLED_ENTRIES = 32
 
@@ -44,7 +46,8 @@ export class KeyEntry implements Weighed, Revision {
   storedBytes = 0
   /**
    * Older versions, oldest first, as pairs of main and sub. Tombstones have `~sub`. Invariant: in
-   * ascending order, and all older than (main, sub).
+   * ascending order, and all older than (main, sub). A long list can start with removed versions,
+   * as tombstones at revision 0.
    */
   history: number[] | undefined
   /** The newest version with its value, as long as it is in the value cache. */
@@ -60,7 +63,7 @@ export class KeyEntry implements Weighed, Revision {
     return this.version > 0 ? 1 : 0
   }
 
-  /** Revision of the oldest version that is kept. */
+  /** Revision of the oldest version that is kept, or an earlier one. */
   get createdAt(): number {
     return this.history?.[0] ?? this.main
   }
@@ -373,7 +376,8 @@ function removeVersionsBefore(entry: KeyEntry, last: Revision, inclusive: boolea
   const { history } = entry
   const removed: Revision[] = []
   if (!history) return removed
-  let end = 0
+  const start = findLastAt(history, 0) + 2
+  let end = start
   for (; end < history.length; end += 2) {
     const main = history[end]!
     const tag = history[end + 1]!
@@ -383,6 +387,9 @@ function removeVersionsBefore(entry: KeyEntry, last: Revision, inclusive: boolea
     if (tag >= 0) removed.push({ main, sub })
   }
   if (end === history.length) entry.history = undefined
+  // Copying a long list for each slice of a compaction would take quadratic time.
+  else if (history.length > SHORT_LIST_LENGTH && 4 * end < history.length)
+    for (let i = start; i < end; i++) history[i] = i % 2 === 0 ? 0 : ~0
   // A copy, because `splice` would keep the array's capacity.
   else if (end > 0) entry.history = history.slice(end)
   return removed
