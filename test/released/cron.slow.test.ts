@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect, type Logger } from '../../client/index.js'
+import { RestoredGroups } from '../../recipes/cron/store/restored-groups.js'
 import { Cron, type CronJob, type CronOptions } from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { waitFor } from '../support/processes/process-cluster.js'
@@ -142,4 +143,28 @@ describeReleased('cron of the released version', () => {
     await waitFor('all jobs to catch up', isCaughtUp)
     for (const list of ticks.values()) expect(list).toEqual(list.map((_, i) => list[0]! + 250 * i))
   })
+
+  test.each(Object.values(RELEASES))(
+    'a node of %s runs no tick from before a restore',
+    async (commit) => {
+      const released = await buildRelease(commit)
+      const client = (await released.importClient()).connect({ endpoints: cluster.endpoints })
+      const cron = new (await released.importRecipes()).Cron(client, commit)
+      // The first release has only the old name of the method.
+      opened.push({ client, cron: Object.assign(cron, { close: cron.close ?? cron.stop }) })
+      await cron.put({ name: 'beat', schedule: '* * * * * *', catchUp: 'all' })
+      const key = `cron/${commit}/jobs/beat`
+      const untilMs = Date.now()
+      const { times: _, ...job } = (await client.kv.get(key))!.json<{ times?: unknown }>()
+      const value = Buffer.from(JSON.stringify({ ...job, sinceMs: untilMs - 60_000 }))
+      const groups = new RestoredGroups()
+      groups.visit(key, value)
+      for (const edit of [{ key, value }, ...groups.listEdits(untilMs)])
+        await client.kv.put(edit.key, edit.value!)
+      const first = new Promise((ran) => cron.handle('beat', ({ scheduledMs }) => ran(scheduledMs)))
+      await cron.start()
+      expect(await first).toBeGreaterThan(untilMs)
+    },
+    300_000,
+  )
 })
