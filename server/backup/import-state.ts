@@ -43,8 +43,8 @@ export interface RestoreEditor {
 export interface ImportOptions {
   /** If above 0, is added to the revision, and all earlier history is compacted. Default 0. */
   readonly bumpRevision?: number | undefined
-  /** A bumped revision is at least this high. Default 0. */
-  readonly revisionMin?: number | undefined
+  /** Raises the revision to this one instead. It must be above that of the backup. */
+  readonly bumpedRevision?: number | undefined
   /** Its edits get the bumped revision. */
   readonly editor?: RestoreEditor | undefined
   /** Receives the bytes of keys and values restored so far, and the size of the backup. */
@@ -71,7 +71,7 @@ export async function importState(
   database: Database,
   options: ImportOptions,
 ): Promise<ImportedState> {
-  const { bumpRevision = 0, revisionMin = 0, editor } = options
+  const { bumpRevision = 0, bumpedRevision, editor } = options
   await assertKnownVersion(source)
   const target = new BatchWriter(database)
   await importAuth(source, target)
@@ -86,13 +86,18 @@ export async function importState(
   }
   const finished = await readCompactionMark(source, 'finishedCompactRev')
   const scheduled = Math.max(finished, await readCompactionMark(source, 'scheduledCompactRev'))
-  const revision = Math.max(Math.max(lastRevision, scheduled) + bumpRevision, revisionMin)
+  const stored = Math.max(lastRevision, scheduled)
+  const revision = bumpedRevision ?? stored + bumpRevision
+  if (revision <= stored && bumpedRevision !== undefined)
+    throw new ConfigError(
+      `--ran-until stands for revision ${revision}, but the backup has reached ${stored}: give a time after the backup, or add --bump-revision and --mark-compacted`,
+    )
   if (revision > RESTORED_REVISION_MAX)
     throw new ConfigError(
       `--bump-revision ${bumpRevision} raises the revision above ${RESTORED_REVISION_MAX}: choose a smaller value`,
     )
   const editsHash = await writeEdits(target, editor?.listEdits() ?? [], revision)
-  const compactRevision = bumpRevision > 0 ? revision : scheduled
+  const compactRevision = revision > stored ? revision : scheduled
   writeMark(target, 'mvcc/revision', revision)
   if (compactRevision >= 0) writeMark(target, 'mvcc/compact/scheduled', compactRevision)
   if (finished >= 0) writeMark(target, 'mvcc/compact/finished', finished)

@@ -24,6 +24,7 @@ export class RestoredGroups {
   readonly #paths = new Set<string>()
   readonly #pauses = new Map<string, PauseRecord>()
   readonly #runKeys = new Set<string>()
+  #lastRunKey = ''
 
   /** Number of groups. */
   get size(): number {
@@ -35,6 +36,11 @@ export class RestoredGroups {
     return this.#listRunKeys().filter((key) => RUN_KEY.exec(key)![2] === 'open')
   }
 
+  /** Time of the last tick in the history, in milliseconds since 1970; 0 if there is none. */
+  get lastTickMs(): number {
+    return Number(this.#lastRunKey.slice(-15))
+  }
+
   /** Takes each version of each key, oldest first. @param value undefined for a deletion. */
   visit(key: string, value: Uint8Array | undefined): void {
     const path = parseJobKey(key)?.path
@@ -43,7 +49,11 @@ export class RestoredGroups {
       if (typeof name === 'string' && Number.isFinite(sinceMs)) this.#paths.add(path)
     } else if (key.endsWith(PAUSE_ENDING)) this.#pauses.set(key, parseRecord(value) as PauseRecord)
     else if (value === undefined) this.#runKeys.delete(key)
-    else if (RUN_KEY.test(key)) this.#runKeys.add(key)
+    else if (RUN_KEY.test(key)) {
+      this.#runKeys.add(key)
+      // Other runs have a suffix, and can be for any time.
+      if (/\/\d{15}$/.test(key) && this.#isInGroup(key)) this.#lastRunKey = key
+    }
   }
 
   /** Returns the edits after which no tick up to `untilMs` runs. A paused group stays paused. */
@@ -61,7 +71,11 @@ export class RestoredGroups {
   }
 
   #listRunKeys(): string[] {
-    return [...this.#runKeys].filter((key) => this.#paths.has(RUN_KEY.exec(key)![1]!))
+    return [...this.#runKeys].filter((key) => this.#isInGroup(key))
+  }
+
+  #isInGroup(runKey: string): boolean {
+    return this.#paths.has(RUN_KEY.exec(runKey)![1]!)
   }
 }
 

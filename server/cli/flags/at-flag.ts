@@ -34,16 +34,17 @@ export async function resolveAtFlag(client: Client, text: string): Promise<numbe
  * milliseconds since 1970. Times without a zone are local.
  *
  * @param flag its name in messages.
+ * @param skewMs how far a time may lie in the future.
  * @throws {CliError} if the text is none of these, or is in the future.
  */
-export function parseTime(text: string, nowMs: number, flag = '--at'): number {
+export function parseTime(text: string, nowMs: number, flag = '--at', skewMs = 0): number {
   const trimmed = text.trim()
   const timeMs = parseAgo(trimmed, nowMs) ?? parseTimeOfDay(trimmed, nowMs) ?? parseDate(trimmed)
   if (timeMs === undefined || !(timeMs >= 0))
     throw badArguments(
       `${flag} must be a time such as '10m ago', '03:12' or '2025-01-31T03:12:00Z', not ${JSON.stringify(text)}`,
     )
-  if (timeMs > nowMs)
+  if (timeMs > nowMs + skewMs)
     throw badArguments(
       `${flag} ${JSON.stringify(text)} is in the future: it is ${formatDate(nowMs)}`,
     )

@@ -135,6 +135,27 @@ test('tokens keep rising if the same backup is restored again, and other keys st
   expect(await restore(backup, new RecipeRecovery(undefined, 1_000))).toBe('')
 })
 
+test('tokens keep rising over restores of a cluster that has just been restored', async () => {
+  const tokens: number[] = []
+  let backup = await backUp()
+  for (const isNewBackup of [true, false, true, false]) {
+    await sim.run(1_000)
+    await restore(backup, new RecipeRecovery(sim.wallMs))
+    if (isNewBackup) backup = await backUp()
+    const mutex = new Mutex(sim.worker(`w${tokens.length}`).client, 'printer')
+    tokens.push(await sim.settle(mutex.using((lock) => lock.fencingToken)))
+  }
+  expect(tokens.filter((token, i) => token <= (tokens[i - 1] ?? 0))).toEqual([])
+  const early = new RestoreBed().restore(backup, new RecipeRecovery(sim.wallMs - 60_000).options)
+  await expect(early).rejects.toThrow(/give a time after the backup/)
+})
+
+test('a time before the last tick in the backup causes a warning', async () => {
+  const startMs = sim.wallMs
+  const messages = await restore(await runAndLose(2), new RecipeRecovery(startMs))
+  expect(messages).toMatch(/^Warning: .* ran longer than --ran-until says/)
+})
+
 test('members that were given different times belong to different clusters', async () => {
   const backup = await runAndLose(2)
   const ids = [1, 1, 2].map(async (untilMs) => {

@@ -10,8 +10,6 @@ import { parseTime } from '../flags/at-flag.js'
 
 /** No cluster writes this many revisions in a millisecond, so none has reached the time in them. */
 const REVISIONS_PER_MS = 1_000
-/** Applies if the revision of the backup is already beyond that. */
-const BUMP_MIN = 1_000_000_000
 /** The time may come from a machine whose clock is ahead by this many milliseconds. */
 const SKEW_MS_MAX = 300_000
 const LISTED_RUNS_MAX = 20
@@ -24,7 +22,7 @@ const LISTED_RUNS_MAX = 20
  */
 export function parseRanUntil(text: string, nowMs: number, isAlone: boolean): number {
   if (/^\d{4}-.+:\d\d(\.\d+)? ?(Z|[+-]\d\d:?\d\d)$/i.test(text.trim()))
-    return parseTime(text, nowMs + SKEW_MS_MAX, '--ran-until')
+    return parseTime(text, nowMs, '--ran-until', SKEW_MS_MAX)
   const timeMs = text === 'now' ? nowMs : parseTime(text, nowMs, '--ran-until')
   if (isAlone) return timeMs
   throw badArguments(
@@ -46,10 +44,10 @@ export class RecipeRecovery implements RestoreEditor {
   }
 
   /** The options for the restore. */
-  get options(): Pick<RestoreOptions, 'bumpRevision' | 'revisionMin' | 'editor'> {
+  get options(): Pick<RestoreOptions, 'bumpRevision' | 'bumpedRevision' | 'editor'> {
     if (this.#untilMs === undefined || this.#bumpRevision > 0)
       return { editor: this, bumpRevision: this.#bumpRevision }
-    return { editor: this, bumpRevision: BUMP_MIN, revisionMin: this.#untilMs * REVISIONS_PER_MS }
+    return { editor: this, bumpedRevision: this.#untilMs * REVISIONS_PER_MS }
   }
 
   visit(key: string, value: Uint8Array | undefined, lease: bigint): void {
@@ -84,8 +82,12 @@ export class RecipeRecovery implements RestoreEditor {
   }
 
   #describeSkipped(untilMs: number): string[] {
-    const { size, openRuns } = this.#groups
+    const { size, openRuns, lastTickMs } = this.#groups
     if (size === 0) return []
+    if (lastTickMs > untilMs)
+      return [
+        `Warning: the backup has a cron tick from ${new Date(lastTickMs).toISOString()}, so the old cluster ran longer than --ran-until says, and ticks can repeat. Delete the new directory, and restore with a later time.`,
+      ]
     const dropped = openRuns
       .slice(0, LISTED_RUNS_MAX)
       .map((key) => `  ${JSON.stringify(Buffer.from(key, 'latin1').toString())}`)
