@@ -174,7 +174,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} is near its end"
-          description: Run "conclave certs renew", or replace the file. Members need no restart. "conclave doctor" shows the date.
+          description: Run "conclave certs renew" and then deploy.sh, or replace the file. Members need no restart. "conclave doctor" shows the date.
 
       - alert: ConclaveCertificateLastDays
         expr: |-
@@ -184,7 +184,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} is about to expire, or has expired"
-          description: New connections fail after its end. Run "conclave certs renew", or replace the file.
+          description: New connections fail after its end. Run "conclave certs renew" and then deploy.sh, or replace the file.
 
       - alert: ConclaveNoBackups
         expr: |-

@@ -18,11 +18,11 @@ export interface CertificateKind {
 }
 
 const renew = (flag: string) =>
-  `Run 'conclave certs renew', or replace the file of ${flag}. Members need no restart.`
+  `Run 'conclave certs renew' and then deploy.sh, or replace the file of ${flag}. Members need no restart.`
 
 /** What to do about an authority. */
 export const AUTHORITY_REMEDY =
-  'Add a new authority to every CA file, replace all certificates, and remove the old authority.'
+  "Run 'conclave certs renew' and then deploy.sh. Or add a new authority to every CA file, replace all certificates, and remove the old authority."
 
 const KINDS: Readonly<Record<string, CertificateKind>> = {
   client: { name: 'certificate for clients', remedy: renew('--cert-file') },

@@ -85,11 +85,10 @@ export function* checkAuthentication(survey: Survey): Iterable<Outcome> {
       check,
       subject: 'cluster',
       problem: 'no users',
-      ...judgeOmission(survey, 'Every client that can connect may read and change all data.'),
-      ...(needsCertificates && {
-        severity: 'note',
-        detail: 'Clients need a certificate, but each of them may read and change all data.',
-      }),
+      ...judgeOmission(
+        survey,
+        `Every client that ${needsCertificates ? 'has a certificate' : 'can connect'} may read and change all data.`,
+      ),
       remedy:
         "Add users and run 'conclave auth enable', or set up a secured cluster with 'conclave init'.",
     }
