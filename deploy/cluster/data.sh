@@ -5,8 +5,11 @@ umask 077
 data=$ETCD_DATA_DIR
 
 case $1 in
-  list) ls "$ETCD_BACKUP_DIR" ;;
-  read) cat "$ETCD_BACKUP_DIR/$2" ;;
+  list) [ ! -e "$ETCD_BACKUP_DIR" ] || ls "$ETCD_BACKUP_DIR" ;;
+  read)
+    conclave snapshot status "$ETCD_BACKUP_DIR/$2" >/dev/null
+    cat "$ETCD_BACKUP_DIR/$2"
+    ;;
   receive)
     [ -z "${ETCD_WAL_DIR:-}" ] || { echo 'Error: restore by hand if ETCD_WAL_DIR is set.' >&2 && exit 1; }
     cat >"$data.backup"

@@ -25,27 +25,38 @@ deploy() {
     printf '%s\n' "$settings" >"$file"
     was_new=true
   done
-  [ -z "${was_new:-}" ] || install_members
+  if [ -n "${was_new:-}" ]; then
+    install_members
+    reload_members
+  fi
   echo 'All members are ready.'
 }
 
-# Copies the backup with the highest revision to $backup.
+# Copies the newest intact backup of all members to $backup.
 fetch_newest_backup() {
   found=
   for member in $(list_members); do
     names=$(run_data_script "$member" list </dev/null)
-    found="$found$(printf '\n%s' "$names" | sed -n "s/.*-r\([0-9]*\)\.db$/\1 & $member/p")
+    # Each line gets the revision and the time in front, to sort by them.
+    found="$found$(printf '\n%s' "$names" | sed -n "s/.*-\([0-9TZ]*\)-r\([0-9]*\)\.db$/\2 \1 $member\/&/p")
 "
   done
-  set -- $(printf '%s' "$found" | sort -n | tail -n 1)
-  [ $# = 3 ] || fail 'no member has a scheduled backup. Give the path of a backup after --restore.'
-  echo "Restoring $2 from $3."
-  run_data_script "$3" read "$2" </dev/null >"$backup"
+  for path in $(printf '%s' "$found" | sort -k 1,1nr -k 2,2r | cut -d ' ' -f 3); do
+    if run_data_script "${path%/*}" read "${path#*/}" </dev/null >"$backup"; then
+      echo "Restoring ${path#*/}."
+      return
+    fi
+    echo "Warning: could not read ${path#*/}, trying an older backup." >&2
+  done
+  fail 'no member has an intact scheduled backup. Give the path of a backup after --restore.'
 }
 
 restore() {
   backup=${1:-}
   [ -z "$backup" ] || [ -f "$backup" ] || fail "$backup is not a file."
+  printf 'A restore stops the members, and discards all writes since the backup. Continue? [y/N] '
+  read -r answer || answer=
+  case $answer in [yY]*) ;; *) fail 'nothing was changed. In a script, run: echo y | sh deploy.sh --restore' ;; esac
   install_members
   prepare_restore
   if [ -z "$backup" ]; then

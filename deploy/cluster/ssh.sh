@@ -9,7 +9,7 @@ list_members() {
 
 # Runs a shell command on the machine of a member.
 run_on() {
-  host=$(cat "$folder/members/$1/host")
+  host=$(tr -d '\r' <"$folder/members/$1/host")
   if [ "$host" = localhost ]; then sh -c "$2"; else ssh -- "$host" "$2"; fi
 }
 
@@ -32,7 +32,9 @@ run_step() {
 
 install_members() {
   for_each_member install_member ||
-    fail "could not install the files of$failed. Remove the cause and run this command again, or copy the member's folder to its machine and run \"sudo sh member.sh\" in it."
+    fail "could not install the files of$failed. Remove the cause, and run this command again.
+Without ssh, copy the member's folder to its machine, and run \"sudo sh member.sh\" in it.
+If a machine is lost for good, move its folder out of members; \"conclave init --add\" replaces it."
 }
 
 start_members() {
@@ -42,6 +44,11 @@ start_members() {
     run_step "$member" wait ||
       fail "$member is not ready. Check its log, and that the members reach each other on port 2380."
   done
+}
+
+# Makes the next start of each member use the installed settings.
+reload_members() {
+  for member in $(list_members); do run_step "$member" reload || fail "$member did not start again."; done
 }
 
 prepare_restore() {

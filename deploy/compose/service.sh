@@ -23,6 +23,11 @@ wait_for_service() {
   compose up --no-recreate --wait --wait-timeout 120 || { compose logs --tail 10 >&2 && false; }
 }
 
+# A container keeps the variables with which it was created.
+reload_service() {
+  compose up --force-recreate --wait --wait-timeout 120
+}
+
 stop_service() {
   compose down
 }

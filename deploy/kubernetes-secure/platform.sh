@@ -15,6 +15,10 @@ format_initial_cluster() {
 }
 
 install_members() {
+  installed=$(kube get secret conclave --ignore-not-found --output 'jsonpath={.data.key\.pem}')
+  [ -n "$installed" ] || installed=$(kube get statefulset conclave --ignore-not-found --output name)
+  [ -z "$installed" ] || [ "$installed" = "$(base64 <"$folder/members/all/key.pem" | tr -d '\r\n')" ] ||
+    fail "the namespace $namespace has the members of another folder. Use that folder, another context of kubectl, or init with another --namespace."
   kubectl apply --kustomize "$folder"
 }
 
@@ -35,6 +39,11 @@ start_members() {
     replace_pods '"command":null'
   fi
   wait_for_pods
+}
+
+# The kubelet reads the ConfigMap at each start of a container.
+reload_members() {
+  :
 }
 
 # Only a running pod gives access to its volumes, so the pods run `sleep` in place of the members.

@@ -23,6 +23,11 @@ wait_for_service() {
   timeout 120 systemctl start conclave || { journalctl -u conclave -n 10 --no-pager >&2 && false; }
 }
 
+# systemd reads the settings at each start.
+reload_service() {
+  :
+}
+
 stop_service() {
   systemctl stop conclave
 }

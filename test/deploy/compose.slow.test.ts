@@ -59,7 +59,8 @@ describeWithTools({ 'docker-compose': compose.program }, 'conclave init --for co
     for (const machine of machines) {
       await machine.waitUntilReady()
       expect(await machine.withClient(({ auth }) => auth.status())).toMatchObject({ enabled: true })
-      const listFiles = () => readdirSync(machine.map('/var/backups/conclave'))
+      const listFiles = () =>
+        readdirSync(machine.map('/var/backups/conclave'), { recursive: true, encoding: 'utf8' })
       await waitFor('a backup', () => listFiles().some((name) => name.endsWith('.db')))
     }
     const { environment } = await readService(folder, 'a')

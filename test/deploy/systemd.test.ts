@@ -51,7 +51,7 @@ describeWithTools({ 'systemd-analyze': analyze.program }, 'systemd-analyze', () 
 
 test('the unit may write to the folder for backups that init sets', () => {
   const settings = readFileSync(join(securedUnitPath, '../conclave.env'), 'utf8')
-  expect(settings).toContain(`\nETCD_BACKUP_DIR=${unit['ReadWritePaths']!.replace(/^-/, '')}\n`)
+  expect(settings).toContain(`\nETCD_BACKUP_DIR=${unit['ReadWritePaths']!.replace(/^-/, '')}/`)
 })
 
 testWithTools(

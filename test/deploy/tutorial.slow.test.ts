@@ -131,8 +131,14 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
   test("the tutorial's commands succeed, and the total rises without a gap", async () => {
     const totals: number[] = []
     for (const command of blocks.flat().filter((one) => !isForServers(one))) {
+      if (command.endsWith('# reports the job')) {
+        // It is a warning at first, and an error once a tick is late.
+        const report = /failed with [13]:.*\[jobs\] orders\/invoices.*No running instance/s
+        await expect(laptop.run(command)).rejects.toThrow(report)
+        continue
+      }
       if (!command.endsWith('# Ctrl-C ends it')) {
-        await laptop.run(command)
+        await laptop.run(command.includes('--restore') ? `echo y | ${command}` : command)
         continue
       }
       const service = laptop.start(command.replace(/#.*/, ''))
@@ -152,6 +158,8 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
   test("the README's service runs unchanged with its own credentials", async () => {
     const service = laptop.start(`${AS_ORDERS} readme.mjs`)
     await service.waitFor('its work', (text) => /leads/.test(text) && /order 7 locked/.test(text))
+    const report = await laptop.run(`${AS_ROOT} conclave doctor -w json --skip disk,clocks`)
+    expect(JSON.parse(report).findings).toEqual([])
     await service.end('INT')
     expect(service.output()).not.toMatch(/warn|error/i)
   })
@@ -215,9 +223,12 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
     const first = laptop.start(`${AS_ORDERS} load.mjs`)
     await waitForMore(first, 'tick', 1)
     // A member whose folder has no backup of this hour takes one when it starts.
-    await servers[1]!.run('rm /var/backups/conclave/* && /usr/local/bin/systemctl restart conclave')
-    const findBackup = () => servers[1]!.run("find /var/backups/conclave -name '*.db' -printf %f")
-    await waitFor('the backup', async () => (await findBackup()) !== '')
+    await servers[1]!.run(
+      'rm /var/backups/conclave/*/* && /usr/local/bin/systemctl restart conclave',
+    )
+    const listBackups = async (server: Host) =>
+      (await server.run('ls /var/backups/conclave/*')).match(/^.*\.db$/gm) ?? []
+    await waitFor('the backup', async () => (await listBackups(servers[1]!)).length > 0)
     const backupMs = Date.now()
     await first.waitFor('later ticks', () => readNumbers('tick', first).at(-2)! > backupMs)
     await first.end('KILL')
@@ -226,11 +237,20 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
         'kill -KILL $(cat /run/conclave.pid) && rm -r /var/lib/conclave /etc/conclave',
       )
 
-    await expect(laptop.run('sh conclave-cluster/deploy.sh --restore lock.mjs')).rejects.toThrow(
-      /not a usable snapshot/,
-    )
-    const output = await laptop.run('sh conclave-cluster/deploy.sh --restore')
-    expect(output).toContain(`Restoring ${await findBackup()} from b.`)
+    const restore = (answer: string, file = '') =>
+      laptop.run(`echo ${answer} | sh conclave-cluster/deploy.sh --restore ${file}`)
+    await expect(restore('')).rejects.toThrow(/nothing was changed/)
+    await expect(restore('y', 'lock.mjs')).rejects.toThrow(/not a usable snapshot/)
+    // Neither an older file with the same revision, a damaged one, nor one of another cluster wins.
+    const names = (await Promise.all(servers.map(listBackups))).flat()
+    const toOrder = (name: string) =>
+      name.replace(/^.-(\w+)-r(\d+).*/, (_, time, revision) => revision.padStart(20) + time)
+    const newest = names.reduce((a, b) => (toOrder(a) >= toOrder(b) ? a : b))
+    await servers[2]!.run(`cd /var/backups/conclave/* && mkdir ../earlier
+      cp "$(ls | head -n 1)" ${newest.replace(/^.-2\d/, 'c-19')}
+      cp c-19* ../earlier/c-20990101T000000Z-r4000000000000000.db
+      echo damaged >c-20990101T000000Z-r4000000000000000.db && chown -R conclave ..`)
+    expect(await restore('y')).toContain(`Restoring ${newest}.`)
     const second = laptop.start(`${AS_ORDERS} load.mjs`)
     await waitForMore(second, 'token', 1)
     await second.waitFor(
@@ -259,12 +279,20 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
     await laptop.run(`${AS_ROOT} conclave user get orders --endpoints https://c:2379`)
   })
 
-  test('the files of another cluster do not replace a key', async () => {
+  test('a missing or foreign file replaces nothing, and CRLF changes nothing', async () => {
+    const readFiles = () => servers[0]!.run('cat /etc/conclave/*.pem')
+    const before = await readFiles()
+    await laptop.run(
+      `cd conclave-cluster/members && : >b/cert.pem && sed -i 's/$/\\r/' a/*.pem a/host`,
+    )
+    await expect(laptop.run('sh conclave-cluster/deploy.sh')).rejects.toThrow(
+      /lacks cert.pem.*files of b\./s,
+    )
+    expect(await servers[1]!.run('cat /etc/conclave/cert.pem')).toContain('END CERTIFICATE')
     await laptop.run('conclave init --hosts a,b,c --for systemd --dir other')
     await expect(laptop.run('sh other/deploy.sh')).rejects.toThrow(
       /key of another member.*files of a b c/s,
     )
-    const key = await laptop.run('cat conclave-cluster/members/a/key.pem')
-    expect(await servers[0]!.run('cat /etc/conclave/key.pem')).toBe(key)
+    expect(await readFiles()).toBe(before)
   })
 })

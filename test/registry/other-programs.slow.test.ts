@@ -74,7 +74,7 @@ async function startReaders(toVariables: (user: string) => NodeJS.ProcessEnv, fo
     const variables = toVariables(heading === 'Traefik' ? 'traefik' : 'coredns')
     const settings = /^```\w+\n(.*?)^```/ms
       .exec(section)![1]!
-      .replace('10.0.0.1:2379', new URL(variables['CONCLAVE_ENDPOINTS']!).host)
+      .replace(/\b[abc]:2379/g, new URL(variables['CONCLAVE_ENDPOINTS']!).host)
       .replace('PASSWORD', variables['CONCLAVE_PASSWORD']!)
       .replace(':53 {', `:${dnsPort} {\n  bind 127.0.0.1`)
       .replace('0.0.0.0:80', `127.0.0.1:${webPort}`)

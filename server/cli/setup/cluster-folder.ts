@@ -21,6 +21,7 @@ import { type CertificateSpec, issueCertificate } from '../../host/tls/certifica
 import { type KeyPair, readKeyPair } from '../../host/tls/files.js'
 import { CliError, ExitCode } from '../cli-error.js'
 import { readTextFile } from '../input/text-file.js'
+import { toHost, toMemberName } from './hosts.js'
 import type { Files } from './templates.js'
 
 export const DAY_MS = 86_400_000
@@ -31,6 +32,8 @@ export const PLATFORMS = ['systemd', 'compose', 'kubernetes'] as const
 
 /** The content of `cluster.json`. */
 export interface ClusterInfo {
+  /** Random. Unlike the members' cluster id, it stays the same in a restore. */
+  readonly id: string
   readonly platform: (typeof PLATFORMS)[number]
   /** The members' own addresses, for services. */
   readonly endpoints: readonly string[]
@@ -65,9 +68,13 @@ export class ClusterFolder {
     const file = join(path, 'cluster.json')
     try {
       const info = JSON.parse(await readTextFile(file)) as ClusterInfo
-      if (!PLATFORMS.includes(info.platform) || !Array.isArray(info.endpoints))
-        throw new Error('it lacks the platform or the endpoints')
-      return new ClusterFolder(path, info)
+      if (!PLATFORMS.includes(info.platform) || !info.id || !Array.isArray(info.endpoints))
+        throw new Error('it lacks the id, the platform or the endpoints')
+      // Deleting the folder of a member removes its endpoint.
+      const hasFolder = (url: string) =>
+        info.platform === 'kubernetes' ||
+        existsSync(join(path, 'members', toMemberName(toHost(url))))
+      return new ClusterFolder(path, { ...info, endpoints: info.endpoints.filter(hasFolder) })
     } catch (error) {
       throw new CliError(ExitCode.ERROR, `cannot use ${file}: ${(error as Error).message}`)
     }
@@ -76,25 +83,25 @@ export class ClusterFolder {
   /** Returns the names of the subfolders of `members` or `credentials`. */
   list(kind: 'members' | 'credentials'): string[] {
     if (!existsSync(join(this.path, kind))) return []
-    return readdirSync(join(this.path, kind)).filter(
-      (name) => !name.startsWith('.') && existsSync(join(this.path, kind, name, 'cert.pem')),
+    return readdirSync(join(this.path, kind), { withFileTypes: true }).flatMap((entry) =>
+      entry.isDirectory() && !entry.name.startsWith('.') ? entry.name : [],
     )
   }
 
-  /** Reads the certificate and the key in a subfolder. @throws {CliError} */
-  readKeyPair(subfolder: string): KeyPair {
+  /** Reads the certificate and the key in a subfolder. @throws {CliError} that ends with `remedy`. */
+  readKeyPair(subfolder: string, remedy: string): KeyPair {
     const toFile = (name: string) => ({ option: 'dir', path: join(this.path, subfolder, name) })
     try {
       return readKeyPair({ cert: toFile('cert.pem'), key: toFile('key.pem') })
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error
-      throw new CliError(ExitCode.ERROR, error.message.replace('`dir`: ', ''))
+      throw new CliError(ExitCode.ERROR, `${error.message.replace('`dir`: ', '')}. ${remedy}`)
     }
   }
 
   /** @throws {CliError} */
   readAuthority(): KeyPair {
-    const authority = this.readKeyPair('authority')
+    const authority = this.readKeyPair('authority', 'Take it from your copy of the folder.')
     if (createPrivateKey(authority.key).asymmetricKeyType === 'ec') return authority
     throw new CliError(
       ExitCode.ERROR,
@@ -134,9 +141,4 @@ export async function createFolder(path: string, files: Files): Promise<void> {
   } finally {
     await rm(unfinished, { recursive: true, force: true })
   }
-}
-
-/** Returns the endpoints for the machine with the folder. On Kubernetes, it forwards a port. */
-export function listAdminEndpoints({ platform, endpoints }: ClusterInfo): readonly string[] {
-  return platform === 'kubernetes' ? ['https://127.0.0.1:2379'] : endpoints
 }

@@ -14,7 +14,8 @@ import type { CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../cli-error.js'
 import { createClient } from '../connection/create-client.js'
 import { withFileErrors } from '../snapshot/file-errors.js'
-import { ClusterFolder, DAY_MS, listAdminEndpoints } from './cluster-folder.js'
+import { listAdminEndpoints } from './admin-files.js'
+import { ClusterFolder, DAY_MS } from './cluster-folder.js'
 import { formatDeployCommand, formatForwardCommand, formatSecretCommand } from './next-steps.js'
 import {
   type Grant,
@@ -138,7 +139,7 @@ async function grant(call: Call): Promise<void> {
   if (password === undefined)
     context.printError([
       done,
-      'It keeps its password. For a new one, run the command with --revoke, and then again.',
+      `It keeps its password${folder ? `, which is not in ${folder.path}, so no files were written` : ''}. For a new one, run the command with --revoke, and then again.`,
     ])
   else if (folder === undefined) printVariables(call, password, done)
   else

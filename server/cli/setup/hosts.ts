@@ -59,3 +59,13 @@ export function parseHosts(texts: readonly string[]): string[] {
 export function toUrl(host: string, port: 2379 | 2380): string {
   return `https://${host.includes(':') ? `[${host}]` : host}:${port}`
 }
+
+/** Returns the host of a URL from {@link toUrl}. */
+export function toHost(url: string): string {
+  return url.replace(/^https:\/\/\[?|\]?:\d+$/g, '')
+}
+
+/** Returns the name of the member on a host, which is also that of its folder. */
+export function toMemberName(host: string): string {
+  return host.includes(':') ? `ip-${host.replaceAll(':', '-')}` : host
+}

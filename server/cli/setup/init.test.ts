@@ -7,6 +7,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -19,7 +20,8 @@ import { runInProcess } from '../../../test/support/tools/own-command.js'
 import { resolveConfig } from '../../config/config.js'
 import { applyEnvFile } from '../proc/env-file.js'
 import { parseServerCommand } from '../server/server-options.js'
-import { DAY_MS } from './cluster-folder.js'
+import { ClusterFolder, DAY_MS } from './cluster-folder.js'
+import { ServiceFolder } from './service-folder.js'
 
 const SYSTEMD = ['--hosts=a,b,c', '--for=systemd']
 
@@ -198,7 +200,32 @@ test('renew changes nothing if one certificate is foreign or damaged', async () 
   await expectRefusal('another authority has signed')
   writeFileSync(join(folder, 'members/b/cert.pem'), 'empty')
   await expectRefusal(`cannot use ${join(folder, 'members/b/cert.pem')}`)
+  rmSync(join(folder, 'members/a/cert.pem'))
+  await expectRefusal('Copy the file back')
   rmSync(join(folder, 'cluster.json'))
   await expectRefusal('is not a folder that "conclave init" has written')
   expect(existsSync(join(folder, 'cluster.json'))).toBe(false)
+})
+
+test('renew updates the paths of a moved folder, and replaces a lost certificate of root', async () => {
+  const [old, folder] = [await initCluster(...SYSTEMD), createFolderPath()]
+  const cluster = await ClusterFolder.open(old)
+  for (const mountPath of [undefined, '/etc/a'])
+    await new ServiceFolder(cluster, `in ${mountPath}`).write({
+      password: 'kept',
+      validMs: DAY_MS,
+      mountPath,
+    })
+  renameSync(old, folder)
+  rmSync(join(folder, 'admin'), { recursive: true })
+  expect(await runInProcess(['certs', 'renew', `--dir=${folder}`])).toMatchObject({ code: 0 })
+  expect(read(folder, 'admin/env.sh')).toContain(join(folder, 'admin', 'key.pem'))
+  expect(readCertificate(folder, 'admin').subject).toContain('CN=root')
+  const readVariables = (name: string) =>
+    applyEnvFile(read(folder, `credentials/${name}/conclave.env`), {})
+  expect(readVariables('in%20undefined')).toMatchObject({
+    CONCLAVE_KEY: join(folder, 'credentials/in%20undefined/key.pem'),
+    CONCLAVE_PASSWORD: 'kept',
+  })
+  expect(readVariables('in%20%2Fetc%2Fa')['CONCLAVE_KEY']).toBe('/etc/a/key.pem')
 })

@@ -2,33 +2,39 @@
 
 import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { issueCertificate } from '../../host/tls/certificate-issuer.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
 import { withFileErrors } from '../snapshot/file-errors.js'
+import { createAdminScript, issueAdminFiles } from './admin-files.js'
 import {
   AUTHORITY_VALID_MS,
   ClusterFolder,
   type ClusterInfo,
   createFolder,
   DAY_MS,
-  issueFiles,
-  listAdminEndpoints,
   PLATFORMS,
   writeFiles,
 } from './cluster-folder.js'
-import { checkDistinct, isLabel, parseHost, parseHosts, toUrl } from './hosts.js'
+import {
+  checkDistinct,
+  isLabel,
+  parseHost,
+  parseHosts,
+  toHost,
+  toMemberName,
+  toUrl,
+} from './hosts.js'
 import {
   type ClusterPlan,
   createKubernetesFiles,
   createMachineFiles,
   listPodHosts,
-  toMemberName,
 } from './member-files.js'
 import { describeNextSteps, formatDeployCommand, formatDirFlag } from './next-steps.js'
 import { type Files, inFolder, readTemplate } from './templates.js'
-import { formatVariables, quote, toConnectionVariables } from './variables.js'
+import { quote } from './variables.js'
 
 /** Flags of `init`. */
 export interface InitFlags {
@@ -65,16 +71,14 @@ async function createCluster(context: CliContext, flags: InitFlags): Promise<voi
       ExitCode.ERROR,
       `${dir} exists already, and init never overwrites a key: choose a new folder with --dir`,
     )
-  const token = randomBytes(8).toString('hex')
+  const id = randomBytes(8).toString('hex')
   const authority = issueCertificate({
-    subject: { O: 'conclave', CN: `conclave authority ${token}` },
+    subject: { O: 'conclave', CN: `conclave authority ${id}` },
     usage: 'authority',
     validMs: AUTHORITY_VALID_MS,
   })
-  const info = { platform, endpoints: hosts.map((host) => toUrl(host, 2379)), image, namespace }
+  const info = { id, platform, endpoints: hosts.map((host) => toUrl(host, 2379)), image, namespace }
   const plan = { ...info, hosts, authority, validMs: flags.days * DAY_MS }
-  const settings = { ETCD_INITIAL_CLUSTER_TOKEN: token }
-  const root = { subject: { O: 'conclave', CN: 'root' }, usage: ['client'] } as const
   const steps = describeNextSteps(info, dir)
   await createFolder(dir, {
     '.gitignore': '*\n',
@@ -82,16 +86,18 @@ async function createCluster(context: CliContext, flags: InitFlags): Promise<voi
     'deploy.sh': readTemplate('cluster/deploy.sh'),
     'authority/cert.pem': authority.cert,
     'authority/key.pem': authority.key,
-    ...inFolder('admin', issueFiles({ ...root, validMs: plan.validMs }, authority)),
+    ...inFolder('admin', issueAdminFiles(plan.validMs, authority)),
     ...createEndpointFiles(info, dir),
-    ...(namespace === undefined
-      ? createSshFiles(plan, settings)
-      : createKubernetesFiles(plan, machines, settings)),
+    ...(namespace === undefined ? createSshFiles(plan) : createKubernetesFiles(plan, machines)),
   })
   context.print([`Wrote the cluster to ${dir}. Its README.txt has these steps too.`, '', ...steps])
 }
 
-function parsePlatform({ for: name, image, namespace }: InitFlags): Omit<ClusterInfo, 'endpoints'> {
+function parsePlatform({
+  for: name,
+  image,
+  namespace,
+}: InitFlags): Omit<ClusterInfo, 'id' | 'endpoints'> {
   const platform = PLATFORMS.find((one) => one === name?.toLowerCase())
   if (platform === undefined)
     throw badArguments(
@@ -116,20 +122,18 @@ function parsePlatform({ for: name, image, namespace }: InitFlags): Omit<Cluster
   }
 }
 
-function createSshFiles(plan: ClusterPlan, settings: Record<string, string>): Files {
+function createSshFiles(plan: ClusterPlan): Files {
   const members = plan.hosts.map((host) =>
-    inFolder(`members/${toMemberName(host)}`, createMachineFiles(plan, host, settings)),
+    inFolder(`members/${toMemberName(host)}`, createMachineFiles(plan, host, 'new')),
   )
   return Object.assign({ 'platform.sh': readTemplate('cluster/ssh.sh') }, ...members)
 }
 
 /** Returns the files that list the endpoints. */
 function createEndpointFiles(info: ClusterInfo, dir: string): Files {
-  const toPath = (name: string) => resolve(dir, 'admin', name)
-  const variables = toConnectionVariables(listAdminEndpoints(info), toPath)
   return {
     'cluster.json': `${JSON.stringify(info, undefined, 2)}\n`,
-    'admin/env.sh': `unset CONCLAVE_USER CONCLAVE_PASSWORD\n${formatVariables(variables, 'export ')}`,
+    ...createAdminScript(info, dir),
   }
 }
 
@@ -146,15 +150,12 @@ async function addMember(context: CliContext, flags: InitFlags, text: string): P
     throw badArguments(
       'on Kubernetes, a new pod needs no new files: see docs/deployment/kubernetes.md',
     )
-  const others = folder.info.endpoints
-    .map((endpoint) => parseHost(new URL(endpoint).hostname))
-    .filter((other) => folder.list('members').includes(toMemberName(other)))
-  const hosts = [...others, host]
+  const hosts = [...folder.info.endpoints.map(toHost), host]
   checkDistinct(hosts)
   const info = { ...folder.info, endpoints: hosts.map((one) => toUrl(one, 2379)) }
   const plan = { ...info, hosts, authority: folder.readAuthority(), validMs: flags.days * DAY_MS }
   const name = toMemberName(host)
-  const files = createMachineFiles(plan, host, { ETCD_INITIAL_CLUSTER_STATE: 'existing' })
+  const files = createMachineFiles(plan, host, 'existing')
   await createFolder(join(dir, 'members', name), files)
   await writeFiles(dir, createEndpointFiles(info, dir))
   context.print([

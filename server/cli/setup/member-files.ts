@@ -2,7 +2,7 @@
 
 import type { KeyPair } from '../../host/tls/files.js'
 import { type ClusterInfo, issueFiles } from './cluster-folder.js'
-import { toUrl } from './hosts.js'
+import { toMemberName, toUrl } from './hosts.js'
 import {
   type Files,
   inFolder,
@@ -21,21 +21,16 @@ export interface ClusterPlan extends ClusterInfo {
   readonly validMs: number
 }
 
-/** Returns the name of the member on a host, which is also that of its folder. */
-export function toMemberName(host: string): string {
-  return host.includes(':') ? `ip-${host.replaceAll(':', '-')}` : host
-}
-
 /** Returns the hosts of the pods on Kubernetes. */
 export function listPodHosts(namespace: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `conclave-${i}.conclave-members.${namespace}.svc`)
 }
 
-/** Returns the files of the member on a machine. @param settings replace those of the template. */
+/** Returns the files of the member on a machine. */
 export function createMachineFiles(
   plan: ClusterPlan,
   host: string,
-  settings: Record<string, string>,
+  state: 'new' | 'existing',
 ): Files {
   const anyAddress = plan.hosts.some((one) => one.includes(':')) ? '::' : '0.0.0.0'
   const listenHost = /^(localhost$|127\.|::1$)/.test(host) ? host : anyAddress
@@ -49,7 +44,8 @@ export function createMachineFiles(
       ETCD_LISTEN_PEER_URLS: toUrl(listenHost, 2380),
       ETCD_INITIAL_ADVERTISE_PEER_URLS: toUrl(host, 2380),
       ETCD_INITIAL_CLUSTER: formatMembers(plan.hosts, toMemberName),
-      ...settings,
+      ETCD_INITIAL_CLUSTER_STATE: state,
+      ...toIdSettings(plan),
     }),
     'member.sh': readTemplate('cluster/member.sh'),
     'service.sh': readTemplate(`${plan.platform}/service.sh`),
@@ -63,13 +59,8 @@ export function createMachineFiles(
  * Returns the manifests, and the files that all pods share.
  *
  * @param nodes the nodes on which the pods may run; empty for any.
- * @param settings replace those of the template.
  */
-export function createKubernetesFiles(
-  plan: ClusterPlan,
-  nodes: readonly string[],
-  settings: Record<string, string>,
-): Files {
+export function createKubernetesFiles(plan: ClusterPlan, nodes: readonly string[]): Files {
   const { hosts, image } = plan
   const namespace = JSON.stringify(plan.namespace)
   const domain = hosts[0]!.replace(/^[^.]*\./, '')
@@ -95,13 +86,17 @@ export function createKubernetesFiles(
     ETCD_LISTEN_METRICS_URLS: 'http://0.0.0.0:2381',
     // A new pod has another address, and DNS follows only later.
     ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: 'true',
-    ...settings,
+    ...toIdSettings(plan),
   })
   const shared = {
     ...issueMemberFiles(plan, [`*.${domain}`]),
     'conclave.env': `${variables}\n# The host name of each pod ends in this.\nDOMAIN=${domain}\n`,
   }
   return { ...files, ...inFolder('members/all', shared) }
+}
+
+function toIdSettings({ id }: ClusterInfo): Record<string, string> {
+  return { ETCD_INITIAL_CLUSTER_TOKEN: id, ETCD_BACKUP_DIR: `/var/backups/conclave/${id}` }
 }
 
 function issueMemberFiles({ authority, validMs }: ClusterPlan, hosts: readonly string[]): Files {

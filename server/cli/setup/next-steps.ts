@@ -21,10 +21,10 @@ export function formatForwardCommand(namespace: string): string {
   return `kubectl --namespace ${namespace} port-forward conclave-0 2379`
 }
 
-/** Returns the commands with which a service on Kubernetes gets its credentials. */
+/** Returns the command that stores or updates the credentials of a service on Kubernetes. */
 export function formatSecretCommand(folder: string, name: string): string {
   const secret = `conclave-${name.toLowerCase().replace(/[^a-z\d]+/g, '-')}`.replace(/-$/, '')
-  return `kubectl create secret generic ${secret} --from-file ${quote(folder)}`
+  return `kubectl create secret generic ${secret} --from-file ${quote(folder)} --dry-run=client -o yaml | kubectl apply -f -`
 }
 
 /** Returns the lines that `init` prints, and leaves in the folder. */

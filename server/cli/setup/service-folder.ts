@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
-import { join, posix, resolve } from 'node:path'
+import { basename, join, posix, resolve } from 'node:path'
 import { CliError, ExitCode } from '../cli-error.js'
 import { readTextFile } from '../input/text-file.js'
 import { applyEnvFile } from '../proc/env-file.js'
@@ -61,16 +61,17 @@ export class ServiceFolder {
   async write({ password, validMs, mountPath }: ServiceFiles): Promise<void> {
     const before = await this.read()
     const { endpoints, platform } = this.#cluster.info
-    const mounted = mountPath ?? (before || platform !== 'kubernetes' ? undefined : POD_MOUNT_PATH)
+    const mounted = mountPath ?? findMountPath(before, platform, basename(this.path))
     const toPath = (name: string) =>
       mounted === undefined ? resolve(this.path, name) : posix.join(mounted, name)
-    const text = formatVariables({
+    const variables = formatVariables({
       ...(before as Variables | undefined),
-      ...(before && mounted === undefined ? {} : toConnectionVariables(endpoints, toPath)),
-      CONCLAVE_ENDPOINTS: endpoints.join(),
+      ...toConnectionVariables(endpoints, toPath),
       CONCLAVE_USER: this.#name,
       CONCLAVE_PASSWORD: password,
     })
+    // After an editor has added a byte order mark, Node ignores the first line.
+    const text = `# Written by "conclave credentials".\n${variables}`
     if (before !== undefined) return writeFiles(this.path, { 'conclave.env': text })
     // Without a common name, the certificate names no user. So a new password makes all
     // copies of the folder useless.
@@ -79,7 +80,24 @@ export class ServiceFolder {
     await createFolder(this.path, { ...files, 'conclave.env': text })
   }
 
+  /** Writes the variables again, with the current endpoints and paths. @throws {CliError} */
+  async refresh(): Promise<void> {
+    const password = (await this.read())?.['CONCLAVE_PASSWORD']
+    if (password !== undefined) await this.write({ password, validMs: 0, mountPath: undefined })
+  }
+
   remove(): Promise<void> {
     return rm(this.path, { recursive: true, force: true })
   }
+}
+
+/** Returns where the service has its files; undefined for this folder, wherever that is now. */
+function findMountPath(
+  before: NodeJS.ProcessEnv | undefined,
+  platform: string,
+  folderName: string,
+): string | undefined {
+  const key = before?.['CONCLAVE_KEY']?.replaceAll('\\', '/')
+  if (key === undefined) return platform === 'kubernetes' ? POD_MOUNT_PATH : undefined
+  return key.endsWith(`/credentials/${folderName}/key.pem`) ? undefined : posix.dirname(key)
 }
