@@ -56,16 +56,31 @@ export async function writePackageFiles(manifest, directory, isIncluded = () => 
     included.add(id)
     return join(out, 'vendor', `${toFileName(id)}.cjs`)
   }
+  const library = await writeModules(entries, join(out, 'cjs'), 'cjs', resolvePackage)
+  const groups = keepRecipeChunks(library)
   await Promise.all([
-    writeModules({ ...entries, ...command }, join(out, 'esm'), 'esm', resolvePackage),
-    writeModules(entries, join(out, 'cjs'), 'cjs', resolvePackage),
+    writeModules({ ...entries, ...command }, join(out, 'esm'), 'esm', resolvePackage, groups),
     writeDeclarations(entries, join(out, 'types')),
   ])
   await writeIncluded([...included].sort(), join(out, 'vendor'), pageModules)
 }
 
-/** Bundles our modules. Entry points share their common modules through `chunks`. */
-async function writeModules(input, dir, format, resolvePackage) {
+/**
+ * Returns the groups that keep the recipes in the chunks which they have without the command. Each
+ * subcommand that uses a part of a chunk would split it, and applications would load more files.
+ */
+function keepRecipeChunks(chunks) {
+  return chunks
+    .filter(({ isEntry }) => !isEntry)
+    .map(({ name, moduleIds }) => ({
+      name,
+      test: (id) => id.startsWith(join(DIST, 'recipes')) && moduleIds.includes(id),
+      includeDependenciesRecursively: false,
+    }))
+}
+
+/** Bundles our modules and returns the chunks. Entry points share modules through `chunks`. */
+async function writeModules(input, dir, format, resolvePackage, groups) {
   const extension = format === 'esm' ? 'js' : 'cjs'
   const prelude = join(dir, PRELUDE)
   const plugin = {
@@ -89,16 +104,18 @@ async function writeModules(input, dir, format, resolvePackage) {
       })
     },
   }
-  await bundle(input, plugin, {
+  const { output } = await bundle(input, plugin, {
     dir,
     format,
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `chunks/[name].${extension}`,
+    ...(groups && { codeSplitting: { groups } }),
   })
   if (format === 'esm') {
     const code = await readFile(join(DIST, 'client/host', PRELUDE), 'utf8')
     await writeFile(prelude, code.replace(/^\/\/# sourceMappingURL=.*/m, ''))
   }
+  return output
 }
 
 /**
@@ -147,7 +164,8 @@ function bundle(input, plugin, output) {
     platform: 'node',
     tsconfig: false,
     plugins: [plugin],
-    preserveEntrySignatures: 'strict',
+    // Groups that leave out their dependencies need this. A test checks that no export is added.
+    preserveEntrySignatures: output.codeSplitting ? 'allow-extension' : 'strict',
     checks: { pluginTimings: false },
     onLog(level, { message }) {
       if (level === 'warn') throw new Error(message)

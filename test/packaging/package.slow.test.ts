@@ -152,6 +152,17 @@ describe('a program', () => {
     expect({ stdout, stderr }).toEqual({ stdout: 'true\n'.repeat(entryPoints.length), stderr: '' })
   })
 
+  test('finds the same names in the ES modules as in the CommonJS files', async () => {
+    const code = `for (const name of ${JSON.stringify(names())})
+      import(name).then((imported) => {
+        const file = require.resolve(name).replace(/esm(.\\w[\\w-]*)\\.js$/, 'cjs$1.cjs')
+        const list = (exports) => Object.keys(exports).sort().join()
+        console.log(file.endsWith('.cjs') && list(imported) === list(require(file)))
+      })`
+    const { stdout, stderr } = await runNode(['--no-warnings', '-e', code], at)
+    expect({ stdout, stderr }).toEqual({ stdout: 'true\n'.repeat(entryPoints.length), stderr: '' })
+  })
+
   test('gets the same copy from require and import', async () => {
     const code = `for (const name of ${JSON.stringify(names())}) {
       const required = require(name)
