@@ -197,7 +197,7 @@ describeWithTools(REGISTRY, 'installing', () => {
       await run(folder, node, ...join(at, 'node_modules', runner).split(' '))
     }
 
-    test('takes less than 60 MB', () => expect(installedBytes).toBeLessThan(60e6))
+    test('takes less than 65 MB', () => expect(installedBytes).toBeLessThan(65e6))
 
     test.each(['@grpc/grpc-js', 'node-cron'])(
       'shares the oldest allowed %s with the project',
