@@ -5,6 +5,7 @@ import { CONCLAVE_VERSION } from '../config/version.js'
 import type { Terminal } from './cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from './cli-error.js'
 import { addClientCommands, type Runner } from './commands/client-commands.js'
+import { addDoctorCommand } from './doctor/commands.js'
 import { type CommandLine, readCommandLine } from './flags/command-line.js'
 import { addGlobalOptions, type GlobalOptions } from './flags/global-options.js'
 import { addInspectCommands } from './inspect/commands.js'
@@ -125,6 +126,7 @@ function createProgram(
   addV2Commands(program, run)
   addOfflineCommands(program, run)
   addInspectCommands(program, run)
+  addDoctorCommand(program, run)
   addUiCommand(program, run)
   addToolCommands(program, run)
   return program

@@ -9,9 +9,10 @@ import type { Client } from '../../../client/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
 import { ReplaceableStore } from '../../../test/support/client/replaceable-store.js'
 import { waitFor } from '../../../test/support/processes/process-cluster.js'
+import { isDnsLabel } from '../input/dns-label.js'
 import type { ExportFlags } from './commands.js'
 import { exportServices } from './export-command.js'
-import { isDnsLabel, toLabel } from './names.js'
+import { toLabel } from './names.js'
 import { replaceFile } from './replace-file.js'
 
 let store: ReplaceableStore

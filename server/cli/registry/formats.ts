@@ -7,7 +7,7 @@
 
 import { hostPort, type Instance } from '../../../recipes/registry/instance.js'
 import { badArguments } from '../cli-error.js'
-import { isDnsLabel } from './names.js'
+import { isDnsLabel } from '../input/dns-label.js'
 
 /** How a program expects instances in the store. */
 export interface StoreFormat {

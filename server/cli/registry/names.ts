@@ -1,17 +1,12 @@
 /** Turns names from the registry into names that both DNS and Traefik accept. */
 
 import { createHash } from 'node:crypto'
+import { isDnsLabel } from '../input/dns-label.js'
 
 const LABEL_LENGTH_MAX = 63
 const HASH_LENGTH = 12
-const DNS_LABEL = /^[a-z\d]([a-z\d-]{0,61}[a-z\d])?$/
 /** CoreDNS's wildcard and its own names, Traefik's list indexes, and the converted names. */
 const RESERVED = new RegExp(`^(any|dns|\\d+)$|--[\\da-f]{${HASH_LENGTH}}$`)
-
-/** Whether a text is a DNS label in lower case. */
-export function isDnsLabel(text: string): boolean {
-  return DNS_LABEL.test(text)
-}
 
 /**
  * Returns the label of a service: its name if that is a DNS label in lower case, or else a

@@ -99,9 +99,13 @@ function connectAsRoot(
   const { commandTimeout, dialTimeout, writeOut } = options
   const toPath = (name: string) => join(cluster.path, 'admin', name)
   return createClient({
-    ...{ commandTimeout, dialTimeout, writeOut },
+    commandTimeout,
+    dialTimeout,
+    writeOut,
     endpoints: hasEndpoints ? options.endpoints : listAdminEndpoints(cluster.info),
-    ...{ cacert: toPath('ca.pem'), cert: toPath('cert.pem'), key: toPath('key.pem') },
+    cacert: toPath('ca.pem'),
+    cert: toPath('cert.pem'),
+    key: toPath('key.pem'),
   })
 }
 

@@ -2,13 +2,13 @@
 
 import { isIP } from 'node:net'
 import { badArguments } from '../cli-error.js'
+import { isDnsLabel } from '../input/dns-label.js'
 
-const LABEL = /^[a-z\d]([a-z\d-]{0,61}[a-z\d])?$/
 const SIZES = [1, 3, 5, 7]
 
-/** Whether a text is one label of a host name, in lower case. */
-export function isLabel(text: string): boolean {
-  return LABEL.test(text)
+/** Whether a result of {@link parseHost} is closed to other machines. */
+export function isLoopbackHost(host: string): boolean {
+  return /^(localhost|127\.[\d.]+|::1)$/.test(host)
 }
 
 /** Returns a host name in lower case, or an IP address without brackets. @throws {CliError} */
@@ -25,7 +25,7 @@ export function parseHost(text: string): string {
   const labels = host.split('.')
   // URL parsers take a name that ends in a number for an IPv4 address.
   if (/^(\d+|0x[\da-f]*)$/.test(labels.at(-1)!)) throw refuse('it is not a valid IP address')
-  if (host.length > 253 || !labels.every(isLabel))
+  if (host.length > 253 || !labels.every(isDnsLabel))
     throw refuse(
       "a name has parts of up to 63 letters from a to z, digits and inner '-', with dots between them",
     )
@@ -37,7 +37,7 @@ export function checkDistinct(hosts: readonly string[]): void {
   const twice = hosts.find((host, i) => hosts.indexOf(host) < i)
   if (twice !== undefined)
     throw badArguments(`the host ${twice} occurs twice: each member needs its own machine`)
-  const local = hosts.find((host) => /^(localhost$|127\.[\d.]+$|::1$)/.test(host))
+  const local = hosts.find(isLoopbackHost)
   if (local !== undefined && hosts.length > 1)
     throw badArguments(
       `other machines cannot connect to ${local}: give the names or addresses of the machines, or --hosts localhost for a single member`,

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { issueCertificate } from '../../host/tls/certificate-issuer.js'
 import type { Action, CliContext } from '../cli-context.js'
 import { badArguments, CliError, ExitCode } from '../cli-error.js'
+import { isDnsLabel } from '../input/dns-label.js'
 import { withFileErrors } from '../snapshot/file-errors.js'
 import { createAdminScript, issueAdminFiles } from './admin-files.js'
 import {
@@ -17,15 +18,7 @@ import {
   PLATFORMS,
   writeFiles,
 } from './cluster-folder.js'
-import {
-  checkDistinct,
-  isLabel,
-  parseHost,
-  parseHosts,
-  toHost,
-  toMemberName,
-  toUrl,
-} from './hosts.js'
+import { checkDistinct, parseHost, parseHosts, toHost, toMemberName, toUrl } from './hosts.js'
 import {
   type ClusterPlan,
   createKubernetesFiles,
@@ -111,7 +104,7 @@ function parsePlatform({
     )
   if (namespace !== undefined && platform !== 'kubernetes')
     throw badArguments(`--namespace has no effect with ${platform}: omit it`)
-  if (namespace !== undefined && !isLabel(namespace))
+  if (namespace !== undefined && !isDnsLabel(namespace))
     throw badArguments(
       `--namespace must have up to 63 small letters, digits and inner '-', not ${JSON.stringify(namespace)}`,
     )

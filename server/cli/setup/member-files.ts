@@ -2,7 +2,7 @@
 
 import type { KeyPair } from '../../host/tls/files.js'
 import { type ClusterInfo, issueFiles } from './cluster-folder.js'
-import { toMemberName, toUrl } from './hosts.js'
+import { isLoopbackHost, toMemberName, toUrl } from './hosts.js'
 import {
   type Files,
   inFolder,
@@ -33,7 +33,7 @@ export function createMachineFiles(
   state: 'new' | 'existing',
 ): Files {
   const anyAddress = plan.hosts.some((one) => one.includes(':')) ? '::' : '0.0.0.0'
-  const listenHost = /^(localhost$|127\.|::1$)/.test(host) ? host : anyAddress
+  const listenHost = isLoopbackHost(host) ? host : anyAddress
   return {
     ...issueMemberFiles(plan, [host]),
     host: `${host}\n`,

@@ -3,7 +3,6 @@
 import type { Command } from 'commander'
 import { GoSyntaxError } from '../../config/go-values.js'
 import type { Runner } from '../commands/client-commands.js'
-import { addDoctorCommand } from '../doctor/commands.js'
 import { prefixFlag, valueFlag } from '../flags/flag-builders.js'
 import { parseEndpoints } from '../flags/flag-values.js'
 import type { UiFlags } from './ui-command.js'
@@ -17,9 +16,8 @@ export interface ListenAddress {
   readonly port: number
 }
 
-/** Adds `doctor` and `ui`, which show the same findings. Their code loads when they run. */
+/** Adds the command to the program. Its code loads when it runs. */
 export function addUiCommand(program: Command, run: Runner): void {
-  addDoctorCommand(program, run)
   const listen = `127.0.0.1:${DEFAULT_UI_PORT}`
   program
     .command('ui')
