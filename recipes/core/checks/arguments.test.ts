@@ -142,13 +142,22 @@ test.each(classes)('new %s() never throws a plain TypeError', async (_name, Clas
 
 /** Number of objects created so far, for unique names. */
 let objectCount = 0
+/** These must be closed, because `closeOnSignals()` adds listeners to the process. */
+const coordinators: recipes.Coordinator[] = []
 
 const OBJECTS: Readonly<Record<string, () => object | Promise<object>>> = {
   Barrier: () => new recipes.Barrier(client, 'barrier'),
   Config: () => new recipes.Config(client, 'config', { default: 1 }),
   ConfigTree: () => new recipes.ConfigTree(client, 'tree', { default: {} }),
-  Coordinator: () =>
-    new recipes.Coordinator({ service: 's', instance: 'a', client: sim.workers[0]!.client }),
+  Coordinator: () => {
+    const app = new recipes.Coordinator({
+      service: 's',
+      instance: 'a',
+      client: sim.workers[0]!.client,
+    })
+    coordinators.push(app)
+    return app
+  },
   Counter: () => new recipes.Counter(client, 'counter'),
   DoubleBarrier: () => new recipes.DoubleBarrier(client, 'double', 2),
   Election: () => new recipes.Election(client, 'election'),
@@ -183,6 +192,7 @@ function methodsOf(object: object): string[] {
 test.each(Object.entries(OBJECTS))(
   'methods of %s never throw a plain TypeError',
   async (_name, create) => {
+    const listeners = process.listeners('SIGINT')
     const errors: unknown[] = []
     const calls: Promise<unknown>[] = []
     for (const method of methodsOf(await create()))
@@ -192,6 +202,8 @@ test.each(Object.entries(OBJECTS))(
         calls.push(call.catch((error) => errors.push([method, args, error])))
       }
     await sim.run(5_000)
+    await sim.settle(Promise.all(coordinators.splice(0).map((app) => app.close())))
+    expect(process.listeners('SIGINT')).toEqual(listeners)
     for (const error of errors)
       expect(error).toEqual([expect.anything(), expect.anything(), expect.any(ConclaveError)])
   },
