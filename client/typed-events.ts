@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'eventemitter3'
 import { checkFunction } from './checks.js'
-import { runInCleanContext } from './host/clean-context.js'
+import { runInCleanContext } from './host/runtime/clean-context.js'
 import { type Known, rejectUnknownEvent } from './options/known-names.js'
 
 /** Listener for one event. */

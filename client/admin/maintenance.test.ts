@@ -11,7 +11,7 @@ import {
   MemberStream,
 } from '../../test/support/client/fake-members.js'
 import { IS_POSIX } from '../../test/support/skip.js'
-import { type Route, streaming, unary } from '../host/service.js'
+import { type Route, streaming, unary } from '../host/calls/service.js'
 import type {
   AlarmRequest,
   DowngradeRequest,

@@ -12,7 +12,7 @@ import {
 import type { Connection } from '../connection/connection.js'
 import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
-import { writeFileAtomically } from '../host/write-file-atomically.js'
+import { writeFileAtomically } from '../host/files/write-file-atomically.js'
 import { withToJson } from '../kv/json-form.js'
 import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { type Header, toHeader } from '../kv/requests.js'

@@ -1,8 +1,8 @@
 /** Interfaces for calls and streams. The connection, the pipeline and namespaces implement them. */
 
 import type { Intent } from '../errors.js'
+import type { MessageStream } from '../host/calls/stream.js'
 import type { Clock } from '../host/clock.js'
-import type { MessageStream } from '../host/stream.js'
 import type { RequestOptions } from '../options/request-options.js'
 import type { Init } from '../wire/codec.js'
 import type { Method } from '../wire/method.js'

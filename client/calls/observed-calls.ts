@@ -1,7 +1,7 @@
 /** Counts every call made by a client, and traces it on the diagnostics channel `conclave:call`. */
 
 import { ConclaveError, type Intent } from '../errors.js'
-import { callChannel } from '../host/channels.js'
+import { callChannel } from '../host/runtime/channels.js'
 import { checkSignalAndMetadata } from '../kv/request-checks.js'
 import type { StoreMonitor } from '../store/monitor.js'
 import type { Init } from '../wire/codec.js'

@@ -3,7 +3,7 @@
  * status OK, or if the reader cancels it.
  */
 
-import type { MessageStream, Receiver } from '../host/stream.js'
+import type { MessageStream, Receiver } from '../host/calls/stream.js'
 import { type RpcError, Status } from '../wire/status.js'
 import type { ObservedCall } from './observed-calls.js'
 

@@ -11,7 +11,7 @@
  */
 
 import { ConclaveError, type ErrorCode } from '../errors.js'
-import { noticeChannel } from '../host/channels.js'
+import { noticeChannel } from '../host/runtime/channels.js'
 
 /** Published on `conclave:watch`. */
 export type WatchNotice =

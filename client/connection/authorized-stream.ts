@@ -1,8 +1,8 @@
 /** A stream that carries the client's auth token. */
 
 import { ConclaveError } from '../errors.js'
-import { queueMicrotask } from '../host/real-timers.js'
-import type { MessageStream, Receiver } from '../host/stream.js'
+import type { MessageStream, Receiver } from '../host/calls/stream.js'
+import { queueMicrotask } from '../host/runtime/real-timers.js'
 import { messageOf } from '../thrown-value.js'
 import type { Init } from '../wire/codec.js'
 import { RpcError, Status } from '../wire/status.js'

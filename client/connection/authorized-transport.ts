@@ -1,7 +1,7 @@
 /** A transport that adds the client's auth token to every call and stream. */
 
+import type { MessageStream } from '../host/calls/stream.js'
 import type { Clock } from '../host/clock.js'
-import type { MessageStream } from '../host/stream.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from '../host/transport.js'
 import type { Init } from '../wire/codec.js'
 import { findEtcdErrorName } from '../wire/etcd-errors.js'

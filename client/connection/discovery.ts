@@ -2,8 +2,8 @@
 
 import { computeBackoffMs } from '../backoff.js'
 import { ConclaveError } from '../errors.js'
+import { failedStream } from '../host/calls/failed-stream.js'
 import { type FoundRecords, type ServiceRecords, ServiceRecordsError } from '../host/dns.js'
-import { failedStream } from '../host/failed-stream.js'
 import type { Log } from '../host/log.js'
 import type { Random } from '../host/random.js'
 import type { Channel, Transport } from '../host/transport.js'

@@ -9,7 +9,7 @@ import {
 import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { expectFailure } from '../../test/support/outcome.js'
 import { connect } from '../client.js'
-import { type ServiceTable, streaming, unary } from '../host/service.js'
+import { type ServiceTable, streaming, unary } from '../host/calls/service.js'
 import type { Transport } from '../host/transport.js'
 import { InProcessTransport } from '../host/transport-inprocess.js'
 import type { ConnectOptions } from '../options/options.js'

@@ -2,7 +2,7 @@
 
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
-import { parseAddress } from '../host/address-grpc.js'
+import { parseAddress } from '../host/grpc/address.js'
 import { Endpoint, type EndpointOptions } from './endpoint.js'
 
 /** Options for {@link Endpoints}. */

@@ -1,8 +1,8 @@
 /** Keeps a client's endpoints in sync with the member list. */
 
 import type { Calls } from '../calls/calls.js'
-import { parseAddress } from '../host/address-grpc.js'
-import { runInCleanContext } from '../host/clean-context.js'
+import { parseAddress } from '../host/grpc/address.js'
+import { runInCleanContext } from '../host/runtime/clean-context.js'
 import { checkRequestOptions } from '../kv/request-checks.js'
 import type { RequestOptions } from '../options/request-options.js'
 import type { Member } from '../wire/generated/rpc.js'

@@ -1,8 +1,8 @@
 /** A long-lived stream that many callers share, such as all of a client's watches. */
 
-import { runInCleanContext } from '../host/clean-context.js'
+import type { MessageStream, Receiver } from '../host/calls/stream.js'
 import type { Timer } from '../host/clock.js'
-import type { MessageStream, Receiver } from '../host/stream.js'
+import { runInCleanContext } from '../host/runtime/clean-context.js'
 import type { CallOptions } from '../host/transport.js'
 import type { PartialHeader } from '../store/monitor.js'
 import type { Init } from '../wire/codec.js'

@@ -1,9 +1,9 @@
 /** The process clock: performance.now, Date and Node's timers. */
 
-import { runInCleanContext } from './clean-context.js'
 import type { Clock, Timer } from './clock.js'
-import { type Link, LinkedList } from './linked-list.js'
-import { clearTimeout, performance, setImmediate, setTimeout } from './real-timers.js'
+import { type Link, LinkedList } from './collections/linked-list.js'
+import { runInCleanContext } from './runtime/clean-context.js'
+import { clearTimeout, performance, setImmediate, setTimeout } from './runtime/real-timers.js'
 
 /** Longest delay that setTimeout supports, in milliseconds. Longer waits use several timers. */
 const TIMEOUT_MS_MAX = 2_147_483_647

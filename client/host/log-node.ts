@@ -1,7 +1,7 @@
 /** A client's default log, which writes warnings and errors to stderr. */
 
-import { escapeText } from './escape-text.js'
 import type { Log } from './log.js'
+import { escapeText } from './text/escape-text.js'
 
 /**
  * Passes warnings and errors to `process.emitWarning`, which prints them on stderr unless the

@@ -16,18 +16,18 @@ import {
 import { encodeBytes, type Init } from '../wire/codec.js'
 import type { Method, MethodKind } from '../wire/method.js'
 import type { RpcError } from '../wire/status.js'
-import { parseAddress } from './address-grpc.js'
+import { failedStream } from './calls/failed-stream.js'
+import { cancelled, channelClosed } from './calls/failure.js'
+import type { MessageStream } from './calls/stream.js'
+import { parseAddress } from './grpc/address.js'
 import {
   type CancellableCall,
   type GrpcCall,
   GrpcClientCall,
   GrpcClientStream,
-} from './calls-grpc.js'
-import { PlainCredentials, TlsCredentials } from './credentials-grpc.js'
-import { failedStream } from './failed-stream.js'
-import { cancelled, channelClosed } from './failure.js'
-import { watchSocket } from './lifeline-socket.js'
-import type { MessageStream } from './stream.js'
+} from './grpc/calls.js'
+import { PlainCredentials, TlsCredentials } from './grpc/credentials.js'
+import { watchSocket } from './grpc/lifeline-socket.js'
 import { TlsMismatch } from './tls/mismatch.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from './transport.js'
 

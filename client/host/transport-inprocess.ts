@@ -4,13 +4,19 @@ import type { Init } from '../wire/codec.js'
 import { encodeAnswer } from '../wire/encoded-message.js'
 import type { Method, MethodKind } from '../wire/method.js'
 import { RpcError, Status } from '../wire/status.js'
+import { failedStream } from './calls/failed-stream.js'
+import {
+  cancelled,
+  channelClosed,
+  deadlineExceeded,
+  toRpcError,
+  unimplemented,
+} from './calls/failure.js'
+import type { CallContext, Route, ServiceTable } from './calls/service.js'
+import type { MessageStream } from './calls/stream.js'
+import { createStreamPair } from './calls/stream-pair.js'
 import type { Clock, Timer } from './clock.js'
-import { failedStream } from './failed-stream.js'
-import { cancelled, channelClosed, deadlineExceeded, toRpcError, unimplemented } from './failure.js'
-import { queueMicrotask } from './real-timers.js'
-import type { CallContext, Route, ServiceTable } from './service.js'
-import type { MessageStream } from './stream.js'
-import { createStreamPair } from './stream-pair.js'
+import { queueMicrotask } from './runtime/real-timers.js'
 import type { CallOptions, Channel, Transport } from './transport.js'
 
 /** Options for an {@link InProcessTransport}. */

@@ -2,7 +2,7 @@
 
 import type { Init } from '../wire/codec.js'
 import type { Method, MethodKind } from '../wire/method.js'
-import type { MessageStream } from './stream.js'
+import type { MessageStream } from './calls/stream.js'
 
 /** gRPC metadata. Names are in lower case. */
 export type Metadata = Readonly<Record<string, string>>

@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { flushPromises } from '../../test/support/client/fake-members.js'
 import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
-import { createStreamPair } from '../host/stream-pair.js'
+import { createStreamPair } from '../host/calls/stream-pair.js'
 import { SnapshotRequest, SnapshotResponse } from '../wire/generated/rpc.js'
 import { RpcError, Status } from '../wire/status.js'
 import { readResponses } from './response-stream.js'

@@ -1,7 +1,7 @@
 /** Reads a gRPC server stream as an async iterable. The server waits if the reader is slow. */
 
+import type { MessageStream } from '../host/calls/stream.js'
 import type { Clock, Timer } from '../host/clock.js'
-import type { MessageStream } from '../host/stream.js'
 import type { Init } from '../wire/codec.js'
 import { RpcError, Status } from '../wire/status.js'
 

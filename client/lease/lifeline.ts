@@ -1,7 +1,7 @@
 /** One lifeline: a silent stream to a member, on a connection of its own. */
 
 import type { Connection } from '../connection/connection.js'
-import type { MessageStream } from '../host/stream.js'
+import type { MessageStream } from '../host/calls/stream.js'
 import type { Channel } from '../host/transport.js'
 import type { Init } from '../wire/codec.js'
 import { findEtcdErrorName } from '../wire/etcd-errors.js'

@@ -2,8 +2,8 @@
 
 import type { Streams } from '../calls/calls.js'
 import { invalidArgument } from '../errors.js'
+import type { MessageStream, Receiver } from '../host/calls/stream.js'
 import type { Clock } from '../host/clock.js'
-import type { MessageStream, Receiver } from '../host/stream.js'
 import type { RequestOptions } from '../options/request-options.js'
 import type { Init } from '../wire/codec.js'
 import type { RangeRequest, RangeStreamResponse } from '../wire/generated/rpc.js'

@@ -5,7 +5,7 @@ import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
 import { ConclaveError } from '../errors.js'
 import type { Clock, Timer } from '../host/clock.js'
-import { createMissingRouteError } from '../host/missing-route.js'
+import { createMissingRouteError } from '../host/grpc/missing-route.js'
 import type { Channel } from '../host/transport.js'
 import { findEtcdErrorName } from '../wire/etcd-errors.js'
 import type {

@@ -2,7 +2,7 @@
 
 import type { InternalRequestOptions } from '../calls/calls.js'
 import { ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
-import { deadlineExceeded } from '../host/failure.js'
+import { deadlineExceeded } from '../host/calls/failure.js'
 import type { PipelineAnswer } from '../wire/generated/pipeline.js'
 import type { ResponseHeader } from '../wire/generated/rpc.js'
 import { RpcError, type Status } from '../wire/status.js'

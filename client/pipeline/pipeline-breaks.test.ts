@@ -5,7 +5,7 @@ import { describe, expect, test } from '@jest/globals'
 import { flushPromises } from '../../test/support/client/fake-members.js'
 import { createFakePipeline } from '../../test/support/client/fake-pipeline.js'
 import { expectFailure } from '../../test/support/outcome.js'
-import { channelClosed } from '../host/failure.js'
+import { channelClosed } from '../host/calls/failure.js'
 import { RpcError, Status } from '../wire/status.js'
 import { RESPONSE_TIMEOUT_MS_MAX, RESPONSE_TIMEOUT_MS_MIN } from './response-timeout.js'
 

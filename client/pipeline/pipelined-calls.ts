@@ -3,7 +3,7 @@
 import type { Calls, InternalRequestOptions } from '../calls/calls.js'
 import type { Connection } from '../connection/connection.js'
 import { ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
-import { cancelled, deadlineExceeded } from '../host/failure.js'
+import { cancelled, deadlineExceeded } from '../host/calls/failure.js'
 import { randomId } from '../host/random.js'
 import type { Lease } from '../lease/granted-lease.js'
 import type { KeepAlive, KeepAliveListener } from '../lease/keep-alive.js'

@@ -2,7 +2,7 @@
 
 import type { Connection } from '../connection/connection.js'
 import { isEndpointFailure } from '../connection/retry.js'
-import { isMissingRoute } from '../host/missing-route.js'
+import { isMissingRoute } from '../host/grpc/missing-route.js'
 import { KV } from '../wire/methods.js'
 import { RpcError, Status } from '../wire/status.js'
 

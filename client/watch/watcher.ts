@@ -2,7 +2,7 @@
 
 import { asBuiltIn, ConclaveError, createAbortError, createError } from '../errors.js'
 import type { Clock } from '../host/clock.js'
-import { queueMicrotask } from '../host/real-timers.js'
+import { queueMicrotask } from '../host/runtime/real-timers.js'
 import type { Known } from '../options/known-names.js'
 import { type PromiseWithResolvers, promiseWithResolvers } from '../promise-with-resolvers.js'
 import { checkListener, type Listener, TypedEvents, throwLater } from '../typed-events.js'

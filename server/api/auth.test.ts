@@ -1,7 +1,7 @@
 /** Tests logins, tokens and the permissions of calls on a simulated cluster. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { PipelineAnswer, PipelineCall } from '../../client/wire/generated/pipeline.js'

@@ -1,6 +1,6 @@
 /** The Auth service: users, roles, permissions and logins. */
 
-import type { CallContext, ServiceTable } from '../../client/host/service.js'
+import type { CallContext, ServiceTable } from '../../client/host/calls/service.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { type Permission, Type } from '../../client/wire/generated/auth.js'

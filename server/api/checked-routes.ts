@@ -6,8 +6,7 @@
  * As in etcd, such a stream also fails if the member later has no leader for three election timeouts.
  */
 
-import type { Clock, Timer } from '../../client/host/clock.js'
-import { toRpcError } from '../../client/host/failure.js'
+import { toRpcError } from '../../client/host/calls/failure.js'
 import {
   type CallContext,
   type Route,
@@ -15,7 +14,8 @@ import {
   streaming,
   type UnaryHandler,
   unary,
-} from '../../client/host/service.js'
+} from '../../client/host/calls/service.js'
+import type { Clock, Timer } from '../../client/host/clock.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { Method, MethodKind } from '../../client/wire/method.js'
 import { KV } from '../../client/wire/methods.js'

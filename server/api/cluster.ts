@@ -1,6 +1,6 @@
 /** The Cluster service: lists and changes the members. */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import { Cluster } from '../../client/wire/methods.js'
 import type { Member } from '../member/member.js'
 import { memberToWire } from '../state/members/apply-member.js'

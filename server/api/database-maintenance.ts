@@ -1,6 +1,6 @@
 /** The calls of the Maintenance service that read the whole database of one member. */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'

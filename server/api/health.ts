@@ -5,7 +5,7 @@
  * The server is healthy as long as it is running.
  */
 
-import { type ServiceTable, streaming, unary } from '../../client/host/service.js'
+import { type ServiceTable, streaming, unary } from '../../client/host/calls/service.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { ServingStatus } from '../../client/wire/generated/health.js'
 import { Health } from '../../client/wire/methods.js'

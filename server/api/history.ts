@@ -1,6 +1,6 @@
 /** The History service: when revisions were written, and which one was current at a time. */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import { History } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import type { Member } from '../member/member.js'

@@ -1,7 +1,7 @@
 /** The KV service. */
 
+import type { CallContext, ServiceTable } from '../../client/host/calls/service.js'
 import type { Clock } from '../../client/host/clock.js'
-import type { CallContext, ServiceTable } from '../../client/host/service.js'
 import { type Codec, encodeLarge, type Init } from '../../client/wire/codec.js'
 import { EncodedMessage } from '../../client/wire/encoded-message.js'
 import { answerTooLarge } from '../../client/wire/etcd-errors.js'

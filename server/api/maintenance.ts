@@ -1,6 +1,6 @@
 /** The Maintenance service. */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import {

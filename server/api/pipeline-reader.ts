@@ -1,7 +1,7 @@
 /** Runs the reads of a pipeline stream: small ones at once, large ones in slices. */
 
-import { toRpcError } from '../../client/host/failure.js'
-import type { CallContext } from '../../client/host/service.js'
+import { toRpcError } from '../../client/host/calls/failure.js'
+import type { CallContext } from '../../client/host/calls/service.js'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { countBytes } from '../../client/wire/encoded-message.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'

@@ -3,10 +3,10 @@
  * same order. See docs/protocol.md.
  */
 
+import { toRpcError } from '../../client/host/calls/failure.js'
+import type { CallContext, ServiceTable } from '../../client/host/calls/service.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Clock } from '../../client/host/clock.js'
-import { toRpcError } from '../../client/host/failure.js'
-import type { CallContext, ServiceTable } from '../../client/host/service.js'
-import type { MessageStream } from '../../client/host/stream.js'
 import { type Init, InvalidMessage } from '../../client/wire/codec.js'
 import type {
   PipelineHello,

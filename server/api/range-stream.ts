@@ -5,10 +5,10 @@
  * `--max-request-bytes`. Only the last page has the header, `count` and `more`, as in etcd 3.7.
  */
 
+import { toRpcError } from '../../client/host/calls/failure.js'
+import type { CallContext } from '../../client/host/calls/service.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import { type Clock, nextTurn } from '../../client/host/clock.js'
-import { toRpcError } from '../../client/host/failure.js'
-import type { CallContext } from '../../client/host/service.js'
-import type { MessageStream } from '../../client/host/stream.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import {

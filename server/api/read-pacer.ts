@@ -5,9 +5,9 @@
  * pauses, they would block the event loop, and fill the memory before any response has been sent.
  */
 
+import { cancelled } from '../../client/host/calls/failure.js'
+import type { CallContext } from '../../client/host/calls/service.js'
 import type { Clock } from '../../client/host/clock.js'
-import { cancelled } from '../../client/host/failure.js'
-import type { CallContext } from '../../client/host/service.js'
 import { SLICE_BYTES } from '../mvcc/slices.js'
 
 /** Reads of fewer bytes are not counted: the limit on open calls bounds their total. */

@@ -1,6 +1,6 @@
 /** The services that a member offers to clients. */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import type { Host } from '../host/host.js'
 import type { Member } from '../member/member.js'
 import { createAuthService } from './auth.js'

@@ -1,9 +1,9 @@
 /** `Maintenance.Snapshot`: streams a backup of this member, as fast as the client reads it. */
 
+import { toRpcError } from '../../client/host/calls/failure.js'
+import type { Route } from '../../client/host/calls/service.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Clock } from '../../client/host/clock.js'
-import { toRpcError } from '../../client/host/failure.js'
-import type { Route } from '../../client/host/service.js'
-import type { MessageStream } from '../../client/host/stream.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { SnapshotRequest, SnapshotResponse } from '../../client/wire/generated/rpc.js'

@@ -1,9 +1,9 @@
 /** The Watch service. */
 
+import { toRpcError } from '../../client/host/calls/failure.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Clock } from '../../client/host/clock.js'
-import { toRpcError } from '../../client/host/failure.js'
-import type { ServiceTable } from '../../client/host/service.js'
-import type { MessageStream } from '../../client/host/stream.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type {

@@ -10,8 +10,8 @@
  */
 
 import { computeBackoffMs } from '../../client/backoff.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Clock, Timer } from '../../client/host/clock.js'
-import type { MessageStream } from '../../client/host/stream.js'
 import type { Channel, Transport } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
 import type { PeerAck, PeerBatch, SpaceReport } from '../../client/wire/generated/peer.js'

@@ -1,8 +1,13 @@
 /** The service that a member offers on its peer URLs. It refuses members of other clusters. */
 
-import { toRpcError } from '../../client/host/failure.js'
-import { type CallContext, type ServiceTable, streaming, unary } from '../../client/host/service.js'
-import type { MessageStream } from '../../client/host/stream.js'
+import { toRpcError } from '../../client/host/calls/failure.js'
+import {
+  type CallContext,
+  type ServiceTable,
+  streaming,
+  unary,
+} from '../../client/host/calls/service.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type {

@@ -6,7 +6,7 @@
  * on its disk.
  */
 
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Channel } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
 import type {

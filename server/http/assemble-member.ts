@@ -6,7 +6,7 @@
  * If a port is already in use, the start fails before any data is written.
  */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import { createClientServices } from '../api/services.js'
 import { BackupSchedule } from '../backup/backup-schedule.js'
 import { createPeerService } from '../cluster/peer-service.js'

@@ -1,6 +1,6 @@
 /** Combines the HTTP endpoints of a member. */
 
-import type { ServiceTable } from '../../client/host/service.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import type { Host } from '../host/host.js'
 import type { HttpHandler } from '../host/network/http.js'
 import type { Member } from '../member/member.js'

@@ -1,7 +1,7 @@
 /** Starts and stops the components of a member. */
 
 import type { Timer } from '../../client/host/clock.js'
-import { LinkedList } from '../../client/host/linked-list.js'
+import { LinkedList } from '../../client/host/collections/linked-list.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { RpcError } from '../../client/wire/status.js'
 import type { MemberComponents } from './components.js'

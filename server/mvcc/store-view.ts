@@ -3,7 +3,7 @@
  * Later writes do not change it, and compaction waits until it is closed.
  */
 
-import { cancelled } from '../../client/host/failure.js'
+import { cancelled } from '../../client/host/calls/failure.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { Interval } from './interval.js'
 import type { KeyEntry } from './key-index.js'

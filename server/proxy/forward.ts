@@ -1,8 +1,8 @@
 /** Routes that pass calls and streams to a member. */
 
-import { cancelled, toRpcError } from '../../client/host/failure.js'
-import type { CallContext, Route } from '../../client/host/service.js'
-import type { MessageStream, Receiver } from '../../client/host/stream.js'
+import { cancelled, toRpcError } from '../../client/host/calls/failure.js'
+import type { CallContext, Route } from '../../client/host/calls/service.js'
+import type { MessageStream, Receiver } from '../../client/host/calls/stream.js'
 import type { Method } from '../../client/wire/method.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import type { Upstream } from './upstream.js'

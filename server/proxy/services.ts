@@ -1,7 +1,7 @@
 /** The gRPC methods and HTTP paths that the gRPC proxy serves. */
 
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import type { Log } from '../../client/host/log.js'
-import type { ServiceTable } from '../../client/host/service.js'
 import type { MemberListResponse } from '../../client/wire/generated/rpc.js'
 import { Cluster, Lifeline, Pipeline } from '../../client/wire/methods.js'
 import { RPCS } from '../api/rpc-table.js'

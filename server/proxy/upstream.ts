@@ -3,7 +3,7 @@
  * repeated on the next member only if it was provably not sent, so no write is applied twice.
  */
 
-import { toRpcError } from '../../client/host/failure.js'
+import { toRpcError } from '../../client/host/calls/failure.js'
 import type { Log } from '../../client/host/log.js'
 import type { CallOptions, Channel, Metadata } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'

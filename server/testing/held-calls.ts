@@ -5,8 +5,8 @@
  * during the pause run when the process resumes, even if their callers have given up.
  */
 
-import type { Route, ServiceTable } from '../../client/host/service.js'
-import type { MessageStream, Receiver } from '../../client/host/stream.js'
+import type { Route, ServiceTable } from '../../client/host/calls/service.js'
+import type { MessageStream, Receiver } from '../../client/host/calls/stream.js'
 import type { ProcessScheduler } from './member-clock.js'
 
 /**

@@ -1,8 +1,8 @@
 /** The in-process network of a test cluster, whose links can be cut. */
 
+import { failedStream } from '../../client/host/calls/failed-stream.js'
+import type { ServiceTable } from '../../client/host/calls/service.js'
 import type { Clock } from '../../client/host/clock.js'
-import { failedStream } from '../../client/host/failed-stream.js'
-import type { ServiceTable } from '../../client/host/service.js'
 import type { Channel, Transport } from '../../client/host/transport.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import type { Listener } from '../host/network/listener.js'

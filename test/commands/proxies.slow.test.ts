@@ -1,7 +1,7 @@
 /** `conclave gateway start` and `conclave grpc-proxy start`, on real sockets. */
 
 import { describe, expect, test } from '@jest/globals'
-import { streaming } from '../../client/host/service.js'
+import { streaming } from '../../client/host/calls/service.js'
 import { Election, KV, Lease, Lock, Maintenance } from '../../client/wire/methods.js'
 import { Session } from '../../recipes/index.js'
 import { Http2Transport } from '../../server/host/http2/client/transport.js'

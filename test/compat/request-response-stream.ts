@@ -1,6 +1,6 @@
 /** A stream with one response per request, in the same order, such as lease keep-alives. */
 
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 
 /** A request that has no response yet. */

@@ -6,7 +6,7 @@
  * response, and no header is older than its events.
  */
 
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Channel } from '../../client/host/transport.js'
 import type { Init } from '../../client/wire/codec.js'
 import {

@@ -8,8 +8,8 @@
 
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
+import { streaming, unary } from '../../client/host/calls/service.js'
 import { silentLog } from '../../client/host/log.js'
-import { streaming, unary } from '../../client/host/service.js'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { RangeRequest } from '../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../client/wire/methods.js'

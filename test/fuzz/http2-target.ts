@@ -7,7 +7,7 @@
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { streaming, unary } from '../../client/host/service.js'
+import { streaming, unary } from '../../client/host/calls/service.js'
 import type { Channel } from '../../client/host/transport.js'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { Health, Peer } from '../../client/wire/methods.js'

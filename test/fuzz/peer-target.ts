@@ -10,7 +10,7 @@
  * Forged messages are sent only to the first member.
  */
 
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import { encodeBytes, type Init, InvalidMessage } from '../../client/wire/codec.js'
 import { Command } from '../../client/wire/generated/command.js'
 import {

@@ -4,7 +4,7 @@
  */
 
 import { afterEach, describe, expect, test } from '@jest/globals'
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type {

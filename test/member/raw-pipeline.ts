@@ -1,6 +1,6 @@
 /** A pipeline stream at the wire level, for tests that control every message. */
 
-import type { MessageStream } from '../../client/host/stream.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Channel } from '../../client/host/transport.js'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import {

@@ -3,8 +3,8 @@
  * routes of the KV and Lease services, so they are validated and authorized like the caller's own.
  */
 
-import { cancelled } from '../../../client/host/failure.js'
-import type { CallContext, ServiceTable } from '../../../client/host/service.js'
+import { cancelled } from '../../../client/host/calls/failure.js'
+import type { CallContext, ServiceTable } from '../../../client/host/calls/service.js'
 import type { Init } from '../../../client/wire/codec.js'
 import { EncodedMessage, encodeAnswer } from '../../../client/wire/encoded-message.js'
 import {

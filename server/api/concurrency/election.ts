@@ -1,6 +1,6 @@
 /** The unary methods of the Election service. */
 
-import { cancelled } from '../../../client/host/failure.js'
+import { cancelled } from '../../../client/host/calls/failure.js'
 import type {
   CampaignRequest,
   CampaignResponse,

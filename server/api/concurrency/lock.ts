@@ -1,6 +1,6 @@
 /** The methods of the Lock service. */
 
-import { cancelled } from '../../../client/host/failure.js'
+import { cancelled } from '../../../client/host/calls/failure.js'
 import type {
   LockRequest,
   LockResponse,

@@ -3,8 +3,8 @@
  * read from history once the stream has room.
  */
 
-import { toRpcError } from '../../../client/host/failure.js'
-import type { MessageStream } from '../../../client/host/stream.js'
+import { toRpcError } from '../../../client/host/calls/failure.js'
+import type { MessageStream } from '../../../client/host/calls/stream.js'
 import type { Init } from '../../../client/wire/codec.js'
 import type { LeaderRequest, LeaderResponse } from '../../../client/wire/generated/election.js'
 import { EventType } from '../../../client/wire/generated/kv.js'

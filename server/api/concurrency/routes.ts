@@ -1,7 +1,7 @@
 /** The Lock and Election services, for clients that do not implement these recipes themselves. */
 
+import type { ServiceTable } from '../../../client/host/calls/service.js'
 import type { Clock } from '../../../client/host/clock.js'
-import type { ServiceTable } from '../../../client/host/service.js'
 import type { Init } from '../../../client/wire/codec.js'
 import { etcdErrors, findEtcdErrorName } from '../../../client/wire/etcd-errors.js'
 import type { Method } from '../../../client/wire/method.js'

@@ -1,6 +1,6 @@
 /** A watch inside the member that ends with its first events. */
 
-import { cancelled } from '../../../client/host/failure.js'
+import { cancelled } from '../../../client/host/calls/failure.js'
 import type { Init } from '../../../client/wire/codec.js'
 import { type EtcdStatus, etcdErrors } from '../../../client/wire/etcd-errors.js'
 import { WatchCreateRequest, WatchResponse } from '../../../client/wire/generated/rpc.js'

@@ -3,7 +3,7 @@
  * logins, and calls that are denied.
  */
 
-import type { CallContext } from '../../../client/host/service.js'
+import type { CallContext } from '../../../client/host/calls/service.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { AuthenticateRequest } from '../../../client/wire/generated/rpc.js'
 import { Auth } from '../../../client/wire/methods.js'

@@ -5,7 +5,7 @@ import type {
   Route,
   StreamHandler,
   UnaryHandler,
-} from '../../../client/host/service.js'
+} from '../../../client/host/calls/service.js'
 import { isError } from '../../../client/thrown-value.js'
 import { EncodedMessage } from '../../../client/wire/encoded-message.js'
 import type { TxnRequest } from '../../../client/wire/generated/rpc.js'

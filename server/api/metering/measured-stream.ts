@@ -1,6 +1,6 @@
 /** Counts the messages and the status of a stream. */
 
-import type { MessageStream, Receiver } from '../../../client/host/stream.js'
+import type { MessageStream, Receiver } from '../../../client/host/calls/stream.js'
 import { type RpcError, Status } from '../../../client/wire/status.js'
 import type { Monitor } from '../../member/monitoring/monitor.js'
 import type { MethodStats } from '../../metrics/call-stats.js'

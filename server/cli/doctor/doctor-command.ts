@@ -2,7 +2,7 @@
 
 import { sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
-import { escapeText } from '../../../client/host/escape-text.js'
+import { escapeText } from '../../../client/host/text/escape-text.js'
 import { checkName } from '../../../recipes/core/checks/names.js'
 import { findClusterOffsetMs } from '../../../recipes/inspect/checks/clocks.js'
 import { checkCluster } from '../../../recipes/inspect/checks/cluster-checks.js'

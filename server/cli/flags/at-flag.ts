@@ -1,6 +1,6 @@
 /** The flag `--at`: turns a time such as `10m ago` into the revision that was current then. */
 
-import { formatDate } from '../../../client/host/format-date.js'
+import { formatDate } from '../../../client/host/text/format-date.js'
 import type { Client } from '../../../client/index.js'
 import { goDurationMs } from '../../../client/options/go-values.js'
 import { findRevisionAt } from '../../../recipes/inspect/kept-history.js'

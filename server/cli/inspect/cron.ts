@@ -1,6 +1,6 @@
 /** The subcommands of `conclave cron`. */
 
-import { formatDate } from '../../../client/host/format-date.js'
+import { formatDate } from '../../../client/host/text/format-date.js'
 import { ConclaveError } from '../../../client/index.js'
 import type { RunRecord } from '../../../recipes/cron/store/records.js'
 import type { CronGroupSummary, JobSummary } from '../../../recipes/inspect/summaries.js'

@@ -1,8 +1,8 @@
 /** What the commands for recipes share: the inspector, output formats, `--watch` and questions. */
 
 import { setTimeout } from 'node:timers/promises'
-import { escapeText } from '../../../client/host/escape-text.js'
-import { formatDate } from '../../../client/host/format-date.js'
+import { escapeText } from '../../../client/host/text/escape-text.js'
+import { formatDate } from '../../../client/host/text/format-date.js'
 import { ConclaveError } from '../../../client/index.js'
 import { DEFAULT_PREFIX } from '../../../recipes/coordinator/keys.js'
 import { type InspectListOptions, Inspector } from '../../../recipes/inspect/inspector.js'

@@ -1,7 +1,7 @@
 /** Runs either proxy: finds and checks the endpoints, starts it, and stops it on a signal. */
 
 import { type Command, Option } from 'commander'
-import { parseAddress } from '../../../client/host/address-grpc.js'
+import { parseAddress } from '../../../client/host/grpc/address.js'
 import { type Log, type LogFields, toLog } from '../../../client/host/log.js'
 import { notifyReady } from '../../host/process/systemd.js'
 import { checkNoLoop } from '../../proxy/host/own-address.js'

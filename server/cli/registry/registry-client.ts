@@ -1,6 +1,6 @@
 /** What `register` and the exporter share: a client that logs, and the registry's keys. */
 
-import { escapeText } from '../../../client/host/escape-text.js'
+import { escapeText } from '../../../client/host/text/escape-text.js'
 import type { Client, Log } from '../../../client/index.js'
 import { CoordinatorKeys } from '../../../recipes/coordinator/keys.js'
 import { hasCode } from '../../../recipes/core/errors.js'

@@ -1,7 +1,7 @@
 /** `conclave import`: copies a running etcd cluster into a new data directory, through a snapshot. */
 
 import { createReadStream } from 'node:fs'
-import { writeFileAtomically } from '../../../client/host/write-file-atomically.js'
+import { writeFileAtomically } from '../../../client/host/files/write-file-atomically.js'
 import type { Client } from '../../../client/index.js'
 import { KV } from '../../../client/wire/methods.js'
 import { parseInitialCluster } from '../../config/initial-cluster.js'

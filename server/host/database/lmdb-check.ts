@@ -13,7 +13,7 @@
 
 import type { FileHandle } from 'node:fs/promises'
 import { ConclaveError } from '../../../client/errors.js'
-import { withFile } from '../../../client/host/file-system.js'
+import { withFile } from '../../../client/host/files/file-system.js'
 import { IS_32_BIT } from './lmdb-map.js'
 
 /** Size of page numbers, transaction ids and pointers. */

@@ -14,7 +14,7 @@ import {
   syncDirectory,
   syncFile,
   withFile,
-} from '../../../client/host/file-system.js'
+} from '../../../client/host/files/file-system.js'
 
 const MARKER_SUFFIX = '.current'
 

@@ -3,7 +3,12 @@
 import { existsSync } from 'node:fs'
 import { type FileHandle, lchown, open as openFile, statfs, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { renameFile, syncDirectory, syncFile, withFile } from '../../../client/host/file-system.js'
+import {
+  renameFile,
+  syncDirectory,
+  syncFile,
+  withFile,
+} from '../../../client/host/files/file-system.js'
 import type { Database, Databases } from './database.js'
 import { checkDatabase } from './lmdb-check.js'
 import { type DatabaseFile, openLmdbDatabase } from './lmdb-environment.js'

@@ -1,6 +1,6 @@
 /** In-memory databases, used with `storage: 'memory'`, in tests and in the simulation. */
 
-import { queueMicrotask } from '../../../client/host/real-timers.js'
+import { queueMicrotask } from '../../../client/host/runtime/real-timers.js'
 import type {
   Database,
   DatabaseReader,

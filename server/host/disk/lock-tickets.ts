@@ -12,7 +12,7 @@ import { readFileSync } from 'node:fs'
 import { open, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
-import { removeFileIfExists } from '../../../client/host/file-system.js'
+import { removeFileIfExists } from '../../../client/host/files/file-system.js'
 import type { Release } from './disk.js'
 import { DiskError } from './disk-error.js'
 

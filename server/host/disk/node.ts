@@ -2,7 +2,7 @@
 
 import * as fs from 'node:fs'
 import { mkdir, readdir, stat } from 'node:fs/promises'
-import { removeFile, renameFile, syncDirectory } from '../../../client/host/file-system.js'
+import { removeFile, renameFile, syncDirectory } from '../../../client/host/files/file-system.js'
 import { type Log, silentLog } from '../../../client/host/log.js'
 import type { Disk, File, OpenMode, Release } from './disk.js'
 import { DiskError } from './disk-error.js'

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { streaming } from '../../../client/host/service.js'
+import { streaming } from '../../../client/host/calls/service.js'
 import { Watch } from '../../../client/wire/methods.js'
 import {
   encodeRequestHeaders,

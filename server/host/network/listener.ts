@@ -1,7 +1,7 @@
 /** Interface for listening on an address. */
 
 import type { Socket } from 'node:net'
-import type { ServiceTable } from '../../../client/host/service.js'
+import type { ServiceTable } from '../../../client/host/calls/service.js'
 import type { TlsContext } from '../../../client/host/tls/context.js'
 import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
 import type { HttpHandler } from './http.js'

@@ -1,8 +1,13 @@
 /** A network without sockets, for clusters that run inside a program or a test. */
 
 import { ConclaveError } from '../../../client/errors.js'
+import {
+  type Route,
+  type ServiceTable,
+  streaming,
+  unary,
+} from '../../../client/host/calls/service.js'
 import type { Clock } from '../../../client/host/clock.js'
-import { type Route, type ServiceTable, streaming, unary } from '../../../client/host/service.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
 import { InProcessTransport } from '../../../client/host/transport-inprocess.js'
 import { RpcError, Status } from '../../../client/wire/status.js'

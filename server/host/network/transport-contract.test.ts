@@ -4,9 +4,9 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { type ServiceTable, streaming, unary } from '../../../client/host/calls/service.js'
+import type { MessageStream } from '../../../client/host/calls/stream.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
-import { type ServiceTable, streaming, unary } from '../../../client/host/service.js'
-import type { MessageStream } from '../../../client/host/stream.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { InProcessTransport } from '../../../client/host/transport-inprocess.js'

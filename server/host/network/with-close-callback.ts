@@ -1,6 +1,6 @@
 /** Adds a callback that runs when a stream closes. */
 
-import type { MessageStream, Receiver } from '../../../client/host/stream.js'
+import type { MessageStream, Receiver } from '../../../client/host/calls/stream.js'
 
 /** Wraps a stream so that `onClose` is called when it closes, before the receiver is notified. */
 export function withCloseCallback<In, Out>(

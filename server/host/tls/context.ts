@@ -2,7 +2,7 @@
 
 import { constants } from 'node:crypto'
 import type { SecureVersion } from 'node:tls'
-import { toBuffer } from '../../../client/host/stream-grpc.js'
+import { toBuffer } from '../../../client/host/grpc/stream.js'
 import { createVerifyingContext, type TlsContext } from '../../../client/host/tls/context.js'
 import type { ServerCertificate } from '../network/listener.js'
 import { toOpensslCiphers } from './cipher-suites.js'

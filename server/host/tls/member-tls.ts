@@ -1,7 +1,7 @@
 /** Loads the certificates of a member, for its listeners and for its connections to peers. */
 
 import { join } from 'node:path'
-import { parseAddress } from '../../../client/host/address-grpc.js'
+import { parseAddress } from '../../../client/host/grpc/address.js'
 import type { TlsTarget } from '../../../client/host/tls/connect.js'
 import type { MemberConfig } from '../../config/config.js'
 import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../config/urls.js'

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { Readable } from 'node:stream'
-import { writeFileAtomically } from '../../../client/host/write-file-atomically.js'
+import { writeFileAtomically } from '../../../client/host/files/write-file-atomically.js'
 import { issueCertificate } from './certificate-issuer.js'
 import { hasExpired, type KeyPair, type KeyPairFiles, readKeyPair } from './files.js'
 

@@ -1,6 +1,6 @@
 /** Finds the metadata and the credentials in a request to the JSON gateway. */
 
-import type { CallContext } from '../../../client/host/service.js'
+import type { CallContext } from '../../../client/host/calls/service.js'
 import type { HttpRequest } from '../../host/network/http.js'
 import { hasTrustedOrigin } from '../access.js'
 

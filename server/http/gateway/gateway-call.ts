@@ -1,10 +1,10 @@
 /** Connects one request of the JSON gateway to the handler of a gRPC method. */
 
 import type { Readable, Writable } from 'node:stream'
+import { cancelled, toRpcError } from '../../../client/host/calls/failure.js'
+import type { CallContext, Route } from '../../../client/host/calls/service.js'
 import type { Clock, Timer } from '../../../client/host/clock.js'
-import { cancelled, toRpcError } from '../../../client/host/failure.js'
 import type { Log } from '../../../client/host/log.js'
-import type { CallContext, Route } from '../../../client/host/service.js'
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../client/wire/encoded-message.js'
 import { RpcError, Status } from '../../../client/wire/status.js'

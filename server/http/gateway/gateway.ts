@@ -3,8 +3,8 @@
  * listener, so the same validation and authorization apply.
  */
 
-import { unimplemented } from '../../../client/host/failure.js'
-import type { ServiceTable } from '../../../client/host/service.js'
+import { unimplemented } from '../../../client/host/calls/failure.js'
+import type { ServiceTable } from '../../../client/host/calls/service.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { GATEWAY_METHODS, getRpc } from '../../api/rpc-table.js'
 import type { MemberConfig } from '../../config/config.js'

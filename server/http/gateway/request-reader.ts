@@ -1,8 +1,8 @@
 /** Reads the JSON messages of a request body or a WebSocket, within limits of size and time. */
 
 import type { Readable } from 'node:stream'
+import { cancelled } from '../../../client/host/calls/failure.js'
 import { type Clock, nextTurn, type Timer } from '../../../client/host/clock.js'
-import { cancelled } from '../../../client/host/failure.js'
 import type { Codec } from '../../../client/wire/codec.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { messageTooLarge } from '../../host/http2/frames/message-assembler.js'

@@ -1,8 +1,8 @@
 /** Gives a v2 request access to the member's v3 routes, with the permissions of its caller. */
 
 import { createHash } from 'node:crypto'
+import type { CallContext, ServiceTable } from '../../../client/host/calls/service.js'
 import type { Clock } from '../../../client/host/clock.js'
-import type { CallContext, ServiceTable } from '../../../client/host/service.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { RangeRequest, TxnRequest } from '../../../client/wire/generated/rpc.js'
 import { Auth } from '../../../client/wire/methods.js'

@@ -1,7 +1,7 @@
 /** Serves `/v2/keys`. */
 
 import { once } from 'node:events'
-import { cancelled } from '../../../client/host/failure.js'
+import { cancelled } from '../../../client/host/calls/failure.js'
 import { RpcError } from '../../../client/wire/status.js'
 import { escapeJsonLikeGo } from '../../config/go-values.js'
 import { formatEvent } from '../../v2/event-json.js'

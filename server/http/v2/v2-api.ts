@@ -2,8 +2,8 @@
 
 import { isUtf8 } from 'node:buffer'
 import { posix } from 'node:path'
+import type { ServiceTable } from '../../../client/host/calls/service.js'
 import type { Clock } from '../../../client/host/clock.js'
-import type { ServiceTable } from '../../../client/host/service.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import { RpcError } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'

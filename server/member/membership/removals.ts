@@ -10,7 +10,7 @@
 
 import { ConclaveError } from '../../../client/errors.js'
 import type { Clock, Timer } from '../../../client/host/clock.js'
-import { LinkedList } from '../../../client/host/linked-list.js'
+import { LinkedList } from '../../../client/host/collections/linked-list.js'
 import type { Log } from '../../../client/host/log.js'
 import { REMOVED_STOP_DELAY_MS } from '../../config/limits.js'
 import type { Members } from '../../state/members/members.js'

@@ -22,7 +22,7 @@
  */
 
 import type { Clock } from '../../../client/host/clock.js'
-import { queueMicrotask } from '../../../client/host/real-timers.js'
+import { queueMicrotask } from '../../../client/host/runtime/real-timers.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { PipelineCall } from '../../../client/wire/generated/pipeline.js'
 import { RpcError, Status } from '../../../client/wire/status.js'

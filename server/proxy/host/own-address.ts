@@ -3,7 +3,7 @@
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
-import { parseAddress } from '../../../client/host/address-grpc.js'
+import { parseAddress } from '../../../client/host/grpc/address.js'
 import { ConfigError } from '../../config/config.js'
 
 /** Whether a connection to `ip` reaches a listener on `listenIp` with the same port. */

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { type GrpcAddress, parseAddress } from '../../../client/host/address-grpc.js'
+import { type GrpcAddress, parseAddress } from '../../../client/host/grpc/address.js'
 import type { Log } from '../../../client/host/log.js'
 import { connectTls } from '../../../client/host/tls/connect.js'
 import type { TlsContext } from '../../../client/host/tls/context.js'

@@ -6,8 +6,13 @@
  * handles each request.
  */
 
-import { type Route, type ServiceTable, streaming, unary } from '../../../client/host/service.js'
-import type { MessageStream } from '../../../client/host/stream.js'
+import {
+  type Route,
+  type ServiceTable,
+  streaming,
+  unary,
+} from '../../../client/host/calls/service.js'
+import type { MessageStream } from '../../../client/host/calls/stream.js'
 import type { ConnectOptions } from '../../../client/options/options.js'
 import type { Init } from '../../../client/wire/codec.js'
 import type {

@@ -7,7 +7,7 @@
  * responding, ignores them, or rejects them.
  */
 
-import { type ServiceTable, streaming, unary } from '../../../client/host/service.js'
+import { type ServiceTable, streaming, unary } from '../../../client/host/calls/service.js'
 import type { ConnectOptions } from '../../../client/options/options.js'
 import { encodeBytes, type Init } from '../../../client/wire/codec.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'

@@ -4,7 +4,7 @@
  */
 
 import { connect } from '../../../client/client.js'
-import type { ServiceTable } from '../../../client/host/service.js'
+import type { ServiceTable } from '../../../client/host/calls/service.js'
 import { InProcessTransport } from '../../../client/host/transport-inprocess.js'
 import type { ConnectOptions } from '../../../client/options/options.js'
 import { VirtualClock } from '../clock/virtual-clock.js'

@@ -3,9 +3,9 @@
  * time.
  */
 
-import { failedStream } from '../../../client/host/failed-stream.js'
-import { cancelled, channelClosed } from '../../../client/host/failure.js'
-import type { MessageStream } from '../../../client/host/stream.js'
+import { failedStream } from '../../../client/host/calls/failed-stream.js'
+import { cancelled, channelClosed } from '../../../client/host/calls/failure.js'
+import type { MessageStream } from '../../../client/host/calls/stream.js'
 import type { Channel, ChannelOptions } from '../../../client/host/transport.js'
 import { SimClientCall, SimClientStream } from './client-calls.js'
 import { type Caller, SimConnection } from './connection.js'

@@ -6,8 +6,8 @@
  * link drops the cancellation.
  */
 
+import { cancelled } from '../../../client/host/calls/failure.js'
 import type { Timer } from '../../../client/host/clock.js'
-import { cancelled } from '../../../client/host/failure.js'
 import type { CallOptions } from '../../../client/host/transport.js'
 import type { Method } from '../../../client/wire/method.js'
 import { RpcError, Status } from '../../../client/wire/status.js'

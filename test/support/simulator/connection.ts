@@ -10,8 +10,8 @@
  * connection breaks, both sides notice it independently, and everything in flight is lost.
  */
 
+import type { CallContext } from '../../../client/host/calls/service.js'
 import type { Timer } from '../../../client/host/clock.js'
-import type { CallContext } from '../../../client/host/service.js'
 import type { ChannelOptions } from '../../../client/host/transport.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { exponentialMs } from '../fork-random.js'

@@ -6,7 +6,7 @@
  * Requests and responses are encoded and decoded, so processes share no objects.
  */
 
-import type { ServiceTable } from '../../../client/host/service.js'
+import type { ServiceTable } from '../../../client/host/calls/service.js'
 import type { Transport } from '../../../client/host/transport.js'
 import type { Listener } from '../../../server/host/network/listener.js'
 import { normalizeAddress } from '../../../server/host/network/network-inprocess.js'

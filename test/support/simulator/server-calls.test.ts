@@ -1,7 +1,7 @@
 /** Tests that a bug in a handler fails the simulation, unlike a status that a handler throws. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { streaming, unary } from '../../../client/host/service.js'
+import { streaming, unary } from '../../../client/host/calls/service.js'
 import type { Transport } from '../../../client/host/transport.js'
 import { Health } from '../../../client/wire/methods.js'
 import { RpcError, Status } from '../../../client/wire/status.js'

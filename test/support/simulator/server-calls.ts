@@ -7,8 +7,8 @@
  * outcome.
  */
 
-import { cancelled, toRpcError, unimplemented } from '../../../client/host/failure.js'
-import type { CallContext } from '../../../client/host/service.js'
+import { cancelled, toRpcError, unimplemented } from '../../../client/host/calls/failure.js'
+import type { CallContext } from '../../../client/host/calls/service.js'
 import type { Metadata } from '../../../client/host/transport.js'
 import { encodeAnswer } from '../../../client/wire/encoded-message.js'
 import type { Method } from '../../../client/wire/method.js'

@@ -1,6 +1,6 @@
 /** A listener that belongs to one process, with its services and accepted connections. */
 
-import type { Route, ServiceTable } from '../../../client/host/service.js'
+import type { Route, ServiceTable } from '../../../client/host/calls/service.js'
 import type { SimConnection } from './connection.js'
 import type { SimClock } from './sim-clock.js'
 

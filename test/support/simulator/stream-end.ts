@@ -8,8 +8,8 @@
  * call to the stream.
  */
 
-import { cancelled } from '../../../client/host/failure.js'
-import type { MessageStream, Receiver } from '../../../client/host/stream.js'
+import { cancelled } from '../../../client/host/calls/failure.js'
+import type { MessageStream, Receiver } from '../../../client/host/calls/stream.js'
 import type { Codec, Init } from '../../../client/wire/codec.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import type { ProcessScheduler } from '../../../server/testing/member-clock.js'

@@ -6,7 +6,7 @@
  * the first one is recorded.
  */
 
-import type { MessageStream } from '../../../client/host/stream.js'
+import type { MessageStream } from '../../../client/host/calls/stream.js'
 import { ConclaveError } from '../../../client/index.js'
 import { encodeBytes, type Init } from '../../../client/wire/codec.js'
 import {

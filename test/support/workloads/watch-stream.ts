@@ -7,7 +7,7 @@
  * is dead.
  */
 
-import type { MessageStream } from '../../../client/host/stream.js'
+import type { MessageStream } from '../../../client/host/calls/stream.js'
 import type { Init } from '../../../client/wire/codec.js'
 import type {
   WatchCreateRequest,

@@ -1,6 +1,6 @@
 /** The state that unary calls and streams of a client have in common. */
 
-import { cancelOnTimeoutOrAbort } from '../../../../client/host/call-limits.js'
+import { cancelOnTimeoutOrAbort } from '../../../../client/host/calls/call-limits.js'
 import type { CallOptions, Metadata } from '../../../../client/host/transport.js'
 import { messageOf } from '../../../../client/thrown-value.js'
 import type { Method } from '../../../../client/wire/method.js'

@@ -1,6 +1,6 @@
 /** Encodes the headers of requests, and reads the status of responses. */
 
-import { formatGrpcTimeout } from '../../../../client/host/call-limits.js'
+import { formatGrpcTimeout } from '../../../../client/host/calls/call-limits.js'
 import type { CallOptions, Metadata } from '../../../../client/host/transport.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import type { HeaderField } from '../frames/hpack-decoder.js'

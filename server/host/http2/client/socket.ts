@@ -1,7 +1,7 @@
 /** Opens sockets to servers: plain TCP, TLS and Unix sockets. */
 
 import { connect as connectTcp, type Socket, type TcpNetConnectOpts } from 'node:net'
-import type { GrpcAddress } from '../../../../client/host/address-grpc.js'
+import type { GrpcAddress } from '../../../../client/host/grpc/address.js'
 import { connectTls, createTlsTarget, type TlsTarget } from '../../../../client/host/tls/connect.js'
 import type { TlsOptions } from '../../../../client/host/transport.js'
 import type { TlsConnector } from '../../tls/member-tls.js'

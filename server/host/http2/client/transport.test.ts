@@ -1,7 +1,7 @@
 /** The transport between members: how it handles what servers of all kinds may send. */
 
 import { describe, expect, test } from '@jest/globals'
-import { unary } from '../../../../client/host/service.js'
+import { unary } from '../../../../client/host/calls/service.js'
 import type { Channel, ChannelOptions } from '../../../../client/host/transport.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { PutResponse } from '../../../../client/wire/generated/rpc.js'

@@ -1,11 +1,11 @@
 /** The gRPC transport between members: HTTP/2 on sockets, without Node's http2 module. */
 
 import { connect } from 'node:net'
-import { type GrpcAddress, parseAddress } from '../../../../client/host/address-grpc.js'
-import { failedStream } from '../../../../client/host/failed-stream.js'
-import { cancelled, channelClosed } from '../../../../client/host/failure.js'
+import { failedStream } from '../../../../client/host/calls/failed-stream.js'
+import { cancelled, channelClosed } from '../../../../client/host/calls/failure.js'
+import type { MessageStream } from '../../../../client/host/calls/stream.js'
+import { type GrpcAddress, parseAddress } from '../../../../client/host/grpc/address.js'
 import { type Log, silentLog } from '../../../../client/host/log.js'
-import type { MessageStream } from '../../../../client/host/stream.js'
 import { isTlsFailure } from '../../../../client/host/tls/failure.js'
 import { TlsMismatch } from '../../../../client/host/tls/mismatch.js'
 import type {

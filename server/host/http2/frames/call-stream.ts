@@ -1,6 +1,6 @@
 /** Connects a streaming call of either side to the stream that its caller or handler uses. */
 
-import { GrpcStream } from '../../../../client/host/stream-grpc.js'
+import { GrpcStream } from '../../../../client/host/grpc/stream.js'
 import type { Codec } from '../../../../client/wire/codec.js'
 import type { RpcError } from '../../../../client/wire/status.js'
 

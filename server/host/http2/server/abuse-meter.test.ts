@@ -1,7 +1,7 @@
 /** Window updates are abuse only if they let the server send next to nothing. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { unary } from '../../../../client/host/service.js'
+import { unary } from '../../../../client/host/calls/service.js'
 import { EncodedMessage } from '../../../../client/wire/encoded-message.js'
 import type { RangeResponse } from '../../../../client/wire/generated/rpc.js'
 import { KV } from '../../../../client/wire/methods.js'

@@ -1,6 +1,6 @@
 /** The state that all kinds of calls have in common. */
 
-import type { CallContext } from '../../../../client/host/service.js'
+import type { CallContext } from '../../../../client/host/calls/service.js'
 import type { Metadata } from '../../../../client/host/transport.js'
 import type { RpcError } from '../../../../client/wire/status.js'
 import type { UnsentBytes } from '../frames/data-sender.js'

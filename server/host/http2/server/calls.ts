@@ -1,6 +1,6 @@
 /** Passes the messages of calls to their handlers, and sends what the handlers return. */
 
-import { toRpcError } from '../../../../client/host/failure.js'
+import { toRpcError } from '../../../../client/host/calls/failure.js'
 import { encodeBytes, Reader } from '../../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../../client/wire/encoded-message.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'

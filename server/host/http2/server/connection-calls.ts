@@ -5,9 +5,9 @@
  *     handler -> Call -> ConnectionCalls -> ResponseSender -> frames
  */
 
-import { cancelled, deadlineExceeded } from '../../../../client/host/failure.js'
+import { cancelled, deadlineExceeded } from '../../../../client/host/calls/failure.js'
+import type { Route } from '../../../../client/host/calls/service.js'
 import type { Log } from '../../../../client/host/log.js'
-import type { Route } from '../../../../client/host/service.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import type { HttpHandler } from '../../network/http.js'
 import type { ConnectionLimits } from '../../network/listener.js'

@@ -1,7 +1,7 @@
 /** The limits that protect a member's memory from its clients. */
 
 import { expect, jest, test } from '@jest/globals'
-import { type ServiceTable, streaming, unary } from '../../../../client/host/service.js'
+import { type ServiceTable, streaming, unary } from '../../../../client/host/calls/service.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { PutRequest } from '../../../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../../../client/wire/methods.js'

@@ -3,8 +3,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, expect, jest, test } from '@jest/globals'
+import type { ServiceTable } from '../../../../client/host/calls/service.js'
 import { silentLog } from '../../../../client/host/log.js'
-import type { ServiceTable } from '../../../../client/host/service.js'
 import { Http2Listener } from './listener.js'
 
 const TLS_HANDSHAKE = Buffer.of(0x16)

@@ -1,8 +1,8 @@
 /** Accepts the connections to one address, and closes them. */
 
 import type { Socket } from 'node:net'
+import type { ServiceTable } from '../../../../client/host/calls/service.js'
 import type { Log } from '../../../../client/host/log.js'
-import type { ServiceTable } from '../../../../client/host/service.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import { RepeatedWarning } from '../../log/repeated-warning.js'
 import { ConnectionLimiter } from '../../network/connection-limiter.js'

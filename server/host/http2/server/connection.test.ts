@@ -2,7 +2,7 @@
 
 import { gzipSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
-import { streaming, unary } from '../../../../client/host/service.js'
+import { streaming, unary } from '../../../../client/host/calls/service.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { PutRequest, PutResponse } from '../../../../client/wire/generated/rpc.js'
 import { KV, Watch } from '../../../../client/wire/methods.js'

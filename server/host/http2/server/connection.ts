@@ -6,7 +6,7 @@
  */
 
 import type { Socket } from 'node:net'
-import { watchSocket } from '../../../../client/host/lifeline-socket.js'
+import { watchSocket } from '../../../../client/host/grpc/lifeline-socket.js'
 import type { RepeatedWarning } from '../../log/repeated-warning.js'
 import type { FlushScheduler } from '../frames/flush-scheduler.js'
 import {

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { loadHttp } from '../../../../client/host/http-module.js'
+import { loadHttp } from '../../../../client/host/http/http-module.js'
 import type { HttpCaller, HttpHandler, HttpRequest, WebSocketOptions } from '../../network/http.js'
 import type { ServedConnection } from './served-connection.js'
 

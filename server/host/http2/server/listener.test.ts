@@ -5,8 +5,8 @@
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { describe, expect, test } from '@jest/globals'
-import { parseAddress } from '../../../../client/host/address-grpc.js'
-import { unary } from '../../../../client/host/service.js'
+import { unary } from '../../../../client/host/calls/service.js'
+import { parseAddress } from '../../../../client/host/grpc/address.js'
 import type { Channel, Transport } from '../../../../client/host/transport.js'
 import { GrpcTransport } from '../../../../client/host/transport-grpc.js'
 import { KV, Watch } from '../../../../client/wire/methods.js'

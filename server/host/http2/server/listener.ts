@@ -2,9 +2,9 @@
 
 import { stat, unlink } from 'node:fs/promises'
 import { connect, createServer, type Server } from 'node:net'
-import { parseAddress } from '../../../../client/host/address-grpc.js'
+import type { ServiceTable } from '../../../../client/host/calls/service.js'
+import { parseAddress } from '../../../../client/host/grpc/address.js'
 import { type Log, silentLog } from '../../../../client/host/log.js'
-import type { ServiceTable } from '../../../../client/host/service.js'
 import type { Listener, ListeningServer, ListenOptions } from '../../network/listener.js'
 import { ConnectionSet } from './connection-set.js'
 

@@ -2,7 +2,7 @@
  * Turns the headers of a request into a route, a deadline and metadata, or a reason to reject it.
  */
 
-import type { Route } from '../../../../client/host/service.js'
+import type { Route } from '../../../../client/host/calls/service.js'
 import type { Metadata } from '../../../../client/host/transport.js'
 import { Status } from '../../../../client/wire/status.js'
 import { type HeaderField, HpackDecoder } from '../frames/hpack-decoder.js'

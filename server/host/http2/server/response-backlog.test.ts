@@ -1,7 +1,7 @@
 /** A client that requests more than it reads: its calls wait, and the server's memory stays flat. */
 
 import { expect, jest, test } from '@jest/globals'
-import { type ServiceTable, streaming, unary } from '../../../../client/host/service.js'
+import { type ServiceTable, streaming, unary } from '../../../../client/host/calls/service.js'
 import { encodeBytes } from '../../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../../client/wire/encoded-message.js'
 import { RangeRequest, type RangeResponse } from '../../../../client/wire/generated/rpc.js'

@@ -3,7 +3,7 @@
  * integers as strings, bytes as base64, enums by name, and without fields that have their default.
  */
 
-import { toBuffer } from '../../../../client/host/stream-grpc.js'
+import { toBuffer } from '../../../../client/host/grpc/stream.js'
 import { Reader, readInt64, readString, readUint64 } from '../../../../client/wire/codec.js'
 import { type Field, findEnumValue, getFields } from './schema.js'
 

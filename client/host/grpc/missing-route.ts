@@ -1,6 +1,6 @@
 /** Recognizes a proxy that has no route for a call, for example while it loads its configuration. */
 
-import { RpcError, Status } from '../wire/status.js'
+import { RpcError, Status } from '../../wire/status.js'
 
 /**
  * Whether a proxy has refused the call. grpc-js reports its 404 as UNIMPLEMENTED. Some proxies send

@@ -3,7 +3,7 @@
  * cheaper than promises and run in a deterministic order.
  */
 
-import type { RpcError } from '../wire/status.js'
+import type { RpcError } from '../../wire/status.js'
 
 /** Receives the events of a stream. Callbacks never overlap and must not throw. */
 export interface Receiver<In> {

@@ -1,9 +1,9 @@
 /** Applies the timeout and the abort signal of a call. */
 
-import type { RpcError } from '../wire/status.js'
-import { nodeClock } from './clock-node.js'
+import type { RpcError } from '../../wire/status.js'
+import { nodeClock } from '../clock-node.js'
+import type { CallOptions } from '../transport.js'
 import { cancelled, deadlineExceeded } from './failure.js'
-import type { CallOptions } from './transport.js'
 
 /**
  * Longest timeout that is sent to servers, in milliseconds. grpc-js servers read only 31 bits, and

@@ -1,10 +1,10 @@
 /** A stream within one process, which behaves like a gRPC stream. */
 
-import { ConclaveError } from '../errors.js'
-import type { Codec, Init } from '../wire/codec.js'
-import { RpcError, Status } from '../wire/status.js'
+import { ConclaveError } from '../../errors.js'
+import type { Codec, Init } from '../../wire/codec.js'
+import { RpcError, Status } from '../../wire/status.js'
+import { queueMicrotask } from '../runtime/real-timers.js'
 import { cancelled } from './failure.js'
-import { queueMicrotask } from './real-timers.js'
 import type { MessageStream, Receiver } from './stream.js'
 
 /** Number of queued messages at which `send` starts to return false. */

@@ -1,8 +1,8 @@
 /** Client side of unary calls and streams on a grpc-js channel. */
 
-import { messageOf } from '../thrown-value.js'
+import { messageOf } from '../../thrown-value.js'
 import { retryMissingRoute } from './missing-route.js'
-import './bundled-require.js'
+import '../bundled-require.js'
 
 import {
   type Channel as GrpcJsChannel,
@@ -10,12 +10,12 @@ import {
   type InterceptingListener,
   type StatusObject,
 } from '@grpc/grpc-js'
-import type { Method } from '../wire/method.js'
-import { RpcError, Status } from '../wire/status.js'
-import { cancelOnTimeoutOrAbort, formatGrpcTimeout } from './call-limits.js'
-import { GrpcStream, toBuffer } from './stream-grpc.js'
-import type { TlsMismatch } from './tls/mismatch.js'
-import type { CallOptions } from './transport.js'
+import type { Method } from '../../wire/method.js'
+import { RpcError, Status } from '../../wire/status.js'
+import { cancelOnTimeoutOrAbort, formatGrpcTimeout } from '../calls/call-limits.js'
+import type { TlsMismatch } from '../tls/mismatch.js'
+import type { CallOptions } from '../transport.js'
+import { GrpcStream, toBuffer } from './stream.js'
 
 /** A grpc-js call, one level below its Client class. */
 export type GrpcCall = ReturnType<GrpcJsChannel['createCall']>

@@ -1,6 +1,6 @@
 /** Parses endpoint addresses. */
 
-import { asBuiltIn, invalidArgument } from '../errors.js'
+import { asBuiltIn, invalidArgument } from '../../errors.js'
 
 /** Parsed address. */
 export interface GrpcAddress {

@@ -1,11 +1,11 @@
 /** Reads a text over HTTP/1.1 from the address of an endpoint, with bounded size. */
 
 import { connect } from 'node:net'
-import { ConclaveError } from '../errors.js'
-import { parseAddress } from './address-grpc.js'
+import { ConclaveError } from '../../errors.js'
+import { parseAddress } from '../grpc/address.js'
+import { connectTls, createTlsTarget } from '../tls/connect.js'
+import type { TlsOptions } from '../transport.js'
 import { loadHttp } from './http-module.js'
-import { connectTls, createTlsTarget } from './tls/connect.js'
-import type { TlsOptions } from './transport.js'
 
 const BYTES_MAX = 8 * 1024 * 1024
 

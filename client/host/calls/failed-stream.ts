@@ -1,7 +1,7 @@
 /** Stands in for a stream that could not be opened. */
 
-import type { RpcError } from '../wire/status.js'
-import { queueMicrotask } from './real-timers.js'
+import type { RpcError } from '../../wire/status.js'
+import { queueMicrotask } from '../runtime/real-timers.js'
 import type { MessageStream, Receiver } from './stream.js'
 
 /** Creates a stream that closes with this error in a later microtask. */

@@ -6,14 +6,14 @@
  * names, which the standard forbids.
  */
 
-import './bundled-require.js'
+import '../bundled-require.js'
 
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js'
+import { connectTls, createTlsTarget, type TlsTarget } from '../tls/connect.js'
+import type { TlsOptions } from '../transport.js'
 import { ConnectingSockets } from './connecting-sockets.js'
-import { connectTls, createTlsTarget, type TlsTarget } from './tls/connect.js'
-import type { TlsOptions } from './transport.js'
 
 /** Called with each socket that has connected. */
 type OnSocket = (socket: Socket) => void

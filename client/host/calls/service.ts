@@ -1,9 +1,9 @@
 /** Types for the handlers of a server's methods, independent of the transport. */
 
-import type { Init } from '../wire/codec.js'
-import type { Method, MethodKind } from '../wire/method.js'
+import type { Init } from '../../wire/codec.js'
+import type { Method, MethodKind } from '../../wire/method.js'
+import type { Metadata } from '../transport.js'
 import type { MessageStream } from './stream.js'
-import type { Metadata } from './transport.js'
 
 /** Context of a call. */
 export interface CallContext {

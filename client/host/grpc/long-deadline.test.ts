@@ -1,11 +1,11 @@
 /** Tests timeouts above 2^31 ms, more than Node's timers and grpc-js can handle. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { Http2Listener } from '../../server/host/http2/server/listener.js'
-import { KV } from '../wire/methods.js'
-import { unary } from './service.js'
-import type { Channel } from './transport.js'
-import { GrpcTransport } from './transport-grpc.js'
+import { Http2Listener } from '../../../server/host/http2/server/listener.js'
+import { KV } from '../../wire/methods.js'
+import { unary } from '../calls/service.js'
+import type { Channel } from '../transport.js'
+import { GrpcTransport } from '../transport-grpc.js'
 
 const DAY_MS = 86_400_000
 let channel: Channel

@@ -1,10 +1,10 @@
 /** Base class for both ends of a gRPC stream, with flow control in both directions. */
 
-import { ConclaveError } from '../errors.js'
-import { type Codec, encodeBytes, type Init } from '../wire/codec.js'
-import type { RpcError } from '../wire/status.js'
-import { queueMicrotask } from './real-timers.js'
-import type { MessageStream, Receiver } from './stream.js'
+import { ConclaveError } from '../../errors.js'
+import { type Codec, encodeBytes, type Init } from '../../wire/codec.js'
+import type { RpcError } from '../../wire/status.js'
+import type { MessageStream, Receiver } from '../calls/stream.js'
+import { queueMicrotask } from '../runtime/real-timers.js'
 
 /** Number of unsent bytes at which `send` starts to return false. */
 export const HIGH_WATER_MARK_BYTES = 64 * 1024

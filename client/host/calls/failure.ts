@@ -1,7 +1,7 @@
 /** Creates the errors for failed calls, which are the same for all transports. */
 
-import { messageOf } from '../thrown-value.js'
-import { RpcError, Status } from '../wire/status.js'
+import { messageOf } from '../../thrown-value.js'
+import { RpcError, Status } from '../../wire/status.js'
 
 /**
  * Converts an error thrown by a handler. An `RpcError` is returned unchanged; any other error
