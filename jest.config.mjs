@@ -6,6 +6,8 @@ export default {
     '<rootDir>/recipes',
     '<rootDir>/dashboard',
     '<rootDir>/server',
+    '<rootDir>/cli',
+    '<rootDir>/testing',
     '<rootDir>/examples',
     '<rootDir>/test',
   ],

@@ -1,5 +1,5 @@
 /**
- * Packs `conclave-client`: the entry points of `conclave` whose source is not in `server/`. Run the
+ * Packs `conclave-client`: the entry points of `conclave` that do not need the server. Run the
  * compiler first. Arguments go to `npm pack`, which writes to the working directory by default.
  */
 
@@ -20,7 +20,7 @@ const pick = (object, names) => Object.fromEntries(names.map((name) => [name, ob
 const exports = Object.entries(MANIFEST.exports).flatMap(([path, targets]) => {
   if (typeof targets === 'string') return [[path, targets]]
   const { [SOURCE]: source, ...built } = targets
-  return source.startsWith('./server/') ? [] : [[path, built]]
+  return /^\.\/(server|testing)\//.test(source) ? [] : [[path, built]]
 })
 
 const manifest = {

@@ -45,7 +45,7 @@ export async function writePackageFiles(manifest, directory, isIncluded = () => 
         join(DIST, MANIFEST.exports[path][SOURCE].replace(/\.ts$/, '.js')),
       ]),
   )
-  const command = manifest.bin && { main: join(DIST, 'server/cli/start.js') }
+  const command = manifest.bin && { main: join(DIST, 'cli/start.js') }
   const { dependencies, optionalDependencies, peerDependencies } = manifest
   const installed = { ...dependencies, ...optionalDependencies, ...peerDependencies }
   const included = new Set()

@@ -7,6 +7,7 @@ import { beforeEach, expect, jest, test } from '@jest/globals'
 import { ConclaveError } from '../client/errors.js'
 import { nodeClock } from '../client/host/clock-node.js'
 import { cleanups } from '../test/support/cleanups.js'
+import { startTestCluster } from '../testing/index.js'
 import { MemoryDatabases } from './host/database/memory.js'
 import { findFreePorts } from './host/network/free-port.js'
 import {
@@ -20,7 +21,6 @@ import { MemberState } from './member/member-state.js'
 import { startReplica } from './replica/index.js'
 import { StateMachine } from './state/machine.js'
 import { Backend } from './storage/backend.js'
-import { startTestCluster } from './testing/index.js'
 
 const MACHINE = { apply() {}, snapshot() {}, restore() {} }
 

@@ -39,11 +39,11 @@ const SERVER_SIDE = [
   'server/start-server.ts',
   'server/start-cluster.ts',
   'server/replica',
-  'server/testing',
   'server/index.ts',
   'server/proxy',
-  'server/cli',
 ] as const
+/** The only folders that import both sides. No layer imports them. */
+const BOTH_SIDES = ['cli', 'testing']
 
 /** Backoff, errors, option checks and parsers that every layer may import. */
 const SHARED_BY_ALL = [
@@ -99,7 +99,9 @@ function sources(directory: string): Source[] {
     })
 }
 
-const all = ['client', 'recipes', 'dashboard', 'server', 'examples', 'test'].flatMap(sources)
+const all = ['client', 'recipes', 'dashboard', 'server', ...BOTH_SIDES, 'examples', 'test'].flatMap(
+  sources,
+)
 
 /** Removes comments, because the rules apply to code only. */
 function code(text: string): string {
@@ -108,7 +110,7 @@ function code(text: string): string {
 
 /** Returns the layer to which a file belongs; undefined if it belongs to none. */
 function findLayer(path: string): string | undefined {
-  const layers = [...SERVER_SIDE, ...CLIENT_SIDE]
+  const layers = [...SERVER_SIDE, ...CLIENT_SIDE, ...BOTH_SIDES]
   return layers
     .filter((layer) => path === layer || path.startsWith(`${layer}/`))
     .sort((a, b) => b.length - a.length)[0]
@@ -133,10 +135,12 @@ function findImportError(from: string, to: string): string | undefined {
     CLIENT_SIDE.indexOf(here as never),
     CLIENT_SIDE.indexOf(there as never),
   ]
-  if (['server/cli', 'server/proxy', 'server/index.ts'].includes(here)) return undefined
-  // Coordinators for tests. Programs that only start a server do not load them.
-  if (/^server\/testing\/(job-clock|start-test-coordinator)\.ts$/.test(from) && there === 'recipes')
-    return undefined
+  if (BOTH_SIDES.includes(there)) return 'belongs to a later layer'
+  if (BOTH_SIDES.includes(here))
+    return /^(recipes|dashboard)\/(?!internal\.ts)/.test(to)
+      ? 'use recipes/internal.ts or dashboard/internal.ts'
+      : undefined
+  if (here === 'server/proxy' && there === 'client') return undefined
   if (here === 'recipes' || here === 'recipes/adapters') {
     if (['client/index.ts', 'client/internal.ts'].includes(to) || there === 'recipes')
       return undefined
@@ -188,6 +192,13 @@ describe('imports', () => {
     },
   )
 
+  test('in server/ name neither the recipes nor the dashboard, not even in tests', () => {
+    const wrong = all
+      .filter(({ path }) => path.startsWith('server/'))
+      .filter((source) => imports(source).some((to) => /^(recipes|dashboard)\//.test(to)))
+    expect(wrong.map(({ path }) => path)).toEqual([])
+  })
+
   test('in recipes/core name no recipe', () => {
     const imported = listPaths('recipes/core').flatMap((path) => published.get(path)!)
     expect(imported.filter((path) => !/^(client|recipes\/core)\//.test(path))).toEqual([])
@@ -207,7 +218,10 @@ describe('imports', () => {
   test.each([
     ['server/raft/raft.ts', 'server/storage/wal.ts', /later layer/],
     ['server/raft/raft.ts', 'client/client.ts', /client\/wire/],
-    ['server/testing/test-cluster.ts', 'recipes/index.ts', /client\/wire/],
+    ['server/proxy/namespace.ts', 'recipes/index.ts', /client\/wire/],
+    ['server/index.ts', 'cli/start.ts', /later layer/],
+    ['cli/start.ts', 'recipes/locks/mutex.ts', /internal/],
+    ['testing/job-clock.ts', 'recipes/index.ts', /internal/],
     ['dashboard/api/locks.ts', 'server/config/limits.ts', /later layer/],
     ['client/kv/kv.ts', 'server/config/limits.ts', /later layer/],
     ['recipes/locks/mutex.ts', 'client/kv/kv.ts', /index/],
@@ -279,7 +293,7 @@ describe('folders', () => {
 describe('system APIs', () => {
   /** Whether a file may use them: hosts, adapters, the command line, the page, examples, scripts and tests. */
   const mayUseSystemApis = (path: string): boolean =>
-    /(^|\/)host\/|^recipes\/adapters\/|^server\/cli\/|^dashboard\/page\/|^examples\/|^test\/|generate\.mjs$/.test(
+    /(^|\/)host\/|^recipes\/adapters\/|^cli\/|^dashboard\/page\/|^examples\/|^test\/|generate\.mjs$/.test(
       path,
     )
 

@@ -5,9 +5,9 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { startTestCluster, type TestCluster } from '../../server/testing/index.js'
 import { cleanups } from '../../test/support/cleanups.js'
 import { SeededRandom } from '../../test/support/random.js'
+import { startTestCluster, type TestCluster } from '../../testing/index.js'
 import { type Client, ConclaveError, connect, op, type WatchEvent } from '../index.js'
 
 const PREFIX = 'k/'

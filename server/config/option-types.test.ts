@@ -1,9 +1,9 @@
 /** Tests that options with wrong names or types are rejected, for programs without type checks. */
 
 import { expect, test } from '@jest/globals'
+import { startTestCluster } from '../../testing/index.js'
 import { startCluster } from '../start-cluster.js'
 import { startServer } from '../start-server.js'
-import { startTestCluster } from '../testing/index.js'
 import { ConfigError } from './config.js'
 
 const functions = { startServer, startCluster, startTestCluster } as unknown as Readonly<

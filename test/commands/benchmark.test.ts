@@ -1,9 +1,9 @@
 /** `conclave benchmark` with short loads. */
 
 import { expect, test } from '@jest/globals'
+import { Measurements } from '../../cli/etcd/benchmark/measurements.js'
+import { formatPerfdash, formatReport } from '../../cli/etcd/benchmark/report.js'
 import { nodeClock } from '../../client/host/clock-node.js'
-import { Measurements } from '../../server/cli/benchmark/measurements.js'
-import { formatPerfdash, formatReport } from '../../server/cli/benchmark/report.js'
 import { run, startMember } from '../support/processes/tool-commands.js'
 
 /** Returns the number of requests in each histogram. */

@@ -1,9 +1,9 @@
 /** `conclave check` with its smallest loads. The 60 seconds of `perf` pass on a fake clock. */
 
 import { expect, test } from '@jest/globals'
+import { CliContext } from '../../cli/core/cli-context.js'
+import { checkPerf } from '../../cli/etcd/check/perf.js'
 import { nodeClock } from '../../client/host/clock-node.js'
-import { checkPerf } from '../../server/cli/check/perf.js'
-import { CliContext } from '../../server/cli/cli-context.js'
 import type { ServerOptions } from '../../server/start-server.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { run, start, startMember } from '../support/processes/tool-commands.js'

@@ -1,7 +1,7 @@
 /** Serves a dashboard on a free port of the loopback interface. */
 
+import { type ListeningDashboard, listenDashboard } from '../../cli/recipes/ui/listen-dashboard.js'
 import type { DashboardOptions } from '../../dashboard/index.js'
-import { type ListeningDashboard, listenDashboard } from '../../server/cli/ui/listen-dashboard.js'
 
 /** A dashboard that listens. */
 export type ServedDashboard = ListeningDashboard

@@ -3,8 +3,8 @@
 import { readFile } from 'node:fs/promises'
 import { expect, test } from '@jest/globals'
 import { Command } from 'commander'
-import { addClientCommands } from '../../server/cli/commands/client-commands.js'
-import { addSnapshotCommands } from '../../server/cli/snapshot/commands.js'
+import { addSnapshotCommands } from '../../cli/cluster/snapshot/commands.js'
+import { addClientCommands } from '../../cli/etcd/commands/client-commands.js'
 
 test('docs/commands.md lists every client command', async () => {
   const page = await readFile('docs/commands.md', 'utf8')

@@ -6,11 +6,11 @@ import {
   FEATURE_GATES,
   FLAGS_WITHOUT_EFFECT,
   GATES_WITHOUT_EFFECT,
-} from '../../server/cli/server/etcd-flags.js'
-import { findFlag } from '../../server/cli/server/flag-reader.js'
-import { SERVER_FLAGS, toFlagName } from '../../server/cli/server/server-flags.js'
-import { formatHelp, formatVersion } from '../../server/cli/server/server-help.js'
-import { parseServerCommand } from '../../server/cli/server/server-options.js'
+} from '../../cli/members/server/etcd-flags.js'
+import { findFlag } from '../../cli/members/server/flag-reader.js'
+import { SERVER_FLAGS, toFlagName } from '../../cli/members/server/server-flags.js'
+import { formatHelp, formatVersion } from '../../cli/members/server/server-help.js'
+import { parseServerCommand } from '../../cli/members/server/server-options.js'
 import { COMMAND_OPTIONS, OPTION_LIST } from '../../server/config/options.js'
 
 /** The flags of etcd 3.7.1. */

@@ -6,23 +6,20 @@
  */
 
 import { Command, CommanderError } from 'commander'
+import { CliError } from '../../cli/core/cli-error.js'
+import { createClient } from '../../cli/core/connection/create-client.js'
+import { readCommandLine } from '../../cli/core/flags/command-line.js'
+import { createFlagParser, parseEndpoints } from '../../cli/core/flags/flag-values.js'
+import { addGlobalOptions, type GlobalOptions } from '../../cli/core/flags/global-options.js'
+import { splitWords } from '../../cli/core/input/split-words.js'
+import { addClientCommands } from '../../cli/etcd/commands/client-commands.js'
+import { parseKeyRange } from '../../cli/etcd/commands/key-range.js'
+import { parseWatchArguments, toWatchRange } from '../../cli/etcd/commands/parse-watch-arguments.js'
+import { parseCompare } from '../../cli/etcd/commands/txn-compare.js'
+import { SERVER_FLAGS } from '../../cli/members/server/server-flags.js'
+import { parseServerCommand } from '../../cli/members/server/server-options.js'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { Compare } from '../../client/wire/generated/rpc.js'
-import { CliError } from '../../server/cli/cli-error.js'
-import { addClientCommands } from '../../server/cli/commands/client-commands.js'
-import { parseKeyRange } from '../../server/cli/commands/key-range.js'
-import {
-  parseWatchArguments,
-  toWatchRange,
-} from '../../server/cli/commands/parse-watch-arguments.js'
-import { parseCompare } from '../../server/cli/commands/txn-compare.js'
-import { createClient } from '../../server/cli/connection/create-client.js'
-import { readCommandLine } from '../../server/cli/flags/command-line.js'
-import { createFlagParser, parseEndpoints } from '../../server/cli/flags/flag-values.js'
-import { addGlobalOptions, type GlobalOptions } from '../../server/cli/flags/global-options.js'
-import { splitWords } from '../../server/cli/input/split-words.js'
-import { SERVER_FLAGS } from '../../server/cli/server/server-flags.js'
-import { parseServerCommand } from '../../server/cli/server/server-options.js'
 import { ConfigError, resolveConfig } from '../../server/config/config.js'
 import {
   formatDuration,

@@ -1,9 +1,9 @@
 /** Members tell when revisions were written, and say unknown for those that they did not witness. */
 
 import { afterEach, expect, test } from '@jest/globals'
+import { parseTime, resolveAtFlag } from '../../cli/core/flags/at-flag.js'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
-import { parseTime, resolveAtFlag } from '../../server/cli/flags/at-flag.js'
 import { createFakeMembers } from '../support/client/fake-members.js'
 import {
   ClusterSimulation,

@@ -33,7 +33,7 @@ const RULES: readonly Rule[] = [
     // The errors of the wire format and of TLS become the `cause` of a ConclaveError.
     // `bundled-require.ts` fails like `require`, and `toError` wraps what a callback has thrown.
     except:
-      /^client\/(errors|thrown-value|wire\/.*|host\/(tls\/.*|credentials-grpc|bundled-require))\.ts/,
+      /^client\/(errors|thrown-value|wire\/.*|host\/(tls\/.*|grpc\/credentials|bundled-require))\.ts/,
   },
   {
     rule: 'waits use sleep() and nextTurn()',

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals'
 import Fastify from 'fastify'
-import { startTestCoordinator } from '../../../server/testing/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
+import { startTestCoordinator } from '../../../testing/index.js'
 import { fastifyConclave } from './fastify.js'
 
 async function startCluster() {

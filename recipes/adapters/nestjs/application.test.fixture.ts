@@ -3,8 +3,8 @@
 import { Module, type ModuleMetadata } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
 import { silentLog } from '../../../client/host/log.js'
-import { startTestCoordinator } from '../../../server/testing/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
+import { startTestCoordinator } from '../../../testing/index.js'
 import { ConclaveModule, type ConclaveModuleOptions, Coordinator } from './index.js'
 
 /** The warnings since the last application was started. */

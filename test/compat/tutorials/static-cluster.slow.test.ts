@@ -1,7 +1,7 @@
 /** Starts three members with the flags of etcd's clustering guide, then stops two of them. */
 
 import { afterAll, expect, test } from '@jest/globals'
-import { parseServerCommand } from '../../../server/cli/server/server-options.js'
+import { parseServerCommand } from '../../../cli/members/server/server-options.js'
 import { computeMemberId } from '../../../server/cluster/identity.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type Server, startServer } from '../../../server/start-server.js'

@@ -2,7 +2,7 @@
 
 import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { runCommand } from '../../../server/cli/run-command.js'
+import { runCommand } from '../../../cli/run-command.js'
 import { startCluster } from '../../../server/index.js'
 import { describeWithTools } from '../../support/skip.js'
 import {

@@ -7,7 +7,7 @@
 
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { fastPasswords } from '../../../server/testing/fast-passwords.js'
+import { fastPasswords } from '../../../testing/fast-passwords.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
 import type {

@@ -37,7 +37,7 @@ const STAND_INS: Readonly<Record<string, string>> = {
   'conclave/dashboard': 'dashboard/index.ts',
   'conclave/server': 'test/support/docs/server.ts',
   'conclave/raft': 'server/replica/index.ts',
-  'conclave/testing': 'server/testing/index.ts',
+  'conclave/testing': 'testing/index.ts',
   'conclave/grpc': 'recipes/adapters/grpc/grpc-resolver.ts',
   'conclave/undici': 'recipes/adapters/undici/undici-dispatcher.ts',
   'conclave/node-cron': 'recipes/adapters/node-cron/node-cron.ts',

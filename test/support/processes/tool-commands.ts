@@ -1,8 +1,8 @@
 /** Runs members and commands in the test's process, on loopback ports. */
 
+import { runCommand } from '../../../cli/run-command.js'
 import { silentLog } from '../../../client/host/log.js'
 import type { ConnectOptions } from '../../../client/index.js'
-import { runCommand } from '../../../server/cli/run-command.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type ServerOptions, startServer } from '../../../server/start-server.js'
 import { cleanups } from '../cleanups.js'

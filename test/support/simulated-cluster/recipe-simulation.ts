@@ -12,7 +12,7 @@ import type { Channel, Transport } from '../../../client/host/transport.js'
 import { type Client, connect } from '../../../client/index.js'
 import type { WatchResponse } from '../../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import { MemberClock } from '../../../server/testing/member-clock.js'
+import { MemberClock } from '../../../testing/member-clock.js'
 import { SeededRandom } from '../random.js'
 import { ClusterSimulation } from './cluster-simulation.js'
 

@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from '../../../client/host/clock.js'
-import type { ProcessScheduler } from '../../../server/testing/member-clock.js'
+import type { ProcessScheduler } from '../../../testing/member-clock.js'
 import type { DiskCall } from '../disk/disk-faults.js'
 import { exponentialMs } from '../fork-random.js'
 import type { SeededRandom } from '../random.js'

@@ -15,7 +15,7 @@
  */
 
 import type { Clock, Timer } from '../../../client/host/clock.js'
-import type { ProcessScheduler } from '../../../server/testing/member-clock.js'
+import type { ProcessScheduler } from '../../../testing/member-clock.js'
 import type { VirtualClock } from '../clock/virtual-clock.js'
 import type { SeededRandom } from '../random.js'
 

@@ -12,7 +12,7 @@ import { cancelled } from '../../../client/host/calls/failure.js'
 import type { MessageStream, Receiver } from '../../../client/host/calls/stream.js'
 import type { Codec, Init } from '../../../client/wire/codec.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import type { ProcessScheduler } from '../../../server/testing/member-clock.js'
+import type { ProcessScheduler } from '../../../testing/member-clock.js'
 
 /** Numbers of unread messages and bytes at which the sender has to wait. */
 export const UNREAD_MESSAGES_MAX = 64

@@ -1,7 +1,7 @@
 /** Runs the `conclave` command in the test's process, which saves half a second per command. */
 
 import { PassThrough, Readable, Writable } from 'node:stream'
-import { runCommand } from '../../../server/cli/run-command.js'
+import { runCommand } from '../../../cli/run-command.js'
 import { COMMAND } from '../processes/process-cluster.js'
 import { type CommandResult, type RunOptions, run, type Tool } from './command-run.js'
 

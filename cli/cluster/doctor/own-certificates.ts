@@ -1,0 +1,26 @@
+/** Checks the certificates that the command was given. */
+
+import { readFileSync } from 'node:fs'
+import type { TlsSettings } from '../../../client/index.js'
+import { AUTHORITY_REMEDY, checkExpiry } from '../../../recipes/internal.js'
+import { readValidities } from '../../../server/host/tls/expiry.js'
+
+const CERTIFICATE = {
+  name: 'certificate',
+  remedy: "Replace the file. 'conclave certs renew' and 'conclave credentials' write new ones.",
+}
+const AUTHORITY = { name: 'authority', remedy: AUTHORITY_REMEDY }
+
+/** Checks the files of `--cert` and `--cacert` for their expiry. `hasExpired` is about `--cert`. */
+export function checkOwnCertificates(tls: TlsSettings | undefined, nowMs: number) {
+  const { cert, certFile, ca, caFile } = tls ?? {}
+  const { own, authority } = readValidities({
+    cert: certFile ? readFileSync(certFile) : cert,
+    clientCa: caFile ? readFileSync(caFile) : ca,
+  })
+  const findings = [
+    ...(own ? checkExpiry('--cert', CERTIFICATE, own, nowMs) : []),
+    ...(authority ? checkExpiry('--cacert', AUTHORITY, authority, nowMs) : []),
+  ]
+  return { findings, hasExpired: own !== undefined && own.notAfterMs < nowMs }
+}

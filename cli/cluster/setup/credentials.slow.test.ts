@@ -1,0 +1,247 @@
+/** `conclave credentials` against a member with the settings of `conclave init`, and against etcd. */
+
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
+import { type Client, connect } from '../../../client/index.js'
+import { Coordinator, Inspector } from '../../../recipes/index.js'
+import { type Server, startServer } from '../../../server/start-server.js'
+import { initCluster } from '../../../test/support/cluster-folder.js'
+import { etcdServer, ProcessCluster } from '../../../test/support/processes/process-cluster.js'
+import { testWithTools } from '../../../test/support/skip.js'
+import { findEtcd } from '../../../test/support/tools/find-tool.js'
+import { runInProcess } from '../../../test/support/tools/own-command.js'
+import { applyEnvFile } from '../../members/proc/env-file.js'
+import { parseServerCommand } from '../../members/server/server-options.js'
+
+const ALL_FLAGS = ['--queue=mails', '--topic=news', '--shared=stock', '--shared-jobs']
+
+let folder: string
+let server: Server
+const cleanups: (() => unknown)[] = []
+const warnings: string[] = []
+
+beforeAll(async () => {
+  folder = await initCluster('--hosts=localhost', '--for=systemd')
+  const files = join(folder, 'members', 'localhost')
+  const settings = readFileSync(join(files, 'conclave.env'), 'utf8')
+    .replace(/localhost:2379|localhost:2380|127.0.0.1:2381/g, '127.0.0.1:0')
+    .replace(/^ETCD_(BACKUP|LISTEN_METRICS).*/gm, '')
+    .replaceAll('/etc/conclave', files)
+  const { options } = parseServerCommand([], applyEnvFile(settings, {}))
+  server = await startServer({ ...options, storage: 'memory', bcryptCost: 4 })
+  await server.ready()
+})
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
+  warnings.length = 0
+})
+afterAll(() => server.stop())
+
+const attempt = (...args: string[]) =>
+  runInProcess(['credentials', ...args, `--dir=${folder}`, `--endpoints=${server.clientUrls}`], {
+    env: { CONCLAVE_USER: 'of:another-cluster' },
+  })
+
+async function credentials(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await attempt(...args)
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+  return stdout
+}
+
+const readVariables = (name: string) =>
+  applyEnvFile(readFileSync(join(folder, 'credentials', name, 'conclave.env'), 'utf8'), {})
+
+function connectWith(env: NodeJS.ProcessEnv, endpoints = server.clientUrls): Client {
+  const warn = (line: string) => warnings.push(line)
+  const log = { debug() {}, info() {}, warn, error: warn }
+  const client = connect({ env, endpoints, log, timeoutMs: 30_000 })
+  cleanups.push(() => client.close())
+  return client
+}
+
+function startService(service: string, client = connectWith(readVariables(service))): Coordinator {
+  const app = new Coordinator({ service, client })
+  cleanups.push(() => app.close({ timeoutMs: 5_000 }))
+  return app
+}
+
+const outcomeOf = (call: Promise<unknown>) =>
+  call.then(
+    () => 'ok',
+    (error) => error.code,
+  )
+
+/** Makes every call that takes a name and a scope. */
+async function useNames(app: Coordinator, name: string | string[], scope: { shared?: boolean }) {
+  await app.lock(name, () => {}, scope)
+  await new Promise((led, fail) => app.lead(name, () => led(0), scope).on('error', fail))
+
+  await app.once(name, () => 1, { ...scope, keepMs: 60_000 })
+  await app.semaphore(name, { ...scope, limit: 2 }).using(() => {})
+  await app.limiter(name, { ...scope, limit: 100, intervalMs: 1_000 }).acquire()
+  const config = app.config(name, { ...scope, default: 0 })
+  await Promise.all([1, 2, 3].map(() => config.update((value) => value! + 1)))
+}
+
+async function useEverything(app: Coordinator): Promise<void> {
+  await app.register({ port: 80, address: '10.0.0.1' })
+  for (const name of ['stock', ['stock', '7']]) {
+    await useNames(app, name, {})
+    await useNames(app, name, { shared: true })
+  }
+  for (const shared of [false, true])
+    await new Promise((ran, fail) => app.schedule('job', new Date(), ran, { shared }).catch(fail))
+  for (const name of ['mails', ['mails', 'eu']]) {
+    const queue = app.queue<string>(name)
+    await queue.enqueue('hello', { id: 'a', delayMs: 1 })
+    await new Promise((handled) => queue.consume(handled))
+  }
+  await app.topic('news').publish(1)
+  expect(await app.health()).toMatchObject({ status: 'up' })
+  await app.close()
+}
+
+test('a service can make every call without a warning', async () => {
+  expect(await credentials('orders', ...ALL_FLAGS)).toContain('Created the user orders')
+  await useEverything(startService('orders'))
+  expect(warnings).toEqual([])
+})
+
+test('it cannot touch the keys of a service with a similar name, or names that it was not given', async () => {
+  await credentials('shop', '--queue=mails', '--shared=stock')
+  const { kv, auth } = connectWith(readVariables('shop'))
+  const scoped = ['locks', 'leaders', 'cron', 'once', 'semaphores', 'limiters', 'config']
+  const keys = [
+    ...scoped.flatMap((kind) =>
+      ['shop2/a', 'sho/a', '@shared/stock2/a', '@shared/stock-2'].map((path) => `${kind}/${path}`),
+    ),
+    ...['cron/@shared/jobs/stock', 'queues/mails2/a', 'queues/mail/a', 'topics/mails/a', 'other'],
+  ]
+  for (const key of keys.map((path) => `conclave/${path}`))
+    for (const call of [kv.get(key), kv.put(key, '')].map(outcomeOf))
+      expect([key, await call]).toEqual([key, 'permission-denied'])
+  expect(await outcomeOf(kv.get('conclave/services/billing/1'))).toBe('ok')
+  expect(await outcomeOf(kv.put('conclave/services/billing/1', ''))).toBe('permission-denied')
+  expect(await outcomeOf(auth.users.list())).toBe('permission-denied')
+})
+
+test('two services share a queue and a lock, and a second run adds to a running service', async () => {
+  await credentials('sender', '--shared=stock')
+  await credentials('mailer', '--queue=letters,other', '--shared=stock')
+  const [sender, mailer] = [startService('sender'), startService('mailer')]
+  const lock = await sender.lock('stock', { shared: true })
+  expect(await outcomeOf(mailer.lock('stock', { shared: true, waitMs: 0 }))).toBe('busy')
+  expect(await outcomeOf(sender.queue('letters').enqueue(1))).toBe('permission-denied')
+  const before = readVariables('sender')
+  expect(await credentials('sender', '--queue=letters')).toContain('Updated the user sender')
+  expect(readVariables('sender')).toEqual(before)
+  mailer.queue<number>('letters').consume(({ value }) => value + 1)
+  expect(await sender.queue('letters').run(1)).toBe(2)
+  await lock.release()
+
+  await credentials('sender', '--revoke', '--queue=letters')
+  expect(await outcomeOf(sender.queue('letters').enqueue(1))).toBe('permission-denied')
+  await sender.lock('stock', () => {}, { shared: true })
+})
+
+test('a viewer sees all services, and stays read-only', async () => {
+  await credentials('watched')
+  await startService('watched').lock('a')
+  await credentials('ops', '--viewer')
+  await credentials('ops', '--read=/skydns/')
+  const client = connectWith(readVariables('ops'))
+  expect((await new Inspector(client).locks()).items.map(({ name }) => name)).toContain('watched/a')
+  expect(await outcomeOf(client.kv.get('/skydns/a'))).toBe('ok')
+  expect(await outcomeOf(client.kv.put('conclave/locks/ops/a/1', ''))).toBe('permission-denied')
+})
+
+test('--revoke locks out a running service, and its old files stay useless after a new run', async () => {
+  await credentials('leaked')
+  const old = { ...readVariables('leaked') }
+  const read = (name: string) => readFileSync(old[`CONCLAVE_${name}`]!)
+  const tls = { ca: read('CACERT'), cert: read('CERT'), key: read('KEY') }
+  const running = connectWith(old)
+  await running.kv.put('conclave/config/leaked/a', '1')
+  await credentials('leaked', '--revoke')
+  expect(existsSync(join(folder, 'credentials', 'leaked'))).toBe(false)
+  expect(await outcomeOf(running.kv.get('conclave/config/leaked/a'))).toBe('unauthenticated')
+
+  await credentials('leaked')
+  await startService('leaked').lock('a', () => {})
+  for (const auth of [
+    false,
+    { username: 'leaked', password: old['CONCLAVE_PASSWORD']! },
+  ] as const) {
+    const client = connect({ endpoints: server.clientUrls, tls, auth, env: {} })
+    cleanups.push(() => client.close())
+    expect(await outcomeOf(client.lease.grant(5))).toBe('unauthenticated')
+  }
+})
+
+test('the folder decides the password, as after a restore that has brought back an older one', async () => {
+  await credentials('restored', '--mount-path=/etc/my service')
+  const { CONCLAVE_PASSWORD: password, CONCLAVE_KEY: key } = readVariables('restored')
+  expect(key).toBe('/etc/my service/key.pem')
+  const root = connectWith(
+    applyEnvFile(readFileSync(join(folder, 'admin/env.sh'), 'utf8').replace(/.*/, ''), {}),
+  )
+  await root.auth.users.changePassword('restored', 'older')
+  expect((await attempt('restored')).stderr).toContain('had another password')
+  await root.auth.users.delete('restored')
+  await credentials('restored')
+  expect(readVariables('restored')).toMatchObject({
+    CONCLAVE_PASSWORD: password,
+    CONCLAVE_KEY: key,
+  })
+})
+
+test.each(['..', 'a b:c', 'bücher', "it's", '$HOME'])(
+  'the service %s gets a folder of its own',
+  async (name) => {
+    const [, path] = /are in .*credentials.(.*)\.\n/.exec(await credentials(name))!
+    await startService(name, connectWith(readVariables(path!))).lock('a', () => {})
+  },
+)
+
+test.each([
+  [[], 'needs the name of one service'],
+  [['a', 'b'], 'needs the name of one service'],
+  [['root', '--revoke'], 'cannot be named root'],
+  [['@shared'], 'cannot be named @shared'],
+  [['a/b'], "must not contain '/'"],
+  [['a\nb'], 'without quotation marks and control characters'],
+  [['orders', '--revoke', '--queue='], 'must not be empty'],
+  [['orders', '--revoke', '--queue=unknown'], 'has none of these permissions'],
+  [['unknown', '--revoke'], 'there is no user unknown'],
+  [['orders', '--viewer'], 'is a service and may write'],
+  [['unknown', '--viewer', '--queue=a'], 'may only read'],
+])('%j is refused', async (args, message) => {
+  await credentials('orders')
+  const { code, stderr } = await attempt(...args)
+  expect([code === 0, stderr]).toEqual([false, expect.stringContaining(message)])
+  expect(existsSync(join(folder, 'credentials', 'unknown'))).toBe(false)
+})
+
+const etcd = findEtcd()
+
+testWithTools({ etcd }, 'without a folder it prints the variables, also for etcd', async () => {
+  const cluster = await ProcessCluster.start(1, {
+    server: etcdServer(etcd!),
+    flags: ['--bcrypt-cost=4'],
+  })
+  cleanups.push(() => cluster.stop())
+  const endpoints = cluster.members.map(({ endpoint }) => endpoint)
+  const conclave = (...args: string[]) => runInProcess([...args, `--endpoints=${endpoints}`])
+  await conclave('user', 'add', 'root:secret')
+  await conclave('auth', 'enable')
+  expect((await conclave('credentials', 'orders')).stderr).toContain('--user root')
+  const { stdout } = await conclave('credentials', 'orders', '--user=root:secret')
+  const again = await conclave('credentials', 'orders', '--user=root:secret', ...ALL_FLAGS)
+  expect(again).toMatchObject({
+    code: 0,
+    stdout: '',
+    stderr: expect.stringContaining('keeps its password'),
+  })
+  await useEverything(startService('orders', connectWith(applyEnvFile(stdout, {}), endpoints)))
+})

@@ -1,0 +1,91 @@
+/** Runs the program that a user passes to `conclave lock`, `watch`, `up` or `register`. */
+
+import { type ChildProcess, execFile, type SpawnOptions } from 'node:child_process'
+import { constants } from 'node:os'
+import { join } from 'node:path'
+import spawn from 'cross-spawn'
+import { CliError, ExitCode } from '../../core/cli-error.js'
+
+/** Signals within this many milliseconds count as one: `npx` repeats the terminal's Ctrl-C. */
+export const SAME_SIGNAL_MS = 1_000
+
+/** The shell's exit codes for a program that is missing, and for one that cannot be executed. */
+const NOT_FOUND = 127
+const NOT_EXECUTABLE = 126
+
+/**
+ * Runs a command that inherits the standard streams. Resolves with its exit code. On Windows, it may
+ * be a batch file, as `npm` is.
+ *
+ * @param signal sends SIGTERM to the command when it aborts. On Windows, kills it.
+ * @throws {CliError} if the command cannot be started or is killed by a signal.
+ */
+export function runChild(
+  command: readonly string[],
+  env: Readonly<Record<string, string>>,
+  signal?: AbortSignal,
+): Promise<number> {
+  const [program = '', ...args] = command
+  return new Promise((resolve, reject) => {
+    const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...env } })
+    const onAbort = () => terminate(child)
+    const removeListener = () => signal?.removeEventListener('abort', onAbort)
+    signal?.addEventListener('abort', onAbort, { once: true })
+    child.once('error', (error: NodeJS.ErrnoException) => {
+      removeListener()
+      const reason = error.code === 'ENOENT' ? 'executable file not found in $PATH' : error.message
+      reject(new CliError(ExitCode.ERROR, `exec: "${program}": ${reason}`))
+    })
+    child.once('close', (code, killSignal) => {
+      removeListener()
+      if (code === null)
+        reject(new CliError(ExitCode.ERROR, `signal: ${SIGNALS[killSignal!] ?? killSignal}`))
+      else resolve(code)
+    })
+  })
+}
+
+/**
+ * Starts a program with the standard streams of this process. On Windows, it may be a batch file.
+ *
+ * @returns the process, and its exit code as a shell would report it. If the program cannot be
+ *   started, standard error says why.
+ */
+export function startProgram(
+  argv: readonly string[],
+  options: SpawnOptions,
+): { child: ChildProcess | undefined; exited: Promise<number> } {
+  const [file = '', ...args] = argv
+  let child: ChildProcess | undefined
+  const exited = new Promise<number>((resolve, reject) => {
+    child = spawn(file, args, { stdio: 'inherit', ...options })
+      .on('error', reject)
+      .once('exit', (code, signal) => resolve(code ?? toExitCode(signal!)))
+  }).catch(({ code, message }: NodeJS.ErrnoException) => {
+    const reason = code === 'ENOENT' ? 'no such program. Check its name and the PATH.' : message
+    process.stderr.write(`conclave: cannot run ${JSON.stringify(file)}: ${reason}\n`)
+    return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE
+  })
+  return { child, exited }
+}
+
+/** Returns a shell's exit code for a program that a signal has ended. */
+export function toExitCode(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal]
+}
+
+/** Sends a signal to a command. On Windows, kills it and the programs that it has started. */
+export function terminate(child: ChildProcess, signal: NodeJS.Signals = 'SIGTERM'): void {
+  if (process.platform !== 'win32') return void child.kill(signal)
+  // Killing only the interpreter of a batch file would leave its programs running.
+  const taskkill = join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', 'taskkill.exe')
+  execFile(taskkill, ['/pid', String(child.pid), '/t', '/f'], () => child.kill())
+}
+
+/** Go's names for signals. */
+const SIGNALS: Readonly<Record<string, string>> = {
+  SIGINT: 'interrupt',
+  SIGTERM: 'terminated',
+  SIGKILL: 'killed',
+  SIGHUP: 'hangup',
+}

@@ -1,0 +1,70 @@
+/** `conclave lock`: holds a lock until it is interrupted, or while a command runs. */
+
+import { KV } from '../../../client/wire/methods.js'
+import { type Lock, Mutex, Session } from '../../../recipes/internal.js'
+import type { Action, CliContext } from '../../core/cli-context.js'
+import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
+import {
+  createInterruptSignal,
+  createTerminationSignal,
+  waitForAnyAbort,
+} from '../../core/interruption.js'
+import { runChild } from './child.js'
+
+/** TTL that etcdctl uses when `--ttl` is 0 or negative, in seconds. */
+export const TTL_SECONDS_DEFAULT = 60
+
+/**
+ * Runs `lock`. Uses the same keys as etcdctl, so that a lock held by one tool also excludes the
+ * other.
+ *
+ * A command gets the lock's key in ETCD_LOCK_KEY and the fencing token in ETCD_LOCK_REV, and
+ * receives SIGTERM if the lock is lost. `lock` exits with the command's exit code.
+ */
+export const lock: Action<{ readonly ttl?: number }> = async (context, args, { ttl = 10 }) => {
+  const [name, ...command] = args
+  if (name === undefined)
+    throw badArguments('lock takes a lock name argument and an optional command to execute')
+  const { printer } = context
+  const interrupted = createInterruptSignal()
+  const session = await Session.create(context.client, {
+    ttlSeconds: ttl > 0 ? ttl : TTL_SECONDS_DEFAULT,
+    signal: interrupted,
+  })
+  try {
+    const held = await new Mutex(session, name).acquire({ signal: interrupted })
+    if (command.length > 0) return await runCommandWithLock(held, command)
+    // Leave out the value: this client stores the owner's name in it, but etcdctl stores nothing.
+    const request = { key: Buffer.from(held.key), keysOnly: true }
+    context.print(printer.get(await context.client.rpc(KV.range, request, { intent: 'read' })))
+    await waitForAnyAbort(interrupted, held.signal)
+    if (held.signal.aborted) throw createExpiredError()
+    return ExitCode.SUCCESS
+  } finally {
+    await closeSession(context, session)
+  }
+}
+
+async function runCommandWithLock(held: Lock, command: readonly string[]): Promise<number> {
+  const signal = AbortSignal.any([held.signal, createTerminationSignal()])
+  const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: `${held.fencingToken}` }
+  const code = await runChild(command, env, signal).catch((error) => {
+    throw held.signal.aborted ? createExpiredError() : error
+  })
+  if (held.signal.aborted) throw createExpiredError()
+  if (code !== 0) throw new CliError(code, `exit status ${code}`)
+  return ExitCode.SUCCESS
+}
+
+function createExpiredError(): CliError {
+  return new CliError(ExitCode.ERROR, 'session expired')
+}
+
+/** Revokes the session's lease, which deletes its keys. Prints a warning if that fails. */
+export async function closeSession(context: CliContext, session: Session): Promise<void> {
+  try {
+    await session.close()
+  } catch (error) {
+    context.printError([`Warning: could not revoke the lease: ${(error as Error).message}`])
+  }
+}

@@ -1,0 +1,188 @@
+/** The subcommands of `conclave cron`. */
+
+import { formatDate } from '../../../client/host/text/format-date.js'
+import { ConclaveError } from '../../../client/index.js'
+import {
+  type CronGroupSummary,
+  countOf,
+  formatSpan,
+  formatWhen,
+  type JobSummary,
+  type RunRecord,
+} from '../../../recipes/internal.js'
+import { badArguments } from '../../core/cli-error.js'
+import { parseTime } from '../../core/flags/at-flag.js'
+import type { Columns, Inspection } from './inspection.js'
+import { shorten } from './text.js'
+
+const UNDECLARED = 'declared by no running instance'
+
+const GROUPS: Columns<CronGroupSummary> = {
+  GROUP: ({ name }) => name,
+  JOBS: ({ jobs }) => jobs,
+  NODES: ({ nodes }) => shorten(nodes.join(', ')),
+  STATE: ({ paused }, nowMs) => (paused ? describePause(paused, nowMs) : 'active'),
+}
+
+const JOBS: Columns<JobSummary> = {
+  JOB: ({ name }) => name,
+  SCHEDULE: describeSchedule,
+  NEXT: ({ nextMs }, nowMs) => (nextMs === undefined ? undefined : formatWhen(nextMs, nowMs)),
+  LAST: ({ last }, nowMs) => last && `${last.outcome} ${formatWhen(last.endedMs, nowMs)}`,
+  STATE: describeState,
+}
+
+const RUNS: Columns<RunRecord> = {
+  SCHEDULED: ({ scheduledMs }) => formatDate(scheduledMs),
+  STARTED: ({ startedMs }, nowMs) => formatWhen(startedMs, nowMs),
+  TOOK: ({ startedMs, endedMs }) => formatSpan(endedMs - startedMs),
+  OUTCOME: ({ outcome }) => outcome,
+  CAUSE: ({ cause }) => cause,
+  ATTEMPT: ({ attempt }) => attempt,
+  NODE: ({ node }) => node,
+  ERROR: ({ error = '' }) => shorten(error),
+}
+
+/** Lists the jobs or the groups. A name is that of a group, or else of a job. */
+export async function list(inspection: Inspection): Promise<void> {
+  const { inspector, flags } = inspection
+  const group = inspection.findName()
+  if (flags.groups && group !== undefined) throw badArguments('--groups takes no name')
+  return inspection.show(async (page) => {
+    if (flags.groups) return inspection.toView(await inspector.cronGroups(page), 'groups', GROUPS)
+    try {
+      return inspection.toView(await inspector.jobs({ ...page, group }), 'jobs', JOBS)
+    } catch (error) {
+      if (!(error instanceof ConclaveError && error.code === 'not-found')) throw error
+      const job = await inspector.job(group!, { revision: page.revision })
+      return { data: job, lines: inspection.tabulate([job], JOBS) }
+    }
+  })
+}
+
+/** Lists the runs of a job, followed by the details of the last one that failed. */
+export async function history(inspection: Inspection): Promise<void> {
+  const name = inspection.getName('job')
+  return inspection.show(async (page) => {
+    const runs = await inspection.inspector.runs(name, page)
+    const view = inspection.toView(runs, 'finished runs', RUNS)
+    const detailed = inspection.flags.logs
+      ? runs.items.filter(({ error, log }) => error || log)
+      : runs.items.filter(({ outcome }) => outcome !== 'success').slice(0, 1)
+    return { ...view, lines: [...view.lines, ...detailed.flatMap(describeRun)] }
+  })
+}
+
+/** Requests a run. */
+export async function trigger(inspection: Inspection): Promise<void> {
+  const { inspector, flags } = inspection
+  const data = flags.data === undefined ? undefined : parseData(flags.data)
+  const { cron, job, name } = await inspector.openJob(inspection.getName('job'))
+  const run = await cron.trigger(job, { data })
+  inspection.report({ name, run }, `Triggered '${name}'.`, ...(await warnIfIdle(inspection)))
+}
+
+/** Pauses a job or a group. */
+export async function pause(inspection: Inspection): Promise<void> {
+  const { cron, name, options } = await openJobOrGroup(inspection)
+  const { env } = inspection.context.terminal
+  const by = inspection.context.client.username ?? env['USER'] ?? env['USERNAME'] ?? ''
+  await cron.pause({ ...options, by, note: inspection.flags.note ?? '' })
+  inspection.report({ name, paused: true }, `Paused '${name}'.`)
+}
+
+/** Resumes a job or a group. */
+export async function resume(inspection: Inspection): Promise<void> {
+  const { cron, name, options } = await openJobOrGroup(inspection)
+  await cron.resume(options)
+  const job = options.job && (await inspection.inspector.job(inspection.getName('job')))
+  const paused = !!job && job.paused !== undefined
+  const note = paused ? ['Its group is still paused: resume that with --group.'] : []
+  inspection.report({ name, paused }, `Resumed '${name}'.`, ...note)
+}
+
+/** Requests a run for each tick of a period. */
+export async function backfill(inspection: Inspection): Promise<void> {
+  const { from, to } = inspection.flags
+  if (from === undefined) throw badArguments("--from is missing, such as --from '2h ago'")
+  const nowMs = Date.now()
+  const fromMs = parseTime(from, nowMs, '--from')
+  const toMs = to === undefined ? nowMs : parseTime(to, nowMs, '--to')
+  if (fromMs >= toMs) throw badArguments('--from must be earlier than --to')
+  const { cron, job, name } = await inspection.inspector.openJob(inspection.getName('job'))
+  const runs = await cron.backfill(job, fromMs, toMs)
+  const text = `Requested ${countOf(runs, 'run')} of '${name}'.`
+  inspection.report({ name, runs }, text, ...(await warnIfIdle(inspection)))
+}
+
+/** Deletes a job. */
+export async function remove(inspection: Inspection): Promise<void> {
+  const { inspector } = inspection
+  const { cron, job, name } = await inspector.openJob(inspection.getName('job'))
+  const { nodes } = await inspector.job(inspection.getName('job'))
+  await inspection.confirm(`Delete the job '${name}' and its history?`)
+  const removed = await cron.remove(job)
+  const note = 'A running instance has its handler, and may declare it again. To stop it, pause it.'
+  inspection.report({ name, removed }, `Removed '${name}'.`, ...(nodes.length > 0 ? [note] : []))
+}
+
+async function openJobOrGroup(inspection: Inspection) {
+  const { inspector, flags } = inspection
+  const given = inspection.getName(flags.group ? 'group' : 'job')
+  if (flags.group) return { cron: await inspector.openCronGroup(given), name: given, options: {} }
+  const { cron, job, name } = await inspector.openJob(given)
+  return { cron, name, options: { job } }
+}
+
+async function warnIfIdle(inspection: Inspection): Promise<string[]> {
+  const { nodes } = await inspection.inspector.job(inspection.getName('job'))
+  return nodes.length === 0 ? [`The job is ${UNDECLARED}, so it waits for one.`] : []
+}
+
+function describeSchedule({ job: { schedule, timeZone, runAtMs, after } }: JobSummary): string {
+  if (schedule !== undefined) return timeZone === undefined ? schedule : `${schedule} (${timeZone})`
+  if (runAtMs !== undefined) return `at ${formatDate(runAtMs)}`
+  return after === undefined ? 'manual' : `after ${after.job}`
+}
+
+function describeState(
+  { paused, nodes, running, waiting, overdueMs }: JobSummary,
+  nowMs: number,
+): string {
+  const [first] = running
+  const states = [
+    paused && describePause(paused, nowMs),
+    nodes.length === 0 && UNDECLARED,
+    overdueMs !== undefined && `late by ${formatSpan(nowMs - overdueMs)}`,
+    first && `running on ${first.node} since ${formatWhen(first.startedMs, nowMs)}`,
+    running.length > 1 && `${running.length - 1} more running`,
+    waiting > 0 && `${waiting} waiting`,
+  ]
+  return states.filter(Boolean).join(', ') || 'idle'
+}
+
+function describePause(
+  { by, note, atMs }: NonNullable<JobSummary['paused']>,
+  nowMs: number,
+): string {
+  return `paused ${formatWhen(atMs, nowMs)}${by ? ` by ${by}` : ''}${note ? `: ${shorten(note)}` : ''}`
+}
+
+function describeRun({ scheduledMs, outcome, node, error, failure, log }: RunRecord): string[] {
+  // Indented, a line of a log cannot pass for a row of the table.
+  const indent = (text = '') => text.split(/\r?\n/).flatMap((one) => (one ? `    ${one}` : []))
+  return [
+    '',
+    `Run of ${formatDate(scheduledMs)} on ${node}: ${outcome}`,
+    ...(error ? [`  ${error}`, ...indent(failure?.stack?.replace(/^ +/gm, ''))] : []),
+    ...(log ? ['  Log:', ...indent(log)] : []),
+  ]
+}
+
+function parseData(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch (error) {
+    throw badArguments(`--data must be JSON: ${(error as Error).message}`)
+  }
+}

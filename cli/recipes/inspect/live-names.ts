@@ -1,0 +1,27 @@
+/** Lists the names of locks, leaders, services, jobs and queues for completion. */
+
+import type { Client } from '../../../client/index.js'
+import { Inspector } from '../../../recipes/internal.js'
+import type { RecipeKind } from '../../completion/value-kinds.js'
+
+/** Returns the first 200 names, and the last segments of those that are unambiguous. */
+export async function listRecipeNames(
+  client: Client,
+  kind: RecipeKind,
+  { prefix, typed, signal }: { prefix: string | undefined; typed: string; signal: AbortSignal },
+): Promise<string[]> {
+  const inspector = new Inspector(client, prefix ? { prefix: prefix.replace(/\/+$/, '') } : {})
+  const page = { limit: 200, signal }
+  const lists = {
+    lock: () => inspector.locks(page),
+    leader: () => inspector.leaders(page),
+    service: () => inspector.services(page),
+    group: () => inspector.cronGroups(page),
+    job: () => inspector.jobs(page),
+    queue: () => inspector.queues(page),
+  }
+  const names = (await lists[kind]()).items.map(({ name }) => name)
+  if (typed === '') return names
+  const short = names.map((name) => name.slice(name.lastIndexOf('/') + 1))
+  return [...names, ...short.filter((one) => short.indexOf(one) === short.lastIndexOf(one))]
+}

@@ -1,0 +1,87 @@
+/** `conclave locks`, `conclave locks release` and `conclave leaders`. */
+
+import { type Contender, formatWhen, type LockSummary } from '../../../recipes/internal.js'
+import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
+import { formatLeaseId } from '../../core/output/output.js'
+import type { Columns, Inspection, View } from './inspection.js'
+import { shorten } from './text.js'
+
+/** Lists the locks, shows one, or releases one. */
+export async function locks(inspection: Inspection): Promise<void> {
+  const { args, inspector, flags } = inspection
+  if (args[0] === 'release') return release(inspection)
+  if (flags.yes || flags.token) throw badArguments("--yes and --token are for 'locks release'")
+  const name = inspection.findName()
+  return inspection.show(async (page) =>
+    name === undefined
+      ? inspection.toView(await inspector.locks(page), 'locks are held', toColumns('HOLDER'))
+      : describe(inspection, await inspector.lock(name, { revision: page.revision })),
+  )
+}
+
+/** Lists the leaders, or shows one with the other candidates. */
+export async function leaders(inspection: Inspection): Promise<void> {
+  const { inspector } = inspection
+  const name = inspection.findName()
+  return inspection.show(async (page) =>
+    name === undefined
+      ? inspection.toView(await inspector.leaders(page), 'leaders', toColumns('LEADER'))
+      : describe(inspection, await inspector.leader(name, { revision: page.revision })),
+  )
+}
+
+async function release(inspection: Inspection): Promise<void> {
+  const { args, inspector, flags } = inspection
+  if (args.length !== 2) throw badArguments("'locks release' needs the name of one lock")
+  if (flags.at !== undefined || flags.rev || flags.watch)
+    throw badArguments("'locks release' takes none of --at, --rev and --watch")
+  const { name, path, holders: all } = await inspector.lock(args[1]!)
+  const holders = all.filter(({ fencingToken }) => fencingToken === (flags.token || fencingToken))
+  const unchanged = (reason: string) =>
+    new CliError(ExitCode.ERROR, `the lock '${name}' was not released: ${reason}`)
+  if (holders.length === 0) throw unchanged('it has no such holder')
+  await inspection.confirm(
+    `Take the lock '${name}' from ${holders.map(describeHolder).join(', ')}? The holder may still be working.`,
+  )
+  const released: Contender[] = []
+  // The token keeps a holder that took over during the question from losing the lock.
+  for (const { fencingToken } of holders)
+    released.push(...(await inspector.releaseLock(`./${path}`, { fencingToken })))
+  if (released.length === 0) throw unchanged('its holder has changed in the meantime')
+  const lines = released.map((one) => `Released '${name}' from ${describeHolder(one)}.`)
+  inspection.report({ name, released }, ...lines)
+}
+
+function toColumns(title: string): Columns<LockSummary> {
+  return {
+    NAME: ({ name }) => name,
+    KIND: ({ kind }) => kind,
+    [title]: ({ holders: [first, ...others] }) =>
+      first && `${nameOwner(first)}${others.length > 0 ? ` and ${others.length} more` : ''}`,
+    SINCE: ({ holders: [first] }, nowMs) => first && formatWhen(first.sinceMs, nowMs),
+    TOKEN: ({ holders: [first] }) => first?.fencingToken,
+    WAITING: ({ waiting }) => waiting,
+  }
+}
+
+function describe(inspection: Inspection, lock: LockSummary): View {
+  const { name, kind, holders, waiters, waiting } = lock
+  const table = inspection.tabulate([...holders, ...waiters], {
+    STATE: ({ state, access, permits }) => [state, access ?? permits].join(' ').trim(),
+    OWNER: ({ owner }) => shorten(owner),
+    SINCE: ({ sinceMs }, nowMs) => formatWhen(sinceMs, nowMs),
+    TOKEN: ({ fencingToken }) => fencingToken,
+    LEASE: ({ leaseId }) => (leaseId === 0n ? 'none' : formatLeaseId(leaseId)),
+  })
+  const more = waiting > waiters.length ? [`and ${waiting - waiters.length} more waiting`] : []
+  return { data: lock, lines: [`${name} (${kind})`, ...table, ...more] }
+}
+
+/** etcd's own clients leave the value empty. */
+function nameOwner({ owner, leaseId }: Contender): string {
+  return shorten(owner) || `lease ${formatLeaseId(leaseId)}`
+}
+
+function describeHolder(holder: Contender): string {
+  return `${nameOwner(holder)} (token ${holder.fencingToken})`
+}

@@ -1,0 +1,49 @@
+/**
+ * What the command and `conclave/testing` use of the recipes: the public API and the parts below.
+ * The package does not export this file.
+ */
+
+export { findLocalAddress } from './coordinator/host/local-address.js'
+export { createInstanceName } from './coordinator/host/process-node.js'
+export {
+  CoordinatorKeys,
+  DEFAULT_PREFIX,
+  encodeName,
+  ONCE_SUFFIX,
+  SHARED_SCOPE,
+} from './coordinator/keys.js'
+export { checkCoordinatorOptions } from './coordinator/options.js'
+export { checkName, checkSegment } from './core/checks/names.js'
+export { hasCode } from './core/errors.js'
+export { FailureReporter } from './core/failure-reporter.js'
+export { onAbort, waitForAbort } from './core/retry/abort.js'
+export { BackOff } from './core/retry/back-off.js'
+export { defaultToExit } from './core/session/release-options.js'
+export { waitAtMost } from './core/waiting/time-limit.js'
+export { DEFAULTS } from './cron/store/job.js'
+export { RestoredGroups } from './cron/store/restored-groups.js'
+export { computeStartMs, createTicks } from './cron/store/ticks.js'
+export * from './index.js'
+export { isLoginRefusal } from './inspect/checks/auth-state.js'
+export { AUTHORITY_REMEDY, checkExpiry } from './inspect/checks/certificates.js'
+export { findClusterOffsetMs } from './inspect/checks/clocks.js'
+export { checkCluster } from './inspect/checks/cluster-checks.js'
+export { checkRecipes, type RecipeCheck } from './inspect/checks/recipe-checks.js'
+export {
+  CLUSTER_CHECKS,
+  createReport,
+  type Finding,
+  type Outcome,
+  RECIPE_CHECKS,
+  type Report,
+} from './inspect/checks/report.js'
+export { type Survey, surveyCluster } from './inspect/checks/survey.js'
+export { findRevisionAt } from './inspect/kept-history.js'
+export { countOf, formatLimits, formatSpan, formatWhen } from './inspect/wording.js'
+export { QueueKeys } from './queue/store/keys.js'
+export type { ItemRecord } from './queue/store/records.js'
+export { exportItems, type RollbackReport } from './queue/upgrade/export-items.js'
+export { findAddressProblem } from './registry/address.js'
+export { createInstance, hostPort } from './registry/instance.js'
+export { readInstance } from './registry/instance-format.js'
+export { KnownInstances } from './registry/known-instances.js'

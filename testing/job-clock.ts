@@ -1,0 +1,165 @@
+/** The wall clock of coordinators in a test, which the test moves to make jobs due. */
+
+import { describeValue } from '../client/describe-value.js'
+import { ConclaveError, invalidArgument } from '../client/errors.js'
+import type { Clock } from '../client/host/clock.js'
+import {
+  type Coordinator,
+  type Cron,
+  type CronEvents,
+  computeStartMs,
+  createTicks,
+  DEFAULTS,
+  encodeName,
+  type Name,
+  type RunRecord,
+} from '../recipes/internal.js'
+
+/**
+ * The time of day for the jobs of all replicas. It runs by itself, and moving it affects no timer,
+ * so leases and locks stay alive. It does not change `Date`.
+ */
+export interface TestClock {
+  /** Returns the time, in milliseconds since 1970. */
+  now(): number
+  /**
+   * Moves the clock to the next tick of a job, and waits for its run, with all retries. Other jobs
+   * that come due start too.
+   *
+   * @returns the finished run. If the handler has thrown, its `outcome` is `failure`.
+   * @throws {ConclaveError} `not-found`: no replica has the job; `failed-precondition`: it is
+   *   paused or has no next tick, or the tick is skipped; `closed`.
+   */
+  runNext(job: Name): Promise<RunRecord>
+  /**
+   * Moves the clock forward by `ms` milliseconds at once, and does not wait for runs. The job's
+   * `catchUp` applies to the ticks in between.
+   *
+   * @throws {ConclaveError} `invalid-argument`.
+   */
+  advance(ms: number): Promise<void>
+}
+
+interface DeclaredJob {
+  readonly app: Coordinator
+  readonly name: Name
+  readonly cron: Promise<Cron | undefined>
+}
+
+/** Interval at which a wait checks that a replica still has the job, in milliseconds. */
+const CHECK_MS = 100
+
+/** Implements {@link TestClock}. */
+export class JobClock implements TestClock {
+  readonly #clock: Clock
+  readonly #jobs: DeclaredJob[] = []
+  /** Wall clock minus monotonic clock. A fake `Date` affects only its first value. */
+  #offsetMs: number
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#offsetMs = clock.wall() - clock.now()
+  }
+
+  now(): number {
+    return Math.floor(this.#clock.now() + this.#offsetMs)
+  }
+
+  /** Call this when a replica declares a job. */
+  addJob(app: Coordinator, name: Name, declared: Promise<Cron>): void {
+    // Moving the clock misses ticks of other jobs. Without a listener, each would be logged.
+    const cron = declared.then(
+      (one) => one.off('missed', ignore).on('missed', ignore),
+      () => undefined,
+    )
+    this.#jobs.push({ app, name, cron })
+  }
+
+  async advance(ms: number): Promise<void> {
+    if (!Number.isFinite(ms) || ms < 0)
+      throw invalidArgument(`ms must be a number of at least 0, not ${describeValue(ms)}.`)
+    await this.#moveTo(this.now() + ms)
+  }
+
+  async runNext(job: Name): Promise<RunRecord> {
+    const name = encodeName(job)
+    const declared = (await this.#listJobs()).filter((one) => one.name === name)
+    const first = declared[0]?.cron
+    if (first === undefined) {
+      const names = new Set((await this.#listJobs()).map((one) => `'${one.name}'`))
+      const known = [...names].join(', ') || 'none. Call schedule(), or start the application'
+      throw new ConclaveError('not-found', `No replica has a job '${name}'. Jobs: ${known}.`)
+    }
+    const nodes = declared.filter(({ cron }) => cron.group === first.group)
+    for (const { app } of nodes) await app.ready()
+    const info = (await first.jobs()).find((one) => one.job.name === name)
+    if (info?.nextMs === undefined)
+      throw new ConclaveError(
+        'failed-precondition',
+        `The job '${name}' ${info?.paused ? 'is paused. Resume it' : 'has no next tick. Change its schedule'}, or call trigger().`,
+      )
+    // A tick that has come due during the read may have run already.
+    const ticks = createTicks(info.job)
+    const tickMs = ticks.next(Math.max(info.nextMs - 1, this.now())) ?? info.nextMs
+    return this.#run(name, tickMs, computeStartMs(info.job, ticks, tickMs), nodes)
+  }
+
+  #run(
+    name: string,
+    tickMs: number,
+    startMs: number,
+    nodes: readonly { app: Coordinator; cron: Cron }[],
+  ): Promise<RunRecord> {
+    const cleanups: (() => unknown)[] = []
+    const isTick = (run: { job: string; scheduledMs: number }) =>
+      run.job === name && run.scheduledMs === tickMs
+    return new Promise<RunRecord>((resolve, reject) => {
+      const listen = <K extends keyof CronEvents>(event: K, on: (value: CronEvents[K]) => void) => {
+        for (const { cron } of nodes) {
+          cron.on(event, on)
+          cleanups.push(() => cron.off(event, on))
+        }
+      }
+      listen('finished', (run) => isTick(run) && resolve(run))
+      listen('retried', ({ record, retryAtMs }) => {
+        if (isTick(record)) this.#moveTo(retryAtMs).catch(reject)
+      })
+      listen('skipped', (run) => {
+        const message = `The tick of '${name}' was skipped, because an earlier run is active. Let that run end first.`
+        if (isTick(run)) reject(new ConclaveError('failed-precondition', message))
+      })
+      listen('missed', ({ job, upToMs }) => {
+        const message = `The tick of '${name}' was missed, because another call moved the clock past it. Await each call.`
+        const isPast = job === name && upToMs >= tickMs && this.now() > startMs + DEFAULTS.graceMs
+        if (isPast) reject(new ConclaveError('failed-precondition', message))
+      })
+      const check = () => {
+        if (nodes.every(({ app }) => app.client.closed))
+          return reject(new ConclaveError('closed', `All replicas with '${name}' have closed.`))
+        timer = this.#clock.after(CHECK_MS, check)
+      }
+      let timer = this.#clock.after(CHECK_MS, check)
+      cleanups.push(() => timer.cancel())
+      this.#moveTo(startMs).catch(reject)
+    }).finally(() => {
+      for (const cleanup of cleanups) cleanup()
+    })
+  }
+
+  async #moveTo(wallMs: number): Promise<void> {
+    this.#offsetMs += Math.max(0, Math.ceil(wallMs) - this.now())
+    // This makes a running node read the clock, which it otherwise does once a second.
+    for (const { cron } of await this.#listJobs()) cron.start().catch(ignore)
+  }
+
+  async #listJobs(): Promise<{ app: Coordinator; name: string; cron: Cron }[]> {
+    const open = []
+    for (const { app, name, cron: declared } of this.#jobs) {
+      const cron = await declared
+      if (cron !== undefined && !app.closed) open.push({ app, name: encodeName(name), cron })
+    }
+    return open
+  }
+}
+
+function ignore(): void {}
