@@ -11,7 +11,7 @@ export function getChildEnvironment(): NodeJS.ProcessEnv {
 
 /**
  * Returns the variables for a package manager, which may need `NODE_EXTRA_CA_CERTS` to reach its
- * registry. Our Jest runner renames that variable, so that no other process inherits it.
+ * registry. Our Jest setup renames that variable, so that no other process inherits it.
  */
 export function getRegistryEnvironment(): NodeJS.ProcessEnv {
   const path = process.env['REGISTRY_CA_CERTS']

@@ -1,0 +1,17 @@
+/** Sets the variables that all workers of a test run inherit. */
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+export default function setUpRun() {
+  const { env } = process
+  // See test/support/processes/environment.ts.
+  if (env.NODE_EXTRA_CA_CERTS) env.REGISTRY_CA_CERTS = env.NODE_EXTRA_CA_CERTS
+  delete env.NODE_EXTRA_CA_CERTS
+
+  // Test files share what they build here.
+  const directory = mkdtempSync(join(tmpdir(), 'conclave-run-'))
+  env.TEST_RUN_DIR = directory
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+}
