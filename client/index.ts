@@ -112,7 +112,7 @@ export type { KeepAlive, KeepAliveListener } from './lease/keep-alive.js'
 export type { GrantedLease, LeaseClient, TimeToLive } from './lease/lease.js'
 export type { Keyspace } from './namespace/keyspace.js'
 export type { Namespace } from './namespace/namespace.js'
-export type { ConnectOptions, RetryOptions } from './options/options.js'
+export type { ConnectOptions, RetryOptions } from './options/connect-options.js'
 export type { RequestOptions } from './options/request-options.js'
 export type { Guarantees, PipelineMode } from './pipeline/guarantees.js'
 export {

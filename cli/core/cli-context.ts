@@ -1,6 +1,7 @@
 /** The context in which a client command runs: its flags, a client, printers and the terminal. */
 
 import type { Readable } from 'node:stream'
+import type { Command } from 'commander'
 import type { Client } from '../../client/index.js'
 import { unsupportedFormat } from './cli-error.js'
 import { createClient } from './connection/create-client.js'
@@ -157,3 +158,12 @@ export type Action<Options> = (
   args: readonly string[],
   options: Options,
 ) => Promise<number | undefined>
+
+/**
+ * Creates the handler that runs an action with the parsed command line. The handler first looks
+ * up `--discovery-srv` and prompts for a missing password of `--user`, unless `skipsPrompt` is set.
+ */
+export type Runner = <Options>(
+  action: Action<Options>,
+  settings?: { readonly skipsPrompt: boolean },
+) => (words: string[], flags: unknown, command: Command) => Promise<void>

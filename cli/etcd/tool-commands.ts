@@ -1,10 +1,10 @@
 /** The group of commands that load, mirror or proxy a cluster. */
 
 import type { Command } from 'commander'
+import type { Runner } from '../core/cli-context.js'
 import { valueFlag } from '../core/flags/flag-builders.js'
 import { addBenchmarkCommands } from './benchmark/commands.js'
 import type { CheckFlags } from './check/check-load.js'
-import type { Runner } from './commands/client-commands.js'
 import { addMirrorCommand } from './mirror/commands.js'
 import { addProxyCommands } from './proxy/commands.js'
 

@@ -8,7 +8,7 @@ import { connect } from '../client.js'
 import { streaming, unary } from '../host/calls/service.js'
 import { type FoundRecords, type ServiceRecords, ServiceRecordsError } from '../host/dns.js'
 import { InProcessTransport } from '../host/transport-inprocess.js'
-import type { ConnectOptions } from '../options/options.js'
+import type { ConnectOptions } from '../options/connect-options.js'
 import { KV, Watch } from '../wire/methods.js'
 
 const SECURE = '_etcd-client-ssl._tcp.example.com'

@@ -12,7 +12,7 @@ import { connect } from '../client.js'
 import { type ServiceTable, streaming, unary } from '../host/calls/service.js'
 import type { Transport } from '../host/transport.js'
 import { InProcessTransport } from '../host/transport-inprocess.js'
-import type { ConnectOptions } from '../options/options.js'
+import type { ConnectOptions } from '../options/connect-options.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { Cluster, KV, Maintenance, Watch } from '../wire/methods.js'
 

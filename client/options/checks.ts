@@ -7,8 +7,8 @@ import type { TlsSettings } from '../connection/tls-settings.js'
 import type { Credentials } from '../connection/tokens.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
+import type { ConnectOptions, RetryOptions } from './connect-options.js'
 import { type Known, rejectUnknownOptions } from './known-names.js'
-import type { ConnectOptions, RetryOptions } from './options.js'
 
 const OPTIONS: Known<keyof ConnectOptions> = {
   endpoints: true,

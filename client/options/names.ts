@@ -15,7 +15,6 @@ import type {
   UpdateOptions,
 } from '../kv/requests.js'
 import type { KeepAliveListener } from '../lease/keep-alive.js'
-import type { WatchOptions } from '../watch/watch.js'
 import type { Known } from './known-names.js'
 import { REQUEST_NAMES, type RequestOptions, WAIT_NAMES } from './request-options.js'
 
@@ -88,20 +87,6 @@ export const LISTENER_NAMES: Known<keyof KeepAliveListener> = Object.freeze({
 export const SNAPSHOT_NAMES = Object.freeze({
   snapshot: Object.freeze(SNAPSHOT),
   saveSnapshot: Object.freeze({ ...SNAPSHOT, onProgress: true } as const),
-})
-
-/** Option names for a watch. */
-export const WATCH_NAMES: Known<keyof WatchOptions> = Object.freeze({
-  startRevision: true,
-  prevKv: true,
-  filters: true,
-  progressNotify: true,
-  fragment: true,
-  requireLeader: true,
-  onCompacted: true,
-  bufferEventsMax: true,
-  bufferBytesMax: true,
-  signal: true,
 })
 
 /** Option names for a cache and its reads. */

@@ -5,169 +5,32 @@
 
 import { checkPositiveMs, checkTimeoutMs } from '../checks.js'
 import type { ConnectionOptions } from '../connection/connection.js'
-import { Discovery, type DiscoveryOptions } from '../connection/discovery.js'
-import { type TokenCredentials, withFixedToken } from '../connection/fixed-token.js'
+import { Discovery } from '../connection/discovery.js'
+import { withFixedToken } from '../connection/fixed-token.js'
 import { RETRY_DEFAULT, type RetryBounds } from '../connection/retry.js'
 import {
   acceptCommonNames,
   readTlsFromEnvironment,
-  type TlsSettings,
   toTlsOptions,
 } from '../connection/tls-settings.js'
 import type { Credentials } from '../connection/tokens.js'
 import { describeValue } from '../describe-value.js'
 import { invalidArgument } from '../errors.js'
-import type { Clock } from '../host/clock.js'
 import { ClientClock } from '../host/clock-node.js'
-import type { ServiceRecords } from '../host/dns.js'
 import { NodeServiceRecords } from '../host/dns-node.js'
-import { type Environment, processEnvironment } from '../host/environment-node.js'
+import { processEnvironment } from '../host/environment-node.js'
 import { parseAddress } from '../host/grpc/address.js'
 import { getText } from '../host/http/http-get.js'
-import { guardLog, type Logger, toLog } from '../host/log.js'
+import { guardLog, toLog } from '../host/log.js'
 import { warningLog } from '../host/log-node.js'
-import type { Random } from '../host/random.js'
 import { nodeRandom } from '../host/random-node.js'
 import type { TlsOptions, Transport } from '../host/transport.js'
 import { GrpcTransport } from '../host/transport-grpc.js'
-import type { Bytes } from '../kv/bytes.js'
 import { checkTtlSeconds } from '../kv/request-checks.js'
 import type { PipelineMode } from '../pipeline/guarantees.js'
 import { checkConnectOptions } from './checks.js'
+import type { ConnectOptions, RetryOptions } from './connect-options.js'
 import { EnvironmentVariables, invalidVariable } from './environment.js'
-
-/** Limits for retrying calls: reads, and writes that were provably not sent. */
-export interface RetryOptions {
-  /**
-   * Maximum number of attempts per call, including the first. Default: as many as `timeoutMs`
-   * allows.
-   */
-  readonly attemptsMax?: number
-  /**
-   * Upper bound on the pause after the first failure, in milliseconds. The bound doubles with each
-   * further failure. Default 50, or `backoffMaxMs` if that is less.
-   */
-  readonly backoffMinMs?: number
-  /**
-   * Upper bound on every pause, in milliseconds. Default 2000, or `backoffMinMs` if that is more.
-   */
-  readonly backoffMaxMs?: number
-}
-
-/**
- * Options for `connect`. An option that is not set is read from the environment variable in
- * parentheses, with the prefix `CONCLAVE_` or else `ETCDCTL_`.
- *
- * Times in variables are Go durations, such as `5s`, `1m30s` or `250ms`. `DIAL_TIMEOUT` and
- * `COMMAND_TIMEOUT` take `0s` for no limit. `INSECURE_SKIP_TLS_VERIFY` is `true` or `false`. With
- * `INSECURE_TRANSPORT=false`, endpoints without a scheme use https.
- */
-export interface ConnectOptions {
-  /**
-   * Client URLs of the members: `http://host:port`, `https://host:port`, `host:port` or
-   * `unix:///path`. An address without a scheme uses TLS if `tls` is set. For failover, list
-   * several members of the same cluster. Default `http://127.0.0.1:2379`. (`ENDPOINTS`)
-   *
-   * The client switches to the next healthy endpoint when the one in use
-   * - refuses connections, or does not accept one within `connectTimeoutMs`
-   * - reports that it is unavailable, that it has no leader, or that it is a learner
-   * - has sent no response to pending calls for a second, or within a call's shorter time limit,
-   *   and then reports that it has no leader, or does not respond to a status request within
-   *   another second
-   * - does not respond to pings
-   *
-   * A write that was never sent, or was rejected for lack of a leader, is retried on any server.
-   */
-  readonly endpoints?: string | readonly string[]
-  /** Finds the members in DNS; replaces `endpoints`. (`DISCOVERY_SRV`, `DISCOVERY_SRV_NAME`) */
-  readonly discovery?: DiscoveryOptions
-  /**
-   * Interval for updating the endpoints from the member list, in milliseconds. Default: never.
-   *
-   * If an update fails, the client adds its initial endpoints back.
-   */
-  readonly syncIntervalMs?: number
-  /**
-   * Name and password, a token, or false to ignore the environment. (`USER`, `PASSWORD`)
-   *
-   * A wrong password, or a rejected token that was issued elsewhere, fails with `unauthenticated`.
-   */
-  readonly auth?: Credentials | TokenCredentials | false
-  /**
-   * TLS options for `https` endpoints, or true for TLS with the CA certificates that Node trusts.
-   * (`CACERT`, `CERT`, `KEY`, `INSECURE_SKIP_TLS_VERIFY`, `INSECURE_TRANSPORT`)
-   */
-  readonly tls?: TlsSettings | boolean
-  /**
-   * Time limit for a request, including retries, in milliseconds. May be `Infinity`. Default 5000.
-   * (`COMMAND_TIMEOUT`)
-   */
-  readonly timeoutMs?: number
-  /**
-   * Time limit for connecting, in milliseconds, after which another endpoint is tried. Default
-   * 2000. (`DIAL_TIMEOUT`)
-   */
-  readonly connectTimeoutMs?: number
-  /**
-   * Interval between pings on connections with open calls, in milliseconds. Default and minimum
-   * 10000, since etcd closes connections that ping too often. (`KEEPALIVE_TIME`)
-   */
-  readonly keepAliveIntervalMs?: number
-  /**
-   * Time limit for the response to a ping, in milliseconds, after which the connection is closed.
-   * Default 5000. (`KEEPALIVE_TIMEOUT`)
-   */
-  readonly keepAliveTimeoutMs?: number
-  /** Limits for retries. */
-  readonly retry?: RetryOptions
-  /**
-   * Whether a member that has no leader must reject calls and streams at once, so that another
-   * member is tried. Also applies to `serializable` reads, to which such a member could otherwise
-   * respond. Default false.
-   */
-  readonly requireLeader?: boolean
-  /**
-   * Whether calls share one stream, on which writes are applied exactly once and in order. `auto`
-   * (default): if the server supports it. `off`: never. `require`: always; calls fail with
-   * `unimplemented` if the server does not support it. See `Client.guarantees`.
-   */
-  readonly pipeline?: PipelineMode
-  /** TTL in seconds of the lease that identifies this client on the pipeline. Default 60. */
-  readonly sessionTtlSeconds?: number
-  /**
-   * Whether a client that keeps writing on the pipeline switches from a follower to the leader, if
-   * the leader is one of its endpoints. Saves a round trip between members per call. Default true.
-   *
-   * The client stays if the leader does not accept the stream within 200 ms. Calls keep their
-   * order, and none is sent twice. Open watches and keep-alives stay on the follower, so a new
-   * watch without a start revision may report a write that has just completed.
-   */
-  readonly preferLeader?: boolean
-  /**
-   * Limits the client to keys with this prefix, which is then left out of all keys; see
-   * `Client.namespace`. `rpc`, `stream`, `cluster` and `maintenance` still apply to the whole
-   * cluster.
-   */
-  readonly namespace?: Bytes
-  /**
-   * Logger for internal events (debug), and for recipe failures that have no listener (warn).
-   * Default: warnings are written to stderr as process warnings.
-   */
-  readonly log?: Logger
-  /**
-   * Transport to the endpoints. Default: gRPC. With a custom transport, endpoints can have any
-   * name, and the environment is ignored.
-   */
-  readonly transport?: Transport | undefined
-  /** DNS resolver for `discovery`. Default: Node's. */
-  readonly dns?: ServiceRecords
-  /** Environment variables. Default: those of the process; `{}` for none. */
-  readonly env?: Environment
-  /** Clock. Override in tests. */
-  readonly clock?: Clock
-  /** Random source. Override in tests. */
-  readonly random?: Random
-}
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379'
 const TIMEOUT_MS = 5_000

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals'
 import { neverAnswer } from '../../test/support/client/fake-members.js'
 import { createFakePipeline, type PipelineMember } from '../../test/support/client/fake-pipeline.js'
-import type { ConnectOptions } from '../options/options.js'
+import type { ConnectOptions } from '../options/connect-options.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import { MOVE_TIMEOUT_MS } from './leader-move.js'
 import {

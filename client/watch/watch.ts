@@ -9,7 +9,7 @@ import { invalidArgument } from '../errors.js'
 import type { Bytes } from '../kv/bytes.js'
 import { type Range, toRange } from '../kv/range.js'
 import { checkOptions, checkSignal } from '../kv/request-checks.js'
-import { WATCH_NAMES } from '../options/names.js'
+import type { Known } from '../options/known-names.js'
 import { FilterType } from '../wire/generated/rpc.js'
 import type { FeedRequest, FeedSink, FeedSource, WatchFeed } from './feed.js'
 import { WatchHub } from './hub.js'
@@ -50,6 +50,20 @@ export interface WatchOptions {
   /** Aborts the watch with `cancelled`, or `deadline-exceeded` for `AbortSignal.timeout()`. */
   readonly signal?: AbortSignal
 }
+
+/** Option names for a watch. */
+const WATCH_NAMES: Known<keyof WatchOptions> = Object.freeze({
+  startRevision: true,
+  prevKv: true,
+  filters: true,
+  progressNotify: true,
+  fragment: true,
+  requireLeader: true,
+  onCompacted: true,
+  bufferEventsMax: true,
+  bufferBytesMax: true,
+  signal: true,
+})
 
 /** With a tenth of this limit, reading 100,000 past events takes three times as long. */
 const BUFFER_EVENTS_MAX = 10_000

@@ -39,8 +39,7 @@ import { Monitor } from './monitoring/monitor.js'
 import type { MemberObserver } from './observer.js'
 import { Pipelines } from './pipeline/pipelines.js'
 import { Proposals } from './proposals.js'
-import { RaftDriver } from './raft-driver.js'
-import { MemberRaftEvents } from './raft-events.js'
+import { RaftDriver, type RaftEvents } from './raft-driver.js'
 import { SnapshotTransfers } from './snapshot-transfers.js'
 import { AutoCompaction } from './space/auto-compaction.js'
 import { BacklogLimit } from './space/backlog-limit.js'
@@ -61,6 +60,8 @@ export interface MemberDependencies {
   readonly auditFile: AuditFile | undefined
   readonly revisionMapFile: RevisionMapFile | undefined
   readonly observer: MemberObserver | undefined
+  /** Creates the receiver of Raft's output, which uses the components once all of them exist. */
+  readonly createRaftEvents: (components: MemberComponents) => RaftEvents
   /** Whether the member is running. Not called before all components exist. */
   readonly isRunning: () => boolean
 }
@@ -136,7 +137,7 @@ export class MemberComponents {
       tuning,
       booted,
       observer: deps.observer,
-      events: new MemberRaftEvents(this),
+      events: deps.createRaftEvents(this),
       onFatal,
     })
     this.mismatchWarnings = new ClusterMismatchWarnings(clock, log, booted.clusterId)

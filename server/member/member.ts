@@ -37,6 +37,7 @@ import type { MemberObserver } from './observer.js'
 import { createPeerTarget } from './peer-requests.js'
 import type { Pipelines } from './pipeline/pipelines.js'
 import type { ApplyResponse } from './proposals.js'
+import { MemberRaftEvents } from './raft-events.js'
 import type { BacklogLimit } from './space/backlog-limit.js'
 import type { HistoryUse } from './space/history-use.js'
 import type { SpaceAlarm } from './space/space-alarm.js'
@@ -122,8 +123,12 @@ export class Member {
     return member
   }
 
-  private constructor(deps: Omit<MemberDependencies, 'isRunning'>) {
-    const components = new MemberComponents({ ...deps, isRunning: () => this.isRunning })
+  private constructor(deps: Omit<MemberDependencies, 'isRunning' | 'createRaftEvents'>) {
+    const components = new MemberComponents({
+      ...deps,
+      createRaftEvents: (all) => new MemberRaftEvents(all),
+      isRunning: () => this.isRunning,
+    })
     this.#components = components
     this.#lifecycle = new Lifecycle(components)
     this.config = deps.config

@@ -18,7 +18,7 @@ import type {
   WatchResponse,
 } from '../../client/wire/generated/rpc.js'
 import { type Interval, toInterval } from './interval.js'
-import { ServerWatcher } from './server-watcher.js'
+import { ServerWatcher, type WatcherOutput } from './server-watcher.js'
 import {
   countEvents,
   type EncodedWatchEvent,
@@ -105,7 +105,7 @@ const NO_WATCH_ID = -1
 const WATCH_ID_TOO_LARGE = 'conclave: a watch id must be below 2^53 - 1'
 
 /** One client's watch stream. Created by `ServerWatchHub.open`. */
-export class ServerWatchStream {
+export class ServerWatchStream implements WatcherOutput {
   readonly #deps: ServerWatchStreamDependencies
   readonly #sink: WatchSink
   readonly #watchers = new Map<number, ServerWatcher>()

@@ -2,7 +2,6 @@
 
 import { FilterType, type WatchCreateRequest } from '../../client/wire/generated/rpc.js'
 import type { Interval } from './interval.js'
-import type { ServerWatchStream } from './server-watch-stream.js'
 import type { EncodedWatchEvent, SharedEvent } from './watch-response.js'
 
 /**
@@ -14,6 +13,16 @@ import type { EncodedWatchEvent, SharedEvent } from './watch-response.js'
  *   closed    it was canceled or its stream was closed
  */
 export type WatcherState = 'live' | 'behind' | 'waiting' | 'closed'
+
+/** The part of a `ServerWatchStream` through which the hub reaches a watcher's client. */
+export interface WatcherOutput {
+  /** Sends events. Returns false if the stream is full. */
+  offer(watcher: ServerWatcher, events: readonly EncodedWatchEvent[], revision: number): boolean
+  /** Returns the watcher to the hub once the stream has room. */
+  waitForRoom(watcher: ServerWatcher): void
+  /** Cancels a watcher whose next revision has been compacted. */
+  compacted(watcher: ServerWatcher, compactRevision: number): void
+}
 
 /** One watcher. Created by a stream; the hub changes its state. */
 export class ServerWatcher {
@@ -33,7 +42,7 @@ export class ServerWatcher {
 
   constructor(
     readonly id: number,
-    readonly stream: ServerWatchStream,
+    readonly stream: WatcherOutput,
     readonly interval: Interval,
     request: WatchCreateRequest,
   ) {

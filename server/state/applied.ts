@@ -3,6 +3,8 @@
 import type { Init } from '../../client/wire/codec.js'
 import type {
   AlarmResponse,
+  AuthEnableResponse,
+  AuthenticateResponse,
   CompactionResponse,
   DeleteRangeResponse,
   LeaseCheckpointResponse,
@@ -12,7 +14,6 @@ import type {
   TxnResponse,
 } from '../../client/wire/generated/rpc.js'
 import type { RpcError } from '../../client/wire/status.js'
-import type { AppliedLogin, AuthCommandResponse } from './auth/apply-auth.js'
 import type { MembershipResponse } from './members/apply-member.js'
 
 /**
@@ -27,6 +28,18 @@ export interface BatchResponse {
 /** Response to the command of an application. */
 export interface ApplicationResponse {
   readonly outcome: unknown
+}
+
+/** Response to a command of the Auth service: a header and, for a login, the token. */
+export type AuthCommandResponse = Init<AuthEnableResponse> | Init<AuthenticateResponse>
+
+/** A login that has been applied. Every member accepts its token. */
+export interface AppliedLogin {
+  readonly username: string
+  /** The token, with a digest in place of its random part. */
+  readonly token: string
+  /** Auth revision at the login. */
+  readonly revision: number
 }
 
 /**

@@ -1,8 +1,8 @@
 /** Name, flags and help text of `conclave doctor`. */
 
 import type { Command } from 'commander'
+import type { Runner } from '../../core/cli-context.js'
 import { listFlag, prefixFlag } from '../../core/flags/flag-builders.js'
-import type { Runner } from '../../etcd/commands/client-commands.js'
 import type { DoctorFlags } from './doctor-command.js'
 
 const HELP = `

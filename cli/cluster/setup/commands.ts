@@ -1,14 +1,12 @@
 /** Names, flags and help texts of the commands that set up a secured cluster. */
 
 import type { Command } from 'commander'
+import type { Runner } from '../../core/cli-context.js'
 import { countFlag, listFlag, prefixFlag, valueFlag } from '../../core/flags/flag-builders.js'
-import type { Runner } from '../../etcd/commands/client-commands.js'
 import type { CredentialsFlags } from './credentials.js'
+import { DEFAULT_FOLDER } from './default-folder.js'
 import type { InitFlags } from './init.js'
 import type { RenewFlags } from './renew.js'
-
-/** Where `conclave init` writes, unless `--dir` names another folder. */
-export const DEFAULT_FOLDER = 'conclave-cluster'
 
 const OFFLINE = { skipsPrompt: true }
 

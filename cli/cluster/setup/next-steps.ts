@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { CONCLAVE_VERSION } from '../../../server/config/version.js'
 import type { ClusterInfo } from './cluster-folder.js'
-import { DEFAULT_FOLDER } from './commands.js'
+import { DEFAULT_FOLDER } from './default-folder.js'
 import { quote } from './variables.js'
 
 /** Returns the flag that names a folder, with a space in front; nothing for the default one. */

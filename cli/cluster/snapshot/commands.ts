@@ -2,9 +2,9 @@
 
 import type { Command } from 'commander'
 import { parseInteger } from '../../../server/config/go-values.js'
+import type { Runner } from '../../core/cli-context.js'
+import { createLockTimeout } from '../../core/flags/flag-builders.js'
 import { createFlagParser, parseEndpoints } from '../../core/flags/flag-values.js'
-import type { Runner } from '../../etcd/commands/client-commands.js'
-import { createLockTimeout } from '../../etcd/offline/commands.js'
 import type { ImportFlags } from './import.js'
 import type { RestoreFlags } from './restore.js'
 import type { StatusFlags } from './status.js'

@@ -70,3 +70,11 @@ export function prefixFlag(): Option {
     text.replace(/(?<=.)\/+$/, ''),
   )
 }
+
+/** Creates `--timeout`. As in etcdutl, offline commands that take no lock also accept it. */
+export function createLockTimeout(): Option {
+  return new Option(
+    '--timeout <time>',
+    'Wait this long for a data directory that is in use; 0 waits forever',
+  ).argParser(createFlagParser('timeout', parseDurationMs))
+}

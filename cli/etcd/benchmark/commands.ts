@@ -2,8 +2,8 @@
 
 import { type Command, Option } from 'commander'
 import { GoSyntaxError } from '../../../server/config/go-values.js'
+import type { Runner } from '../../core/cli-context.js'
 import { choiceFlag, countFlag, durationFlag, valueFlag } from '../../core/flags/flag-builders.js'
-import type { Runner } from '../commands/client-commands.js'
 import type { WorkloadName } from './benchmark.js'
 
 const CONNECTIONS_MAX = 10_000

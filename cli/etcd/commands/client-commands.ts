@@ -3,11 +3,11 @@
 import type { Command } from 'commander'
 import { parseCount } from '../../../server/config/go-values.js'
 import { CLUSTER_VERSION, CONCLAVE_VERSION } from '../../../server/config/version.js'
-import type { Action } from '../../core/cli-context.js'
+import type { Action, Runner } from '../../core/cli-context.js'
 import { ExitCode } from '../../core/cli-error.js'
 import { AT_FLAG_HELP } from '../../core/flags/at-flag.js'
+import { createLockTimeout } from '../../core/flags/flag-builders.js'
 import { createFlagParser, createSwitch } from '../../core/flags/flag-values.js'
-import { createLockTimeout } from '../offline/commands.js'
 import { authDisable, authEnable, authStatus } from './auth.js'
 import { addDelFlags, del } from './del.js'
 import { addGetFlags, get } from './get.js'
@@ -34,15 +34,6 @@ import {
   userRevokeRole,
 } from './user.js'
 import { addWatchFlags, watch } from './watch.js'
-
-/**
- * Creates the handler that runs an action with the parsed command line. The handler first looks
- * up `--discovery-srv` and prompts for a missing password of `--user`, unless `skipsPrompt` is set.
- */
-export type Runner = <Options>(
-  action: Action<Options>,
-  settings?: { readonly skipsPrompt: boolean },
-) => (words: string[], flags: unknown, command: Command) => Promise<void>
 
 const CLUSTER_FLAG = ['--cluster', 'Use all members of the cluster, not only --endpoints'] as const
 

@@ -7,9 +7,9 @@ import type { Action } from '../../core/cli-context.js'
 import { badArguments } from '../../core/cli-error.js'
 import { encodeWord, restoreArguments } from '../../core/flags/word-bytes.js'
 import { omitEmptyList } from '../../core/output/json.js'
-import { createRoleOutput, formatRevocation, PERMISSION_NAMES } from '../../core/output/role.js'
 import { printAuthChange, printAuthRead } from './auth-call.js'
 import { parseKeyRange, type RangeFlags, type WireKeyRange } from './key-range.js'
+import { createRoleOutput, formatRevocation, PERMISSION_NAMES } from './role-output.js'
 
 /** Runs `role add`. */
 export const roleAdd: Action<unknown> = async (context, args) => {

@@ -7,8 +7,8 @@ import { badArguments, ExitCode } from '../../core/cli-error.js'
 import { splitCredentials } from '../../core/connection/credentials.js'
 import { promptForPassword, readPassword } from '../../core/input/password-input.js'
 import { omitEmptyList } from '../../core/output/json.js'
-import { createRoleOutput } from '../../core/output/role.js'
 import { printAuthChange, printAuthRead } from './auth-call.js'
+import { createRoleOutput } from './role-output.js'
 
 interface PasswordFlags {
   readonly interactive: boolean

@@ -1,9 +1,9 @@
 /** Flags and help text of `conclave make-mirror`. */
 
 import type { Command } from 'commander'
+import type { Runner } from '../../core/cli-context.js'
 import { countFlag } from '../../core/flags/flag-builders.js'
 import { createSwitch } from '../../core/flags/flag-values.js'
-import type { Runner } from '../commands/client-commands.js'
 import type { MirrorFlags } from './make-mirror.js'
 
 /** Adds `make-mirror` to the program. */

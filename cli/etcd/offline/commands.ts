@@ -1,21 +1,14 @@
 /** Names, flags and help texts of etcdutl's `hashkv` and `migrate`, which need no running member. */
 
-import { type Command, Option } from 'commander'
-import { parseCount, parseDurationMs } from '../../../server/config/go-values.js'
+import type { Command } from 'commander'
+import { parseCount } from '../../../server/config/go-values.js'
+import type { Runner } from '../../core/cli-context.js'
+import { createLockTimeout } from '../../core/flags/flag-builders.js'
 import { createFlagParser } from '../../core/flags/flag-values.js'
-import type { Runner } from '../commands/client-commands.js'
 import type { HashKvFlags } from './hashkv.js'
 import type { MigrateFlags } from './migrate.js'
 
 const OFFLINE = { skipsPrompt: true }
-
-/** Creates `--timeout`. As in etcdutl, offline commands that take no lock also accept it. */
-export function createLockTimeout(): Option {
-  return new Option(
-    '--timeout <time>',
-    'Wait this long for a data directory that is in use; 0 waits forever',
-  ).argParser(createFlagParser('timeout', parseDurationMs))
-}
 
 /** Adds the commands to the program. Their code is loaded when they run. */
 export function addOfflineCommands(program: Command, run: Runner): void {

@@ -1,9 +1,9 @@
 /** Names, flags and help texts of `conclave gateway` and `conclave grpc-proxy`. */
 
 import type { Command } from 'commander'
+import type { Runner } from '../../core/cli-context.js'
 import { countFlag, durationFlag, valueFlag } from '../../core/flags/flag-builders.js'
 import { parseEndpoints } from '../../core/flags/flag-values.js'
-import type { Runner } from '../commands/client-commands.js'
 import type { StartProxy } from './run-proxy.js'
 
 /** Reasons by flag. */

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import { GoSyntaxError, parseCount } from '../../../server/config/go-values.js'
+import type { Runner } from '../../core/cli-context.js'
 import { createFlagParser } from '../../core/flags/flag-values.js'
-import type { Runner } from '../commands/client-commands.js'
 import type { Verb, VerbFlags } from './verbs.js'
 
 /** Adds the commands to the program. They work on v3 keys, and need no `--enable-v2`. */

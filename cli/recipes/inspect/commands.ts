@@ -1,10 +1,9 @@
 /** Names, flags and help texts of the commands that show and manage recipes. */
 
 import type { Command } from 'commander'
-import type { Action } from '../../core/cli-context.js'
+import type { Action, Runner } from '../../core/cli-context.js'
 import { AT_FLAG_HELP } from '../../core/flags/at-flag.js'
 import { countFlag, prefixFlag } from '../../core/flags/flag-builders.js'
-import type { Runner } from '../../etcd/commands/client-commands.js'
 import { addExportFlags, addRegisterCommand } from '../registry/commands.js'
 import type { InspectAction, InspectFlags } from './inspection.js'
 

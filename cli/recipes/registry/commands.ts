@@ -3,29 +3,11 @@
 import type { EventEmitter } from 'node:events'
 import { type Command, Option } from 'commander'
 import { GoSyntaxError } from '../../../server/config/go-values.js'
+import type { Runner } from '../../core/cli-context.js'
 import { badArguments } from '../../core/cli-error.js'
 import { countFlag, durationFlag, prefixFlag, valueFlag } from '../../core/flags/flag-builders.js'
 import { createFlagParser } from '../../core/flags/flag-values.js'
-import type { Runner } from '../../etcd/commands/client-commands.js'
-
-/** The flags of `register`. Durations are in milliseconds. */
-export interface RegisterFlags {
-  readonly prefix: string
-  readonly service?: string
-  readonly port?: number
-  readonly address?: string
-  readonly instance?: string
-  readonly serviceVersion?: string
-  readonly protocol: string
-  readonly weight: number
-  readonly metadata?: Readonly<Record<string, string>>
-  /** In seconds. */
-  readonly ttl: number
-  readonly healthPath?: string
-  readonly healthInterval: number
-  readonly healthTimeout: number
-  readonly drain: number
-}
+import type { RegisterFlags } from './register-command.js'
 
 /** The flags of `services export`. Durations are in milliseconds. */
 export interface ExportFlags {

@@ -25,7 +25,6 @@ import type { Action } from '../../core/cli-context.js'
 import { badArguments, ExitCode, toCliError } from '../../core/cli-error.js'
 import { onShutdownSignals } from '../../core/interruption.js'
 import { SAME_SIGNAL_MS, toExitCode } from '../../etcd/commands/child.js'
-import type { RegisterFlags } from './commands.js'
 import { RegisteredProgram } from './registered-program.js'
 import {
   createLoggingClient,
@@ -33,6 +32,25 @@ import {
   isRefusal,
   toRegistryPrefix,
 } from './registry-client.js'
+
+/** The flags of `register`. Durations are in milliseconds. */
+export interface RegisterFlags {
+  readonly prefix: string
+  readonly service?: string
+  readonly port?: number
+  readonly address?: string
+  readonly instance?: string
+  readonly serviceVersion?: string
+  readonly protocol: string
+  readonly weight: number
+  readonly metadata?: Readonly<Record<string, string>>
+  /** In seconds. */
+  readonly ttl: number
+  readonly healthPath?: string
+  readonly healthInterval: number
+  readonly healthTimeout: number
+  readonly drain: number
+}
 
 /** Longest pause between checks until the first one passes, in milliseconds. */
 const STARTING_INTERVAL_MS = 250

@@ -1,20 +1,11 @@
 /** Name, flags and help text of `conclave ui`. */
 
 import type { Command } from 'commander'
-import { GoSyntaxError } from '../../../server/config/go-values.js'
+import type { Runner } from '../../core/cli-context.js'
 import { prefixFlag, valueFlag } from '../../core/flags/flag-builders.js'
 import { parseEndpoints } from '../../core/flags/flag-values.js'
-import type { Runner } from '../../etcd/commands/client-commands.js'
+import { DEFAULT_UI_PORT, parseListenAddress } from './listen-address.js'
 import type { UiFlags } from './ui-command.js'
-
-/** The port of the dashboard, unless a flag chooses another. */
-export const DEFAULT_UI_PORT = 2390
-
-/** An address to listen on. Port 0 means a free one. */
-export interface ListenAddress {
-  readonly host: string
-  readonly port: number
-}
 
 /** Adds the command to the program. Its code loads when it runs. */
 export function addUiCommand(program: Command, run: Runner): void {
@@ -40,12 +31,4 @@ export function addUiCommand(program: Command, run: Runner): void {
         { skipsPrompt: true },
       ),
     )
-}
-
-/** As in etcd's addresses, a missing host means all interfaces. */
-function parseListenAddress(text: string): ListenAddress {
-  const [, ipv6, name, port] = /^(?:\[([\da-f:.]+)\]|([\w.-]*)):(\d+)$/i.exec(text) ?? []
-  if (port === undefined || Number(port) > 65_535)
-    throw new GoSyntaxError(`must be host:port, such as 127.0.0.1:${DEFAULT_UI_PORT}`)
-  return { host: ipv6 ?? (name || '0.0.0.0'), port: Number(port) }
 }

@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buildDashboard, type DashboardOptions } from '../../../dashboard/internal.js'
 import { hostPort } from '../../../recipes/internal.js'
-import type { ListenAddress } from './commands.js'
+import type { ListenAddress } from './listen-address.js'
 
 const CONNECTIONS_MAX = 1_000
 /** A connection that neither sends nor takes data for this long is closed. */

@@ -10,7 +10,7 @@ import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { createClient } from '../../core/connection/create-client.js'
 import { findEndpoints } from '../../core/connection/find-endpoints.js'
 import { createInterruptSignal, waitForAnyAbort } from '../../core/interruption.js'
-import type { ListenAddress } from './commands.js'
+import type { ListenAddress } from './listen-address.js'
 import { listenDashboard } from './listen-dashboard.js'
 
 /** The flags of the command. */

@@ -11,7 +11,7 @@ import { etcdErrors, findEtcdErrorName } from '../../../client/wire/etcd-errors.
 import type { AuthenticateRequest } from '../../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { type Passwords, PasswordTooLong } from '../../host/auth/passwords.js'
-import type { AppliedLogin } from '../../state/auth/apply-auth.js'
+import type { AppliedLogin } from '../../state/applied.js'
 import { authErrors } from '../../state/auth/auth-errors.js'
 import type { AuthStore } from '../../state/auth/auth-store.js'
 import { ANONYMOUS, type Caller } from '../../state/auth/authorize.js'

@@ -12,7 +12,7 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { Command } from '../../../client/wire/generated/command.js'
 import type { AuthenticateResponse } from '../../../client/wire/generated/rpc.js'
 import { SIMPLE_TOKENS_MAX } from '../../config/limits.js'
-import type { AppliedLogin } from '../../state/auth/apply-auth.js'
+import type { AppliedLogin } from '../../state/applied.js'
 import type { Caller } from '../../state/auth/authorize.js'
 import type { TokenProvider, TokenProviderOptions } from './token-provider.js'
 

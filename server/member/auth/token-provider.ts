@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../client/host/clock.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
-import type { AppliedLogin } from '../../state/auth/apply-auth.js'
+import type { AppliedLogin } from '../../state/applied.js'
 import type { AuthStore } from '../../state/auth/auth-store.js'
 import type { Caller } from '../../state/auth/authorize.js'
 

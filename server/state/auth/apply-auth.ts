@@ -1,28 +1,12 @@
 /** Applies changes to users, roles and permissions, and logins. */
 
 import { ConclaveError } from '../../../client/errors.js'
-import type { Init } from '../../../client/wire/codec.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { AuthCommand, Login } from '../../../client/wire/generated/command.js'
-import type {
-  AuthEnableResponse,
-  AuthenticateResponse,
-} from '../../../client/wire/generated/rpc.js'
+import type { AuthenticateResponse } from '../../../client/wire/generated/rpc.js'
 import type { Store } from '../../mvcc/store.js'
-import type { ApplyResult } from '../applied.js'
+import type { AppliedLogin, ApplyResult, AuthCommandResponse } from '../applied.js'
 import type { AuthStore } from './auth-store.js'
-
-/** Response to an {@link AuthCommand}: a header and, for a login, the token. */
-export type AuthCommandResponse = Init<AuthEnableResponse> | Init<AuthenticateResponse>
-
-/** A login that has been applied. Every member accepts its token. */
-export interface AppliedLogin {
-  readonly username: string
-  /** The token, with a digest in place of its random part. */
-  readonly token: string
-  /** Auth revision at the login. */
-  readonly revision: number
-}
 
 /**
  * Applies a command of the Auth service.

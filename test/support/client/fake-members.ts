@@ -13,7 +13,7 @@ import {
   unary,
 } from '../../../client/host/calls/service.js'
 import type { MessageStream } from '../../../client/host/calls/stream.js'
-import type { ConnectOptions } from '../../../client/options/options.js'
+import type { ConnectOptions } from '../../../client/options/connect-options.js'
 import type { Init } from '../../../client/wire/codec.js'
 import type {
   LeaseKeepAliveRequest,

@@ -8,7 +8,7 @@
  */
 
 import { type ServiceTable, streaming, unary } from '../../../client/host/calls/service.js'
-import type { ConnectOptions } from '../../../client/options/options.js'
+import type { ConnectOptions } from '../../../client/options/connect-options.js'
 import { encodeBytes, type Init } from '../../../client/wire/codec.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import {

@@ -6,7 +6,7 @@
 import { connect } from '../../../client/client.js'
 import type { ServiceTable } from '../../../client/host/calls/service.js'
 import { InProcessTransport } from '../../../client/host/transport-inprocess.js'
-import type { ConnectOptions } from '../../../client/options/options.js'
+import type { ConnectOptions } from '../../../client/options/connect-options.js'
 import { VirtualClock } from '../clock/virtual-clock.js'
 
 /** A member that is up serves its table; any other refuses connections. */

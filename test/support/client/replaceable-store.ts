@@ -1,7 +1,7 @@
 /** A member in this process whose store can be replaced while its clients stay connected. */
 
 import type { Client } from '../../../client/index.js'
-import type { ConnectOptions } from '../../../client/options/options.js'
+import type { ConnectOptions } from '../../../client/options/connect-options.js'
 import { type Cluster, startCluster } from '../../../server/index.js'
 import { connectPatiently } from './patient.js'
 

@@ -2,12 +2,12 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { Command } from 'commander'
-import { addClientCommands } from '../../etcd/commands/client-commands.js'
-import { parseWatchArguments } from '../../etcd/commands/parse-watch-arguments.js'
-import { CliError } from '../cli-error.js'
-import { readCommandLine } from './command-line.js'
-import { createFlagParser, parseTimeoutMs } from './flag-values.js'
-import { addGlobalOptions } from './global-options.js'
+import { CliError } from '../../core/cli-error.js'
+import { readCommandLine } from '../../core/flags/command-line.js'
+import { createFlagParser, parseTimeoutMs } from '../../core/flags/flag-values.js'
+import { addGlobalOptions } from '../../core/flags/global-options.js'
+import { addClientCommands } from './client-commands.js'
+import { parseWatchArguments } from './parse-watch-arguments.js'
 
 function createProgram(): Command {
   const root = new Command('conclave').exitOverride()

@@ -4,10 +4,10 @@ import { prefixEnd } from '../../../client/kv/range.js'
 import { type Permission, Type } from '../../../client/wire/generated/auth.js'
 import type { AuthRoleGetResponse } from '../../../client/wire/generated/rpc.js'
 import { quote } from '../../../server/config/go-values.js'
-import type { AuthOutput } from '../../etcd/commands/auth-call.js'
-import type { WireKeyRange } from '../../etcd/commands/key-range.js'
-import { omitEmptyFields, omitEmptyList } from './json.js'
-import type { Line } from './output.js'
+import { omitEmptyFields, omitEmptyList } from '../../core/output/json.js'
+import type { Line } from '../../core/output/output.js'
+import type { AuthOutput } from './auth-call.js'
+import type { WireKeyRange } from './key-range.js'
 
 const ALL_KEYS: Permission = {
   permType: Type.READWRITE,
