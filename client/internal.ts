@@ -49,6 +49,7 @@ export {
 export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'
-export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE, QUEUE_BACKLOG_ENDING } from './wire/backlog.js'
+export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
+export type { BacklogTerms } from './wire/generated/rpc.js'
 export { Auth, History } from './wire/methods.js'
 export { ADDITION_MAX, applyChange, encodeRebase, type RelativeChange } from './wire/rebase.js'

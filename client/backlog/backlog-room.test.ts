@@ -4,6 +4,8 @@ import { expect, test } from '@jest/globals'
 import type { Calls } from '../calls/calls.js'
 import type { Clock } from '../host/clock.js'
 import type { Random } from '../host/random.js'
+import { encodeBytes } from '../wire/codec.js'
+import { BacklogTerms } from '../wire/generated/rpc.js'
 import { BacklogRoom } from './backlog-room.js'
 
 const QUOTA = 8_000_000
@@ -41,4 +43,27 @@ test('large values leave room for the pages that etcd copies', async () => {
 
 test('writes that are near their time limit are hardly delayed', async () => {
   expect((await fill((bytes) => bytes, 0.01)).delayMs).toBeLessThan(50)
+})
+
+test.each([
+  [{ keysMax: 20 }, 'has 20 entries, and the limit is 20.'],
+  [{ keysMax: 21, versions: 1_000, versionBytes: 65_536 }, 'has 20 entries. With the writes'],
+])('counts the parts that a request names, and applies its terms %j', async (terms, text) => {
+  const call = async (_: unknown, { key }: { key?: Buffer }) => ({
+    dbSizeQuota: 2 ** 30,
+    dbSizeInUse: 0,
+    kvs: [{ value: Buffer.alloc(1) }],
+    count: ['q/x', 'q/y'].includes(`${key}`) ? 10 : 0,
+  })
+  const room = new BacklogRoom(
+    { call } as unknown as Calls,
+    { now: () => 0 } as Clock,
+    {} as Random,
+  )
+  const backlogTerms = encodeBytes(BacklogTerms, {
+    ...terms,
+    parts: [Buffer.from('x'), Buffer.from('y')],
+  })
+  const checked = room.check({ backlogPrefix: Buffer.from('q/'), backlogTerms }, 1)
+  await expect(checked).rejects.toThrow(text)
 })

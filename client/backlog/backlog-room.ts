@@ -13,15 +13,14 @@ import type { Random } from '../host/random.js'
 import { toKeyText } from '../kv/key-text.js'
 import { prefixEnd } from '../kv/range.js'
 import {
-  getBacklogKeysMax,
+  type Backlog,
   refuseBacklog,
   refuseLongBacklog,
-  splitBacklog,
   USED_SHARE_MAX,
   weighBacklog,
 } from '../wire/backlog.js'
 import type { Init } from '../wire/codec.js'
-import type { StatusResponse, TxnRequest } from '../wire/generated/rpc.js'
+import { BacklogTerms, type StatusResponse, type TxnRequest } from '../wire/generated/rpc.js'
 import { KV, Maintenance } from '../wire/methods.js'
 
 const MiB = 2 ** 20
@@ -32,8 +31,9 @@ const STATUS_AGE_MS_MAX = 60_000
 /** Bounds on how far the size that etcd reports is behind: it commits every 100 ms. */
 const UNREPORTED_MS = 500
 const UNREPORTED_BYTES = 32 * MiB
-/** Size of a database that is too small for a backlog of the greatest length. */
+/** Bounds on the size of a database in which a backlog is not measured: in all, and per key allowed. */
 const ROOMY_BYTES_MAX = 64 * MiB
+const ROOMY_KEY_BYTES = 150
 /** Times a write's share of the free space: its longest delay, in milliseconds. */
 const SPREAD_MS = 4_000
 /** Bounds on the values from which the size of a backlog is estimated. */
@@ -101,29 +101,30 @@ export class BacklogRoom {
    * @throws {ConclaveError} `no-space`, or the error of a read that may succeed later.
    */
   async check(txn: Init<TxnRequest>, timeLeftShare: number): Promise<void> {
-    const [prefix, bytes] = [txn.backlogPrefix!, measurePuts(txn)]
-    const usage = await this.#measure(prefix, bytes)
+    const [backlog, bytes] = [toBacklog(txn), measurePuts(txn)]
+    const usage = await this.#measure(backlog, bytes)
     if (usage === undefined) return
-    this.#decide(prefix, bytes, usage)
+    this.#decide(backlog, bytes, usage)
     // Clients that check at the same time do not see each other's writes, so large ones spread out.
     const share = bytes / (usage.quota - usage.used)
     if (share > ALLOWED_SHARE) {
       const spreadMs = SPREAD_MS * Math.min(0.5, share) * timeLeftShare
       await sleep(this.#clock, applyJitter(spreadMs, 'full', this.#random))
-      const later = (await this.#measure(prefix, bytes)) ?? usage
+      const later = (await this.#measure(backlog, bytes)) ?? usage
       const used = Math.max(later.used, usage.used + later.valuesBytes - usage.valuesBytes)
-      this.#decide(prefix, bytes, { ...later, used })
+      this.#decide(backlog, bytes, { ...later, used })
     }
     this.#sentBytes += bytes
   }
 
-  async #measure(prefix: Uint8Array, writeBytes: number): Promise<Usage | undefined> {
+  async #measure(backlog: Backlog, writeBytes: number): Promise<Usage | undefined> {
     const status = await this.#readStatus()
     if (status === undefined) return undefined
     const quota = status.dbSizeQuota
     const reported = this.#addUnreported(status.dbSizeInUse)
-    const isRoomy = reported + UNREPORTED_BYTES < Math.min(quota / 8, ROOMY_BYTES_MAX)
-    const parts = isRoomy ? [] : splitBacklog(prefix)
+    const roomyBytes = Math.min(quota / 8, ROOMY_BYTES_MAX, ROOMY_KEY_BYTES * backlog.terms.keysMax)
+    const isRoomy = reported + UNREPORTED_BYTES < roomyBytes
+    const parts = isRoomy ? [] : listParts(backlog)
     const samples = await Promise.all(parts.map((part) => this.#estimateBacklog(part, writeBytes)))
     const add = (field: 'count' | 'bytes') =>
       samples.reduce((sum, one) => sum + (one?.[field] ?? 0), 0)
@@ -132,9 +133,13 @@ export class BacklogRoom {
   }
 
   /** Refuses a write, or sets how much may follow it without a check. */
-  #decide(prefix: Uint8Array, bytes: number, { quota, used, count, valuesBytes }: Usage): void {
-    const [total, keysLeft] = [used + bytes, getBacklogKeysMax(prefix) - count]
-    const backlog = weighBacklog(count, valuesBytes, prefix)
+  #decide(
+    { prefix, terms }: Backlog,
+    bytes: number,
+    { quota, used, count, valuesBytes }: Usage,
+  ): void {
+    const [total, keysLeft] = [used + bytes, terms.keysMax - count]
+    const backlog = weighBacklog(count, valuesBytes, { prefix, terms })
     const copies = Math.min(COPIED_VALUES * bytes, 2 * total)
     if (
       keysLeft <= 0 ||
@@ -143,7 +148,7 @@ export class BacklogRoom {
     ) {
       if (this.#refused.size >= REFUSED_PREFIXES_MAX) this.#refused.clear()
       this.#refused.add(toKeyText(prefix))
-      if (keysLeft <= 0) throw ConclaveError.from(refuseLongBacklog(count, prefix))
+      if (keysLeft <= 0) throw ConclaveError.from(refuseLongBacklog(count, terms.keysMax))
       const shortage = { name: 'database', quota, total, count, backlog, copies } as const
       throw ConclaveError.from(refuseBacklog('Data and history', shortage))
     }
@@ -185,6 +190,22 @@ export class BacklogRoom {
     const sampledBytes = kvs.reduce((sum, { value }) => sum + value.length, 0)
     return { count, bytes: (count * sampledBytes) / kvs.length }
   }
+}
+
+/** Without terms, only the values of a backlog count. */
+function toBacklog({ backlogPrefix, backlogTerms }: Init<TxnRequest>): Backlog {
+  const prefix = backlogPrefix!
+  try {
+    if (backlogTerms?.length) return { prefix, terms: BacklogTerms.decode(backlogTerms) }
+  } catch {
+    // A member rejects malformed terms with an error of its own, and etcd ignores them.
+  }
+  return { prefix, terms: BacklogTerms.create({ keysMax: Number.POSITIVE_INFINITY }) }
+}
+
+/** A client can sample only the first values of a range, so it reads each part separately. */
+function listParts({ prefix, terms: { parts } }: Backlog): Uint8Array[] {
+  return parts.length === 0 ? [prefix] : parts.map((part) => Buffer.concat([prefix, part]))
 }
 
 /** A user or a proxy that cannot make a read must still be able to write. */

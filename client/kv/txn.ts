@@ -7,8 +7,8 @@ import { describeValue } from '../describe-value.js'
 import { type Intent, invalidArgument } from '../errors.js'
 import { type Known, rejectUnknownOptions } from '../options/known-names.js'
 import type { RequestOptions } from '../options/request-options.js'
-import type { Init } from '../wire/codec.js'
-import type { RequestOp, TxnRequest } from '../wire/generated/rpc.js'
+import { encodeBytes, type Init } from '../wire/codec.js'
+import { BacklogTerms, type RequestOp, type TxnRequest } from '../wire/generated/rpc.js'
 import { KV } from '../wire/methods.js'
 import { Compare } from './compare.js'
 import { Op, type ResultsOf } from './op.js'
@@ -54,6 +54,7 @@ export class Txn<
   readonly #success: Op[] = []
   readonly #failure: Op[] = []
   #backlogPrefix: string | undefined
+  #backlogTerms: BacklogTerms | undefined
   #rebase: string | undefined
 
   /** @internal Created by `Client.txn`. */
@@ -83,8 +84,9 @@ export class Txn<
   }
 
   /** @internal Has the transaction refused before the store is full; see wire/backlog.ts. */
-  addsToBacklog(prefix: string): this {
+  addsToBacklog(prefix: string, terms?: BacklogTerms): this {
     this.#backlogPrefix = prefix
+    this.#backlogTerms = terms
     return this
   }
 
@@ -106,6 +108,8 @@ export class Txn<
   async commit(options: RequestOptions = {}): Promise<TxnResult<Then, Else>> {
     const request = createTxnRequest(this.#compares, this.#success, this.#failure)
     if (this.#backlogPrefix !== undefined) request.backlogPrefix = Buffer.from(this.#backlogPrefix)
+    if (this.#backlogTerms !== undefined)
+      request.backlogTerms = encodeBytes(BacklogTerms, this.#backlogTerms)
     if (this.#rebase !== undefined) request.rebase = this.#rebase
     const response = await this.#calls.call(
       KV.txn,

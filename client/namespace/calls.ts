@@ -92,13 +92,14 @@ function createRenaming<Request, Response>(
 function renameTxn(request: Init<TxnRequest>, prefix: KeyPrefix): Init<TxnRequest> {
   const renameOps = (ops: readonly Init<RequestOp>[] = []) =>
     ops.map((one) => renameOp(one, prefix))
-  const { compare = [], success, failure, backlogPrefix, rebase } = request
+  const { compare = [], success, failure, backlogPrefix, backlogTerms, rebase } = request
   return {
     compare: compare.map((one) => prefix.prefixRange(one)),
     success: renameOps(success),
     failure: renameOps(failure),
     ...(rebase && { rebase }),
     ...(backlogPrefix?.length && { backlogPrefix: prefix.addPrefix(backlogPrefix) }),
+    ...(backlogTerms?.length && { backlogTerms }),
   }
 }
 

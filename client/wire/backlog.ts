@@ -6,38 +6,17 @@
  * That leaves room to work it off, and for the smaller backlogs of other producers.
  */
 
+import type { BacklogTerms } from './generated/rpc.js'
 import { RpcError, Status } from './status.js'
 
 /** Share of a quota that data and history may fill, if the server does not compact to make room. */
 export const USED_SHARE_MAX = 0.9
 
-/** Upper bound on the keys of a backlog. A queue consumer of version 0.2 loads up to 500,000. */
-const BACKLOG_KEYS_MAX = 450_000
-
-/** How the prefix of a queue ends whose consumers load only its first items, and its bound. */
-export const QUEUE_BACKLOG_ENDING = '/v'
-const QUEUE_KEYS_MAX = 4_000_000
-
-function isQueuePrefix(prefix: Uint8Array): boolean {
-  return (
-    String.fromCharCode(...prefix.subarray(-QUEUE_BACKLOG_ENDING.length)) === QUEUE_BACKLOG_ENDING
-  )
+/** A backlog as a transaction describes it. */
+export interface Backlog {
+  readonly prefix: Uint8Array
+  readonly terms: BacklogTerms
 }
-
-/** Returns the upper bound on the keys with this prefix. */
-export function getBacklogKeysMax(prefix: Uint8Array): number {
-  return isQueuePrefix(prefix) ? QUEUE_KEYS_MAX : BACKLOG_KEYS_MAX
-}
-
-/** Splits a backlog into parts with similar values: a queue has records in `v2/`, and `value/`. */
-export function splitBacklog(prefix: Uint8Array): Uint8Array[] {
-  if (!isQueuePrefix(prefix)) return [prefix]
-  return ['2', 'a'].map((next) => Uint8Array.from([...prefix, next.charCodeAt(0)]))
-}
-
-/** Versions that an item writes until it is acknowledged, and the size of each without its prefix. */
-const ITEM_VERSIONS = 9
-const VERSION_BYTES = 160
 
 /** Start of the text of a refusal. The rest is a sentence for the user. */
 export const BACKLOG_REFUSED = 'conclave: no room for the backlog: '
@@ -46,13 +25,17 @@ export const BACKLOG_REFUSED = 'conclave: no room for the backlog: '
 export const BACKLOG_TOO_LARGE = `${BACKLOG_REFUSED}The backlog has `
 
 /** Estimates the bytes that a backlog has in the database, and adds while it is worked off. */
-export function weighBacklog(count: number, valuesBytes: number, prefix: Uint8Array): number {
-  return valuesBytes + count * ITEM_VERSIONS * (VERSION_BYTES + prefix.length)
+export function weighBacklog(
+  count: number,
+  valuesBytes: number,
+  { prefix, terms }: Backlog,
+): number {
+  return valuesBytes + count * terms.versions * (terms.versionBytes + prefix.length)
 }
 
 /** Creates the error for a backlog with too many keys. */
-export function refuseLongBacklog(count: number, prefix: Uint8Array): RpcError {
-  const text = `${BACKLOG_TOO_LARGE}${count} entries, and the limit is ${getBacklogKeysMax(prefix)}.`
+export function refuseLongBacklog(count: number, keysMax: number): RpcError {
+  const text = `${BACKLOG_TOO_LARGE}${count} entries, and the limit is ${keysMax}.`
   return new RpcError(Status.FAILED_PRECONDITION, text)
 }
 

@@ -169,6 +169,15 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 3, name: 'failure', type: 'etcdserverpb.RequestOp', isRepeated: true },
     { id: 1000, name: 'backlog_prefix', type: 'bytes' },
     { id: 1001, name: 'rebase', type: 'string' },
+    { id: 1002, name: 'backlog_terms', type: 'bytes' },
+  ],
+  'etcdserverpb.BacklogTerms': [
+    { id: 1, name: 'keys_max', type: 'uint32' },
+    { id: 2, name: 'versions', type: 'uint32' },
+    { id: 3, name: 'later_versions', type: 'uint32' },
+    { id: 4, name: 'version_bytes', type: 'uint32' },
+    { id: 5, name: 'live_keys', type: 'uint32' },
+    { id: 6, name: 'parts', type: 'bytes', isRepeated: true },
   ],
   'etcdserverpb.TxnResponse': [
     { id: 1, name: 'header', type: 'etcdserverpb.ResponseHeader' },

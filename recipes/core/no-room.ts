@@ -1,16 +1,41 @@
 /** Has new work refused before the store is full; see client/wire/backlog.ts. */
 
 import { ConclaveError, type Txn } from '../../client/index.js'
-import { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from '../../client/internal.js'
+import { BACKLOG_REFUSED, BACKLOG_TOO_LARGE, type BacklogTerms } from '../../client/internal.js'
 import { hasCode } from './errors.js'
 
-/** @internal Marks a transaction as adding work under `prefix`, and returns it. */
+/** The terms of a backlog that has none of its own. Each entry weighs as much as a queue's item. */
+export const BACKLOG_TERMS: BacklogTerms = {
+  // A queue consumer of version 0.2 loads up to 500,000.
+  keysMax: 450_000,
+  // An enqueue writes a third of an item's versions, and its claim and acknowledgement the rest.
+  versions: 9,
+  laterVersions: 6,
+  versionBytes: 160,
+  // A value, a record, and a marker or a claim.
+  liveKeys: 3,
+  parts: [],
+}
+
+/** A backlog with terms of its own. */
+export interface RecipeBacklog {
+  readonly prefix: string
+  readonly terms: BacklogTerms
+}
+
+/**
+ * @internal Marks a transaction as adding work to a backlog, and returns it.
+ *
+ * @param backlog a prefix alone has the {@link BACKLOG_TERMS}.
+ */
 export function markBacklog<T extends Partial<Pick<Txn, 'addsToBacklog'>>>(
   txn: T,
-  prefix: string,
+  backlog: RecipeBacklog | string,
 ): T {
+  const { prefix, terms } =
+    typeof backlog === 'string' ? { prefix: backlog, terms: BACKLOG_TERMS } : backlog
   // The client may come from an older copy of the package.
-  txn.addsToBacklog?.(prefix)
+  txn.addsToBacklog?.(prefix, terms)
   return txn
 }
 

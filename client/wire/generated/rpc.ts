@@ -935,6 +935,8 @@ export interface TxnRequest {
   backlogPrefix: Uint8Array
   /** Not in etcd. JSON that lets the leader compute the first put from a newer value of its key. */
   rebase: string
+  /** Not in etcd. An encoded BacklogTerms, which is not decoded when the log is applied. */
+  backlogTerms: Uint8Array
 }
 /** Codec for `etcdserverpb.TxnRequest`. */
 export const TxnRequest: Codec<TxnRequest> = {
@@ -946,6 +948,7 @@ export const TxnRequest: Codec<TxnRequest> = {
       failure: init.failure?.map((item) => RequestOp.create(item)) ?? [],
       backlogPrefix: init.backlogPrefix ?? NO_BYTES,
       rebase: init.rebase ?? '',
+      backlogTerms: init.backlogTerms ?? NO_BYTES,
     }
   },
   encode(message: Init<TxnRequest>, w: Writer = Writer.create()): Writer {
@@ -957,6 +960,7 @@ export const TxnRequest: Codec<TxnRequest> = {
       for (const item of message.failure) RequestOp.encode(item, w.uint32(26).fork()).ldelim()
     if (message.backlogPrefix?.length) w.uint32(8002).bytes(message.backlogPrefix)
     if (message.rebase) w.uint32(8010).string(message.rebase)
+    if (message.backlogTerms?.length) w.uint32(8018).bytes(message.backlogTerms)
     return w
   },
   decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: TxnRequest): TxnRequest {
@@ -970,6 +974,7 @@ export const TxnRequest: Codec<TxnRequest> = {
         failure: [],
         backlogPrefix: NO_BYTES,
         rebase: '',
+        backlogTerms: NO_BYTES,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -989,6 +994,9 @@ export const TxnRequest: Codec<TxnRequest> = {
           case 8010:
             message.rebase = readString(reader)
             break
+          case 8018:
+            message.backlogTerms = readBytes(reader)
+            break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
             reader.skipType(tag & 7, 0, tag >>> 3)
@@ -998,6 +1006,95 @@ export const TxnRequest: Codec<TxnRequest> = {
       return message
     } catch (error) {
       throw invalid('etcdserverpb.TxnRequest', error)
+    }
+  },
+}
+
+/** Not in etcd. Each key under the prefix of a backlog is one entry. */
+export interface BacklogTerms {
+  /** Number of entries at which the backlog is refused. */
+  keysMax: number
+  /** Versions of keys that are written for an entry, from its creation to its removal. */
+  versions: number
+  /** How many of these are written after its creation. */
+  laterVersions: number
+  /** Size of a version, without the prefix and the entry's value. */
+  versionBytes: number
+  /** Keys that an entry has at one time, including those outside the prefix. */
+  liveKeys: number
+  /** Suffixes of the prefix that divide the entries into parts with values of similar size. */
+  parts: Uint8Array[]
+}
+/** Codec for `etcdserverpb.BacklogTerms`. */
+export const BacklogTerms: Codec<BacklogTerms> = {
+  name: 'etcdserverpb.BacklogTerms',
+  create(init: Init<BacklogTerms> = {}): BacklogTerms {
+    return {
+      keysMax: init.keysMax ?? 0,
+      versions: init.versions ?? 0,
+      laterVersions: init.laterVersions ?? 0,
+      versionBytes: init.versionBytes ?? 0,
+      liveKeys: init.liveKeys ?? 0,
+      parts: init.parts ? [...init.parts] : [],
+    }
+  },
+  encode(message: Init<BacklogTerms>, w: Writer = Writer.create()): Writer {
+    if (message.keysMax) w.uint32(8).uint32(message.keysMax)
+    if (message.versions) w.uint32(16).uint32(message.versions)
+    if (message.laterVersions) w.uint32(24).uint32(message.laterVersions)
+    if (message.versionBytes) w.uint32(32).uint32(message.versionBytes)
+    if (message.liveKeys) w.uint32(40).uint32(message.liveKeys)
+    if (message.parts) for (const item of message.parts) w.uint32(50).bytes(item)
+    return w
+  },
+  decode(
+    source: Reader | Uint8Array,
+    length?: number,
+    depth = 0,
+    into?: BacklogTerms,
+  ): BacklogTerms {
+    const reader = openReader(source, depth, 'etcdserverpb.BacklogTerms')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: BacklogTerms = into ?? {
+        keysMax: 0,
+        versions: 0,
+        laterVersions: 0,
+        versionBytes: 0,
+        liveKeys: 0,
+        parts: [],
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 8:
+            message.keysMax = reader.uint32()
+            break
+          case 16:
+            message.versions = reader.uint32()
+            break
+          case 24:
+            message.laterVersions = reader.uint32()
+            break
+          case 32:
+            message.versionBytes = reader.uint32()
+            break
+          case 40:
+            message.liveKeys = reader.uint32()
+            break
+          case 50:
+            message.parts.push(readBytes(reader))
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('etcdserverpb.BacklogTerms', error)
     }
   },
 }

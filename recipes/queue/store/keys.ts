@@ -35,11 +35,19 @@
  *     control/cancelled         id of the last running item that was cancelled; expires
  */
 
-import { QUEUE_BACKLOG_ENDING } from '../../../client/internal.js'
 import { checkName } from '../../core/checks/names.js'
+import { BACKLOG_TERMS, type RecipeBacklog } from '../../core/no-room.js'
 /** The keys that start with a text. */
 export interface Prefix {
   readonly prefix: string
+}
+
+/** Consumers load only the first items, so a queue may be longer than other backlogs. */
+const QUEUE_TERMS = {
+  ...BACKLOG_TERMS,
+  keysMax: 4_000_000,
+  // What follows `/v` in `v2/` and in `value/`.
+  parts: [Buffer.from('2'), Buffer.from('a')],
 }
 
 /** Names the keys of one queue. */
@@ -67,9 +75,9 @@ export class QueueKeys {
     return `${this.name}/${key}`
   }
 
-  /** The prefix of both `v2/` and `value/`, by which servers measure the queue. */
-  get backlog(): string {
-    return this.name + QUEUE_BACKLOG_ENDING
+  /** The keys in `v2/` and `value/`. Members of 0.3 recognize a queue by the end of this prefix. */
+  get backlog(): RecipeBacklog {
+    return { prefix: `${this.name}/v`, terms: QUEUE_TERMS }
   }
 
   receipt(id: string, nonce: string): string {

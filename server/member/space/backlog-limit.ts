@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../client/host/clock.js'
 import {
-  getBacklogKeysMax,
+  type Backlog,
   refuseBacklog,
   refuseLongBacklog,
   USED_SHARE_MAX,
@@ -18,6 +18,7 @@ import { decodeKey } from '../../mvcc/interval.js'
 import type { StateMachine } from '../../state/machine.js'
 import { cost } from '../../state/space/quota.js'
 import type { MemberState } from '../member-state.js'
+import { readBacklog } from './backlog-terms.js'
 import type { SpaceManager } from './space-manager.js'
 
 /** Share of a quota that live data may fill before even the smallest backlog is refused. */
@@ -32,10 +33,6 @@ const PENDING_SHARE = 0.1
 const PENDING_MS_MAX = 3_000
 /** Upper bound on such writes while a backlog is long. Each may have dozens of items. */
 const LONG_BACKLOG_PENDING_MAX = 500
-/** Share of an item's versions that are written after it is enqueued. */
-const DRAIN_SHARE = 2 / 3
-/** An item of a queue has a value, a record, and a marker or a claim. */
-const KEYS_PER_ITEM = 3
 
 /** Dependencies of {@link BacklogLimit}. */
 export interface BacklogLimitOptions {
@@ -87,7 +84,8 @@ export class BacklogLimit {
    * Reserves room for a transaction with a `backlogPrefix`.
    *
    * @returns a function to call when it has been applied.
-   * @throws {RpcError} a refusal; `requestTooManyRequests` if there will be room soon.
+   * @throws {RpcError} a refusal; `requestTooManyRequests` if there will be room soon; the errors
+   *   of {@link readBacklog}.
    */
   admit(txn: TxnRequest): () => void {
     const atMs = this.#options.clock.now()
@@ -97,7 +95,7 @@ export class BacklogLimit {
     }
     const bytes = cost({ txn })
     const write = { bytes, heapBytes: bytes - measureValues(txn), atMs }
-    const usages = this.#measure(txn.backlogPrefix, write)
+    const usages = this.#measure(readBacklog(txn), write)
     for (const usage of usages) checkLiveData(usage)
     for (const usage of usages) this.#checkRoomNow(usage)
     if (!usages.some(needsCompaction)) this.#options.spaceManager.onProducerAdmitted()
@@ -113,7 +111,9 @@ export class BacklogLimit {
     this.#pendingHeapBytes -= write.heapBytes
   }
 
-  #measure(prefix: Uint8Array, write: PendingWrite): Usage[] {
+  #measure(backlog: Backlog, write: PendingWrite): Usage[] {
+    const { keysMax, versions, laterVersions, liveKeys } = backlog.terms
+    const laterShare = laterVersions / versions
     const { machine, state, spaceManager } = this.#options
     const { store, heapQuota } = machine()
     const { quotaBytes, heapQuotaBytes } = spaceManager.smallestQuotas
@@ -121,16 +121,16 @@ export class BacklogLimit {
     const live = Math.min(used, store.liveBytes)
     const liveHeap = heapQuota.usedBytes - heapQuota.historyBytes
     const isRoomy =
-      store.keyCount < getBacklogKeysMax(prefix) / 2 &&
-      weighBacklog(store.keyCount, live, prefix) + used + write.bytes < WAIT_SHARE * quotaBytes &&
+      store.keyCount < keysMax / 2 &&
+      weighBacklog(store.keyCount, live, backlog) + used + write.bytes < WAIT_SHARE * quotaBytes &&
       2 * liveHeap + write.heapBytes < heapQuotaBytes
-    const from = decodeKey(prefix)
+    const from = decodeKey(backlog.prefix)
     // The backlog need not be measured if it would fit with all keys of the store.
     const { count, bytes } = isRoomy
       ? { count: 0, bytes: 0 }
       : store.estimateLive({ from, to: `${from}\xff` })
-    this.#checkLength(count, prefix)
-    const backlogHeap = liveHeap * Math.min(1, (KEYS_PER_ITEM * count) / (store.keyCount || 1))
+    this.#checkLength(count, keysMax)
+    const backlogHeap = liveHeap * Math.min(1, (liveKeys * count) / (store.keyCount || 1))
     return [
       {
         name: 'database',
@@ -139,9 +139,9 @@ export class BacklogLimit {
         live,
         history: Math.min(used - live, store.historyBytes),
         count,
-        backlog: weighBacklog(count, Math.min(live, bytes), prefix),
+        backlog: weighBacklog(count, Math.min(live, bytes), backlog),
         // Uncommitted writes may fill only half of their pages.
-        growth: DRAIN_SHARE * weighBacklog(count, 0, prefix) + state.uncommittedBytes,
+        growth: laterShare * weighBacklog(count, 0, backlog) + state.uncommittedBytes,
         pending: this.#pendingBytes,
         added: write.bytes,
       },
@@ -153,17 +153,17 @@ export class BacklogLimit {
         history: heapQuota.historyBytes,
         count,
         backlog: backlogHeap,
-        growth: DRAIN_SHARE * backlogHeap,
+        growth: laterShare * backlogHeap,
         pending: this.#pendingHeapBytes,
         added: write.heapBytes,
       },
     ]
   }
 
-  #checkLength(count: number, prefix: Uint8Array): void {
-    if (count >= getBacklogKeysMax(prefix)) throw refuseLongBacklog(count, prefix)
+  #checkLength(count: number, keysMax: number): void {
+    if (count >= keysMax) throw refuseLongBacklog(count, keysMax)
     const pending = this.#pending.size * this.#options.machine().members.size
-    if (count > getBacklogKeysMax(prefix) / 2 && pending > LONG_BACKLOG_PENDING_MAX)
+    if (count > keysMax / 2 && pending > LONG_BACKLOG_PENDING_MAX)
       throw etcdErrors.requestTooManyRequests.error()
   }
 

@@ -182,6 +182,7 @@ export class CallGenerator {
     const compare = this.#list(2, () => this.#compare(store))
     return {
       backlogPrefix: new Uint8Array(),
+      backlogTerms: new Uint8Array(),
       rebase: '',
       compare,
       success: branch(),

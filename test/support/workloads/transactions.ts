@@ -70,6 +70,7 @@ class Transactions implements Workload {
   #txn({ compare, success, failure }: TxnRequest): TxnRequest {
     return {
       backlogPrefix: new Uint8Array(),
+      backlogTerms: new Uint8Array(),
       rebase: '',
       compare: compare.map((one) => this.#compare(one)),
       success: success.map((one) => this.#op(one)),

@@ -1,0 +1,62 @@
+/** Reads what a transaction says about its backlog, and supplies the terms for clients of 0.3. */
+
+import type { Backlog } from '../../../client/wire/backlog.js'
+import { BacklogTerms, type TxnRequest } from '../../../client/wire/generated/rpc.js'
+import { RpcError, Status } from '../../../client/wire/status.js'
+import { decodeKey } from '../../mvcc/interval.js'
+
+const ENCODED_BYTES_MAX = 1_024
+const KEYS_MAX = 1_000_000_000
+const VERSIONS_MAX = 1_000
+const VERSION_BYTES_MAX = 65_536
+const PARTS_MAX = 8
+const PART_BYTES_MAX = 64
+
+/**
+ * Returns the backlog of a transaction with a `backlogPrefix`.
+ *
+ * @throws {RpcError} `INVALID_ARGUMENT` if the terms are malformed or out of range.
+ */
+export function readBacklog({ backlogPrefix: prefix, backlogTerms }: TxnRequest): Backlog {
+  if (backlogTerms.length === 0) return { prefix, terms: guessLegacyTerms(prefix) }
+  const terms = decodeTerms(backlogTerms)
+  checkRange('keys_max', terms.keysMax, 1, KEYS_MAX)
+  checkRange('versions', terms.versions, 1, VERSIONS_MAX)
+  checkRange('later_versions', terms.laterVersions, 0, terms.versions)
+  checkRange('version_bytes', terms.versionBytes, 0, VERSION_BYTES_MAX)
+  checkRange('live_keys', terms.liveKeys, 1, terms.versions)
+  checkRange('the number of parts', terms.parts.length, 0, PARTS_MAX)
+  for (const part of terms.parts) checkRange('the length of a part', part.length, 1, PART_BYTES_MAX)
+  return { prefix, terms }
+}
+
+/**
+ * Clients of 0.3 send only a prefix, which ends in `/v` for a queue. These numbers describe the
+ * recipes of that release, and do not follow later changes to them.
+ */
+function guessLegacyTerms(prefix: Uint8Array): BacklogTerms {
+  const keysMax = decodeKey(prefix).endsWith('/v') ? 4_000_000 : 450_000
+  return { keysMax, versions: 9, laterVersions: 6, versionBytes: 160, liveKeys: 3, parts: [] }
+}
+
+/**
+ * The terms are bytes in the request because a member of 0.3 copies them into the log unread. As a
+ * nested message, malformed terms would make newer members reject a write that older ones apply.
+ */
+function decodeTerms(bytes: Uint8Array): BacklogTerms {
+  checkRange('the size in bytes', bytes.length, 1, ENCODED_BYTES_MAX)
+  try {
+    return BacklogTerms.decode(bytes)
+  } catch {
+    throw createTermsError('the bytes must be an encoded BacklogTerms')
+  }
+}
+
+function checkRange(name: string, value: number, min: number, max: number): void {
+  if (value < min || value > max)
+    throw createTermsError(`${name} must be from ${min} to ${max}, not ${value}`)
+}
+
+function createTermsError(reason: string): RpcError {
+  return new RpcError(Status.INVALID_ARGUMENT, `conclave: invalid backlog_terms: ${reason}`)
+}
