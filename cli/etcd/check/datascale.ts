@@ -1,13 +1,9 @@
 /** `conclave check datascale`: measures the memory that a member needs for a number of keys. */
 
-import { once } from 'node:events'
-import type { IncomingMessage } from 'node:http'
-import { connect } from 'node:net'
 import { toTlsOptions } from '../../../client/connection/tls-settings.js'
 import { parseAddress } from '../../../client/host/grpc/address.js'
-import { loadHttp } from '../../../client/host/http/http-module.js'
+import { getText } from '../../../client/host/http/http-get.js'
 import { silentLog } from '../../../client/host/log.js'
-import { connectTls, createTlsTarget } from '../../../client/host/tls/connect.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { CliError, ExitCode } from '../../core/cli-error.js'
 import { readTlsOptions } from '../../core/connection/create-client.js'
@@ -39,39 +35,20 @@ export async function checkDatascale(context: CliContext, flags: CheckFlags): Pr
 }
 
 async function readMemory(context: CliContext, when: 'before' | 'after'): Promise<number> {
-  const endpoint = context.client.endpoints[0]!
+  const { client, options } = context
+  const endpoint = client.endpoints[0]!
   try {
-    const metrics = await fetchMetrics(context, endpoint)
+    const tls = toTlsOptions(
+      parseAddress(endpoint).secure && (readTlsOptions(options) ?? true),
+      silentLog,
+    )
+    const signal = AbortSignal.timeout(Math.ceil(options.commandTimeout))
+    const metrics = await getText(endpoint, '/metrics', tls, signal, METRICS_BYTES_MAX)
     const bytes = Number(new RegExp(`^${METRIC} (\\S+)`, 'm').exec(metrics)?.[1])
     if (bytes > 0) return bytes
-    throw new Error(`the response has no ${METRIC}`)
+    throw new Error(`${endpoint}/metrics: the response has no ${METRIC}`)
   } catch (error) {
     context.print([`FAIL: Could not read ${METRIC} ${when} the put operations.`])
-    throw new CliError(ExitCode.ERROR, `${endpoint}/metrics: ${(error as Error).message}`)
+    throw new CliError(ExitCode.ERROR, (error as Error).message)
   }
-}
-
-async function fetchMetrics({ options }: CliContext, endpoint: string): Promise<string> {
-  const { target, secure, name, host, port } = parseAddress(endpoint)
-  const tls =
-    secure && createTlsTarget(toTlsOptions(readTlsOptions(options) ?? true, silentLog)!, host)
-  const request = loadHttp().get({
-    host,
-    port,
-    path: '/metrics',
-    createConnection() {
-      const socket = connect(target.startsWith('unix:') ? { path: name } : { host, port })
-      return tls ? connectTls(socket, { ...tls, protocols: ['http/1.1'] }) : socket
-    },
-    signal: AbortSignal.timeout(Math.ceil(options.commandTimeout)),
-  })
-  // Later errors also end the response.
-  request.on('error', () => {})
-  const [response] = (await once(request, 'response')) as [IncomingMessage]
-  let text = ''
-  for await (const part of response) {
-    text += part
-    if (text.length > METRICS_BYTES_MAX) throw new Error('the response is larger than 16 MiB')
-  }
-  return text
 }

@@ -15,6 +15,7 @@ import {
   hostPort,
   httpCheck,
   type Instance,
+  isRefusal,
   type Registration,
   Registry,
   tcpCheck,
@@ -26,12 +27,7 @@ import { badArguments, ExitCode, toCliError } from '../../core/cli-error.js'
 import { onShutdownSignals } from '../../core/interruption.js'
 import { SAME_SIGNAL_MS, toExitCode } from '../../etcd/commands/child.js'
 import { RegisteredProgram } from './registered-program.js'
-import {
-  createLoggingClient,
-  explainRefusal,
-  isRefusal,
-  toRegistryPrefix,
-} from './registry-client.js'
+import { createLoggingClient, explainRefusal, toRegistryPrefix } from './registry-client.js'
 
 /** The flags of `register`. Durations are in milliseconds. */
 export interface RegisterFlags {

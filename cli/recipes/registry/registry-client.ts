@@ -2,7 +2,7 @@
 
 import { escapeText } from '../../../client/host/text/escape-text.js'
 import type { Client, Log } from '../../../client/index.js'
-import { CoordinatorKeys, hasCode } from '../../../recipes/internal.js'
+import { CoordinatorKeys } from '../../../recipes/internal.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { CliError, toCliError } from '../../core/cli-error.js'
 import { createClient } from '../../core/connection/create-client.js'
@@ -17,11 +17,6 @@ export function createLoggingClient(context: CliContext): Client {
 /** Returns the prefix of the Coordinators' registry, without a final slash. */
 export function toRegistryPrefix(prefix: string): string {
   return new CoordinatorKeys(prefix).services
-}
-
-/** Whether the cluster has refused the user's login or permissions. */
-export function isRefusal(error: unknown): boolean {
-  return hasCode(error, 'permission-denied') || hasCode(error, 'unauthenticated')
 }
 
 /**

@@ -7,12 +7,13 @@ import {
   FailureReporter,
   findAddressProblem,
   type Instance,
+  isRefusal,
   KnownInstances,
   readInstance,
 } from '../../../recipes/internal.js'
 import { keepRunning, visitInSlices } from './background.js'
 import { toLabel } from './names.js'
-import { explainRefusal, isRefusal } from './registry-client.js'
+import { explainRefusal } from './registry-client.js'
 
 /** The state of an instance. */
 export interface InstanceState {

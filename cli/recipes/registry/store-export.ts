@@ -10,6 +10,7 @@ import { type Cache, type Op, op } from '../../../client/index.js'
 import { nextTurn } from '../../../client/internal.js'
 import {
   encodeName,
+  isRefusal,
   type Lock,
   LostError,
   Mutex,
@@ -18,7 +19,7 @@ import {
 import { keepRunning, visitInSlices, WakeUp } from './background.js'
 import type { StoreFormat } from './formats.js'
 import { type DueRecord, RecordTable } from './record-table.js'
-import { explainRefusal, isRefusal } from './registry-client.js'
+import { explainRefusal } from './registry-client.js'
 import type { RegistryView } from './registry-view.js'
 
 /** Records in a transaction. With two keys each, that is half of the default `--max-txn-ops`. */

@@ -12,6 +12,7 @@ const BYTES_MAX = 8 * 1024 * 1024
 /**
  * Requests `path` on a connection of its own, which `signal` closes. Follows no redirect.
  *
+ * @param bytesMax upper bound on the response. Default: 8 MiB.
  * @throws {ConclaveError} `unimplemented` (status 404), `unavailable`.
  */
 export function getText(
@@ -19,6 +20,7 @@ export function getText(
   path: string,
   tls: TlsOptions | undefined,
   signal: AbortSignal,
+  bytesMax = BYTES_MAX,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const { name, host, port, secure, target } = parseAddress(address)
@@ -29,7 +31,9 @@ export function getText(
       reject(new ConclaveError(code, `Could not read ${path} of ${address}: ${reason}.`))
       socket.destroy()
     }
-    signal.addEventListener('abort', () => socket.destroy(), { once: true })
+    signal.addEventListener('abort', () => fail('the request timed out or was aborted'), {
+      once: true,
+    })
     const createConnection = () => (tlsTarget ? connectTls(socket, tlsTarget) : socket)
     const headers = { host: isUnix ? host : name }
     const request = loadHttp().get({ path, headers, createConnection }, (response) => {
@@ -41,7 +45,7 @@ export function getText(
       let bytes = 0
       response.on('data', (part: Buffer) => {
         bytes += part.length
-        if (bytes > BYTES_MAX) fail(`the response has more than ${BYTES_MAX} bytes`)
+        if (bytes > bytesMax) fail(`the response has more than ${bytesMax} bytes`)
         else parts.push(part)
       })
       response.on('end', () => resolve(Buffer.concat(parts).toString()))

@@ -219,7 +219,7 @@ export function refusesConnections(address: string, timeoutMs: number): Promise<
     let isRefused = false
     const timer = setTimeout(() => socket.destroy(), timeoutMs)
     socket.once('error', (error) => {
-      isRefused = isRefusal(error)
+      isRefused = isConnectionRefused(error)
     })
     socket.once('close', () => {
       clearTimeout(timer)
@@ -229,7 +229,7 @@ export function refusesConnections(address: string, timeoutMs: number): Promise<
 }
 
 /** Node combines the errors if a host has several addresses. */
-function isRefusal(error: Error): boolean {
-  if (error instanceof AggregateError) return error.errors.every(isRefusal)
+function isConnectionRefused(error: Error): boolean {
+  if (error instanceof AggregateError) return error.errors.every(isConnectionRefused)
   return (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
 }
