@@ -33,7 +33,9 @@ export {
   pickRequestOptions,
 } from './kv/request-checks.js'
 export { decodeValue, encodeValue, schemaCheck } from './kv/value-codec.js'
+export { grantOnce } from './lease/grant-once.js'
 export type { LeaseBinding } from './lease/lease-binder.js'
+export { LeasePool } from './lease/lease-pool.js'
 export { TtlLeases } from './lease/ttl-leases.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'

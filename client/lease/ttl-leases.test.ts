@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
-import { json } from '../index.js'
+import { ConclaveError, json } from '../index.js'
 import { TtlLeases } from './ttl-leases.js'
 
 let sim: RecipeSimulation
@@ -76,9 +76,14 @@ function createChooser() {
   const { client } = sim.worker('a')
   const time = { wallMs: 0 }
   const clock = { ...client.clock, now: () => 0, wall: () => time.wallMs }
-  const leases = new TtlLeases({ clock, random: client.random, lease: { grant: async () => {} } })
+  const lease = {
+    grant: async () => ({ id: 0n, ttlSeconds: 0, grantedAtMs: 0 }),
+    keepAliveOnce: async () => 0,
+  }
+  const leases = new TtlLeases({ clock, random: client.random, lease })
   return {
     time,
+    leases,
     choose: (key: string, ttlMs: number) => leases.write(key, ttlMs, {}, async (id) => id),
   }
 }
@@ -99,4 +104,16 @@ test('a lease that has aged while the machine was suspended takes no more keys',
   const before = await choose('a', 60_000)
   time.wallMs += 30_000
   expect((await choose('a', 60_000)) === before).toBe(false)
+})
+
+test('a write that is denied on a shared lease tries one lease of its own', async () => {
+  const { choose, leases } = createChooser()
+  const shared = await choose('a', 60_000)
+  const wasShared: boolean[] = []
+  const denied = leases.write('b', 60_000, {}, async (id) => {
+    wasShared.push(id === shared)
+    throw new ConclaveError('permission-denied', 'denied')
+  })
+  await expect(denied).rejects.toThrow('denied')
+  expect(wasShared).toEqual([true, false])
 })

@@ -1,43 +1,34 @@
 /**
- * Leases for keys with a TTL. A key's deadline is rounded up to a step that grows with its TTL, and
- * keys with the same deadline share a lease, which is neither renewed nor revoked.
+ * Writes keys with a TTL. A key's deadline is rounded up to a step that grows with its TTL, and
+ * keys with the same deadline share a {@link LeasePool}.
  */
 
 import { ConclaveError } from '../errors.js'
-import type { Clock } from '../host/clock.js'
-import { type Random, randomId } from '../host/random.js'
+import { randomId } from '../host/random.js'
 import { pickRequestOptions, TTL_SECONDS_MAX } from '../kv/request-checks.js'
 import type { RequestOptions } from '../options/request-options.js'
-
-/** The parts of a client that grant leases. */
-interface Grantor {
-  readonly clock: Clock
-  readonly random: Random
-  readonly lease: {
-    grant(ttlSeconds: number, options: RequestOptions & { id: bigint }): Promise<unknown>
-  }
-}
+import type { Grantor } from './grant-once.js'
+import type { Lease } from './granted-lease.js'
+import { LeasePool } from './lease-pool.js'
 
 /** The leases that end at one time. */
 interface Deadline {
   /** On the monotonic clock. */
   readonly atMs: number
-  readonly ids: bigint[]
-  /** Index of the lease that takes keys. */
-  index: number
-  /** Hashes of the keys that this lease has taken, so that a repeated key counts once. */
-  readonly keys: Set<number>
+  readonly pool: LeasePool
+  /** The leases that the pool has used, least recent first. */
+  readonly leases: Lease[]
 }
 
 /** A step is one second, or at most this part of the TTL. */
 const STEP_SHARE = 1 / 16
-/** The keys of a lease expire in one step, and with authentication, etcd checks all on every put. */
-const KEYS_PER_LEASE = 1_000
 /** Upper bound on the leases of one deadline. With more keys, each lease gets more of them. */
 const LEASES_MAX = 64
 /** The wall clock gains this much on the monotonic one only if the machine was suspended. */
 const SUSPENDED_MS = 100
 const ATTEMPTS_MAX = 3
+/** A lease takes keys until it is full, since later keys have another deadline and pool. */
+const POOL_TERMS = { openMs: Number.POSITIVE_INFINITY, keepMs: 0 }
 
 /** The leases of one client. */
 export class TtlLeases {
@@ -62,8 +53,7 @@ export class TtlLeases {
     options: RequestOptions,
     write: (lease: bigint, request: RequestOptions) => Promise<T>,
   ): Promise<T> {
-    const { clock, random, lease } = this.#client
-    const hash = hashKey(key)
+    const { clock, random } = this.#client
     const startMs = clock.now()
     const createRequest = () => {
       const { timeoutMs } = options
@@ -71,17 +61,18 @@ export class TtlLeases {
       return { ...pickRequestOptions(options), timeoutMs: leftMs }
     }
     for (let attempt = 1; ; attempt++) {
-      const deadline = this.#getDeadline(ttlMs)
-      const { ids, keys, atMs } = deadline
-      if (keys.size >= KEYS_PER_LEASE && !keys.has(hash)) useNextLease(deadline)
-      keys.add(hash)
-      const isNew = deadline.index >= ids.length
-      if (isNew) ids.push(randomId(random))
-      const id = ids[deadline.index]!
-      const grant = () => {
-        const seconds = Math.min(TTL_SECONDS_MAX, Math.ceil((atMs - clock.now()) / 1_000))
-        return lease.grant(seconds, { ...createRequest(), id })
+      const { pool, leases, atMs } = this.#getDeadline(ttlMs)
+      const grantedAtMs = clock.now()
+      const ttlSeconds = Math.min(TTL_SECONDS_MAX, Math.ceil((atMs - grantedAtMs) / 1_000))
+      let lease = pool.find(key)
+      const isNew = lease === undefined && leases.length < LEASES_MAX
+      if (lease === undefined) {
+        leases.push(isNew ? { id: randomId(random), ttlSeconds, grantedAtMs } : leases.shift()!)
+        pool.use(leases.at(-1)!)
+        lease = pool.find(key)!
       }
+      const { id } = lease
+      const grant = () => this.#client.lease.grant(ttlSeconds, { ...createRequest(), id })
       if (attempt > 1) await grant().catch(rethrowIfRefused)
       else if (isNew) grant().catch(() => {})
       try {
@@ -91,9 +82,8 @@ export class TtlLeases {
         if (error.code === 'lease-not-found') continue
         // The user may have lost the permission for another key on the lease.
         if (error.code !== 'permission-denied' || error.outcomeUnknown) throw error
-        if (ids[deadline.index] !== id) continue
-        if (keys.size === 1) throw error
-        useNextLease(deadline)
+        if (pool.hasOneKey(lease)) throw error
+        pool.reset(lease)
       }
     }
   }
@@ -110,22 +100,11 @@ export class TtlLeases {
     if (deadline === undefined) {
       for (const pastMs of this.#deadlines.keys())
         if (pastMs <= nowMs) this.#deadlines.delete(pastMs)
-      deadline = { atMs, ids: [], index: 0, keys: new Set() }
+      deadline = { atMs, pool: new LeasePool(this.#client, POOL_TERMS), leases: [] }
       this.#deadlines.set(atMs, deadline)
     }
     return deadline
   }
-}
-
-function hashKey(key: string): number {
-  let hash = 0
-  for (let i = 0; i < key.length; i++) hash = (Math.imul(hash, 257) + key.charCodeAt(i)) | 0
-  return hash
-}
-
-function useNextLease(deadline: Deadline): void {
-  deadline.index = (deadline.index + 1) % LEASES_MAX
-  deadline.keys.clear()
 }
 
 /** If the lease may exist, the write finds out. */

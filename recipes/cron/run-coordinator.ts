@@ -13,11 +13,11 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  LeasePool,
 } from '../../client/internal.js'
 import { checkName, checkNotEmpty } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
-import { LeasePool } from '../core/session/lease-pool.js'
 import { generateOwner } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'

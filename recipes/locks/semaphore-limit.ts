@@ -7,10 +7,10 @@
  */
 
 import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
+import { LeasePool } from '../../client/internal.js'
 import { ClientMap } from '../core/client-map.js'
 import { hasCode, LimitError } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
-import { LeasePool } from '../core/session/lease-pool.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import { decodeLimit } from './semaphore-value.js'

@@ -14,9 +14,9 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
+import { LeasePool } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
-import { LeasePool } from '../core/session/lease-pool.js'
 import type { TurnRequest } from '../core/turns/line.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'

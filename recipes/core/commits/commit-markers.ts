@@ -1,7 +1,7 @@
 /** Marker keys that tell {@link ConfirmedCommits} whether a transaction was applied. */
 
 import type { Keyspace, Lease } from '../../../client/index.js'
-import { LeasePool } from '../session/lease-pool.js'
+import { LeasePool } from '../../../client/internal.js'
 
 /** A marker key. Only one transaction at a time uses it. */
 export interface CommitMarker {

@@ -6,7 +6,7 @@ import {
   type Lease,
   type RequestOptions,
 } from '../../../client/index.js'
-import { randomId } from '../../../client/internal.js'
+import { grantOnce, randomId } from '../../../client/internal.js'
 import { hasCode, LostError } from '../errors.js'
 
 /** A lease that has just been granted or renewed. */
@@ -15,7 +15,6 @@ export interface ActiveLease extends Lease {
   readonly isResumed: boolean
 }
 
-const TRIES_MAX = 3
 /** The upper 24 bits of the id of a lease that cannot be passed to another process. */
 const BOUND_TAG = 0xb0_04_d1n
 const BOUND_RANDOM_BITS = 39n
@@ -39,10 +38,7 @@ function chooseId(client: Keyspace, isTransferable: boolean): bigint {
 }
 
 /**
- * Grants a lease without leaving an unused one behind.
- *
- * The client chooses the lease id. If the outcome is unknown, the same request is retried;
- * `lease-exists` then means that the first one was applied.
+ * Grants the lease of a session; see {@link grantOnce}.
  *
  * @param isTransferable see {@link assertTransferable}.
  * @throws {ConclaveError} `unavailable`, `outcome-unknown`, ….
@@ -50,27 +46,18 @@ function chooseId(client: Keyspace, isTransferable: boolean): bigint {
 export async function grantLease(
   client: Keyspace,
   ttlSeconds: number,
-  { signal, timeoutMs, metadata }: RequestOptions,
+  options: RequestOptions,
   isTransferable = true,
 ): Promise<ActiveLease> {
-  const beganAtMs = client.clock.now()
-  let id = chooseId(client, isTransferable)
-  let outcomeUnknown = false
-  for (let tries = 1; ; tries++) {
-    const leftMs = timeoutMs && timeoutMs - (client.clock.now() - beganAtMs)
-    const options = { signal, timeoutMs: leftMs, metadata }
-    try {
-      return { ...(await client.lease.grant(ttlSeconds, { id, ...options })), isResumed: false }
-    } catch (error) {
-      if (!(error instanceof ConclaveError)) throw error
-      const exists = error.code === 'lease-exists'
-      if (exists && outcomeUnknown)
-        return { ...(await renewLease(client, id, options)), isResumed: false }
-      const isOver = tries === TRIES_MAX || signal?.aborted === true || (leftMs ?? 1) <= 0
-      if (isOver || !(exists || error.outcomeUnknown)) throw error
-      if (exists) id = chooseId(client, isTransferable)
-      outcomeUnknown = error.outcomeUnknown
-    }
+  let id = 0n
+  const nextId = () => {
+    id = chooseId(client, isTransferable)
+    return id
+  }
+  try {
+    return { ...(await grantOnce(client, ttlSeconds, options, nextId)), isResumed: false }
+  } catch (error) {
+    throw explainExpiry(error, id)
   }
 }
 
@@ -90,8 +77,11 @@ export async function renewLease(
     const ttlSeconds = await client.lease.keepAliveOnce(id, { signal, timeoutMs, metadata })
     return { id, ttlSeconds, grantedAtMs, isResumed: true }
   } catch (error) {
-    if (hasCode(error, 'lease-not-found'))
-      throw new LostError(`The session ${id.toString(16)}`, 'expired', error)
-    throw error
+    throw explainExpiry(error, id)
   }
+}
+
+function explainExpiry(error: unknown, id: bigint): unknown {
+  if (!hasCode(error, 'lease-not-found')) return error
+  return new LostError(`The session ${id.toString(16)}`, 'expired', error)
 }

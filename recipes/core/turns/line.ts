@@ -14,9 +14,8 @@ import {
   type OpResult,
   op,
 } from '../../../client/index.js'
-import { randomId } from '../../../client/internal.js'
+import { LeasePool, randomId } from '../../../client/internal.js'
 import { hasCode } from '../errors.js'
-import { LeasePool } from '../session/lease-pool.js'
 import { WaitContext } from '../waiting/wait-context.js'
 import { waitForChange } from '../waiting/wait-for-change.js'
 

@@ -7,9 +7,9 @@
  */
 
 import { type Keyspace, type Lease, type Op, op } from '../../../client/index.js'
+import type { LeasePool } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { isNoRoom, markBacklog } from '../../core/no-room.js'
-import type { LeasePool } from '../../core/session/lease-pool.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import { runInTurn } from '../../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'

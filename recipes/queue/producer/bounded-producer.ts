@@ -7,11 +7,10 @@
  */
 
 import type { Keyspace, TxnResult } from '../../../client/index.js'
-import { applyJitter, sleep } from '../../../client/internal.js'
+import { applyJitter, type LeasePool, sleep } from '../../../client/internal.js'
 import { ClientMap } from '../../core/client-map.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
-import type { LeasePool } from '../../core/session/lease-pool.js'
 import { SortedList } from '../../core/sorted-list.js'
 import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'

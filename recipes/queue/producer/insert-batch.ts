@@ -16,10 +16,10 @@ import {
   type Txn,
   type TxnResult,
 } from '../../../client/index.js'
+import type { LeasePool } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { markBacklog } from '../../core/no-room.js'
 import { waitForAbort } from '../../core/retry/abort.js'
-import type { LeasePool } from '../../core/session/lease-pool.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createAddOps, createGroupArrivals } from '../store/moves.js'
 import { createOutcomeDeletions } from '../store/outcomes.js'

@@ -10,7 +10,7 @@
  */
 
 import type { Keyspace } from '../../../client/index.js'
-import { LeasePool } from '../../core/session/lease-pool.js'
+import { LeasePool } from '../../../client/internal.js'
 
 /** Returns the leases for all queues of a client that have the same `dedupSeconds`. */
 export function getMarkerLeases(client: Keyspace, dedupSeconds: number): LeasePool {

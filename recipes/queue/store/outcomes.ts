@@ -1,9 +1,8 @@
 /** What remains of an item that has ended: its result, and its record among the finished items. */
 
 import { type Keyspace, type KeyValue, type Lease, type Op, op } from '../../../client/index.js'
-import { describeValue, invalidArgument, messageOf } from '../../../client/internal.js'
+import { describeValue, invalidArgument, LeasePool, messageOf } from '../../../client/internal.js'
 import type { Failure } from '../../core/failure-record.js'
-import { LeasePool } from '../../core/session/lease-pool.js'
 import type { QueueKeys } from './keys.js'
 import { encodeRecord, type InlineValue, parseRecord } from './records.js'
 import type { StoredItem } from './stored-item.js'
