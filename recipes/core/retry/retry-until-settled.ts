@@ -46,3 +46,23 @@ export async function retryUntilSettled<T>(
     if (shouldStop()) return undefined
   }
 }
+
+/**
+ * Like {@link retryUntilSettled}, but throws when it stops.
+ *
+ * @param throwIfEnded called before each attempt and after each failure. Must throw once the signal
+ *   has aborted. Default: throws the reason of the signal.
+ */
+export async function retryUntilAborted<T>(
+  client: Keyspace,
+  signal: AbortSignal,
+  run: () => Promise<T>,
+  throwIfEnded = () => signal.throwIfAborted(),
+): Promise<T> {
+  const shouldStop = () => {
+    throwIfEnded()
+    return false
+  }
+  throwIfEnded()
+  return (await retryUntilSettled(client, shouldStop, run, signal)) as T
+}

@@ -3,7 +3,7 @@
 import type { Range, WatchEvent, Watcher } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { retryUntilAborted } from '../retry/retry-until-settled.js'
 import type { WaitContext } from './wait-context.js'
 
 /** A key or range that may unblock a waiting key when it changes. */
@@ -27,14 +27,7 @@ export async function retryWhileWaiting<T>(
   run: () => Promise<T>,
 ): Promise<T> {
   waiting.throwIfEnded()
-  const outcome = await retryUntilSettled(
-    waiting.client,
-    () => waiting.hasEnded,
-    async () => ({ result: await run() }),
-    waiting.signal,
-  )
-  if (outcome === undefined) waiting.throwIfEnded()
-  return outcome!.result
+  return retryUntilAborted(waiting.client, waiting.signal, run)
 }
 
 /**

@@ -7,8 +7,8 @@
 
 import type { Keyspace, Lease } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
+import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { grantLease } from '../../core/session/lease.js'
-import { retryUntilAborted } from '../store/guarded.js'
 
 /** The least that servers grant by default. */
 const TTL_SECONDS = 2

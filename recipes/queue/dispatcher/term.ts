@@ -11,8 +11,9 @@ import {
   type Timer,
 } from '../../../client/index.js'
 import { onAbort } from '../../core/retry/abort.js'
+import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
-import { isTooLarge, limitToSession, retryUntilAborted } from '../store/guarded.js'
+import { isTooLarge, limitToSession } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
 import { parseLimits, type QueueLimits } from '../store/limits.js'
 import { hasSucceeded } from '../store/responses.js'

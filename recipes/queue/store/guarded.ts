@@ -3,7 +3,7 @@
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../../client/index.js'
 import { messageOf } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
-import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
+import { retryUntilAborted, retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
 import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
@@ -49,26 +49,9 @@ export async function commitGuarded(
 /** Retries a request that is safe to repeat. @throws the error that ended the wait, if it ends. */
 export async function retryRequest<T>(waiting: WaitContext, send: () => Promise<T>): Promise<T> {
   const { client, signal } = waiting
-  waiting.throwIfEnded()
-  const shouldStop = () => waiting.hasEnded || client.closed
-  const run = async () => ({ value: await send() })
-  const response = await retryUntilSettled(client, shouldStop, run, signal)
-  if (response === undefined) waiting.throwIfEnded()
+  const response = await retryUntilAborted(client, signal, send, () => waiting.throwIfEnded())
   noteResponse(client)
-  return response!.value
-}
-
-/** Retries a request that is safe to repeat. @throws the reason of the signal, if it aborts. */
-export async function retryUntilAborted<T>(
-  client: Keyspace,
-  signal: AbortSignal,
-  send: () => Promise<T>,
-): Promise<T> {
-  signal.throwIfAborted()
-  const run = async () => ({ value: await send() })
-  const response = await retryUntilSettled(client, () => signal.aborted, run, signal)
-  if (response === undefined) throw signal.reason
-  return response.value
+  return response
 }
 
 /** Whether the server has rejected a transaction for its size. */

@@ -8,8 +8,9 @@
 import { type Compare, compare, type Op, op, type TxnResult } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
+import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
-import { limitToSession, retryUntilAborted } from './guarded.js'
+import { limitToSession } from './guarded.js'
 import { encodeRecord } from './records.js'
 import { getFirstKeyValue } from './responses.js'
 

@@ -25,16 +25,12 @@ import {
 import { hasCode, type LossReason, LostError, NotHeldError } from '../../core/errors.js'
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
+import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { createCancelledError } from '../errors.js'
 import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import { writeFailure } from '../store/failure-write.js'
-import {
-  commitGuarded,
-  type GuardedOutcome,
-  limitToSession,
-  retryUntilAborted,
-} from '../store/guarded.js'
+import { commitGuarded, type GuardedOutcome, limitToSession } from '../store/guarded.js'
 import { toInlineValue } from '../store/item-value.js'
 import { isDropped, isKept, type KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'

@@ -14,14 +14,10 @@ import { type Compare, compare, op } from '../../../client/index.js'
 import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { hasCode } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
+import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { countEnqueues } from '../producer/hints.js'
 import { type PlannedAttempt, planAttempt } from '../store/attempts.js'
-import {
-  type GuardedOutcome,
-  isTooLarge,
-  limitToSession,
-  retryUntilAborted,
-} from '../store/guarded.js'
+import { type GuardedOutcome, isTooLarge, limitToSession } from '../store/guarded.js'
 import { hasInlineValue, readInlineValue } from '../store/item-value.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { WorkerReport } from '../store/messages.js'
