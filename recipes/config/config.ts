@@ -15,8 +15,8 @@ import { checkClient, checkCodec } from '../core/checks/values.js'
 import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
+import { KeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
-import { Turn } from '../core/waiting/turn.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { withClientTimeout } from '../core/waiting/wait-context.js'
 import { Contention } from '../stm/contention.js'
@@ -114,11 +114,11 @@ export class Config<T> extends LastValidValue<T> {
       label: `the update of the configuration ${this.key}`,
       getObstacle: () => obstacle,
     }
-    const turn = new Turn(this.client, 'advisory')
+    const lock = new KeyedLock(this.client, 'advisory')
     /** Returns undefined after a conflict that may be retried. */
     const attempt = async (waiting: WaitContext, isLast: boolean): Promise<number | undefined> => {
       obstacle = 'other updates are in front'
-      await turn.take(`config ${this.key}`, waiting)
+      await lock.acquire(`config ${this.key}`, waiting)
       waiting.throwIfEnded()
       obstacle = 'the callback did not return'
       // There must be no `await` between this line and `get()`, so that the revision belongs to the
@@ -150,7 +150,7 @@ export class Config<T> extends LastValidValue<T> {
           await this.storedKeys.get(this.key, { consistent: true, signal: waiting.signal })
         }
       } finally {
-        turn.end()
+        lock.release()
         contention.end()
       }
     })

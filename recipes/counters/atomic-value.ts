@@ -23,8 +23,8 @@ import {
   ConfirmedCommits,
   commitWithoutMarker,
 } from '../core/commits/confirmed-commits.js'
+import { FairAccess, type FairnessParts } from '../core/fairness/fair-access.js'
 import { MergedWrites } from '../core/merging/merged-writes.js'
-import { type TurnParts, Turns } from '../core/turns/turns.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
 import { ConflictError } from '../stm/stm.js'
 
@@ -77,7 +77,7 @@ export class AtomicValue {
   readonly client: Keyspace
   readonly key: string
   readonly #label: string
-  readonly #turnPrefix: string
+  readonly #linePrefix: string
   readonly #markerPrefix: string | undefined
   #lastState: AtomicValueState | undefined
 
@@ -90,7 +90,7 @@ export class AtomicValue {
     this.client = client
     this.key = key
     this.#label = label
-    this.#turnPrefix = `${key.slice(0, key.lastIndexOf('/'))}/turns/`
+    this.#linePrefix = `${key.slice(0, key.lastIndexOf('/'))}/turns/`
     this.#markerPrefix = markerPrefix
   }
 
@@ -119,7 +119,7 @@ export class AtomicValue {
     next: (state: AtomicValueState) => NextValue | undefined,
     waiting = new WaitContext(this.client, {}, this.#label),
   ): Promise<AtomicValueChange> {
-    const turns = Turns.of(this.client, this.#turnPrefix)
+    const access = FairAccess.of(this.client, this.#linePrefix)
     const read = () => this.read({ signal: waiting.signal })
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
@@ -136,24 +136,24 @@ export class AtomicValue {
         const previousState = this.#lastState
         const needsMarker = this.#markerPrefix && this.client.guarantees.writes !== 'exactly-once'
         const isRelative = value.relative !== undefined && !needsMarker
-        const result = await turns.commit(
+        const result = await access.commit(
           waiting,
-          { looks: turns.mustLook(), isRelative },
-          (parts) => this.#commit(before, value, parts, !turns.isContended, waiting),
+          { looks: access.mustLook(), isRelative },
+          (parts) => this.#commit(before, value, parts, !access.isContended, waiting),
         )
         if (result.succeeded) return this.#recordChange(before, value, result)
         if (attempt >= ATTEMPTS_MAX) throw new ConflictError(this.#label, attempt)
         before = this.#recordResponse(result.responses, previousState)
         const isSecond = attempt++ % 2 === 0
-        if (!isSecond && !turns.hasJustWaited) continue
+        if (!isSecond && !access.hasJustWaited) continue
         // A call that the new state refuses has nothing to wait for.
         if (this.#computeNext(next, before, true) === undefined) return { before, after: before }
-        const results = await turns.take(waiting, { reads: [op.get(this.key)], isRelative })
+        const results = await access.take(waiting, { reads: [op.get(this.key)], isRelative })
         if (results !== undefined) [before, isFresh] = [this.learn(results), false]
         else if (isSecond) before = await this.#backOff(attempt, waiting).then(read)
       }
     } finally {
-      turns.end(waiting)
+      access.end(waiting)
     }
   }
 
@@ -178,15 +178,15 @@ export class AtomicValue {
   async #commit(
     before: AtomicValueState,
     { text, lease = 0n, relative, also = [] }: NextValue,
-    turn: TurnParts,
+    fairness: FairnessParts,
     mayMerge: boolean,
     waiting: WaitContext,
   ): Promise<CommitResult> {
     const { client, key } = this
     const markerPrefix = this.#markerPrefix
     const condition = compare(key).modRevision('=', before.modRevision)
-    const writes = [op.put(key, text, { lease }), ...turn.writes, ...also]
-    const [guard] = turn.conditions
+    const writes = [op.put(key, text, { lease }), ...fairness.writes, ...also]
+    const [guard] = fairness.conditions
     try {
       if (markerPrefix === undefined && mayMerge && writes.length === 1) {
         const merged = updates.tryCommit(client, {
@@ -199,7 +199,7 @@ export class AtomicValue {
         if (revision !== undefined) return { succeeded: true, responses: [], revision }
         waiting.throwIfEnded()
       }
-      const conditions = [condition, ...turn.conditions]
+      const conditions = [condition, ...fairness.conditions]
       // A change that the leader rebases cannot make another relative change fail.
       const rebase = relative && encodeRebase(guard ? 2 : 1, relative)
       const transaction = { conditions, writes, reads: [op.get(key)], rebase }

@@ -21,8 +21,8 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { withKeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
-import { runInTurn } from '../core/waiting/turn.js'
 import {
   type WaitContext,
   type WaitOptions,
@@ -152,7 +152,7 @@ export class WorkerIds {
           withClientTimeout(client, { ...options, signal: outer.signal }),
           (session, waiting) => this.#acquireId(session, waiting, false),
         )
-      return runInTurn(outer, `worker-id ${this.name}`, acquire, 'advisory')
+      return withKeyedLock(outer, `worker-id ${this.name}`, acquire, 'advisory')
     })
   }
 

@@ -20,8 +20,8 @@ import {
   Semaphore,
   UnrecoverableError,
 } from '../index.js'
+import { createLegacyPutOps, LegacyKeys } from '../queue/legacy/layout.js'
 import { QueueKeys } from '../queue/store/keys.js'
-import { createReleasedPutOps, ReleasedKeys } from '../queue/upgrade/released-keys.js'
 import { type Found, Reader } from './reader.js'
 
 jest.setTimeout(30_000)
@@ -272,16 +272,16 @@ subject('Inspector', (server) => {
     expect((await inspect().queues({ filter: 'queues' })).items).toEqual([])
   })
 
-  test('shows the items of released versions beside newer ones', async () => {
+  test('shows the items of legacy versions beside newer ones', async () => {
     const { client } = server
     const keys = new QueueKeys('old')
     const record = { priority: 0, place: 0, attempts: 0, bytes: 1, text: '1' }
     for (const id of ['b', 'a'])
       await client
         .txn()
-        .then(...createReleasedPutOps(keys, id, record))
+        .then(...createLegacyPutOps(keys, id, record))
         .commit()
-    await client.kv.put(new ReleasedKeys(keys).claim('b'), '{"owner":"web-1"}')
+    await client.kv.put(new LegacyKeys(keys).claim('b'), '{"owner":"web-1"}')
     expect((await inspect().queues()).items).toMatchObject([{ name: 'old', depth: 2, inflight: 1 }])
     await new Queue(client, 'old').enqueue('x'.repeat(600), { id: 'c' })
     expect(await readAllPages((page) => inspect().items('old', page))).toMatchObject([

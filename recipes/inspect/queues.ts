@@ -1,10 +1,10 @@
-/** Finds work queues, in today's keys and in those of released versions. */
+/** Finds work queues, in today's keys and in those of legacy versions. */
 
 import type { KeyValue } from '../../client/index.js'
+import { findLegacyQueueName, LegacyKeys } from '../queue/legacy/layout.js'
 import { QueueKeys } from '../queue/store/keys.js'
 import { parseLimits } from '../queue/store/limits.js'
 import { type DeadRecord, parseRecord } from '../queue/store/records.js'
-import { findReleasedQueueName, ReleasedKeys } from '../queue/upgrade/released-keys.js'
 import { Catalog, type Listed, type Slice } from './catalog.js'
 import { summarizeQueues } from './queue/summarize.js'
 import type { Reader } from './reader.js'
@@ -65,7 +65,7 @@ export class QueueReader {
     const keys = new QueueKeys(path)
     const ranges = [
       ...(['status/worker', 'v2', 'dead', 'done'] as const).map((one) => keys.all(one)),
-      new ReleasedKeys(keys).all,
+      new LegacyKeys(keys).all,
       keys.one('live/paused'),
       keys.one('status/limits'),
     ]
@@ -77,7 +77,7 @@ export class QueueReader {
   async #findPath(kv: KeyValue): Promise<string | undefined> {
     const key = kv.keyString
     const path = RECORD_KEY.exec(key)?.[1]
-    if (path === undefined) return OWN_KEY.exec(key)?.[1] ?? findReleasedQueueName(key)
+    if (path === undefined) return OWN_KEY.exec(key)?.[1] ?? findLegacyQueueName(key)
     return (await this.#hasRecord(path, kv)) ? path : undefined
   }
 

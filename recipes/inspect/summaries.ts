@@ -136,7 +136,7 @@ export interface QueuedItem extends WaitingItem, ShownValue {
   readonly enqueuedMs: number | undefined
   /** The consumer that has claimed it. */
   readonly owner: string | undefined
-  /** Set until it gets its group's turn. */
+  /** Set until it becomes an active item of its group. */
   readonly waitsForGroup?: boolean
   /** Set if it was cancelled, and its handler has not ended yet. */
   readonly isCancelled?: boolean
@@ -158,9 +158,9 @@ export interface ItemDetails
 /** A group of items in a queue. */
 export interface ItemGroupSummary {
   readonly name: string
-  /** Number of items that wait for their turn. */
+  /** Number of items that wait behind the active ones. */
   readonly waiting: number
-  /** Number of items that have their turn: they run, or wait for a consumer or a delay. */
+  /** Number of active items: they run, or wait for a consumer or a delay. */
   readonly active: number
   /** Ids of the dead letters that hold the group, among the first 20 items that it has started. */
   readonly heldBy: readonly string[]

@@ -32,6 +32,8 @@ import { runOperation } from '../core/waiting/operation.js'
 import { startTimeLimit } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 import { createClosedError } from './errors.js'
+import { LegacyKeys, warnOfIgnoredPause } from './legacy/layout.js'
+import { createLengthOps } from './lookup/locate.js'
 import { DeadLetters } from './manage/dead-letters.js'
 import { Holders, type QueueParticipant } from './manage/holders.js'
 import { type ItemReport, inspectQueue, type QueueReport, readItem } from './manage/inspect.js'
@@ -67,10 +69,8 @@ import { encodeItemValue } from './store/item-value.js'
 import { checkKeep } from './store/keep.js'
 import { QueueKeys } from './store/keys.js'
 import { parseLimits, type QueueLimits } from './store/limits.js'
-import { createLengthOps } from './store/locate.js'
 import { getMarkerLeases } from './store/marker-lease.js'
 import { getKeyValues, sumCounts } from './store/responses.js'
-import { ReleasedKeys, warnOfIgnoredPause } from './upgrade/released-keys.js'
 import { type ConsumeOptions, Consumer, readDrainMs } from './worker/consumer.js'
 import type { ItemHandler, QueueItem } from './worker/item.js'
 import { ItemClaimer } from './worker/item-claimer.js'
@@ -424,7 +424,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    */
   async pause(options: RequestOptions = {}): Promise<void> {
     checkRequest(options, 'pause')
-    const { consumers } = new ReleasedKeys(this.#keys)
+    const { consumers } = new LegacyKeys(this.#keys)
     const txn = this.client.txn().then(op.put(this.#keys.one('live/paused'), ''), op.get(consumers))
     warnOfIgnoredPause(
       this.client,
@@ -447,7 +447,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
 
   /**
    * Stores the limits for all consumers, in place of the earlier ones: `{}` removes them. Items that
-   * are claimed, or have their group's turn, continue. Consumers of version 0.2 ignore limits.
+   * are claimed, or active in their group, continue. Consumers of version 0.2 ignore limits.
    *
    * @throws {ConclaveError} `invalid-argument`, `deadline-exceeded`, ….
    */

@@ -12,9 +12,9 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
+import { FairAccess } from '../core/fairness/fair-access.js'
+import { getKeepMs } from '../core/fairness/line.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import { getKeepMs } from '../core/turns/line.js'
-import { Turns } from '../core/turns/turns.js'
 import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -319,24 +319,24 @@ export class RateLimiter {
    * that only one of them waits for the next token.
    */
   async #waitForTokens(): Promise<void> {
-    const turns = Turns.of(this.client, this.#waitersPrefix)
+    const access = FairAccess.of(this.client, this.#waitersPrefix)
     const waiting = new WaitContext(this.client, {}, this.#label)
     this.#refill = waiting
     try {
-      if (!this.#expectsLine) await this.#takeForWaiters(turns, waiting)
+      if (!this.#expectsLine) await this.#takeForWaiters(access, waiting)
       while (this.#missingTokens > 0 && !waiting.hasEnded) {
         this.#isExhausted = true
-        const results = await turns.take(waiting, this.#bucket.createTurnRequest(this.#holdMs))
+        const results = await access.take(waiting, this.#bucket.createTurnRequest(this.#holdMs))
         if (results !== undefined) this.#bucketTokens = this.#bucket.countIn(results)
-        await this.#waitForRefill(turns.isHeldBy(waiting), waiting)
-        if (!waiting.hasEnded) await this.#takeForWaiters(turns, waiting)
+        await this.#waitForRefill(access.isHeldBy(waiting), waiting)
+        if (!waiting.hasEnded) await this.#takeForWaiters(access, waiting)
       }
       this.#isExhausted = false
     } catch (error) {
       if (error !== waiting.endError) throw error
     } finally {
       this.#refill = undefined
-      turns.end(waiting)
+      access.end(waiting)
     }
   }
 
@@ -358,22 +358,22 @@ export class RateLimiter {
   }
 
   /** Takes what the bucket has, up to the need of all waiting calls. */
-  async #takeForWaiters(turns: Turns, waiting: WaitContext): Promise<void> {
+  async #takeForWaiters(access: FairAccess, waiting: WaitContext): Promise<void> {
     const isAbandoned = () => this.#requests.size === 0
     await retryUntilSettled(this.client, isAbandoned, async () => {
       const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
       const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize)) - this.#spareTokens
-      const [missing, leaveOps] = [Math.max(1, this.#missingTokens), turns.createLeaveOps(waiting)]
+      const [missing, leaveOps] = [Math.max(1, this.#missingTokens), access.createLeaveOps(waiting)]
       const also = (taken: number) => (taken >= missing ? leaveOps : [])
       // Scarce tokens belong to the process that has the turn.
-      const terms = turns.isHeldBy(waiting)
+      const terms = access.isHeldBy(waiting)
         ? { keepMs: getKeepMs(this.#holdMs) }
         : { minAfterConflict: PLENTY_TOKENS }
       const max = Math.max(wanted, missing)
       const demand = { min: 1, max, isAbandoned, also, ...terms, taken: 0, left: 0 }
       await this.#bucket.take(demand)
       this.#spareTokens += this.#recordAnswer(demand)
-      if (also(demand.taken).length > 0) turns.end(waiting, true)
+      if (also(demand.taken).length > 0) access.end(waiting, true)
     })
   }
 

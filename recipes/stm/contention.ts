@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import type { CommitResult, TransactionSpec } from '../core/commits/confirmed-commits.js'
-import { Turns } from '../core/turns/turns.js'
+import { FairAccess } from '../core/fairness/fair-access.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 
 /** Default prefix of marker keys and lines. */
@@ -18,9 +18,9 @@ export class Contention {
   readonly #waiting: WaitContext
   readonly #root: string
   /** The line that the transaction has joined. */
-  #joined: Turns | undefined
+  #joined: FairAccess | undefined
   /** The line that had to be empty for the last commit. */
-  #checked: Turns | undefined
+  #checked: FairAccess | undefined
 
   constructor(waiting: WaitContext, markPrefix = MARK_PREFIX) {
     this.#waiting = waiting
@@ -43,11 +43,11 @@ export class Contention {
     send: (spec: TransactionSpec) => Promise<CommitResult>,
   ): Promise<CommitResult> {
     const held = this.#joined?.isHeldBy(this.#waiting) ? this.#joined : undefined
-    const lines = held ? [] : Array.from(writtenKeys ?? [], (key) => this.#getTurns(key))
-    this.#checked = lines.find((turns) => turns.mustLook())
-    const turns = held ?? this.#checked ?? lines[0]
-    if (turns === undefined || writtenKeys === undefined) return send(spec)
-    return turns.commit(this.#waiting, { looks: this.hasMadeWay }, ({ conditions, writes }) =>
+    const lines = held ? [] : Array.from(writtenKeys ?? [], (key) => this.#getAccess(key))
+    this.#checked = lines.find((access) => access.mustLook())
+    const access = held ?? this.#checked ?? lines[0]
+    if (access === undefined || writtenKeys === undefined) return send(spec)
+    return access.commit(this.#waiting, { looks: this.hasMadeWay }, ({ conditions, writes }) =>
       send({
         conditions: [...spec.conditions, ...conditions],
         writes: [...spec.writes, ...writes],
@@ -64,14 +64,14 @@ export class Contention {
    * @param attemptMs how long the attempt took.
    */
   async wait(changed: string | undefined, isRepeated: boolean, attemptMs: number) {
-    const turns = changed === undefined ? this.#checked : this.#getTurns(changed)
+    const access = changed === undefined ? this.#checked : this.#getAccess(changed)
     this.#checked = undefined
-    if (turns === undefined) return false
-    if (changed !== undefined && !isRepeated && !turns.hasJustWaited) return false
-    if (turns !== this.#joined) this.end()
-    this.#joined = turns
+    if (access === undefined) return false
+    if (changed !== undefined && !isRepeated && !access.hasJustWaited) return false
+    if (access !== this.#joined) this.end()
+    this.#joined = access
     const holdMs = Math.min(HOLD_MS_MAX, 2 * attemptMs)
-    return (await turns.take(this.#waiting, { holdMs })) !== undefined
+    return (await access.take(this.#waiting, { holdMs })) !== undefined
   }
 
   /** Leaves the line. */
@@ -79,7 +79,7 @@ export class Contention {
     this.#joined?.end(this.#waiting)
   }
 
-  #getTurns(key: string): Turns {
-    return Turns.of(this.#waiting.client, this.#root, key, toSegment)
+  #getAccess(key: string): FairAccess {
+    return FairAccess.of(this.#waiting.client, this.#root, key, toSegment)
   }
 }

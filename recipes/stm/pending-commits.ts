@@ -37,7 +37,7 @@ export class PendingCommits {
   /** The last pending commit that writes each key. */
   readonly #lastWriters = new Map<string, PendingCommit>()
   #position = 0
-  #lastTurn: Promise<void> = Promise.resolve()
+  #lastRerun: Promise<void> = Promise.resolve()
 
   private constructor(client: Keyspace) {
     this.#client = client
@@ -91,16 +91,16 @@ export class PendingCommits {
   }
 
   /**
-   * Waits until it is this transaction's turn to run again. Otherwise, transactions that have met
+   * Waits until this transaction is the next to run again. Otherwise, transactions that have met
    * the same commit would all run on its result, and only one of them could succeed.
    *
-   * @returns a function that ends the turn. It also ends with this turn of the event loop, so that
-   *   a slow body does not delay the others.
+   * @returns a function that lets the next one run. So does the end of this turn of the event loop,
+   *   so that a slow body does not delay the others.
    */
-  async takeTurn(): Promise<() => void> {
-    const previous = this.#lastTurn
+  async waitToRerun(): Promise<() => void> {
+    const previous = this.#lastRerun
     let end = () => {}
-    this.#lastTurn = new Promise((resolve) => {
+    this.#lastRerun = new Promise((resolve) => {
       end = resolve
     })
     await previous

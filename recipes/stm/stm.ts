@@ -13,7 +13,7 @@
  *
  * Transactions of one client do not conflict with each other: one that reads what another is about
  * to commit runs on the result of that commit (pending-commits.ts). Where that is not possible, as
- * on etcd, those that met a conflict on the same key take turns.
+ * on etcd, those that met a conflict on the same key run one at a time.
  *
  * A body that only reads needs no commit, because all its reads are at one revision.
  */
@@ -42,8 +42,8 @@ import {
   type TransactionSpec,
 } from '../core/commits/confirmed-commits.js'
 import { FailureReporter } from '../core/failure-reporter.js'
+import { KeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
-import { Turn } from '../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { Contention, MARK_PREFIX } from './contention.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
@@ -175,7 +175,7 @@ class TransactionRunner<T> {
   readonly #opsMax: number
   readonly #markPrefix: string | false | undefined
   readonly #onConflict: ((attempt: number) => void) | undefined
-  readonly #turn: Turn
+  readonly #lock: KeyedLock
   /** Undefined if the transaction may write no keys of its own. */
   readonly #contention: Contention | undefined
   /** Reads of the current attempt while its body runs. */
@@ -196,7 +196,7 @@ class TransactionRunner<T> {
     this.#opsMax = options.opsMax ?? OPS_MAX
     this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
-    this.#turn = new Turn(client, 'advisory')
+    this.#lock = new KeyedLock(client, 'advisory')
     if (options.markPrefix !== false) this.#contention = new Contention(waiting, options.markPrefix)
   }
 
@@ -215,7 +215,7 @@ class TransactionRunner<T> {
     try {
       return await this.#runAttempts()
     } finally {
-      this.#turn.end()
+      this.#lock.release()
       this.#contention?.end()
     }
   }
@@ -236,7 +236,7 @@ class TransactionRunner<T> {
       const hasTurn = await this.#contention?.wait(changed, attempt > 1, clock.now() - startedAtMs)
       prefetch = prefetch === undefined && !hasTurn ? outcome.prefetch : undefined
       if (prefetch === undefined && !hasTurn) await this.#backOff(attempt)
-      const hasWaited = await this.#turn.take(`stm ${changed}`, this.#waiting)
+      const hasWaited = await this.#lock.acquire(`stm ${changed}`, this.#waiting)
       if (hasWaited) prefetch = undefined
     }
   }
@@ -254,7 +254,7 @@ class TransactionRunner<T> {
    * just sent a commit that writes the same keys.
    */
   async #runAttempt(prefetch: Prefetch | undefined): Promise<AttemptOutcome<T>> {
-    let endTurn: (() => void) | undefined
+    let endRerun: (() => void) | undefined
     let base: ReadBase = { prefetch, pending: this.#findPendingCommits() }
     try {
       for (let reruns = 0; ; ) {
@@ -269,22 +269,22 @@ class TransactionRunner<T> {
         if (reads.isStale) return { done: false, prefetch: undefined }
         if (writes.size > 0 && reads.isOvertaken && reruns < LOCAL_RERUNS_MAX) {
           reruns++
-          endTurn?.()
-          endTurn = await base.pending?.takeTurn()
+          endRerun?.()
+          endRerun = await base.pending?.waitToRerun()
           base = { pending: base.pending }
           continue
         }
         const committing = this.#commit(reads, writes)
-        endTurn?.()
+        endRerun?.()
         // The next transaction can build on this commit, and need not wait for its response.
-        if (this.#conflictCount > 0 && reads.isOvertaken) this.#turn.end()
+        if (this.#conflictCount > 0 && reads.isOvertaken) this.#lock.release()
         const { succeeded, responses, revision, position } = await committing
         if (succeeded) return { done: true, value: run.value as T }
         const found = reads.createPrefetch(responses, revision, position)
         return { done: false, prefetch: found, changed: reads.findChanged(found) }
       }
     } finally {
-      endTurn?.()
+      endRerun?.()
     }
   }
 

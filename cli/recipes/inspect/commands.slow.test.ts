@@ -3,8 +3,8 @@
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
 import { Coordinator, Queue, UnrecoverableError } from '../../../recipes/index.js'
+import { LegacyKeys } from '../../../recipes/queue/legacy/layout.js'
 import { QueueKeys } from '../../../recipes/queue/store/keys.js'
-import { ReleasedKeys } from '../../../recipes/queue/upgrade/released-keys.js'
 import { type Cluster, startCluster } from '../../../server/index.js'
 import { fillReceipts } from '../../../test/support/dashboard/fill-queue.js'
 import { COMMAND, waitFor } from '../../../test/support/processes/process-cluster.js'
@@ -227,16 +227,16 @@ test('queue rollback moves grouped items only if asked, and goes on after a fail
   await busy.enqueue(1)
   await busy.receive()
   await new Queue(client, 'mails').enqueueMany([{ value: 1 }, { value: 2, group: 'a' }])
-  const countReleased = () => client.kv.count(new ReleasedKeys(new QueueKeys('mails')).items)
+  const countLegacy = () => client.kv.count(new LegacyKeys(new QueueKeys('mails')).items)
   expect((await conclave('queue rollback')).code).toBe(128)
   expect(await print('queue rollback mails')).toMatch(/Moved 1 item.*Left 1 item.*--with-groups/s)
-  expect(await countReleased()).toBe(1)
+  expect(await countLegacy()).toBe(1)
   const { code, stdout } = await conclave('queue rollback --all --with-groups -w json')
   expect(JSON.parse(stdout).items).toEqual([
     { name: 'busy', error: expect.stringContaining('Stop them first') },
     { name: 'mails', moved: 1, left: 0 },
   ])
-  expect([code, await countReleased()]).toEqual([1, 2])
+  expect([code, await countLegacy()]).toEqual([1, 2])
 })
 
 test('a filter searches a long queue page by page', async () => {

@@ -3,8 +3,8 @@
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { pickRequestOptions, sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
+import { KeyedLock, type KeyedLockMode } from '../../core/waiting/keyed-lock.js'
 import { noteResponse, runRequests, startTimeLimit } from '../../core/waiting/run-requests.js'
-import { Turn, type TurnMode } from '../../core/waiting/turn.js'
 
 const ATTEMPTS_MAX = 10
 const RETRY_MS = 100
@@ -56,24 +56,24 @@ export async function retryUnknownOutcome<T>(
 export async function runInOrder<Options extends RequestOptions, T>(
   client: Keyspace,
   key: string,
-  mode: TurnMode,
+  mode: KeyedLockMode,
   options: Options,
   call: (options: Options) => Promise<T>,
 ): Promise<T> {
-  const turn = new Turn(client, mode)
+  const lock = new KeyedLock(client, mode)
   let left = options
   try {
-    if (!turn.tryTake(key)) {
+    if (!lock.tryAcquire(key)) {
       const wait = { signal: options.signal, timeoutMs: options.timeoutMs }
       const getLeftMs = startTimeLimit(client, wait)
       const info = { label: `Earlier calls that change '${key}'` }
-      await runRequests(client, info, wait, (waiting) => turn.take(key, waiting))
+      await runRequests(client, info, wait, (waiting) => lock.acquire(key, waiting))
       left = { ...options, timeoutMs: Math.max(1, Math.ceil(getLeftMs())) }
     }
     const result = await call(left)
     noteResponse(client)
     return result
   } finally {
-    turn.end()
+    lock.release()
   }
 }

@@ -1,15 +1,15 @@
 /** Lists the ready, delayed and claimed items of a queue. */
 
 import type { KeyValue } from '../../../client/index.js'
+import { describeLegacyClaim, LegacyKeys } from '../../queue/legacy/layout.js'
+import { parseAnyItem } from '../../queue/lookup/locate.js'
 import { toValueFields, toWaitingItem } from '../../queue/manage/inspect.js'
 import type { Prefix, QueueKeys } from '../../queue/store/keys.js'
-import { parseAnyItem } from '../../queue/store/locate.js'
 import { parseWorkerReport } from '../../queue/store/messages.js'
 import type { JsonValue } from '../../queue/store/outcomes.js'
 import { toHex } from '../../queue/store/positions.js'
 import { parseRecord } from '../../queue/store/records.js'
 import type { StoredItem } from '../../queue/store/stored-item.js'
-import { describeReleasedClaim, ReleasedKeys } from '../../queue/upgrade/released-keys.js'
 import { type Listed, passesFilter, type Slice } from '../catalog.js'
 import type { Read, Reader } from '../reader.js'
 import type { QueuedItem } from '../summaries.js'
@@ -21,7 +21,7 @@ export function listFolders(keys: QueueKeys): Prefix[] {
   const own = (['held', 'turn', 'ready', 'later', 'group'] as const).map((one) =>
     keys.all(`v2/${one}`),
   )
-  return [new ReleasedKeys(keys).items, ...own]
+  return [new LegacyKeys(keys).items, ...own]
 }
 
 /** Returns a page of items. */
@@ -47,7 +47,7 @@ export async function describeItems(
   items: readonly StoredItem[],
 ): Promise<QueuedItem[]> {
   const toClaimReads = ({ id, folder, record }: StoredItem): Read[] => {
-    if (folder === 'released') return [[new ReleasedKeys(keys).claim(id)]]
+    if (folder === 'legacy') return [[new LegacyKeys(keys).claim(id)]]
     return folder === 'held'
       ? [[keys.in('status/worker', `${record.worker}`)], [keys.in('progress', id)]]
       : []
@@ -66,7 +66,7 @@ export async function describeItems(
       ...(claim && { attempts: record.attempts }),
       state: claim ? 'inflight' : (record.dueMs ?? 0) > nowMs ? 'delayed' : 'ready',
       enqueuedMs: getEnqueuedMs(item),
-      owner: (folder === 'released' ? describeReleasedClaim : parseWorkerReport)(claim)?.owner,
+      owner: (folder === 'legacy' ? describeLegacyClaim : parseWorkerReport)(claim)?.owner,
       ...values[i]!,
       ...(folder === 'group' && { waitsForGroup: true }),
       ...(record.isCancelled && { isCancelled: true }),
@@ -96,7 +96,7 @@ export async function findItems(
   const found = await reader.readEach([...ids.entries()], ([i, id]) => {
     const [pointer] = pointers[i]!.kvs
     const waiting = pointer ? keys.name + pointer.text() : keys.in('v2/ready', id)
-    return [keys.in('v2/held', id), waiting, new ReleasedKeys(keys).item(id)].map((key) => [
+    return [keys.in('v2/held', id), waiting, new LegacyKeys(keys).item(id)].map((key) => [
       key,
       { revision },
     ])
@@ -108,7 +108,7 @@ export async function findItems(
   )
 }
 
-/** An item that has its group's turn has a later revision than those behind it, so they come last. */
+/** The active item of a group has a later revision than those behind it, so they come last. */
 function toRank({ folder, revision, record, id }: StoredItem): string {
   return `${Number(folder === 'group')}${toHex(revision)}${toHex(record.place, 4)}${id}`
 }

@@ -1,10 +1,10 @@
 /** Counts the items of queues, and estimates their age from a few items of each folder. */
 
+import { LegacyKeys } from '../../queue/legacy/layout.js'
+import { parseAnyItem } from '../../queue/lookup/locate.js'
 import { QueueKeys } from '../../queue/store/keys.js'
-import { parseAnyItem } from '../../queue/store/locate.js'
 import type { ItemRecord } from '../../queue/store/records.js'
 import { compareAges, type StoredItem } from '../../queue/store/stored-item.js'
-import { ReleasedKeys } from '../../queue/upgrade/released-keys.js'
 import { COUNT, OLDEST, type Read, type Reader } from '../reader.js'
 import type { QueueSummary } from '../summaries.js'
 import { listFolders, readEnqueuedTimes } from './items.js'
@@ -25,7 +25,7 @@ export async function summarizeQueues(
 ): Promise<Omit<QueueSummary, 'name'>[]> {
   const all = paths.map((path) => new QueueKeys(path))
   const found = await reader.readEach(all, (keys) => {
-    const { claims, consumers } = new ReleasedKeys(keys)
+    const { claims, consumers } = new LegacyKeys(keys)
     const own = (['v2/held', 'status/worker', 'dead', 'done'] as const).map((one) => keys.all(one))
     return [...own, claims, consumers, keys.one('live/paused'), ...listFolders(keys)].map(
       (range): Read => [range, COUNT],

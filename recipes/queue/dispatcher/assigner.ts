@@ -1,7 +1,7 @@
 /**
  * Decides which worker is offered which item, and when an offer is recalled.
  *
- * Workers with free slots get items in turn. Without limits, fast workers are also offered items
+ * Workers with free slots get items round-robin. Without limits, fast workers are also offered items
  * ahead, and the dispatcher's own worker gets its items without a written offer.
  */
 
@@ -10,10 +10,10 @@ import { computeBackoffMs } from '../../../client/internal.js'
 import { onAbort } from '../../core/retry/abort.js'
 import type { ItemRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
+import type { DispatcherContext } from './context.js'
 import type { KnownWorker, Offers } from './offers.js'
 import type { RateLog } from './rate-log.js'
 import type { ReadyItems } from './ready-items.js'
-import type { Term } from './term.js'
 
 /** Time for which an offer may stay unused while another worker is free, and otherwise. */
 const CONTESTED_OFFER_MS = 50
@@ -40,9 +40,9 @@ export interface LocalWorker {
   getBackoffMs(record: ItemRecord): number
 }
 
-/** Assigns the items of one term. */
+/** Assigns the items of one dispatcher. */
 export class Assigner {
-  readonly #term: Term
+  readonly #context: DispatcherContext
   readonly #local: LocalWorker
   readonly #ready: ReadyItems
   readonly #offers: Offers
@@ -52,13 +52,19 @@ export class Assigner {
   #timer: Timer | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
-  constructor(term: Term, local: LocalWorker, ready: ReadyItems, offers: Offers, rate: RateLog) {
-    this.#term = term
+  constructor(
+    context: DispatcherContext,
+    local: LocalWorker,
+    ready: ReadyItems,
+    offers: Offers,
+    rate: RateLog,
+  ) {
+    this.#context = context
     this.#local = local
     this.#ready = ready
     this.#offers = offers
     this.#rate = rate
-    onAbort(term.signal, () => this.#timer?.cancel())
+    onAbort(context.signal, () => this.#timer?.cancel())
   }
 
   /** Offers and recalls items. Returns for how many more there is room. */
@@ -82,7 +88,7 @@ export class Assigner {
   }
 
   get #isLimited(): boolean {
-    const { concurrency, rate } = this.#term.limits
+    const { concurrency, rate } = this.#context.limits
     return concurrency !== undefined || rate !== undefined
   }
 
@@ -91,7 +97,7 @@ export class Assigner {
   }
 
   #countAllowed(): number {
-    let { concurrency: free = Number.POSITIVE_INFINITY } = this.#term.limits
+    let { concurrency: free = Number.POSITIVE_INFINITY } = this.#context.limits
     for (const { report } of this.#offers.workers.values()) free -= report.held
     return Math.min(free, this.#rate.countFree()) - this.#offers.count
   }
@@ -115,7 +121,7 @@ export class Assigner {
       const item = this.#ready.take((rejectedBy) => this.#mayTry(worker, rejectedBy))
       if (item === undefined) return false
       allowed--
-      if (this.#isDirect(worker)) this.#local.offer(item, this.#term.claimConditions)
+      if (this.#isDirect(worker)) this.#local.offer(item, this.#context.claimConditions)
       else this.#offers.add(worker, item)
       all.delete(worker.id)
       all.set(worker.id, worker)
@@ -150,7 +156,7 @@ export class Assigner {
 
   #recallUnused(isContested: boolean): void {
     const offers = this.#offers
-    const nowMs = this.#term.client.clock.now()
+    const nowMs = this.#context.client.clock.now()
     this.#contestedMs = isContested ? Math.min(this.#contestedMs, nowMs) : Number.POSITIVE_INFINITY
     const limitMs = Math.max(
       isContested ? CONTESTED_OFFER_MS : OFFER_MS,
@@ -174,12 +180,12 @@ export class Assigner {
 
   #wakeAt(atMs: number): void {
     if (atMs >= this.#timerAtMs) return
-    const { clock } = this.#term.client
+    const { clock } = this.#context.client
     this.#timer?.cancel()
     this.#timerAtMs = atMs
     this.#timer = clock.after(Math.max(1, Math.ceil(atMs - clock.now())), () => {
       this.#timerAtMs = Number.POSITIVE_INFINITY
-      this.#term.onChange()
+      this.#context.onChange()
     })
   }
 }

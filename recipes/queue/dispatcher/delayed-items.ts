@@ -10,9 +10,9 @@ import { getRemainingMs } from '../store/delays.js'
 import { createReturnOps } from '../store/moves.js'
 import { NUMBER_DIGITS } from '../store/positions.js'
 import { compareItems, isUnchanged, type StoredItem } from '../store/stored-item.js'
+import { type DispatcherContext, MOVES_PER_TXN, type Task } from './context.js'
 import { KeyWindow } from './key-window.js'
 import { KeyedItems } from './keyed-items.js'
-import { MOVES_PER_TXN, type Task, type Term } from './term.js'
 
 const SHORT_DELAY_MS_MAX = 600_000
 const SHORT_ITEMS_MAX = 10_000
@@ -35,7 +35,7 @@ export function compareDueTimes(a: TimedItem, b: TimedItem): number {
 
 /** The delayed items that are due next. */
 export class DelayedItems {
-  readonly #term: Term
+  readonly #context: DispatcherContext
   readonly #short = new KeyedItems(compareDueTimes)
   readonly #window: KeyWindow<TimedItem>
   readonly #task: Task
@@ -44,17 +44,17 @@ export class DelayedItems {
   #awaited: TimedItem | 'unknown' | undefined = 'unknown'
   #hasStarted = false
 
-  constructor(term: Term) {
-    this.#term = term
-    this.#window = new KeyWindow(term, {
-      range: term.keys.all('v2/later'),
+  constructor(context: DispatcherContext) {
+    this.#context = context
+    this.#window = new KeyWindow(context, {
+      range: context.keys.all('v2/later'),
       digits: NUMBER_DIGITS,
       compare: compareDueTimes,
       accept: (item) =>
-        this.#short.has(item.key) ? undefined : toTimedItem(term.client, item, false),
+        this.#short.has(item.key) ? undefined : toTimedItem(context.client, item, false),
       getCursorFor: () => '',
     })
-    this.#task = term.createTask(() => this.#moveDueItems())
+    this.#task = context.createTask(() => this.#moveDueItems())
   }
 
   /** Whether an item that comes before this one may be about to become ready. */
@@ -67,7 +67,7 @@ export class DelayedItems {
     this.delete(item.key, item.modRevision)
     const isShort =
       item.record.delayMs! <= SHORT_DELAY_MS_MAX && this.#short.sorted.size < SHORT_ITEMS_MAX
-    ;(isShort ? this.#short : this.#window).add(toTimedItem(this.#term.client, item, true))
+    ;(isShort ? this.#short : this.#window).add(toTimedItem(this.#context.client, item, true))
   }
 
   delete(key: string, revision: number): void {
@@ -86,7 +86,7 @@ export class DelayedItems {
   }
 
   async #moveDueItems(): Promise<number | undefined> {
-    const { client, keys } = this.#term
+    const { client, keys } = this.#context
     const nowMs = client.clock.now()
     const due: TimedItem[] = []
     let next = this.#peek()
@@ -111,7 +111,7 @@ export class DelayedItems {
     const latest = new Map(
       due.sort((a, b) => a.modRevision - b.modRevision).map((one) => [one.id, one]),
     )
-    await this.#term.move([...latest.values()].map(toMove))
+    await this.#context.move([...latest.values()].map(toMove))
     this.#moving = undefined
     return 0
   }

@@ -2,7 +2,7 @@
  * The one worker of a queue that follows its items, and offers them to all workers.
  *
  * It owns nothing, so it can be replaced at any time. If it is wrong, or two run at once, claims
- * fail, but no item is lost or held twice. A new term deletes all offers, and reads the rest again.
+ * fail, but no item is lost or held twice. Its successor deletes all offers, and reads again.
  */
 
 import { type KeyValue, op, type WatchEvent } from '../../../client/index.js'
@@ -13,23 +13,23 @@ import { parseRecord } from '../store/records.js'
 import { getFirstKeyValue, getKeyValues } from '../store/responses.js'
 import { compareItems, parseItem, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
-import { Importer } from '../upgrade/importer.js'
-import { shareSpareItems } from '../upgrade/spare-items.js'
 import { Assigner, type LocalWorker } from './assigner.js'
+import type { DispatcherContext, Task } from './context.js'
 import { DelayedItems } from './delayed-items.js'
-import { GroupTurns } from './group-turns.js'
+import { GroupScheduler } from './group-scheduler.js'
+import { Importer } from './importer.js'
 import { Offers } from './offers.js'
 import { returnOrphans } from './orphans.js'
 import { RateLog } from './rate-log.js'
 import { ReadyItems } from './ready-items.js'
 import { Retention } from './retention.js'
-import type { Task, Term } from './term.js'
-/** Connects the parts of one term. */
+import { shareSpareItems } from './spare-items.js'
+/** Connects the parts of a dispatcher, for one election. */
 export class Dispatcher {
-  readonly term: Term
+  readonly context: DispatcherContext
   readonly #ready: ReadyItems
   readonly #delayed: DelayedItems
-  readonly #groups: GroupTurns
+  readonly #groups: GroupScheduler
   readonly #importer: Importer
   readonly #shareSpareItems: () => void
   readonly #offers: Offers
@@ -38,53 +38,57 @@ export class Dispatcher {
   readonly #retentions: readonly Retention[]
   #isOpen = false
 
-  private constructor(term: Term, local: LocalWorker, rate: RateLog) {
-    this.term = term
-    this.#delayed = new DelayedItems(term)
-    this.#groups = new GroupTurns(term)
-    this.#importer = new Importer(term)
-    this.#ready = new ReadyItems(term, (item) => {
+  private constructor(context: DispatcherContext, local: LocalWorker, rate: RateLog) {
+    this.context = context
+    this.#delayed = new DelayedItems(context)
+    this.#groups = new GroupScheduler(context)
+    this.#importer = new Importer(context)
+    this.#ready = new ReadyItems(context, (item) => {
       const { next } = this.#importer
       return this.#delayed.precedes(item) || (next !== undefined && compareItems(next, item) < 0)
     })
-    this.#shareSpareItems = shareSpareItems(term, this.#ready, this.#importer)
-    this.#offers = new Offers(term, this.#ready, rate)
-    this.#assigner = new Assigner(term, local, this.#ready, this.#offers, rate)
-    this.#orphans = term.createTask(() => returnOrphans(term, local.getBackoffMs))
-    this.#retentions = [new Retention(term, 'done'), new Retention(term, 'dead')]
-    term.onChange = () => this.assign()
+    this.#shareSpareItems = shareSpareItems(context, this.#ready, this.#importer)
+    this.#offers = new Offers(context, this.#ready, rate)
+    this.#assigner = new Assigner(context, local, this.#ready, this.#offers, rate)
+    this.#orphans = context.createTask(() => returnOrphans(context, local.getBackoffMs))
+    this.#retentions = [new Retention(context, 'done'), new Retention(context, 'dead')]
+    context.onChange = () => this.assign()
   }
 
   /**
-   * Reads the workers and limits, and runs until the term ends.
+   * Reads the workers and limits, and runs until the context ends.
    *
    * @param isNewcomer whether the worker has just joined. It cannot know when others crashed, so
    *   their items are ready at once.
    */
-  static async start(term: Term, local: LocalWorker, isNewcomer: boolean): Promise<Dispatcher> {
-    const { client, keys } = term
+  static async start(
+    context: DispatcherContext,
+    local: LocalWorker,
+    isNewcomer: boolean,
+  ): Promise<Dispatcher> {
+    const { client, keys } = context
     const reads = [keys.all('status/worker'), keys.one('status/limits'), keys.one('rate')]
     const txn = client.txn().then(...reads.map((one) => op.get(one)))
     const {
       responses: [workers, limits, rate],
       revision,
-    } = await term.retry(() => txn.commit())
-    term.revision = revision
-    term.setLimits(getFirstKeyValue(limits))
-    const dispatcher = new Dispatcher(term, local, new RateLog(term, getFirstKeyValue(rate)))
+    } = await context.retry(() => txn.commit())
+    context.revision = revision
+    context.setLimits(getFirstKeyValue(limits))
+    const dispatcher = new Dispatcher(context, local, new RateLog(context, getFirstKeyValue(rate)))
     for (const kv of getKeyValues(workers)) dispatcher.#onWorker(kv)
-    term.run(dispatcher.#open(isNewcomer ? () => 0 : local.getBackoffMs))
+    context.run(dispatcher.#open(isNewcomer ? () => 0 : local.getBackoffMs))
     return dispatcher
   }
 
   /** Whether consumers of an older version run. */
-  get hasReleasedConsumers(): boolean {
+  get hasLegacyConsumers(): boolean {
     return this.#importer.hasConsumers
   }
 
   /** Offers what can be offered now. */
   assign(): void {
-    if (this.term.signal.aborted) return
+    if (this.context.signal.aborted) return
     this.#delayed.update()
     if (!this.#isOpen) return
     this.#importer.want(this.#assigner.assign())
@@ -98,13 +102,13 @@ export class Dispatcher {
   }
 
   async #open(getBackoffMs: LocalWorker['getBackoffMs']): Promise<void> {
-    const { term } = this
-    const { client, keys, revision, signal } = term
+    const { context } = this
+    const { client, keys, revision, signal } = context
     const waiting = {
       ...toRangeAfter(keys.all('v2'), undefined),
       from: keys.all('v2/later').prefix,
     }
-    term.run(
+    context.run(
       watchAll(client, revision, signal, [
         [waiting, (events) => this.#onItems(events), 'no-delete'],
         [keys.all('status'), (events) => this.#onStatus(events)],
@@ -113,28 +117,28 @@ export class Dispatcher {
     this.#ready.peek()
     this.#delayed.update()
     this.#groups.request([])
-    await Promise.all([returnOrphans(term, getBackoffMs), this.#importer.start()])
+    await Promise.all([returnOrphans(context, getBackoffMs), this.#importer.start()])
     this.#isOpen = true
     this.assign()
   }
 
   #onItems(events: readonly WatchEvent[]): void {
     for (const { kv } of events) {
-      const item = parseItem(this.term.keys, kv)
+      const item = parseItem(this.context.keys, kv)
       if (item !== undefined) (item.folder === 'later' ? this.#delayed : this.#ready).add(item)
     }
-    this.term.revision = events.at(-1)?.kv.modRevision ?? this.term.revision
+    this.context.revision = events.at(-1)?.kv.modRevision ?? this.context.revision
     this.assign()
   }
 
   #onStatus(events: readonly WatchEvent[]): void {
-    const { keys } = this.term
+    const { keys } = this.context
     const groups: string[] = []
     for (const { type, kv } of events) {
       const key = kv.keyString
       if (key.startsWith(keys.all('status/worker').prefix)) this.#onWorker(kv)
       else if (key === keys.one('status/limits')) {
-        this.term.setLimits(type === 'put' ? kv : undefined)
+        this.context.setLimits(type === 'put' ? kv : undefined)
         this.#offers.recallAll()
       } else if (key === keys.one('status/removed')) this.#onRemoved(kv)
       else if (type === 'put') groups.push(getEnding(key))
@@ -158,6 +162,6 @@ export class Dispatcher {
     const removed = parseRecord<Record<string, number>>(kv, []) ?? {}
     for (const [ending, revision] of Object.entries(removed))
       for (const items of [this.#ready, this.#delayed])
-        items.delete(this.term.keys.name + ending, revision)
+        items.delete(this.context.keys.name + ending, revision)
   }
 }

@@ -9,8 +9,8 @@ import { limitToSession } from '../store/guarded.js'
 import type { Prefix } from '../store/keys.js'
 import { toHex } from '../store/positions.js'
 import { parseItem, type StoredItem } from '../store/stored-item.js'
+import type { DispatcherContext, Task } from './context.js'
 import { KeyedItems } from './keyed-items.js'
-import type { Task, Term } from './term.js'
 
 const PAGE_KEYS = 500
 /** Size from which the window drops its second half, unless it needs that to sort the first. */
@@ -34,7 +34,7 @@ export interface WindowRules<Item> {
 
 /** A window that reads ahead as its items are taken. */
 export class KeyWindow<Item extends StoredItem> {
-  readonly #term: Term
+  readonly #context: DispatcherContext
   readonly #rules: WindowRules<Item>
   readonly #items: KeyedItems<Item>
   readonly #task: Task
@@ -46,11 +46,11 @@ export class KeyWindow<Item extends StoredItem> {
   /** During a read: the items that have arrived beyond the cursor. */
   #arrived: Item[] | undefined
 
-  constructor(term: Term, rules: WindowRules<Item>) {
-    this.#term = term
+  constructor(context: DispatcherContext, rules: WindowRules<Item>) {
+    this.#context = context
     this.#rules = rules
     this.#items = new KeyedItems(rules.compare)
-    this.#task = term.createTask(() => this.#read())
+    this.#task = context.createTask(() => this.#read())
   }
 
   /** Returns the first item, or `unknown` until more keys have been read. */
@@ -89,7 +89,7 @@ export class KeyWindow<Item extends StoredItem> {
 
   async #read(): Promise<undefined> {
     if (this.#isCertain(PAGE_KEYS / 2)) return
-    const { client, keys, revision, session } = this.#term
+    const { client, keys, revision, session } = this.#context
     const {
       range: { prefix },
       digits,
@@ -101,7 +101,7 @@ export class KeyWindow<Item extends StoredItem> {
     const arrived: Item[] = []
     this.#arrived = arrived
     const options = { ...limitToSession(session), limit: PAGE_KEYS }
-    const { kvs, more, count } = await this.#term.retry(() => client.kv.getAll(range, options))
+    const { kvs, more, count } = await this.#context.retry(() => client.kv.getAll(range, options))
     for (const kv of kvs) {
       // The watch reports what is newer.
       const stored = kv.modRevision <= revision ? parseItem(keys, kv) : undefined

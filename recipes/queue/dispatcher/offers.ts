@@ -10,9 +10,9 @@ import { isTooLarge } from '../store/guarded.js'
 import { encodeOffer, parseWorkerReport, type WorkerReport } from '../store/messages.js'
 import { SequencedKey } from '../store/sequenced-key.js'
 import type { StoredItem } from '../store/stored-item.js'
+import type { DispatcherContext, Task } from './context.js'
 import type { RateLog } from './rate-log.js'
 import type { ReadyItems } from './ready-items.js'
-import type { Task, Term } from './term.js'
 
 const WORKERS_PER_TXN = 60
 const ITEMS_PER_TXN = 400
@@ -49,7 +49,7 @@ export class Offers {
   count = 0
   /** Duration of recent writes, in milliseconds. */
   writeMs = 0
-  readonly #term: Term
+  readonly #context: DispatcherContext
   readonly #ready: ReadyItems
   readonly #rate: RateLog
   readonly #sequence: SequencedKey
@@ -61,9 +61,9 @@ export class Offers {
   /** Share of the usual size of a transaction. Halved if the server has lower limits. */
   #txnShare = 1
 
-  constructor(term: Term, ready: ReadyItems, rate: RateLog) {
-    const { session, keys, role, signal } = term
-    this.#term = term
+  constructor(context: DispatcherContext, ready: ReadyItems, rate: RateLog) {
+    const { session, keys, role, signal } = context
+    this.#context = context
     this.#ready = ready
     this.#rate = rate
     this.#sequence = new SequencedKey(
@@ -72,7 +72,7 @@ export class Offers {
       role.lease,
       signal,
     )
-    this.#task = term.createTask(() => this.#write())
+    this.#task = context.createTask(() => this.#write())
   }
 
   /** Applies a worker's report, unless a later one is known. */
@@ -82,10 +82,11 @@ export class Offers {
     if (revision <= worker.reportRevision) return
     worker.report = report
     worker.reportRevision = revision
-    const count = report.term === this.#term.role.modRevision ? (report.used ?? 0) - worker.used : 0
+    const count =
+      report.term === this.#context.role.modRevision ? (report.used ?? 0) - worker.used : 0
     if (count <= 0) return
     this.#rate.add(this.#shift(worker, count).length)
-    worker.progressMs = this.#term.client.clock.now()
+    worker.progressMs = this.#context.client.clock.now()
     worker.patience = Math.max(1, 0.9 * worker.patience)
   }
 
@@ -140,13 +141,13 @@ export class Offers {
 
   async #write(): Promise<undefined> {
     if (!this.#needsWrite) return
-    const { client, keys, guard } = this.#term
+    const { client, keys, guard } = this.#context
     const { writes, served, recalled } = this.#planWrite()
     const reads = recalled.map(({ id }) => keys.in('status/worker', id))
     const beganMs = client.clock.now()
     try {
       const kvs = await this.#sequence.commit({ value: {}, conditions: [guard], writes, reads })
-      if (kvs === undefined) return void this.#term.end()
+      if (kvs === undefined) return void this.#context.end()
       for (const [i, worker] of recalled.entries()) this.#finishRecall(worker, kvs[i])
     } catch (error) {
       if (!isTooLarge(error) || this.#txnShare * ITEMS_PER_TXN <= 1) throw error
@@ -157,7 +158,7 @@ export class Offers {
   }
 
   #planWrite() {
-    const { client, keys, role, limitsRevision } = this.#term
+    const { client, keys, role, limitsRevision } = this.#context
     const writes = this.#rate.createWriteOps(this.count)
     this.#hasStoredOffers = writes.length > 0 && this.count > 0
     const served: KnownWorker[] = []

@@ -7,13 +7,13 @@ import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
 import { getCount, getKeyValues } from '../store/responses.js'
 import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
-import { MOVES_PER_TXN, type Term } from './term.js'
+import { type DispatcherContext, MOVES_PER_TXN } from './context.js'
 /** Returns all such items. @param getDelayMs the backoff for an item. */
 export async function returnOrphans(
-  term: Term,
+  context: DispatcherContext,
   getDelayMs: (record: ItemRecord) => number,
 ): Promise<undefined> {
-  const { client, keys } = term
+  const { client, keys } = context
   const getWorkerKey = ({ record }: StoredItem) => keys.in('status/worker', `${record.worker}`)
   const toMove = (item: StoredItem) => {
     const { record } = item
@@ -30,7 +30,7 @@ export async function returnOrphans(
     ]
     const {
       responses: [held, workers],
-    } = await term.retry(() =>
+    } = await context.retry(() =>
       client
         .txn()
         .then(...reads)
@@ -44,7 +44,7 @@ export async function returnOrphans(
       .filter((item) => !(alive.get(getWorkerKey(item))! < item.createRevision))
     let hasChanged = false
     for (const batch of toBatches(orphans, MOVES_PER_TXN))
-      if ((await term.move(batch.map(toMove))).includes(false)) hasChanged = true
+      if ((await context.move(batch.map(toMove))).includes(false)) hasChanged = true
     if (hasChanged) continue
     if (kvs.length === getCount(held)) return
     after = kvs.at(-1)!.keyString

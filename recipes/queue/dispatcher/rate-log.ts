@@ -2,16 +2,16 @@
  * The claims that count towards a rate limit.
  *
  * An item counts from its offer until one interval after the dispatcher has heard of its claim, so
- * no interval has more claims than the limit. Each offer also stores the log, for the next term.
+ * no interval has more claims than the limit. Each offer also stores the log, for a successor.
  */
 
 import { type KeyValue, type Op, op } from '../../../client/index.js'
 import { encodeRecord, parseRecord } from '../store/records.js'
-import type { Term } from './term.js'
+import type { DispatcherContext } from './context.js'
 
 /** Claims that are closer than this share of the interval have one entry. */
 const ENTRY_SHARE = 0.02
-/** Up to this interval, a new term assumes that no time has passed, and so needs no wall clock. */
+/** Up to this interval, a successor assumes that no time has passed, and so needs no wall clock. */
 const SHORT_INTERVAL_MS = 2_000
 
 interface RateRecord {
@@ -20,17 +20,17 @@ interface RateRecord {
   readonly claims: readonly (readonly [ageMs: number, count: number])[]
 }
 
-/** The log of one term. */
+/** The log of one dispatcher. */
 export class RateLog {
-  readonly #term: Term
+  readonly #context: DispatcherContext
   /** Oldest first, on the monotonic clock. */
   readonly #entries: { readonly firstMs: number; lastMs: number; count: number }[] = []
 
-  constructor(term: Term, kv: KeyValue | undefined) {
-    this.#term = term
+  constructor(context: DispatcherContext, kv: KeyValue | undefined) {
+    this.#context = context
     const stored = parseRecord<RateRecord>(kv, ['wallMs', 'offered'])
     if (stored === undefined) return
-    const { clock } = term.client
+    const { clock } = context.client
     const passedMs =
       this.#intervalMs > SHORT_INTERVAL_MS ? Math.max(0, clock.wall() - stored.wallMs) : 0
     for (const [ageMs, count] of stored.claims) this.add(count, clock.now() - passedMs - ageMs)
@@ -47,7 +47,7 @@ export class RateLog {
     const {
       client,
       limits: { rate },
-    } = this.#term
+    } = this.#context
     while (this.nextFreeMs <= client.clock.now()) this.#entries.shift()
     return this.#entries.reduce(
       (free, { count }) => free - count,
@@ -55,7 +55,7 @@ export class RateLog {
     )
   }
 
-  add(count: number, atMs = this.#term.client.clock.now()): void {
+  add(count: number, atMs = this.#context.client.clock.now()): void {
     if (count === 0 || this.#intervalMs === 0) return
     const last = this.#entries.at(-1)
     if (last && atMs - last.firstMs < ENTRY_SHARE * this.#intervalMs) {
@@ -70,7 +70,7 @@ export class RateLog {
       client: { clock },
       keys,
       hasLimits,
-    } = this.#term
+    } = this.#context
     if (this.#intervalMs === 0) return []
     const claims = this.#entries.map(({ lastMs, count }) => [
       Math.floor(clock.now() - lastMs),
@@ -81,6 +81,6 @@ export class RateLog {
   }
 
   get #intervalMs(): number {
-    return this.#term.limits.rate?.intervalMs ?? 0
+    return this.#context.limits.rate?.intervalMs ?? 0
   }
 }

@@ -5,8 +5,8 @@
 
 import { formatPriority, NUMBER_DIGITS, PRIORITY_DIGITS, toHex } from '../store/positions.js'
 import { compareItems, type StoredItem } from '../store/stored-item.js'
+import type { DispatcherContext } from './context.js'
 import { KeyWindow } from './key-window.js'
-import type { Term } from './term.js'
 
 /** Upper bound on the items that wait for a worker that can decode them. The rest wait behind. */
 const REJECTED_MAX = 5_000
@@ -22,10 +22,10 @@ export class ReadyItems {
   #wasGrouped = false
 
   /** @param mustWait whether an earlier item is about to become ready. */
-  constructor(term: Term, mustWait: (item: StoredItem) => boolean) {
+  constructor(context: DispatcherContext, mustWait: (item: StoredItem) => boolean) {
     const open = (folder: 'v2/ready' | 'v2/turn') =>
-      new KeyWindow<StoredItem>(term, {
-        range: term.keys.all(folder),
+      new KeyWindow<StoredItem>(context, {
+        range: context.keys.all(folder),
         digits: PRIORITY_DIGITS + NUMBER_DIGITS,
         compare: compareItems,
         accept: (item) => item,

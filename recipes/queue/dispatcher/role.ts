@@ -24,9 +24,9 @@ import { limitToSession } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
 import { getKeyValues } from '../store/responses.js'
 import type { LocalWorker } from './assigner.js'
+import { DispatcherContext } from './context.js'
 import { Dispatcher } from './dispatcher.js'
 import { RoleLease } from './role-lease.js'
-import { Term } from './term.js'
 
 const DEPUTY_CHECK_MS = 400
 /** Upper bound on the random time for which a worker leaves a vacant role to others. */
@@ -59,7 +59,7 @@ export class Role {
   >()
   /** Aborts when a role has changed, or the worker has ended. */
   #change = new AbortController()
-  #term: Term | undefined
+  #context: DispatcherContext | undefined
   /** Whether the worker has yet to see a running dispatcher. */
   #isNewcomer = true
 
@@ -69,7 +69,7 @@ export class Role {
     this.#keys = keys
     this.#lease = RoleLease.forClient(this.#client)
     onAbort(worker.signal, () => {
-      this.#term?.end()
+      this.#context?.end()
       this.#change.abort()
     })
   }
@@ -88,8 +88,8 @@ export class Role {
   update(key: string, kv: KeyValue | undefined, revision: number): void {
     if (revision <= (this.#known.get(key)?.revision ?? 0)) return
     this.#known.set(key, { kv, revision })
-    if (this.#get('control/dispatcher')?.modRevision !== this.#term?.role.modRevision)
-      this.#term?.end()
+    if (this.#get('control/dispatcher')?.modRevision !== this.#context?.role.modRevision)
+      this.#context?.end()
     this.#change.abort()
   }
 
@@ -155,7 +155,7 @@ export class Role {
     this.#change = new AbortController()
     const { signal } = this.#change
     if (holder?.text() === id)
-      return holder.modRevision === this.#term?.role.modRevision
+      return holder.modRevision === this.#context?.role.modRevision
         ? this.#take('control/dispatcher', holder)
         : this.#dispatch(holder)
     if (deputy?.text() === id) {
@@ -200,16 +200,16 @@ export class Role {
   }
 
   async #dispatch(role: KeyValue): Promise<void> {
-    const term = new Term(this.#worker.session, this.#keys, role)
-    this.#term = term
+    const context = new DispatcherContext(this.#worker.session, this.#keys, role)
+    this.#context = context
     try {
-      this.dispatcher = await Dispatcher.start(term, this.#worker, this.#isNewcomer)
-      await waitForAbort(term.signal)
+      this.dispatcher = await Dispatcher.start(context, this.#worker, this.#isNewcomer)
+      await waitForAbort(context.signal)
     } catch (error) {
-      term.end(error)
+      context.end(error)
     }
     this.dispatcher = undefined
     this.#isNewcomer = false
-    if (term.signal.reason !== null) throw term.signal.reason
+    if (context.signal.reason !== null) throw context.signal.reason
   }
 }

@@ -12,17 +12,17 @@ import { checkInternalCall } from '../../core/checks/values.js'
 import type { Failure } from '../../core/failure-record.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitOptions } from '../../core/waiting/wait-context.js'
+import { createLegacyPutOps, createRoutedAddOp } from '../legacy/layout.js'
+import { suitsLegacyConsumer } from '../legacy/producer-route.js'
+import type { Located } from '../lookup/locate.js'
 import { type Decoder, tryDecodeItemValue } from '../store/item-value.js'
 import { changeAll, toRangeAfter } from '../store/key-batches.js'
 import { getEnding, type QueueKeys } from '../store/keys.js'
-import type { Located } from '../store/locate.js'
 import { chooseKey, createAddOps, createPutOps, getActiveKey } from '../store/moves.js'
 import { createOutcomeDeletions } from '../store/outcomes.js'
 import { createPosition, createStem, hashName, toHex } from '../store/positions.js'
 import { type DeadRecord, parseDeadRecord } from '../store/records.js'
 import { getFirstKeyValue } from '../store/responses.js'
-import { suitsReleasedConsumer } from '../upgrade/producer-route.js'
-import { createReleasedPutOps, createRoutedAddOp } from '../upgrade/released-keys.js'
 import { type Change, ItemChanger, type ItemWrites } from './item-changer.js'
 
 /**
@@ -111,10 +111,9 @@ function createRequeue(
         ...createPutOps(keys, chooseKey(keys, position, record), { id, position }, record),
       ],
     }
-  if (letter.layout === undefined)
-    return { ops: [...ops, ...createReleasedPutOps(keys, id, record)] }
+  if (letter.layout === undefined) return { ops: [...ops, ...createLegacyPutOps(keys, id, record)] }
   const added = createAddOps(keys, { id, position }, record)
-  if (suitsReleasedConsumer(record))
+  if (suitsLegacyConsumer(record))
     return { ops: [...ops, createRoutedAddOp(keys, id, record, added)] }
   return { ops: [...ops, ...added], arrival: group }
 }

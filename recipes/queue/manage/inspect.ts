@@ -4,11 +4,11 @@ import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { withToJson } from '../../../client/internal.js'
 import type { Failure } from '../../core/failure-record.js'
 import { SortedList } from '../../core/sorted-list.js'
+import { listItemRanges, locateItems, parseAnyItem } from '../lookup/locate.js'
 import { countAttempts } from '../store/attempts.js'
 import { getRemainingMs } from '../store/delays.js'
 import { type Decoder, readInlineValue, tryDecodeItemValue } from '../store/item-value.js'
 import type { QueueKeys } from '../store/keys.js'
-import { listItemRanges, locateItems, parseAnyItem } from '../store/locate.js'
 import {
   fromJsonValue,
   type JsonValue,

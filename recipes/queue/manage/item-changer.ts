@@ -10,15 +10,15 @@ import { type Keyspace, type Lease, type Op, op } from '../../../client/index.js
 import type { LeasePool } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { isNoRoom, markBacklog } from '../../core/no-room.js'
+import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
-import { runInTurn } from '../../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
+import { guardLocated } from '../lookup/changes.js'
+import { type Located, locateItems } from '../lookup/locate.js'
 import type { InsertTarget } from '../producer/insert-batch.js'
-import { guardLocated } from '../store/changes.js'
 import { createDoubtError, retryRequest } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
-import { type Located, locateItems } from '../store/locate.js'
 import { createGroupArrivals, createGroupDepartures } from '../store/moves.js'
 import { getResultLeases } from '../store/outcomes.js'
 import { createNonce, encodeRecord } from '../store/records.js'
@@ -36,7 +36,7 @@ export interface ChangeContext {
 /** The writes for one item. */
 export interface ItemWrites {
   readonly ops: readonly Op[]
-  /** The group that gets a waiting item, and the one that loses an item which had its turn. */
+  /** The group that gets a waiting item, and the one that loses an active item. */
   readonly arrival?: string | undefined
   readonly departure?: string | undefined
 }
@@ -68,7 +68,7 @@ export class ItemChanger {
   ): Promise<T> {
     const info = { label: `the change of the item ${id} in the queue '${this.keys.name}'` }
     return runRequests(this.client, info, options, (waiting) =>
-      runInTurn(waiting, this.keys.in('at', id), () => run(waiting)),
+      withKeyedLock(waiting, this.keys.in('at', id), () => run(waiting)),
     )
   }
 

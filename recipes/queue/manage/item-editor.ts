@@ -4,20 +4,20 @@ import { type KeyValue, type Lease, type Op, op } from '../../../client/index.js
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
-import type { NewItem } from '../producer/new-item.js'
-import type { Producer } from '../producer/producer.js'
 import {
   createGroupCleanUp,
   createReplacementOps,
   createRewriteOps,
   createValueOps,
-} from '../store/changes.js'
+} from '../lookup/changes.js'
+import { type Located, listItemRanges } from '../lookup/locate.js'
+import type { NewItem } from '../producer/new-item.js'
+import type { Producer } from '../producer/producer.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import type { EncodedValue } from '../store/item-value.js'
 import { isKept, type KeepOptions } from '../store/keep.js'
 import { changeAll } from '../store/key-batches.js'
 import { getEnding } from '../store/keys.js'
-import { type Located, listItemRanges } from '../store/locate.js'
 import { createDeleteOps } from '../store/moves.js'
 import { createOutcomeOps } from '../store/outcomes.js'
 import { findStem, hashName } from '../store/positions.js'
@@ -109,9 +109,9 @@ export class ItemEditor {
     return this.#removeOne(id, options, (found, context) => {
       const [{ item, holder }, { lease }] = [found, context]
       if (item === undefined) return undefined
-      if (holder === undefined || item.folder === 'released') {
+      if (holder === undefined || item.folder === 'legacy') {
         const removal = this.#createRemoval(found, context, isKept(this.#keep, item.record))
-        // A released consumer aborts its handler when its claim is deleted.
+        // A legacy consumer aborts its handler when its claim is deleted.
         return holder ? { ops: [...removal.ops, op.delete(holder.key)] } : removal
       }
       const ops = createRewriteOps(keys, found, { ...item.record, isCancelled: true })

@@ -2,11 +2,11 @@
 
 import { type Keyspace, type Op, op } from '../../../client/index.js'
 import { type QueueReading, recipeTelemetry } from '../../../client/internal.js'
+import { createLengthOps } from '../lookup/locate.js'
 import type { Enqueued } from '../producer/insert-batch.js'
 import type { NewItem } from '../producer/new-item.js'
 import { toRangeAfter } from '../store/key-batches.js'
 import type { QueueKeys } from '../store/keys.js'
-import { createLengthOps } from '../store/locate.js'
 import { formatPriority } from '../store/positions.js'
 import { getFirstKeyValue, sumCounts } from '../store/responses.js'
 import { parseItem } from '../store/stored-item.js'

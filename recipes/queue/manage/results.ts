@@ -4,11 +4,11 @@ import { ConclaveError, type WatchEvent } from '../../../client/index.js'
 import { WaitContext } from '../../core/waiting/wait-context.js'
 import { type WatchTarget, waitForChange } from '../../core/waiting/wait-for-change.js'
 import { createCancelledError, ItemFailedError } from '../errors.js'
-import { createRewriteOps } from '../store/changes.js'
+import { createRewriteOps } from '../lookup/changes.js'
+import { type Located, locateItems } from '../lookup/locate.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
-import { type Located, locateItems } from '../store/locate.js'
 import {
   fromJsonValue,
   type OutcomeRecord,
@@ -62,8 +62,8 @@ export async function waitForResult(
       return true
     }
     const watched: WatchTarget[] = [{ keyOrRange: resultKey, filters: ['no-delete'], matters }]
-    // A released consumer stores no result.
-    if (item.folder === 'released') watched.push({ keyOrRange: item.key, filters: [] })
+    // A legacy consumer stores no result.
+    if (item.folder === 'legacy') watched.push({ keyOrRange: item.key, filters: [] })
     waiting.setObstacle('the item has not ended')
     const round = new WaitContext(client, { signal, timeoutMs: RECHECK_MS }, id)
     try {
@@ -79,11 +79,7 @@ export async function waitForResult(
 
 function askForResult({ client, keys }: ItemChanger, found: Located): ItemWrites | undefined {
   const { item, holder } = found
-  if (
-    item === undefined ||
-    item.record.terms?.keepsResult ||
-    (item.folder === 'released' && holder)
-  )
+  if (item === undefined || item.record.terms?.keepsResult || (item.folder === 'legacy' && holder))
     return undefined
   const terms = { ...item.record.terms, keepsResult: true }
   return {

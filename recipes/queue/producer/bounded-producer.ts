@@ -15,11 +15,10 @@ import { SortedList } from '../../core/sorted-list.js'
 import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { QueueFullError } from '../errors.js'
+import { listItemRanges } from '../lookup/locate.js'
 import { createDoubtError, isTooLarge } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
-import { listItemRanges } from '../store/locate.js'
 import { type Watched, watchAll } from '../store/watch-all.js'
-import { getHint } from './hints.js'
 import {
   countMarkers,
   DOUBT_TEXT,
@@ -32,6 +31,7 @@ import {
 } from './insert-batch.js'
 import type { NewItem } from './new-item.js'
 import { QueueRoom } from './queue-room.js'
+import { getRevisionFloor } from './revision-floor.js'
 
 const RETRY_MS = 50
 
@@ -171,15 +171,18 @@ export class BoundedProducer {
 
   /** Enqueues the items of the calls. Returns false if other producers may have taken the room. */
   async #send(calls: readonly Call[]): Promise<boolean> {
-    const hint = await getHint(this.#target, countMarkers(calls.flatMap(({ items }) => items)))
+    const floor = await getRevisionFloor(
+      this.#target,
+      countMarkers(calls.flatMap(({ items }) => items)),
+    )
     const batch = calls.filter(({ state }) => state === 'waiting')
     if (batch.length === 0) return true
     const [items, room] = [batch.flatMap((call) => call.items), this.#room]
-    const insert = new InsertBatch(this.#target, items, hint)
+    const insert = new InsertBatch(this.#target, items, floor)
     const extras = {
       conditions: room.guard(items.length),
-      success: room.createWriteOps(hint.lease),
-      failure: room.createCountOps(hint.lease),
+      success: room.createWriteOps(floor.lease),
+      failure: room.createCountOps(floor.lease),
     }
     const sequence = this.#lastSequence
     const { result, enqueued } = await this.#commitUntilSettled(batch, insert, extras)

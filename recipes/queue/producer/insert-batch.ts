@@ -20,16 +20,16 @@ import type { LeasePool } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { markBacklog } from '../../core/no-room.js'
 import { waitForAbort } from '../../core/retry/abort.js'
+import { createLegacyPutOps, LegacyKeys } from '../legacy/layout.js'
+import { ProducerRoute, suitsLegacyConsumer } from '../legacy/producer-route.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createAddOps, createGroupArrivals } from '../store/moves.js'
 import { createOutcomeDeletions } from '../store/outcomes.js'
 import { createPosition, createStem, findStem } from '../store/positions.js'
 import { createNonce } from '../store/records.js'
 import { getCount, getFirstKeyValue, getNested, hasSucceeded } from '../store/responses.js'
-import { ProducerRoute, suitsReleasedConsumer } from '../upgrade/producer-route.js'
-import { createReleasedPutOps, ReleasedKeys } from '../upgrade/released-keys.js'
-import { type Hint, noteEnqueue } from './hints.js'
 import type { NewItem } from './new-item.js'
+import { noteEnqueue, type RevisionFloor } from './revision-floor.js'
 /**
  * Upper bound on the items in one transaction. Producers of all versions keep to it, and
  * queue-room.ts relies on that.
@@ -97,17 +97,17 @@ export class InsertBatch {
   isInDoubt = false
   readonly #target: InsertTarget
   readonly #items: readonly NewItem[]
-  readonly #hint: Hint
+  readonly #floor: RevisionFloor
   readonly #nonce: string
   readonly #receipt: string
   readonly #positions: readonly string[]
 
-  constructor(target: InsertTarget, items: readonly NewItem[], hint: Hint) {
+  constructor(target: InsertTarget, items: readonly NewItem[], floor: RevisionFloor) {
     this.#target = target
     this.#items = items
-    this.#hint = hint
+    this.#floor = floor
     this.#nonce = createNonce(target.client)
-    const stem = createStem(hint.revision, this.#nonce)
+    const stem = createStem(floor.revision, this.#nonce)
     this.#receipt = target.keys.receipt(stem, 'batch')
     this.#positions = items.map(({ record }, place) => createPosition(record.priority, stem, place))
   }
@@ -120,17 +120,17 @@ export class InsertBatch {
     const { signal } = extras
     for (;;) {
       const route = new ProducerRoute(client, keys)
-      if (route.released)
-        await Promise.race([route.released, ...(signal ? [waitForAbort(signal)] : [])])
+      if (route.legacy)
+        await Promise.race([route.legacy, ...(signal ? [waitForAbort(signal)] : [])])
       const result = await this.#createTxn(route, extras)
         .commit({ signal })
         .catch((error: unknown) => {
           this.isInDoubt ||= isOutcomeUnknown(error)
           throw error
         })
-      noteEnqueue(this.#target, this.#hint, result.revision)
+      noteEnqueue(this.#target, this.#floor, result.revision)
       const responses = [...result.responses]
-      const isRedirected = (route.released || !result.succeeded) && route.update(responses.shift())
+      const isRedirected = (route.legacy || !result.succeeded) && route.update(responses.shift())
       if (result.succeeded || getCount(responses.shift()) > 0)
         return {
           result,
@@ -144,10 +144,10 @@ export class InsertBatch {
     route: ProducerRoute,
     { conditions = [], success = [], failure = [] }: InsertExtras,
   ): Txn {
-    const [{ client, keys }, { lease }, items] = [this.#target, this.#hint, this.#items]
-    const txn = markBacklog(client.txn(), route.released ? keys.all('value').prefix : keys.backlog)
+    const [{ client, keys }, { lease }, items] = [this.#target, this.#floor, this.#items]
+    const txn = markBacklog(client.txn(), route.legacy ? keys.all('value').prefix : keys.backlog)
       .if(compare(this.#receipt).missing(), ...route.conditions, ...conditions)
-      .then(...(route.released ? [route.probe] : []))
+      .then(...(route.legacy ? [route.probe] : []))
       .then(...items.map((item, place) => this.#createInsertOp(item, place, route)))
       .then(
         ...createGroupArrivals(
@@ -176,17 +176,17 @@ export class InsertBatch {
     const { id = position, large, isRemembered } = item
     const record = { ...item.record, place }
     const ops =
-      route.released && suitsReleasedConsumer(record)
-        ? createReleasedPutOps(keys, id, record)
+      route.legacy && suitsLegacyConsumer(record)
+        ? createLegacyPutOps(keys, id, record)
         : createAddOps(keys, { id, position }, record)
     if (large !== undefined) ops.push(op.put(keys.in('value', id), large))
     if (item.id === undefined) return ops.length === 1 ? ops[0]! : op.txn({ success: ops })
     const marker = isRemembered ? keys.in('seen', id) : keys.receipt(id, this.#nonce)
     ops.push(
-      op.put(marker, this.#nonce, { lease: this.#hint.lease }),
+      op.put(marker, this.#nonce, { lease: this.#floor.lease }),
       ...createOutcomeDeletions(keys, id),
     )
-    const used = [marker, keys.in('at', id), keys.in('dead', id), new ReleasedKeys(keys).item(id)]
+    const used = [marker, keys.in('at', id), keys.in('dead', id), new LegacyKeys(keys).item(id)]
     const unless = (all: readonly string[]) =>
       op.txn({ compare: all.map((key) => compare(key).missing()), success: ops })
     const stem = findStem(id)

@@ -14,7 +14,6 @@ import { isNoRoom } from '../../core/no-room.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { createDoubtError } from '../store/guarded.js'
-import { getHint } from './hints.js'
 import {
   countMarkers,
   DOUBT_TEXT,
@@ -25,6 +24,7 @@ import {
   takeFittingCalls,
 } from './insert-batch.js'
 import type { NewItem } from './new-item.js'
+import { getRevisionFloor } from './revision-floor.js'
 import { SendSlot } from './send-limit.js'
 
 const RETRY_MS = 50
@@ -130,11 +130,11 @@ class InsertTxn {
       const items = this.#calls.flatMap((call) => call.items)
       const prepare = async () => {
         await slot.waiting
-        return getHint(this.#target, countMarkers(items))
+        return getRevisionFloor(this.#target, countMarkers(items))
       }
-      const hint = await Promise.race([prepare(), waitForAbort(signal)])
-      if (!hint) throw signal.reason
-      this.#batch = new InsertBatch(this.#target, items, hint)
+      const floor = await Promise.race([prepare(), waitForAbort(signal)])
+      if (!floor) throw signal.reason
+      this.#batch = new InsertBatch(this.#target, items, floor)
     }
     const { enqueued } = await this.#batch.commit({ signal })
     for (const call of this.#calls) call.resolve(enqueued!.splice(0, call.items.length))

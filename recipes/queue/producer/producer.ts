@@ -2,9 +2,9 @@
 
 import { applyJitter, sleep } from '../../../client/internal.js'
 import { isNoRoom } from '../../core/no-room.js'
+import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { runOperation } from '../../core/waiting/operation.js'
 import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
-import { runInTurn } from '../../core/waiting/turn.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
 import { BoundedProducer } from './bounded-producer.js'
@@ -91,7 +91,7 @@ export class Producer {
     })
   }
 
-  /** Waits for room in the store. Calls take turns, so that only the first sends requests. */
+  /** Waits for room in the store. Calls wait in order, so that only the first sends requests. */
   #sendWhenRoom(batch: readonly NewItem[], waiting: WaitContext): Promise<Enqueued[]> {
     const { client, keys } = this.#target
     const retry = async () => {
@@ -107,7 +107,7 @@ export class Producer {
       }
     }
     this.#waitingCalls++
-    return runInTurn(waiting, keys.one('tail'), retry).finally(() => this.#waitingCalls--)
+    return withKeyedLock(waiting, keys.one('tail'), retry).finally(() => this.#waitingCalls--)
   }
 
   #send(batch: readonly NewItem[], waiting: WaitContext, waitsForRoom: boolean) {

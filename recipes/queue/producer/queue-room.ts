@@ -17,8 +17,8 @@ import {
   op,
   type TxnResult,
 } from '../../../client/index.js'
+import { createLengthOps } from '../lookup/locate.js'
 import type { QueueKeys } from '../store/keys.js'
-import { createLengthOps } from '../store/locate.js'
 import { getFirstKeyValue, getNested, sumCounts } from '../store/responses.js'
 import { ITEMS_PER_TXN } from './insert-batch.js'
 

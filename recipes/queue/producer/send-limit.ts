@@ -1,6 +1,6 @@
 /**
- * Bounds the items that a client has in flight to one queue. They share a hint, and a dispatcher must
- * read all items with the same hint before it can sort them; see positions.ts.
+ * Bounds the items that a client has in flight to one queue. They share a revision floor, and a
+ * dispatcher must read all items with the same floor before it can sort them; see positions.ts.
  */
 
 import { ClientMap } from '../../core/client-map.js'

@@ -13,7 +13,7 @@ import { parseRecord } from './records.js'
  * Limits for all consumers of a queue together. Items wait for them unclaimed.
  *
  * With `concurrency` or `rate`, consumers do not prefetch. With `groupConcurrency`, the items of a
- * group get their turns in order.
+ * group become ready in order.
  */
 export interface QueueLimits {
   /** Upper bound on the claimed items, at least 1. Default: no limit. */

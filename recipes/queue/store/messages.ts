@@ -17,8 +17,9 @@ export interface WorkerReport {
   readonly prefetch?: number | undefined
   /** Number of further items that it expects to claim within a few round trips. */
   readonly ahead?: number | undefined
-  /** In this term, it has claimed the offered items up to the number `used`, or found them changed. */
+  /** Identifies the dispatcher to whose offers `used` refers; see {@link Offer.term}. */
   readonly term?: number | undefined
+  /** It has claimed the offered items up to this number, or found them changed. */
   readonly used?: number | undefined
   /** Number of attempts that have succeeded and failed since it joined. */
   readonly acked?: number | undefined
@@ -33,9 +34,9 @@ export function parseWorkerReport(kv: KeyValue | undefined): WorkerReport | unde
 
 /** More items for a worker. All offers to it end when their key is deleted. */
 export interface Offer {
-  /** Revision at which the dispatcher took its role. */
+  /** Revision at which the dispatcher was elected. Unrelated to Raft's terms. */
   readonly term: number
-  /** Number of the first item. Each term numbers the items for each worker from 1. */
+  /** Number of the first item. Each dispatcher numbers the items for each worker from 1. */
   readonly first: number
   /** Mod revision of the limits that the dispatcher has applied. */
   readonly limitsRevision: number

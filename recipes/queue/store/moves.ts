@@ -9,7 +9,7 @@
  */
 
 import { compare, type Op, op } from '../../../client/index.js'
-import { createValueDeletion } from '../upgrade/released-keys.js'
+import { createValueDeletion } from '../legacy/layout.js'
 import { hasInlineValue, readInlineValue } from './item-value.js'
 import type { QueueKeys } from './keys.js'
 import { formatPriority, hashName, PRIORITY_DIGITS, toHex } from './positions.js'

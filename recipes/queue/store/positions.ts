@@ -1,9 +1,9 @@
 /**
  * Positions make the order of keys close to the order of delivery, without a counter or a clock.
  *
- * A position is `<priority><hint><nonce><place>` in hex. The hint is a revision that the writer had
+ * A position is `<priority><floor><nonce><place>` in hex. The floor is a revision that the writer had
  * seen, so it is below the revision of the item. Whoever has read the keys of a priority up to the
- * hint H therefore knows all of its items up to the revision H, and can sort them exactly.
+ * floor H therefore knows all of its items up to the revision H, and can sort them exactly.
  *
  * A generated id is the first position of its item.
  */
@@ -30,8 +30,8 @@ export function formatPriority(priority: number): string {
 }
 
 /** Returns the part that the positions of one transaction share. */
-export function createStem(hint: number, nonce: string): string {
-  return toHex(hint) + nonce.slice(0, NONCE_DIGITS)
+export function createStem(floor: number, nonce: string): string {
+  return toHex(floor) + nonce.slice(0, NONCE_DIGITS)
 }
 
 /** @param place order within the transaction, below 256. */

@@ -7,11 +7,11 @@ import { type ItemRecord, parseItemRecord } from './records.js'
 /** One version of an item. */
 export interface StoredItem {
   readonly key: string
-  /** `released`: in the keys of earlier versions; see ../upgrade. */
-  readonly folder: ItemFolder | 'released'
+  /** `legacy`: in the keys of versions 0.1 and 0.2; see ../legacy/legacy-queue.ts. */
+  readonly folder: ItemFolder | 'legacy'
   readonly id: string
   readonly position: string
-  /** When the item was enqueued, or got its group's turn. Moves keep it. */
+  /** When the item was enqueued, or activated in its group. Moves keep it. */
   readonly revision: number
   readonly createRevision: number
   readonly modRevision: number

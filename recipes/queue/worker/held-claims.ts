@@ -12,11 +12,11 @@ import { BackOff } from '../../core/retry/back-off.js'
 import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import { delayRevocation } from '../../core/session/abandoned-leases.js'
 import type { Session } from '../../core/session/session.js'
+import { createRewriteOps } from '../lookup/changes.js'
+import { locateItems } from '../lookup/locate.js'
 import { type PlannedAttempt, toUncountedRecord } from '../store/attempts.js'
-import { createRewriteOps } from '../store/changes.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import type { QueueKeys } from '../store/keys.js'
-import { locateItems } from '../store/locate.js'
 import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
 import { isUnchanged } from '../store/stored-item.js'
@@ -157,7 +157,7 @@ export class HeldClaims {
     const write = async (): Promise<void> => {
       const found = (await locateItems(client, keys, [id], {}))[0]!
       const { item } = found
-      if (item === undefined || item.folder === 'released') return
+      if (item === undefined || item.folder === 'legacy') return
       const { worker, lastClaim } = item.record
       const isCounted =
         lastClaim !== undefined && lastClaim.nonce === attempt.record.lastClaim?.nonce

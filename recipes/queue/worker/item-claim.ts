@@ -57,9 +57,9 @@ import {
 } from '../store/records.js'
 import { getFirstKeyValue, hasSucceeded } from '../store/responses.js'
 import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
+import type { Ack } from './claim-batch.js'
 import type { Membership } from './membership.js'
 import { ProgressWriter } from './progress-writer.js'
-import type { Ack } from './step-plan.js'
 
 /** Upper bound on the value in the record of a finished item, in bytes. */
 const KEPT_VALUE_BYTES_MAX = 16 * 1024
@@ -76,7 +76,7 @@ export interface Settler {
   readonly membership: Membership
   readonly keep: KeepOptions | undefined
   readonly counts: { acked: number; failed: number }
-  /** Acknowledges an item with the next step. */
+  /** Acknowledges an item with the next batch. */
   ack(ack: Omit<Ack, 'resolve'>): Promise<GuardedOutcome>
 }
 
@@ -203,7 +203,7 @@ export class ItemClaim {
     this.#checkHeld()
   }
 
-  /** Removes the item from the queue. @param consumer gets its next item in the same step. */
+  /** Removes the item from the queue. @param consumer gets its next item in the same batch. */
   ack(result: unknown, also: readonly Op[] = [], consumer?: object): Promise<void> {
     let encoded: JsonValue | undefined
     const getResult = () => (encoded ??= this.#encode(result, 'result'))

@@ -1,6 +1,6 @@
 /**
  * The worker of one `Queue` object: joins the queue while items are wanted (membership.ts), claims
- * them (steps.ts), and hands them to consumers and callers (demand.ts).
+ * them (claim-batcher.ts), and hands them to consumers and callers (demand.ts).
  *
  * When its session or its key is lost, its items are lost too, and it joins again.
  */
@@ -23,6 +23,7 @@ import type { Session } from '../../core/session/session.js'
 import { SessionSource } from '../../core/session/source.js'
 import type { WaitOptions } from '../../core/waiting/wait-context.js'
 import { createClosedError } from '../errors.js'
+import { handOverItems } from '../legacy/producer-route.js'
 import { type DeadLetter, toDeadLetter } from '../manage/dead-letters.js'
 import { measureQueue } from '../manage/queue-telemetry.js'
 import { describeExhaustion } from '../store/attempts.js'
@@ -30,14 +31,13 @@ import { type Decoder, decodeItemValue, tryDecodeItemValue } from '../store/item
 import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import { toStoredItem } from '../store/stored-item.js'
-import { handOverItems } from '../upgrade/producer-route.js'
+import { type BatcherHost, ClaimBatcher, type PlannedClaim } from './claim-batcher.js'
 import { type ClaimingConsumer, type Delivery, Demand } from './demand.js'
 import { HeldClaims } from './held-claims.js'
 import { QueueItem } from './item.js'
 import { ItemClaim } from './item-claim.js'
 import { Membership } from './membership.js'
 import type { RetryRule } from './retry-rule.js'
-import { type PlannedClaim, type StepHost, Steps } from './steps.js'
 
 /** Bounds on the delay before a rejected request is retried, in milliseconds. */
 export const REJECTION_BACKOFF = { minMs: 200, maxMs: 10_000 }
@@ -64,7 +64,7 @@ export class ItemClaimer<T> {
   readonly #claims: HeldClaims
   readonly #codecReporter: FailureReporter
   readonly #controller = new AbortController()
-  #steps: Steps<T> | undefined
+  #batcher: ClaimBatcher<T> | undefined
   #isJoining = false
   #rejectionCount = 0
   /** Ends the delay after a rejection. */
@@ -78,7 +78,7 @@ export class ItemClaimer<T> {
     this.sessions =
       sessions instanceof SessionSource ? sessions : new SessionSource(client, sessions)
     this.demand = new Demand(client, keys.name, () => {
-      if (!this.#steps?.membership.isReady) return undefined
+      if (!this.#batcher?.membership.isReady) return undefined
       return this.isPaused ? 'the queue is paused' : 'no item is ready'
     })
     this.#claims = new HeldClaims(client, keys, rule, {
@@ -95,7 +95,7 @@ export class ItemClaimer<T> {
 
   /** Whether the queue is paused, as far as this process knows. */
   get isPaused(): boolean {
-    return this.#steps?.membership.isPaused ?? false
+    return this.#batcher?.membership.isPaused ?? false
   }
 
   /**
@@ -113,9 +113,9 @@ export class ItemClaimer<T> {
 
   /** Called whenever the demand, the claims or the offers have changed. */
   update(): void {
-    if (this.#steps?.membership.alive) {
-      this.#trackDepth(this.#steps.membership)
-      this.#steps.schedule()
+    if (this.#batcher?.membership.alive) {
+      this.#trackDepth(this.#batcher.membership)
+      this.#batcher.schedule()
     } else if (!this.#isJoining && !this.#controller.signal.aborted && this.demand.count() > 0)
       void runInCleanContext(() => this.#join())
   }
@@ -144,12 +144,12 @@ export class ItemClaimer<T> {
 
   /** Waits until unwanted items are back in the queue, and leaves it if idle. Never rejects. */
   async finish(): Promise<void> {
-    await this.#steps?.running
+    await this.#batcher?.running
     await this.#claims.waitForWrites()
     const { demand } = this
     if (this.#claims.size + demand.count() + demand.getSize().concurrency > 0) return
-    const membership = this.#steps?.membership
-    const handsOver = membership?.dispatcher?.hasReleasedConsumers
+    const membership = this.#batcher?.membership
+    const handsOver = membership?.dispatcher?.hasLegacyConsumers
     await membership?.leave()
     if (handsOver) await handOverItems(this.#client, this.#keys)
   }
@@ -164,7 +164,7 @@ export class ItemClaimer<T> {
     this.#backOffController?.abort()
     const returning = this.#claims.close().then(() => this.finish())
     const isReturned = await waitWithCloseTimeout(this.#client, returning)
-    const leaving = Promise.resolve(this.#steps?.membership.leave())
+    const leaving = Promise.resolve(this.#batcher?.membership.leave())
     const closing =
       this.sessions === this.#options.sessions
         ? waitWithCloseTimeout(this.#client, leaving)
@@ -181,9 +181,9 @@ export class ItemClaimer<T> {
     try {
       const session = await this.sessions.get({ signal })
       if (!signal.aborted && this.demand.count() > 0) {
-        const formerId = this.#steps?.membership.id
-        this.#steps = this.#createSteps(session)
-        membership = this.#steps.membership
+        const formerId = this.#batcher?.membership.id
+        this.#batcher = this.#createBatcher(session)
+        membership = this.#batcher.membership
         await membership.join(formerId)
       }
     } catch (error) {
@@ -196,12 +196,12 @@ export class ItemClaimer<T> {
     this.update()
   }
 
-  #createSteps(session: Session): Steps<T> {
+  #createBatcher(session: Session): ClaimBatcher<T> {
     const [{ demand }, { rule, keep }, claims] = [this, this.#options, this.#claims]
     const membership: Membership = new Membership(session, this.#keys, {
       onChange: () => {
         if (membership.isPaused) for (const consumer of demand.consumers) consumer.onPaused()
-        steps.schedule()
+        batcher.schedule()
       },
       onCancelled: (id) => {
         for (const claim of id === undefined ? claims.list() : [claims.get(id)])
@@ -212,14 +212,14 @@ export class ItemClaimer<T> {
         this.#client.clock.soon(() => this.update())
       },
       onFailure: (error) => demand.fail(error, REJECTION_BACKOFF.minMs),
-      getRoom: () => steps.getRoom(),
+      getRoom: () => batcher.getRoom(),
       getBackoffMs: (record) => rule.getDelayMs(record),
     })
-    const onClaimed: StepHost<T>['onClaimed'] = (planned, values, token) => {
+    const onClaimed: BatcherHost<T>['onClaimed'] = (planned, values, token) => {
       this.#rejectionCount = 0
       const requested: Delivery<T>[] = []
       for (const [i, one] of planned.entries()) {
-        const delivery = this.#accept(steps, one, values[i], token)
+        const delivery = this.#accept(batcher, one, values[i], token)
         if (delivery && one.consumer) one.consumer.deliver(delivery)
         else if (delivery) requested.push(delivery)
       }
@@ -232,8 +232,8 @@ export class ItemClaimer<T> {
       onClaimed,
       backOff: (error: unknown) => this.#backOff(error),
     }
-    const steps: Steps<T> = new Steps(membership, host, keep)
-    return steps
+    const batcher: ClaimBatcher<T> = new ClaimBatcher(membership, host, keep)
+    return batcher
   }
 
   #trackDepth({ signal }: Membership): void {
@@ -256,17 +256,17 @@ export class ItemClaimer<T> {
 
   /** Creates the item for a caller. Settles it instead if it must not run, or has no valid value. */
   #accept(
-    steps: Steps<T>,
+    batcher: ClaimBatcher<T>,
     { item, attempt, consumer }: PlannedClaim<T>,
     value: Uint8Array | undefined,
     token: number,
   ): Delivery<T> | undefined {
     const [{ id, record }, { codec, rule }, claims] = [item, this.#options, this.#claims]
-    if (!steps.membership.alive || this.#controller.signal.aborted)
-      return void claims.abandon(steps.membership, id, attempt)
+    if (!batcher.membership.alive || this.#controller.signal.aborted)
+      return void claims.abandon(batcher.membership, id, attempt)
     const key = this.#keys.in('v2/held', id)
     const held = toStoredItem(this.#keys, key, attempt.record, token, token)
-    const claim: ItemClaim = new ItemClaim(steps, held, attempt.preparation, value, {
+    const claim: ItemClaim = new ItemClaim(batcher, held, attempt.preparation, value, {
       onEnd: (isInterrupted) => {
         claims.remove(claim, isInterrupted)
         this.update()
@@ -283,7 +283,7 @@ export class ItemClaimer<T> {
       return void claims.settleInBackground(claim, () => claim.moveToDeadLetters(failure))
     }
     // The watch may have reported a cancellation before this response arrived.
-    if (steps.membership.cancelledRevision > token) void claim.checkCancelled()
+    if (batcher.membership.cancelledRevision > token) void claim.checkCancelled()
     try {
       const decoded = decodeItemValue(codec, value, key)
       if (types.isPromise(decoded))

@@ -22,14 +22,14 @@ import type { WaitContext } from '../waiting/wait-context.js'
 import { EXACT, GRACE_MS, Line, type TurnRequest } from './line.js'
 
 /** What a transaction must contain to take part in the turns. */
-export interface TurnParts {
+export interface FairnessParts {
   /** None, or that the line is empty, and for a relative change also that it has only such changes. */
   readonly conditions: readonly Compare[]
   readonly writes: readonly Op[]
 }
 
 /** For a transaction that does not take part. */
-export const NO_PARTS: TurnParts = { conditions: [], writes: [] }
+export const NO_PARTS: FairnessParts = { conditions: [], writes: [] }
 
 /** How long a write or a conflict counts as recent, in milliseconds. */
 const RECENT_MS = 10_000
@@ -39,12 +39,12 @@ const LOOK_INTERVAL_MS = 250
 const DENIED_MS = 600_000
 const NEVER = Number.NEGATIVE_INFINITY
 
-const instances = new ClientMap<Turns>(1_000)
+const instances = new ClientMap<FairAccess>(1_000)
 const deniedAtMs = new ClientMap<number>(10_000)
 const warnedClients = new WeakSet<Keyspace>()
 
-/** The turns of one client at one value. All of its callers that are waiting share the next turn. */
-export class Turns {
+/** One client's access to a contended value. All of its waiting callers share the next turn. */
+export class FairAccess {
   readonly #client: Keyspace
   readonly #root: string
   readonly #getPrefix: () => string
@@ -68,11 +68,16 @@ export class Turns {
    * @param root prefix of the keys, for which the user needs permission.
    * @param name tells several lines under the root apart. `toSegment` turns it into part of a key.
    */
-  static of(client: Keyspace, root: string, name = '', toSegment = (_name: string) => ''): Turns {
+  static of(
+    client: Keyspace,
+    root: string,
+    name = '',
+    toSegment = (_name: string) => '',
+  ): FairAccess {
     const id = root + name
     return (
       instances.get(client, id) ??
-      instances.set(client, id, new Turns(client, root, () => root + toSegment(name)))
+      instances.set(client, id, new FairAccess(client, root, () => root + toSegment(name)))
     )
   }
 
@@ -108,7 +113,7 @@ export class Turns {
   async commit<Result extends { readonly succeeded: boolean }>(
     caller: WaitContext,
     { looks, isRelative }: { readonly looks: boolean; readonly isRelative?: boolean },
-    send: (parts: TurnParts) => Promise<Result>,
+    send: (parts: FairnessParts) => Promise<Result>,
   ): Promise<Result> {
     const starts = !looks || this.isHeldBy(caller) ? [] : isRelative ? ['', EXACT] : ['']
     const conditions = starts.map((start) =>

@@ -7,10 +7,10 @@ import type { ItemRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
 import type { OfferedItem } from './offer-list.js'
 
-/** Upper bound on the values and results in one step, in bytes. One item may exceed it. */
+/** Upper bound on the values and results in one batch, in bytes. One item may exceed it. */
 const BYTES_MAX = 1024 * 1024
 
-/** An acknowledgement that waits for a step. */
+/** An acknowledgement that waits for a batch. */
 export interface Ack {
   readonly item: StoredItem
   readonly ops: readonly Op[]
@@ -23,8 +23,8 @@ export interface Ack {
   resolve(outcome: GuardedOutcome): void
 }
 
-/** The contents of one step. */
-export class StepPlan {
+/** The contents of one batch. */
+export class ClaimBatch {
   readonly acks: Ack[] = []
   /** The first offered items, and those of them that are to be claimed. */
   readonly used: OfferedItem[] = []

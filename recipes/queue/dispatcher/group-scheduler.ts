@@ -1,12 +1,14 @@
 /**
- * Gives groups their turns: moves the first waiting item of a group to the end of `turn/`.
+ * Activates the next item of each group that has room: moves it from `group/` to the end of `turn/`,
+ * where it can be claimed. That is one more move for each item, but the dispatcher never has to
+ * read past the backlog of a busy group.
  *
  * Invariants, which hold however many dispatchers run:
  *
  * - An item has a key under `active/` from this move until it ends, so also through its retries.
  * - A move takes the oldest items of a group, no more than the group had room for when they were
  *   read. A competing move takes the same first item, so one of the two fails.
- * - Whatever may give a group a turn puts its key under `status/group/`. That key is deleted only
+ * - Whatever may let a group advance puts its key under `status/group/`. That key is deleted only
  *   if it is unchanged since the group was read.
  */
 
@@ -25,11 +27,11 @@ import {
   hasSucceeded,
 } from '../store/responses.js'
 import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
-import type { Task, Term } from './term.js'
+import type { DispatcherContext, Task } from './context.js'
 
 const GROUPS_PER_TXN = 64
 /** Upper bound on the items that one move takes from a group. */
-const TURNS_MAX = 8
+const ACTIVATIONS_MAX = 8
 /** Upper bound on the remembered groups. Others are found by listing `status/group/`. */
 const GROUPS_MAX = 2_000
 const PAGE_KEYS = 500
@@ -38,8 +40,8 @@ const SPAN = 256
 const LONG_GROUP_ITEMS = 2_000
 
 /** Serves the groups that have changed. */
-export class GroupTurns {
-  readonly #term: Term
+export class GroupScheduler {
+  readonly #context: DispatcherContext
   readonly #task: Task
   /** Hashes of groups, from the watch and from the list. */
   readonly #changed = new Set<string>()
@@ -47,15 +49,15 @@ export class GroupTurns {
   /** Where the list continues, and whether it must then start again. */
   #listAfter: string | undefined
   #needsList = true
-  /** For long groups, the revision of the last item that got a turn. */
+  /** For long groups, the revision of the last item that was activated. */
   readonly #longGroups = new Map<string, number>()
 
-  constructor(term: Term) {
-    this.#term = term
-    this.#task = term.createTask(() => this.#serve())
+  constructor(context: DispatcherContext) {
+    this.#context = context
+    this.#task = context.createTask(() => this.#serve())
   }
 
-  /** Serves these groups, and at first all that had changed before the term. */
+  /** Serves these groups, and at first all that had changed before the election. */
   request(hashes: readonly string[]): void {
     for (const hash of hashes) this.#add(hash)
     this.#task.request()
@@ -67,10 +69,10 @@ export class GroupTurns {
   }
 
   async #list(): Promise<void> {
-    const { client, keys } = this.#term
+    const { client, keys } = this.#context
     if (this.#listAfter === undefined) this.#needsList = false
     const range = toRangeAfter(keys.all('status/group'), this.#listAfter)
-    const { kvs, more } = await this.#term.retry(() =>
+    const { kvs, more } = await this.#context.retry(() =>
       client.kv.getAll(range, { limit: PAGE_KEYS }),
     )
     this.#listed = kvs.map(({ keyString }) => getEnding(keyString))
@@ -88,36 +90,38 @@ export class GroupTurns {
       batch.add(hash)
     }
     if (batch.size === 0) return this.#needsList ? 0 : undefined
-    const term = this.#term
+    const context = this.#context
     const {
       limits: { groupConcurrency = 1 },
       hasLimits,
-    } = term
+    } = context
     const hashes = [...batch]
-    const reads = await term.commit(hashes.map((hash) => this.#createRead(hash, groupConcurrency)))
+    const reads = await context.commit(
+      hashes.map((hash) => this.#createRead(hash, groupConcurrency)),
+    )
     const plans = await Promise.all(
       reads.map((read, i) => this.#plan(hashes[i]!, read, groupConcurrency)),
     )
-    const turns = plans.flatMap((plan) => plan ?? [])
-    // Groups that get their turns together are served in the order of their items.
-    const order = turns.flatMap(({ items }) => items).sort(compareAges)
-    const toOp = ({ items, last }: (typeof turns)[number]) =>
+    const activations = plans.flatMap((plan) => plan ?? [])
+    // Groups that advance together are served in the order of their items.
+    const order = activations.flatMap(({ items }) => items).sort(compareAges)
+    const toOp = ({ items, last }: (typeof activations)[number]) =>
       op.txn({
         compare: [hasLimits, ...items.map(isUnchanged)],
         success: [
           ...items.flatMap((item) =>
-            this.#createTurnOps(item, reads[0]!.revision, order.indexOf(item)),
+            this.#createActivationOps(item, reads[0]!.revision, order.indexOf(item)),
           ),
           last,
         ],
       })
-    for (const [i, { result }] of (await term.commit(turns.map(toOp))).entries())
-      if (!hasSucceeded(result)) this.#add(turns[i]!.hash)
+    for (const [i, { result }] of (await context.commit(activations.map(toOp))).entries())
+      if (!hasSucceeded(result)) this.#add(activations[i]!.hash)
     return 0
   }
 
   #createRead(hash: string, concurrency: number): Op {
-    const { keys } = this.#term
+    const { keys } = this.#context
     const prefix = keys.in('v2/group', `${hash}/`)
     const last = this.#longGroups.get(hash)
     const range =
@@ -126,18 +130,18 @@ export class GroupTurns {
       success: [
         op.get(keys.in('status/group', hash)),
         op.get({ prefix: keys.in('active', `${hash}/`) }, { countOnly: true }),
-        op.get(range, { limit: Math.min(concurrency, TURNS_MAX) }),
+        op.get(range, { limit: Math.min(concurrency, ACTIVATIONS_MAX) }),
       ],
     })
   }
 
-  /** Returns the items that get a turn, and the operation that completes the group's transaction. */
+  /** Returns the items to activate, and the operation that completes the group's transaction. */
   async #plan(
     hash: string,
     { result, revision }: { result: OpResult; revision: number },
     concurrency: number,
   ) {
-    const { keys } = this.#term
+    const { keys } = this.#context
     const [status, active, page] = getNested(result)
     const changed = getFirstKeyValue(status)
     if (changed === undefined) return undefined
@@ -160,7 +164,7 @@ export class GroupTurns {
         this.#longGroups.set(hash, items.at(-1)!.revision)
     }
     items = items.sort(compareAges).slice(0, room)
-    if (items.length === TURNS_MAX && Math.min(room, count) > TURNS_MAX)
+    if (items.length === ACTIVATIONS_MAX && Math.min(room, count) > ACTIVATIONS_MAX)
       return { hash, items, last: op.put(changed.key, '') }
     const served = [changed.key, ...(items.length === count ? [keys.in('waiting', hash)] : [])]
     const last = op.txn({
@@ -172,28 +176,28 @@ export class GroupTurns {
 
   /** Replaces the first items by key with as many of the oldest; see positions.ts. */
   async #findOldest(hash: string, first: StoredItem[], revision: number): Promise<StoredItem[]> {
-    const { client, keys } = this.#term
+    const { client, keys } = this.#context
     const prefix = keys.in('v2/group', `${hash}/`)
     let from = `${first.at(-1)!.key}\0`
     let oldest = first.toSorted(compareAges)
     for (let span = SPAN; ; span *= 4) {
-      const hint = Number.parseInt(from.slice(prefix.length, prefix.length + NUMBER_DIGITS), 16)
+      const floor = Number.parseInt(from.slice(prefix.length, prefix.length + NUMBER_DIGITS), 16)
       const maxCreateRevision = oldest.at(-1)!.revision - 1
-      if (!(hint < maxCreateRevision)) return oldest
-      const range = { from, to: prefix + toHex(Math.min(maxCreateRevision, hint + span)) }
+      if (!(floor < maxCreateRevision)) return oldest
+      const range = { from, to: prefix + toHex(Math.min(maxCreateRevision, floor + span)) }
       const options = { revision, maxCreateRevision, limit: first.length }
-      const { kvs, more } = await this.#term.retry(() => client.kv.getAll(range, options))
+      const { kvs, more } = await this.#context.retry(() => client.kv.getAll(range, options))
       const older = kvs.flatMap((kv) => parseItem(keys, kv) ?? [])
       oldest = [...oldest, ...older].sort(compareAges).slice(0, first.length)
       from = more ? `${kvs.at(-1)!.keyString}\0` : range.to
     }
   }
 
-  #createTurnOps(item: StoredItem, hint: number, place: number): Op[] {
-    const { client, keys } = this.#term
+  #createActivationOps(item: StoredItem, floor: number, place: number): Op[] {
+    const { client, keys } = this.#context
     const { id } = item
     const record = { ...withRemainingDelay(client, item.record), place, revision: undefined }
-    const position = createPosition(record.priority, createStem(hint, hashName(id)), 0)
+    const position = createPosition(record.priority, createStem(floor, hashName(id)), 0)
     return [
       op.delete(item.key),
       op.put(getActiveKey(keys, record.group!, id), ''),

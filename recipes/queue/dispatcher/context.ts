@@ -1,4 +1,4 @@
-/** The time in which one worker is the dispatcher, and the requests and tasks that end with it. */
+/** What the parts of a dispatcher share: its limits, and the requests and tasks that end with it. */
 
 import { setMaxListeners } from 'node:events'
 import {
@@ -28,19 +28,19 @@ export interface Task {
   request(): void
 }
 
-/** One term of a dispatcher. A failure that a retry cannot resolve ends it. */
-export class Term {
+/** Lasts from an election until the role is lost, or a retry cannot resolve a failure. */
+export class DispatcherContext {
   readonly client: Keyspace
   readonly session: Session
   readonly keys: QueueKeys
-  /** The key `control/dispatcher`. Its mod revision identifies the term. */
+  /** The key `control/dispatcher`. Its mod revision identifies the election. */
   readonly role: KeyValue
-  /** Holds until another term begins. */
+  /** Holds until the next election. */
   readonly guard: Compare
   readonly signal: AbortSignal
   limits: QueueLimits = {}
   limitsRevision = 0
-  /** Hold while the term lasts and the limits are unchanged. */
+  /** Hold until the next election, while the limits are unchanged. */
   claimConditions: readonly Compare[] = []
   /** Called when more items may have become available. */
   onChange = () => {}
@@ -84,7 +84,7 @@ export class Term {
     this.#controller.abort(failure)
   }
 
-  /** Ends the term if the work fails. */
+  /** Stops the dispatcher if the work fails. */
   run(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.end(error))
   }

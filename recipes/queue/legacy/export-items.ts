@@ -1,4 +1,4 @@
-/** Moves items back into the released keys, in their order. It can be repeated after a failure. */
+/** Moves items back into the legacy keys, in their order. It can be repeated after a failure. */
 
 import {
   ConclaveError,
@@ -11,12 +11,12 @@ import {
 import { SortedList } from '../../core/sorted-list.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitOptions } from '../../core/waiting/wait-context.js'
-import { createGroupCleanUp } from '../store/changes.js'
+import { createGroupCleanUp } from '../lookup/changes.js'
+import { createLengthOps } from '../lookup/locate.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
 import { changeAll, toBatches } from '../store/key-batches.js'
 import { getEnding, type QueueKeys } from '../store/keys.js'
-import { createLengthOps } from '../store/locate.js'
 import { createDeleteOps, getActiveKey } from '../store/moves.js'
 import {
   type DeadRecord,
@@ -26,10 +26,10 @@ import {
 } from '../store/records.js'
 import { getCount } from '../store/responses.js'
 import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
-import { createReleasedPutOps, ReleasedKeys } from './released-keys.js'
+import { createLegacyPutOps, LegacyKeys } from './layout.js'
 
-/** Released consumers list their queue, and cannot start on many more items. */
-const RELEASED_ITEMS_MAX = 450_000
+/** Legacy consumers list their queue, and cannot start on many more items. */
+const LEGACY_ITEMS_MAX = 450_000
 const BATCH_ITEMS = 31
 
 /** Result of moving the items of a queue to the keys of version 0.2. */
@@ -62,12 +62,12 @@ export function exportItems(
       const text = `The queue '${keys.name}' has consumers of this version, which would take its items back. Stop them first.`
       throw new ConclaveError('failed-precondition', text)
     }
-    const [before = 0, released = 0] = (await commit(createLengthOps(keys))).map(getCount)
-    if (before > 0 && before + released > RELEASED_ITEMS_MAX) {
-      const text = `The queue '${keys.name}' has ${before + released} items; version 0.2 supports ${RELEASED_ITEMS_MAX}. Let consumers work off the rest first.`
+    const [before = 0, legacy = 0] = (await commit(createLengthOps(keys))).map(getCount)
+    if (before > 0 && before + legacy > LEGACY_ITEMS_MAX) {
+      const text = `The queue '${keys.name}' has ${before + legacy} items; version 0.2 supports ${LEGACY_ITEMS_MAX}. Let consumers work off the rest first.`
       throw new ConclaveError('too-many-keys', text)
     }
-    // An item that has its group's turn has a later revision than those behind it.
+    // The active item of a group has a later revision than those behind it.
     const isBehind = ({ folder }: StoredItem) => Number(folder === 'group')
     const items = new SortedList<StoredItem>(
       (a, b) => isBehind(a) - isBehind(b) || compareAges(a, b),
@@ -114,10 +114,10 @@ export function createExportOp(
     keys.in('at', id),
     ...(group === undefined ? [] : [getActiveKey(keys, group, id)]),
   ]
-  // If a released producer has written the id again, that item replaces this one.
+  // If a legacy producer has written the id again, that item replaces this one.
   const put = op.txn({
-    compare: [compare(new ReleasedKeys(keys).item(id)).missing()],
-    success: createReleasedPutOps(keys, id, { ...rest, place }),
+    compare: [compare(new LegacyKeys(keys).item(id)).missing()],
+    success: createLegacyPutOps(keys, id, { ...rest, place }),
   })
   return op.txn({
     compare: [isUnchanged(item)],
@@ -125,7 +125,7 @@ export function createExportOp(
   })
 }
 
-/** Makes a dead letter return to the released keys when it is requeued. */
+/** Makes a dead letter return to the legacy keys when it is requeued. */
 function createLetterOp(
   keys: QueueKeys,
   { keyString: key, modRevision }: KeyValue,

@@ -8,10 +8,10 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { hasCode } from '../../core/errors.js'
-import { parseReleasedItem, ReleasedKeys } from '../upgrade/released-keys.js'
-import type { Prefix, QueueKeys } from './keys.js'
-import { getFirstKeyValue, getNested } from './responses.js'
-import { parseItem, type StoredItem } from './stored-item.js'
+import { LegacyKeys, parseLegacyItem } from '../legacy/layout.js'
+import type { Prefix, QueueKeys } from '../store/keys.js'
+import { getFirstKeyValue, getNested } from '../store/responses.js'
+import { parseItem, type StoredItem } from '../store/stored-item.js'
 /** Everything that a queue has for one id, at one revision. */
 export interface Located {
   readonly id: string
@@ -34,12 +34,12 @@ export async function locateItems(
   options: RequestOptions,
   listMore: (id: string) => string[] = () => [],
 ): Promise<Located[]> {
-  const released = new ReleasedKeys(keys)
+  const legacy = new LegacyKeys(keys)
   const reads = ids.map((id) => {
     const own = (['v2/held', 'v2/ready', 'at', 'dead', 'seen'] as const).map((one) =>
       keys.in(one, id),
     )
-    const all = [...own, released.item(id), released.claim(id), ...listMore(id)]
+    const all = [...own, legacy.item(id), legacy.claim(id), ...listMore(id)]
     return op.txn({ success: all.map((key) => op.get(key)) })
   })
   for (;;) {
@@ -57,7 +57,7 @@ export async function locateItems(
         keys,
         held ?? (pointer ? await read(keys.name + pointer.text()) : ready),
       )
-      if (item?.id !== id) return { ...found, item: parseReleasedItem(old), holder: oldClaim }
+      if (item?.id !== id) return { ...found, item: parseLegacyItem(old), holder: oldClaim }
       const holder = held && (await read(keys.in('status/worker', `${item.record.worker}`)))
       return { ...found, item, holder }
     }
@@ -71,7 +71,7 @@ export async function locateItems(
 
 /** Returns the ranges that together have one key for each ready, delayed and claimed item. */
 export function listItemRanges(keys: QueueKeys): Prefix[] {
-  return [keys.all('v2'), new ReleasedKeys(keys).items]
+  return [keys.all('v2'), new LegacyKeys(keys).items]
 }
 
 /** Returns the operations whose counts add up to the length of a queue. */
@@ -81,7 +81,5 @@ export function createLengthOps(keys: QueueKeys): Op[] {
 
 /** Parses a key in one of those ranges. Returns undefined if it is in another format. */
 export function parseAnyItem(keys: QueueKeys, kv: KeyValue): StoredItem | undefined {
-  return kv.keyString.startsWith(keys.all('v2').prefix)
-    ? parseItem(keys, kv)
-    : parseReleasedItem(kv)
+  return kv.keyString.startsWith(keys.all('v2').prefix) ? parseItem(keys, kv) : parseLegacyItem(kv)
 }

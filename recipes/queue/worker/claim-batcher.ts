@@ -1,6 +1,6 @@
 /**
- * A worker's steps. One transaction acknowledges finished items, claims offered ones, and writes the
- * worker's report. A worker has one step in flight, which is applied whole or not at all.
+ * A worker's batches. One transaction acknowledges finished items, claims offered ones, and writes the
+ * worker's report. A worker has one batch in flight, which is applied whole or not at all.
  *
  * - A claim moves an item to `held/` if it is unchanged, so only one worker gets it. The revision
  *   of that move is the fencing token.
@@ -14,8 +14,7 @@ import { type Compare, compare, op } from '../../../client/index.js'
 import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { hasCode } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
-import { countEnqueues } from '../producer/hints.js'
+import { countEnqueues } from '../producer/revision-floor.js'
 import { type PlannedAttempt, planAttempt } from '../store/attempts.js'
 import { type GuardedOutcome, isTooLarge, limitToSession } from '../store/guarded.js'
 import { hasInlineValue, readInlineValue } from '../store/item-value.js'
@@ -26,13 +25,13 @@ import { encodeRecord } from '../store/records.js'
 import { hasSucceeded } from '../store/responses.js'
 import type { SequencedTxn } from '../store/sequenced-key.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
+import { type Ack, ClaimBatch } from './claim-batch.js'
 import type { Demand, Taker } from './demand.js'
 import type { HeldClaims } from './held-claims.js'
 import type { Settler } from './item-claim.js'
 import type { Membership } from './membership.js'
 import type { OfferedItem } from './offer-list.js'
 import type { RetryRule } from './retry-rule.js'
-import { type Ack, StepPlan } from './step-plan.js'
 
 /** Servers allow 128 operations by default, nested ones included. */
 const OPS_MAX = 122
@@ -42,15 +41,15 @@ const AHEAD_TRIPS = 16
 const AHEAD_MAX = 400
 const REFUSED_RETRY_MS = 20
 
-/** An item that a step claims. */
+/** An item that a batch claims. */
 export interface PlannedClaim<T> extends Taker<T> {
   /** The item before the claim. */
   readonly item: StoredItem
   readonly attempt: PlannedAttempt
 }
 
-/** What steps need from their claimer. */
-export interface StepHost<T> {
+/** What a batcher needs from its claimer. */
+export interface BatcherHost<T> {
   readonly demand: Demand<T>
   readonly rule: RetryRule
   readonly claims: HeldClaims
@@ -60,37 +59,37 @@ export interface StepHost<T> {
     values: readonly (Uint8Array | undefined)[],
     token: number,
   ): void
-  /** Reports a rejected step, and resolves when the next may be sent. */
+  /** Reports a rejected batch, and resolves when the next may be sent. */
   backOff(error: unknown): Promise<void>
 }
 
-/** Sends the steps of one membership. */
-export class Steps<T> implements Settler {
+/** Sends the batches of one membership. */
+export class ClaimBatcher<T> implements Settler {
   readonly membership: Membership
   readonly keep: KeepOptions | undefined
   readonly counts = { acked: 0, failed: 0 }
-  /** The step in flight. Never rejects. */
+  /** The batch in flight. Never rejects. */
   running: Promise<void> | undefined
-  readonly #host: StepHost<T>
+  readonly #host: BatcherHost<T>
   readonly #acks: Ack[] = []
   #report: Partial<WorkerReport> = {}
   #itemKeep: KeepOptions | undefined
   #opsMax = OPS_MAX
-  #stepMs = 0
+  #roundTripMs = 0
   #isScheduled = false
   #isBackingOff = false
-  /** While a step is planned: the number of items that it can claim. */
+  /** While a batch is planned: the number of items that it can claim. */
   #room: number | undefined
   #enqueueCount = 0
 
-  constructor(membership: Membership, host: StepHost<T>, keep: KeepOptions | undefined) {
+  constructor(membership: Membership, host: BatcherHost<T>, keep: KeepOptions | undefined) {
     this.membership = membership
     this.keep = keep
     this.#host = host
     onAbort(membership.signal, () => this.#endAcks('given-up'))
   }
 
-  /** Returns how many items the next step would claim. */
+  /** Returns how many items the next batch would claim. */
   getRoom(): number {
     if (this.#room !== undefined) return this.#room
     return this.running || !this.#mayClaim
@@ -104,7 +103,7 @@ export class Steps<T> implements Settler {
     return new Promise((resolve) => this.#acks.push({ ...ack, resolve }))
   }
 
-  /** Sends a step if there is anything to write, after the handlers that return in this turn. */
+  /** Sends a batch if there is anything to write, after the handlers that return in this turn. */
   schedule(): void {
     if (this.#isScheduled || this.running || this.#room !== undefined) return
     this.#isScheduled = true
@@ -128,38 +127,38 @@ export class Steps<T> implements Settler {
   #start(): Promise<void> | undefined {
     const { offers, dispatcher, alive, isReady } = this.membership
     if (!alive || !isReady) return undefined
-    const plan = new StepPlan(this.#opsMax, this.#acks)
+    const batch = new ClaimBatch(this.#opsMax, this.#acks)
     const room =
-      this.#mayClaim && !this.#hasOwnNews(plan)
-        ? Math.min(this.#host.demand.count(plan.acks), this.#opsMax >> 1)
+      this.#mayClaim && !this.#hasJustEnqueued(batch)
+        ? Math.min(this.#host.demand.count(batch.acks), this.#opsMax >> 1)
         : 0
     this.#room = room
     dispatcher?.assign()
     this.#room = undefined
     const direct = offers.takeDirect()
-    plan.addClaims(direct.length > 0 ? direct : offers.written, room)
-    this.#giveBack(direct.slice(plan.used.length))
-    const { takers, free } = this.#host.demand.plan(plan.acks, plan.claims.length)
-    const report = this.#createReport(plan, free)
+    batch.addClaims(direct.length > 0 ? direct : offers.written, room)
+    this.#giveBack(direct.slice(batch.used.length))
+    const { takers, free } = this.#host.demand.plan(batch.acks, batch.claims.length)
+    const report = this.#createReport(batch, free)
     const isSame = (['held', 'free', 'slots'] as const).every(
       (name) => report[name] === this.#report[name],
     )
     if (
       this.#isBackingOff ||
-      (isSame && plan.acks.length + plan.used.length === 0 && !offers.needsReport)
+      (isSame && batch.acks.length + batch.used.length === 0 && !offers.needsReport)
     ) {
       if (direct.length > 0) dispatcher?.assign()
       return undefined
     }
-    this.#acks.splice(0, plan.acks.length)
-    return this.#send(plan, this.#planClaims(plan, takers), report)
+    this.#acks.splice(0, batch.acks.length)
+    return this.#send(batch, this.#planClaims(batch, takers), report)
   }
 
   /**
    * A single handler must find an urgent item that it has just enqueued. The watch may not have
    * reported that yet, so the next claim waits for the acknowledgement.
    */
-  #hasOwnNews({ acks }: StepPlan): boolean {
+  #hasJustEnqueued({ acks }: ClaimBatch): boolean {
     const before = this.#enqueueCount
     this.#enqueueCount = countEnqueues(this.membership.session.client, this.membership.keys)
     return (
@@ -169,13 +168,13 @@ export class Steps<T> implements Settler {
     )
   }
 
-  #createReport({ acks, claims, used }: StepPlan, free: number): WorkerReport {
+  #createReport({ acks, claims, used }: ClaimBatch, free: number): WorkerReport {
     const { concurrency, prefetch } = this.#host.demand.getSize()
     const held = this.#host.claims.size - acks.length + claims.length
     const heldMs = Math.max(
       ...acks.map((ack) => (ack.consumer ? ack.heldMs : Number.POSITIVE_INFINITY)),
     )
-    const trips = Math.max(AHEAD_MS, AHEAD_TRIPS * this.#stepMs) / (heldMs + this.#stepMs)
+    const trips = Math.max(AHEAD_MS, AHEAD_TRIPS * this.#roundTripMs) / (heldMs + this.#roundTripMs)
     let ahead = claims.length > 0 ? this.#report.ahead : 0
     if (acks.length > 0)
       ahead = Math.min(AHEAD_MAX, Math.floor(concurrency * Math.min(trips, AHEAD_TRIPS)))
@@ -196,7 +195,7 @@ export class Steps<T> implements Settler {
     }
   }
 
-  #planClaims({ claims }: StepPlan, takers: readonly Taker<T>[]): PlannedClaim<T>[] {
+  #planClaims({ claims }: ClaimBatch, takers: readonly Taker<T>[]): PlannedClaim<T>[] {
     const {
       id: worker,
       session: { client },
@@ -218,14 +217,14 @@ export class Steps<T> implements Settler {
   }
 
   #createTxn(
-    plan: StepPlan,
+    batch: ClaimBatch,
     claims: readonly PlannedClaim<T>[],
     value: WorkerReport,
   ): SequencedTxn {
     const { keys } = this.membership
-    const { acks } = plan
+    const { acks } = batch
     const conditions = [
-      ...this.#listOfferConditions(plan),
+      ...this.#listOfferConditions(batch),
       ...[...acks, ...claims].map(({ item }) => isUnchanged(item)),
     ]
     const writes = [
@@ -245,14 +244,14 @@ export class Steps<T> implements Settler {
     return { value, conditions, writes, reads }
   }
 
-  #listOfferConditions({ claims: [first] }: StepPlan): Compare[] {
+  #listOfferConditions({ claims: [first] }: ClaimBatch): Compare[] {
     return first
       ? [...first.conditions, compare(this.membership.keys.one('live/paused')).missing()]
       : []
   }
 
   async #send(
-    plan: StepPlan,
+    batch: ClaimBatch,
     claims: readonly PlannedClaim<T>[],
     report: WorkerReport,
   ): Promise<void> {
@@ -265,12 +264,12 @@ export class Steps<T> implements Settler {
     const beganMs = client.clock.now()
     offers.needsReport = false
     try {
-      const kvs = await reportKey.commit(this.#createTxn(plan, claims, report))
+      const kvs = await reportKey.commit(this.#createTxn(batch, claims, report))
       if (kvs !== undefined) {
-        this.#stepMs = client.clock.now() - beganMs
+        this.#roundTripMs = client.clock.now() - beganMs
         this.#report = report
-        offers.shift(plan.used)
-        for (const ack of plan.acks) ack.resolve('done')
+        offers.shift(batch.used)
+        for (const ack of batch.acks) ack.resolve('done')
         const values = claims.map(({ item }) => readInlineValue(item.record) ?? kvs.shift()?.value)
         return this.#host.onClaimed(claims, values, reportKey.revision)
       }
@@ -279,22 +278,22 @@ export class Steps<T> implements Settler {
         // An earlier request may have been applied before the key was deleted.
         reportKey.isInDoubt = true
       }
-      await this.#sortOutChanges(plan)
+      await this.#sortOutChanges(batch)
     } catch (error) {
-      this.#acks.unshift(...plan.acks)
-      this.#onRejected(error, claims, plan.acks.length)
+      this.#acks.unshift(...batch.acks)
+      this.#onRejected(error, claims, batch.acks.length)
     }
     offers.needsReport = true
-    this.#giveBack(plan.used)
+    this.#giveBack(batch.used)
   }
 
-  /** Finds out which conditions of a step have failed, so that the next does without them. */
-  async #sortOutChanges(plan: StepPlan): Promise<void> {
+  /** Finds out which conditions of a batch have failed, so that the next does without them. */
+  async #sortOutChanges(batch: ClaimBatch): Promise<void> {
     const { offers, session, signal } = this.membership
-    const { acks, claims } = plan
+    const { acks, claims } = batch
     const checks = [
       ...[...acks, ...claims].map(({ item }) => [isUnchanged(item)]),
-      this.#listOfferConditions(plan),
+      this.#listOfferConditions(batch),
     ]
     const txn = session.client
       .txn()
@@ -308,9 +307,9 @@ export class Steps<T> implements Settler {
     for (const [i, ack] of acks.entries()) if (!holds[i]) ack.resolve('rejected')
     this.#acks.unshift(...acks.filter((_, i) => holds[i]))
     if (holds.at(-1)) return
-    if (plan.used[0] === offers.written[0]) offers.end()
+    if (batch.used[0] === offers.written[0]) offers.end()
     // The dispatcher in this process is about to hear of the change.
-    else if (plan.used[0]?.mark === undefined)
+    else if (batch.used[0]?.mark === undefined)
       await sleep(session.client.clock, REFUSED_RETRY_MS, signal)
   }
 

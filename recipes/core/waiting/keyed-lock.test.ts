@@ -1,21 +1,21 @@
-/** Tests the order in which the calls for one name get their turn. */
+/** Tests the order in which the calls for one name get the lock. */
 
 import { expect, test } from '@jest/globals'
 import type { Keyspace } from '../../../client/index.js'
 import { promiseWithResolvers } from '../../../client/internal.js'
-import { runInTurn, type TurnMode } from './turn.js'
+import { type KeyedLockMode, withKeyedLock } from './keyed-lock.js'
 import { WaitContext } from './wait-context.js'
 
 test('shared calls run together, and a call that gives up lets no exclusive one overtake', async () => {
   const client = { clock: { now: () => 0 } } as Keyspace
   const started: string[] = []
-  const call = (name: string, mode: TurnMode, signal?: AbortSignal) => {
+  const call = (name: string, mode: KeyedLockMode, signal?: AbortSignal) => {
     const { promise, resolve } = promiseWithResolvers<void>()
     const run = () => {
       started.push(name)
       return promise
     }
-    const done = runInTurn(new WaitContext(client, { signal }, name), 'key', run, mode)
+    const done = withKeyedLock(new WaitContext(client, { signal }, name), 'key', run, mode)
     return async () => {
       resolve()
       await done.finally(() => new Promise(setImmediate))

@@ -1,30 +1,34 @@
-/** Gives idle released consumers the ready items for which today's workers have no room. */
+/** Gives idle legacy consumers the ready items for which today's workers have no room. */
 
 import type { Op } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import type { ReadyItems } from '../dispatcher/ready-items.js'
-import { MOVES_PER_TXN, type Term } from '../dispatcher/term.js'
-import { createExportOp } from './export-items.js'
+import { createExportOp } from '../legacy/export-items.js'
+import { suitsLegacyConsumer } from '../legacy/producer-route.js'
+import { type DispatcherContext, MOVES_PER_TXN } from './context.js'
 import type { Importer } from './importer.js'
-import { suitsReleasedConsumer } from './producer-route.js'
+import type { ReadyItems } from './ready-items.js'
 
 /** Time for the importer's watch to report a move, in milliseconds. */
 const PAUSE_MS = 50
 
 /** Returns a function to call whenever the dispatcher has offered all that it can. */
-export function shareSpareItems(term: Term, ready: ReadyItems, importer: Importer): () => void {
-  const { client, keys, signal } = term
+export function shareSpareItems(
+  context: DispatcherContext,
+  ready: ReadyItems,
+  importer: Importer,
+): () => void {
+  const { client, keys, signal } = context
   const findSpare = (takenCount: number) => {
     const item = takenCount < Math.min(importer.consumerRoom, MOVES_PER_TXN) && ready.peek()
-    return typeof item === 'object' && suitsReleasedConsumer(item.record) ? item : undefined
+    return typeof item === 'object' && suitsLegacyConsumer(item.record) ? item : undefined
   }
-  const task = term.createTask(async () => {
+  const task = context.createTask(async () => {
     const ops = new Map<string, Op>()
     for (let item = findSpare(0); item && !ops.has(item.id); item = findSpare(ops.size)) {
       ready.delete(item.key, item.modRevision)
       ops.set(item.id, createExportOp(client, keys, item, ops.size))
     }
-    await term.commit([...ops.values()])
+    await context.commit([...ops.values()])
     await sleep(client.clock, PAUSE_MS, signal)
     return undefined
   })

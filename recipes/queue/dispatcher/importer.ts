@@ -1,8 +1,8 @@
 /**
- * Moves unclaimed items from the released keys into today's, at their original revisions.
+ * Moves unclaimed items from the legacy keys into today's, at their original revisions.
  *
- * While released consumers run, it moves only as many as today's workers have room for. Otherwise
- * it moves all, the most urgent first. The released keys have no order, so it keeps a list of them.
+ * While legacy consumers run, it moves only as many as today's workers have room for. Otherwise
+ * it moves all, the most urgent first. The legacy keys have no order, so it keeps a list of them.
  */
 
 import {
@@ -14,25 +14,25 @@ import {
   type WatchEvent,
 } from '../../../client/index.js'
 import { SortedList } from '../../core/sorted-list.js'
-import { compareDueTimes, type TimedItem, toTimedItem } from '../dispatcher/delayed-items.js'
-import { MOVES_PER_TXN, type Task, type Term } from '../dispatcher/term.js'
-import { createReplacementOps, guardLocated } from '../store/changes.js'
+import { LegacyKeys, parseLegacyHolder, parseLegacyItem } from '../legacy/layout.js'
+import { createReplacementOps, guardLocated } from '../lookup/changes.js'
+import { locateItems } from '../lookup/locate.js'
 import { createDelay } from '../store/delays.js'
 import { getEnding } from '../store/keys.js'
-import { locateItems } from '../store/locate.js'
 import { createReturnOps } from '../store/moves.js'
 import { createPosition, createStem, hashName } from '../store/positions.js'
 import type { ItemRecord } from '../store/records.js'
 import { compareItems, isUnchanged, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
-import { parseReleasedHolder, parseReleasedItem, ReleasedKeys } from './released-keys.js'
+import { type DispatcherContext, MOVES_PER_TXN, type Task } from './context.js'
+import { compareDueTimes, type TimedItem, toTimedItem } from './delayed-items.js'
 
 const PAGE_KEYS = 2_000
 
 /** The dispatcher's importer. */
 export class Importer {
-  readonly #term: Term
-  readonly #keys: ReleasedKeys
+  readonly #context: DispatcherContext
+  readonly #keys: LegacyKeys
   /** By id, with the end of the delay on the monotonic clock. */
   readonly #items = new Map<string, TimedItem>()
   readonly #ready = new SortedList<TimedItem>(compareItems)
@@ -44,10 +44,10 @@ export class Importer {
   #moving: StoredItem | undefined
   #wantedCount = 0
 
-  constructor(term: Term) {
-    this.#term = term
-    this.#keys = new ReleasedKeys(term.keys)
-    this.#task = term.createTask(() => this.#importBatch())
+  constructor(context: DispatcherContext) {
+    this.#context = context
+    this.#keys = new LegacyKeys(context.keys)
+    this.#task = context.createTask(() => this.#importBatch())
   }
 
   /** The first item that is about to become ready. Later ones must wait for it. */
@@ -59,16 +59,16 @@ export class Importer {
     return this.#consumers.size > 0
   }
 
-  /** Number of items that released consumers would take, and do not find in their keys. */
+  /** Number of items that legacy consumers would take, and do not find in their keys. */
   get consumerRoom(): number {
     let room = -this.#claims.size - this.#ready.size
     for (const slots of this.#consumers.values()) room += slots
     return room
   }
 
-  /** Lists the released keys, and then follows them. */
+  /** Lists the legacy keys, and then follows them. */
   async start(): Promise<void> {
-    const { client, signal } = this.#term
+    const { client, signal } = this.#context
     let revision = 0
     for await (const page of client.kv.pages(this.#keys.all, { signal, pageSize: PAGE_KEYS })) {
       revision = page.revision
@@ -78,7 +78,7 @@ export class Importer {
       for (const { type, kv } of events) this.#apply(kv, type)
       this.#task.request()
     }
-    this.#term.run(watchAll(client, revision, signal, [[this.#keys.all, onEvents]]))
+    this.#context.run(watchAll(client, revision, signal, [[this.#keys.all, onEvents]]))
     this.#task.request()
   }
 
@@ -90,17 +90,17 @@ export class Importer {
   }
 
   #apply(kv: KeyValue, type: 'listed' | 'put' | 'delete'): void {
-    const [key, keys, { client }] = [kv.keyString, this.#keys, this.#term]
+    const [key, keys, { client }] = [kv.keyString, this.#keys, this.#context]
     const id = getEnding(key)
     if (key.startsWith(keys.consumers.prefix)) {
       if (type === 'delete') this.#consumers.delete(key)
-      else this.#consumers.set(key, parseReleasedHolder(kv).slots ?? 0)
+      else this.#consumers.set(key, parseLegacyHolder(kv).slots ?? 0)
       return
     }
     this.#unlist(this.#items.get(id))
     if (key === keys.claim(id)) this.#claims[type === 'delete' ? 'delete' : 'add'](key)
     else if (key === keys.item(id)) {
-      const item = parseReleasedItem(kv)
+      const item = parseLegacyItem(kv)
       if (item) this.#items.set(id, toTimedItem(client, item, type === 'put'))
       else this.#items.delete(id)
     }
@@ -114,7 +114,7 @@ export class Importer {
   }
 
   async #importBatch(): Promise<number | undefined> {
-    const { clock } = this.#term.client
+    const { clock } = this.#context.client
     const isShared = this.#consumers.size > 0
     const batch: TimedItem[] = []
     while (batch.length < Math.min(MOVES_PER_TXN, isShared ? this.#wantedCount : MOVES_PER_TXN)) {
@@ -129,7 +129,7 @@ export class Importer {
       batch.push(item)
     }
     if (batch.length === 0) return undefined
-    const moved = await this.#term.move(batch.map((item) => this.#createMove(item)))
+    const moved = await this.#context.move(batch.map((item) => this.#createMove(item)))
     const others = batch.filter((_, i) => !moved[i])
     if (others.length > 0) await this.#replaceNamesakes(others)
     this.#moving = undefined
@@ -141,13 +141,13 @@ export class Importer {
   }
 
   #toRecord({ id, record, dueAtMs }: TimedItem): ItemRecord {
-    const { client } = this.#term
+    const { client } = this.#context
     const delay = createDelay(client, Math.max(0, Math.ceil(dueAtMs - client.clock.now())))
     return { ...record, ...delay, id, rejectedBy: undefined }
   }
 
   #createMove(item: TimedItem): Op {
-    const { keys } = this.#term
+    const { keys } = this.#context
     const { id, revision, record } = item
     const position = createPosition(record.priority, createStem(revision - 1, hashName(id)), 0)
     const namesakes = [keys.in('at', id), keys.in('v2/ready', id), keys.in('v2/held', id)]
@@ -157,21 +157,21 @@ export class Importer {
     })
   }
 
-  /** A released producer cannot see today's keys. If it uses an id again, that acts as an upsert. */
+  /** A legacy producer cannot see today's keys. If it uses an id again, that acts as an upsert. */
   async #replaceNamesakes(items: readonly TimedItem[]): Promise<void> {
-    const term = this.#term
-    const { client, keys } = term
+    const context = this.#context
+    const { client, keys } = context
     const listMore = (id: string) => [this.#keys.item(id), this.#keys.claim(id)]
     for (let left = items; left.length > 0; ) {
       const ids = left.map(({ id }) => id)
-      const all = await term.retry(() => locateItems(client, keys, ids, {}, listMore))
+      const all = await context.retry(() => locateItems(client, keys, ids, {}, listMore))
       const ops: Op[] = []
       left = left.filter((item, i) => {
         const found = all[i]!
         const [stored, claim] = found.more
         if (stored?.modRevision !== item.modRevision || claim !== undefined) return false
         const conditions = [...this.#guard(item), ...guardLocated(keys, found)]
-        if (found.item?.folder !== 'released') {
+        if (found.item?.folder !== 'legacy') {
           const replacement = createReplacementOps(keys, found, this.#toRecord(item))
           ops.push(op.txn({ compare: conditions, success: [...replacement, op.delete(item.key)] }))
         } else if (found.pointer)
@@ -179,7 +179,7 @@ export class Importer {
         else ops.push(this.#createMove(item))
         return true
       })
-      await term.commit(ops)
+      await context.commit(ops)
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The lease for the markers of an enqueue, and the hint for its positions.
+ * The lease for the markers of an enqueue, and a lower bound on its revision; see positions.ts.
  *
- * A hint is the latest revision that was seen with the lease. It is therefore never older than the
+ * A floor is the latest revision that was seen with the lease. It is therefore never older than the
  * lease, and never comes from a store that has been replaced.
  */
 
@@ -11,21 +11,21 @@ import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { InsertTarget } from './insert-batch.js'
 /** What a transaction needs to enqueue items. */
-export interface Hint {
+export interface RevisionFloor {
   readonly lease: Lease
   revision: number
 }
 
-const hints = new WeakMap<Lease, Promise<Hint>>()
+const floors = new WeakMap<Lease, Promise<RevisionFloor>>()
 const enqueueCounts = new ClientMap<number>(10_000)
 
-/** Returns a lease and its hint. Calls resolve in order. @param keyCount new keys on the lease. */
-export async function getHint(
+/** Returns a lease and its floor. Calls resolve in order. @param keyCount new keys on the lease. */
+export async function getRevisionFloor(
   { client, keys, markers }: InsertTarget,
   keyCount: number,
-): Promise<Hint> {
+): Promise<RevisionFloor> {
   const lease = await markers.get(keyCount)
-  for (let shared = hints.get(lease); shared !== undefined; shared = hints.get(lease)) {
+  for (let shared = floors.get(lease); shared !== undefined; shared = floors.get(lease)) {
     try {
       return await shared
     } catch {
@@ -33,15 +33,19 @@ export async function getHint(
     }
   }
   const reading = client.kv.getAll({ prefix: keys.one('tail') }, { limit: 1 })
-  const hint = reading.then(({ revision }) => ({ lease, revision }))
-  hint.catch(() => hints.delete(lease))
-  hints.set(lease, hint)
-  return await hint
+  const floor = reading.then(({ revision }) => ({ lease, revision }))
+  floor.catch(() => floors.delete(lease))
+  floors.set(lease, floor)
+  return await floor
 }
 
 /** Notes the response to an enqueue. */
-export function noteEnqueue({ client, keys }: InsertTarget, hint: Hint, revision: number): void {
-  hint.revision = revision
+export function noteEnqueue(
+  { client, keys }: InsertTarget,
+  floor: RevisionFloor,
+  revision: number,
+): void {
+  floor.revision = revision
   enqueueCounts.set(client, keys.name, countEnqueues(client, keys) + 1)
   noteResponse(client)
 }

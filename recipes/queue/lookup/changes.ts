@@ -2,30 +2,30 @@
 
 import { type Compare, compare, type Op, op } from '../../../client/index.js'
 import {
-  createReleasedPutOps,
+  createLegacyPutOps,
   createReplacedClaimOp,
   createValueDeletion,
-  ReleasedKeys,
-} from '../upgrade/released-keys.js'
-import type { EncodedValue } from './item-value.js'
-import type { QueueKeys } from './keys.js'
+  LegacyKeys,
+} from '../legacy/layout.js'
+import type { EncodedValue } from '../store/item-value.js'
+import type { QueueKeys } from '../store/keys.js'
+import { createReturnOps } from '../store/moves.js'
+import { encodeRecord, type ItemRecord } from '../store/records.js'
+import { isUnchanged, type StoredItem } from '../store/stored-item.js'
 import type { Located } from './locate.js'
-import { createReturnOps } from './moves.js'
-import { encodeRecord, type ItemRecord } from './records.js'
-import { isUnchanged, type StoredItem } from './stored-item.js'
 /** Returns the conditions that nothing has happened to an id since it was read. */
 export function guardLocated(
   keys: QueueKeys,
   { id, item, holder, dead, pointer, seen }: Located,
 ): Compare[] {
-  if (item !== undefined && item.folder !== 'released') return [isUnchanged(item)]
-  const released = new ReleasedKeys(keys)
+  if (item !== undefined && item.folder !== 'legacy') return [isUnchanged(item)]
+  const legacy = new LegacyKeys(keys)
   const isAt = (key: string, read?: { readonly modRevision: number }) =>
     compare(key).modRevision('=', read?.modRevision ?? 0)
   const conditions = [
     isAt(keys.in('dead', id), dead),
     isAt(keys.in('at', id), pointer),
-    isAt(released.claim(id), holder),
+    isAt(legacy.claim(id), holder),
   ]
   // Without an item, the other conditions can hold again after another item with this id.
   return [...conditions, item ? isUnchanged(item) : isAt(keys.in('seen', id), seen)]
@@ -34,7 +34,7 @@ export function guardLocated(
 /** Gives an item a new record. A claimed item stays claimed. */
 export function createRewriteOps(keys: QueueKeys, found: Located, record: ItemRecord): Op[] {
   const item = found.item!
-  if (item.folder === 'released') return createReleasedPutOps(keys, item.id, record)
+  if (item.folder === 'legacy') return createLegacyPutOps(keys, item.id, record)
   return found.holder
     ? [op.put(item.key, encodeRecord(record))]
     : createReturnOps(keys, item, record)
@@ -53,13 +53,13 @@ export function createReplacementOps(keys: QueueKeys, found: Located, fresh: Ite
     ...(worker !== undefined && { isReplaced: true }),
     ...(terms?.keepsResult && { terms: { ...fresh.terms, keepsResult: true } }),
   })
-  return item.folder === 'released' && holder ? [...ops, createReplacedClaimOp(item, holder)] : ops
+  return item.folder === 'legacy' && holder ? [...ops, createReplacedClaimOp(item, holder)] : ops
 }
 
 /** Stores the new value of an item, unless its record does. */
 export function createValueOps(keys: QueueKeys, item: StoredItem, { large }: EncodedValue): Op[] {
   if (large !== undefined) return [op.put(keys.in('value', item.id), large)]
-  return item.folder === 'released' ? [] : [createValueDeletion(keys, item)]
+  return item.folder === 'legacy' ? [] : [createValueDeletion(keys, item)]
 }
 
 /** Deletes the keys that announce the waiting items of a group, or of all, if there are none. */

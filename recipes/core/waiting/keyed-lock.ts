@@ -6,38 +6,38 @@ import type { WaitContext } from './wait-context.js'
 
 /**
  * An `exclusive` call waits for all earlier calls, and a `shared` one for all but shared ones. An
- * `advisory` turn only avoids wasted requests: if one attempt takes a second, all callers continue,
+ * `advisory` lock only avoids wasted requests: if one attempt takes a second, all callers continue,
  * so a callback that hangs or a cluster that is down delays them only once.
  */
-export type TurnMode = 'exclusive' | 'shared' | 'advisory'
+export type KeyedLockMode = 'exclusive' | 'shared' | 'advisory'
 
 const ADVISORY_MS = 1_000
 
 /** The callers for one name. */
 interface Line {
   readonly name: string
-  readonly holders: Set<Turn>
+  readonly holders: Set<KeyedLock>
   /** Functions that wake the waiting callers, oldest first. */
-  readonly waiting: Map<Turn, () => void>
+  readonly waiting: Map<KeyedLock, () => void>
   timer?: Timer | undefined
 }
 
 const lines = new ClientMap<Line>()
 
-/** One caller's place in a line. Call {@link end} when done. */
-export class Turn {
+/** One caller's handle on an in-process lock, which is chosen by name. Call {@link release} when done. */
+export class KeyedLock {
   readonly #client: Keyspace
-  readonly #mode: TurnMode
+  readonly #mode: KeyedLockMode
   #line: Line | undefined
 
-  constructor(client: Keyspace, mode: TurnMode) {
+  constructor(client: Keyspace, mode: KeyedLockMode) {
     this.#client = client
     this.#mode = mode
   }
 
-  /** Takes the turn if that needs no wait, or keeps it for another attempt. */
-  tryTake(name: string): boolean {
-    if (name !== this.#line?.name) this.end()
+  /** Acquires the lock if that needs no wait, or keeps it for another attempt. */
+  tryAcquire(name: string): boolean {
+    if (name !== this.#line?.name) this.release()
     const line =
       lines.get(this.#client, name) ??
       lines.set(this.#client, name, { name, holders: new Set(), waiting: new Map() })
@@ -47,9 +47,9 @@ export class Turn {
     return line.holders.has(this)
   }
 
-  /** Waits for the turn. Returns whether it had to wait. @throws the error that ended the wait. */
-  async take(name: string, waiting: WaitContext): Promise<boolean> {
-    if (this.tryTake(name)) return false
+  /** Waits for the lock. Returns whether it had to wait. @throws the error that ended the wait. */
+  async acquire(name: string, waiting: WaitContext): Promise<boolean> {
+    if (this.tryAcquire(name)) return false
     const line = this.#line!
     let removeListener = () => {}
     await new Promise<void>((wake) => {
@@ -62,12 +62,12 @@ export class Turn {
     return true
   }
 
-  /** Leaves the line, and passes the turn on. Idempotent. */
-  end(): void {
+  /** Leaves the line, and passes the lock on. Idempotent. */
+  release(): void {
     const line = this.#line
     this.#line = undefined
     if (line === undefined || line !== lines.get(this.#client, line.name)) return
-    const hadTurn = line.holders.delete(this)
+    const wasHeld = line.holders.delete(this)
     line.waiting.delete(this)
     for (const [next, wake] of line.waiting) {
       if (!next.#fits(line)) break
@@ -75,7 +75,7 @@ export class Turn {
       line.holders.add(next)
       wake()
     }
-    if (hadTurn) this.#restartTimer(line)
+    if (wasHeld) this.#restartTimer(line)
     if (line.holders.size === 0) lines.delete(this.#client, line.name)
   }
 
@@ -94,19 +94,19 @@ export class Turn {
   }
 }
 
-/** Calls `run` in its turn. @throws the error that ended the wait, if it ends first. */
-export async function runInTurn<T>(
+/** Calls `run` with the lock held. @throws the error that ended the wait, if it ends first. */
+export async function withKeyedLock<T>(
   waiting: WaitContext,
   name: string,
   run: () => Promise<T>,
-  mode: TurnMode = 'exclusive',
+  mode: KeyedLockMode = 'exclusive',
 ): Promise<T> {
-  const turn = new Turn(waiting.client, mode)
+  const lock = new KeyedLock(waiting.client, mode)
   try {
-    await turn.take(name, waiting)
+    await lock.acquire(name, waiting)
     waiting.throwIfEnded()
     return await run()
   } finally {
-    turn.end()
+    lock.release()
   }
 }

@@ -15,8 +15,8 @@ import { readInlineValue } from '../store/item-value.js'
 import { getEnding, type Prefix, type QueueKeys } from '../store/keys.js'
 import { encodeRecord, type ItemRecord, parseItemRecord, parseRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
-/** Names the released keys of one queue. */
-export class ReleasedKeys {
+/** Names the legacy keys of one queue. */
+export class LegacyKeys {
   readonly items: Prefix
   readonly claims: Prefix
   readonly consumers: Prefix
@@ -39,13 +39,13 @@ export class ReleasedKeys {
   }
 }
 
-/** Returns the name of the queue that a released key belongs to. */
-export function findReleasedQueueName(key: string): string | undefined {
+/** Returns the name of the queue that a legacy key belongs to. */
+export function findLegacyQueueName(key: string): string | undefined {
   return /^(.*[^/])\/live\/(?:item|claim|consumer)\/[^/]+$/s.exec(key)?.[1]
 }
 
 /** The value of a claim or of a consumer. */
-export interface ReleasedHolder {
+export interface LegacyHolder {
   readonly owner?: string
   readonly sinceMs?: number
   readonly slots?: number
@@ -54,18 +54,18 @@ export interface ReleasedHolder {
 }
 
 /** Parses a claim or a consumer. */
-export function parseReleasedHolder(kv: KeyValue): ReleasedHolder {
-  return parseRecord<ReleasedHolder>(kv, []) ?? {}
+export function parseLegacyHolder(kv: KeyValue): LegacyHolder {
+  return parseRecord<LegacyHolder>(kv, []) ?? {}
 }
 
 /** Returns an item without a position; undefined if the key is missing or in another format. */
-export function parseReleasedItem(kv: KeyValue | undefined): StoredItem | undefined {
+export function parseLegacyItem(kv: KeyValue | undefined): StoredItem | undefined {
   const record = kv && parseItemRecord(kv)
   if (kv === undefined || record === undefined) return undefined
   const { keyString: key, createRevision, modRevision } = kv
   return {
     key,
-    folder: 'released',
+    folder: 'legacy',
     id: getEnding(key),
     position: '',
     revision: createRevision,
@@ -75,8 +75,8 @@ export function parseReleasedItem(kv: KeyValue | undefined): StoredItem | undefi
   }
 }
 
-/** Writes an item into the released keys. */
-export function createReleasedPutOps(keys: QueueKeys, id: string, record: ItemRecord): Op[] {
+/** Writes an item into the legacy keys. */
+export function createLegacyPutOps(keys: QueueKeys, id: string, record: ItemRecord): Op[] {
   const {
     text: _text,
     base64: _base64,
@@ -85,23 +85,23 @@ export function createReleasedPutOps(keys: QueueKeys, id: string, record: ItemRe
     revision: _revision,
     ...rest
   } = record
-  const put = op.put(new ReleasedKeys(keys).item(id), encodeRecord(rest))
+  const put = op.put(new LegacyKeys(keys).item(id), encodeRecord(rest))
   const value = readInlineValue(record)
   return value === undefined ? [put] : [put, op.put(keys.in('value', id), value)]
 }
 
-/** Deletes an item's value, unless a released producer has since written another item with its id. */
+/** Deletes an item's value, unless a legacy producer has since written another item with its id. */
 export function createValueDeletion(keys: QueueKeys, { id, folder }: StoredItem): Op {
   const deletion = op.delete(keys.in('value', id))
-  if (folder === 'released') return deletion
+  if (folder === 'legacy') return deletion
   return op.txn({
-    compare: [compare(new ReleasedKeys(keys).item(id)).missing()],
+    compare: [compare(new LegacyKeys(keys).item(id)).missing()],
     success: [deletion],
   })
 }
 
 /**
- * Tells a released consumer that an upsert has replaced its item. Version 0.2 leaves the item in the
+ * Tells a legacy consumer that an upsert has replaced its item. Version 0.2 leaves the item in the
  * queue if its claim is written again. Version 0.1 would delete the item, so it loses its claim.
  */
 export function createReplacedClaimOp({ record }: StoredItem, claim: KeyValue): Op {
@@ -112,7 +112,7 @@ export function createReplacedClaimOp({ record }: StoredItem, claim: KeyValue): 
 /** Warns of the consumers of version 0.1, which ignore a pause. */
 export function warnOfIgnoredPause(client: Keyspace, name: string, consumers: readonly KeyValue[]) {
   const owners = consumers
-    .map(parseReleasedHolder)
+    .map(parseLegacyHolder)
     .flatMap(({ owner, isPausable }) => (isPausable ? [] : [JSON.stringify(owner)]))
   if (owners.length > 0)
     client.log?.warn(
@@ -120,37 +120,37 @@ export function warnOfIgnoredPause(client: Keyspace, name: string, consumers: re
     )
 }
 
-/** Describes released consumers. */
-export function listReleasedConsumers(
+/** Describes legacy consumers. */
+export function listLegacyConsumers(
   consumers: readonly KeyValue[],
   claims: readonly KeyValue[],
 ): QueueParticipant[] {
   const counts = new Map<bigint, number>()
   for (const { lease } of claims) counts.set(lease, (counts.get(lease) ?? 0) + 1)
   return consumers.map((kv) => {
-    const { owner = '', slots = 0 } = parseReleasedHolder(kv)
+    const { owner = '', slots = 0 } = parseLegacyHolder(kv)
     return { owner, leaseId: kv.lease, slots, inflight: counts.get(kv.lease) ?? 0 }
   })
 }
 
-/** Describes the claim of a released consumer, if there is one. */
-export function describeReleasedClaim(kv: KeyValue | undefined): Holder | undefined {
+/** Describes the claim of a legacy consumer, if there is one. */
+export function describeLegacyClaim(kv: KeyValue | undefined): Holder | undefined {
   if (kv === undefined) return undefined
-  const { owner = '', sinceMs = 0 } = parseReleasedHolder(kv)
+  const { owner = '', sinceMs = 0 } = parseLegacyHolder(kv)
   return { owner, leaseId: kv.lease, fencingToken: kv.createRevision, sinceMs }
 }
 
-/** Adds an item to the released keys while a released consumer runs, and else applies `ops`. */
+/** Adds an item to the legacy keys while a legacy consumer runs, and else applies `ops`. */
 export function createRoutedAddOp(
   keys: QueueKeys,
   id: string,
   record: ItemRecord,
   ops: readonly Op[],
 ): Op {
-  const hasNoConsumer = compare(new ReleasedKeys(keys).consumers).missing()
+  const hasNoConsumer = compare(new LegacyKeys(keys).consumers).missing()
   return op.txn({
     compare: [hasNoConsumer],
     success: ops,
-    failure: createReleasedPutOps(keys, id, record),
+    failure: createLegacyPutOps(keys, id, record),
   })
 }

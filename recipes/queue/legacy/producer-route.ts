@@ -1,9 +1,9 @@
 /**
- * Makes producers write the released keys while a released consumer runs.
+ * Makes producers write the legacy keys while a legacy consumer runs.
  *
  * A write to today's keys requires that there is no such consumer. Once that has failed, the client
- * writes the released keys, which is always safe because a dispatcher imports them. It changes back
- * when it finds a dispatcher and no released consumer, so a restart of those changes nothing.
+ * writes the legacy keys, which is always safe because a dispatcher imports them. It changes back
+ * when it finds a dispatcher and no legacy consumer, so a restart of those changes nothing.
  */
 
 import {
@@ -21,23 +21,23 @@ import type { QueueKeys } from '../store/keys.js'
 import type { ItemRecord } from '../store/records.js'
 import { getCount, getNested } from '../store/responses.js'
 import { exportItems } from './export-items.js'
-import { ReleasedKeys } from './released-keys.js'
+import { LegacyKeys } from './layout.js'
 
-/** The queues with released consumers, and the export of what was enqueued before these started. */
+/** The queues with legacy consumers, and the export of what was enqueued before these started. */
 const handOvers = new ClientMap<Promise<void>>(10_000)
 
-/** Whether a released consumer can do all that the item asks for. */
-export function suitsReleasedConsumer({ group, terms }: Pick<ItemRecord, 'group' | 'terms'>) {
+/** Whether a legacy consumer can do all that the item asks for. */
+export function suitsLegacyConsumer({ group, terms }: Pick<ItemRecord, 'group' | 'terms'>) {
   return group === undefined && !terms?.keepsResult
 }
 
 /** The choice of keys for one transaction. */
 export class ProducerRoute {
-  /** Set if the released keys are to be written, once it has resolved. Never rejects. */
-  readonly released: Promise<void> | undefined
+  /** Set if the legacy keys are to be written, once it has resolved. Never rejects. */
+  readonly legacy: Promise<void> | undefined
   /** For the transaction. */
   readonly conditions: Compare[]
-  /** For its failure, and with {@link released} for its success too. */
+  /** For its failure, and with {@link legacy} for its success too. */
   readonly probe: Op
   readonly #client: Keyspace
   readonly #keys: QueueKeys
@@ -45,9 +45,9 @@ export class ProducerRoute {
   constructor(client: Keyspace, keys: QueueKeys) {
     this.#client = client
     this.#keys = keys
-    const { consumers } = new ReleasedKeys(keys)
-    this.released = handOvers.get(client, keys.name)
-    this.conditions = this.released ? [] : [compare(consumers).missing()]
+    const { consumers } = new LegacyKeys(keys)
+    this.legacy = handOvers.get(client, keys.name)
+    this.conditions = this.legacy ? [] : [compare(consumers).missing()]
     const ranges = [consumers, keys.one('control/dispatcher')]
     this.probe = op.txn({ success: ranges.map((range) => op.get(range, { countOnly: true })) })
   }
@@ -57,7 +57,7 @@ export class ProducerRoute {
     const [client, { name }] = [this.#client, this.#keys]
     const [consumers, dispatchers] = getNested(probe).map(getCount)
     if (!consumers && dispatchers) handOvers.delete(client, name)
-    if (!consumers || this.released) return false
+    if (!consumers || this.legacy) return false
     if (handOvers.get(client, name) === undefined)
       handOvers.set(
         client,
@@ -68,10 +68,10 @@ export class ProducerRoute {
   }
 }
 
-/** Moves all suitable items to released consumers, unless one of today's runs. Never rejects. */
+/** Moves all suitable items to legacy consumers, unless one of today's runs. Never rejects. */
 export async function handOverItems(client: Keyspace, keys: QueueKeys): Promise<void> {
   try {
-    await exportItems(client, keys, suitsReleasedConsumer, {})
+    await exportItems(client, keys, suitsLegacyConsumer, {})
   } catch (error) {
     if (hasCode(error, 'failed-precondition')) return
     client.log?.warn(
