@@ -155,9 +155,7 @@ export {
 export { type MissedMessages, TopicMessage } from './pubsub/subscription.js'
 export { ItemFailedError, QueueFullError, UnrecoverableError } from './queue/errors.js'
 export { type DeadLetter, DeadLetters, type DeadListOptions } from './queue/manage/dead-letters.js'
-export type { QueueParticipant } from './queue/manage/holders.js'
 export type {
-  InflightItem,
   ItemReport,
   QueueReport,
   WaitingItem,
@@ -173,9 +171,10 @@ export type { ItemOptions } from './queue/producer/new-item.js'
 export { Queue } from './queue/queue.js'
 export type { KeepOptions, KeepRule } from './queue/store/keep.js'
 export type { QueueLimits } from './queue/store/limits.js'
+export type { InflightItem, QueueParticipant } from './queue/store/participants.js'
 export { type ConsumeOptions, Consumer, type ConsumerEvents } from './queue/worker/consumer.js'
-export { type ItemHandler, type NackOptions, QueueItem } from './queue/worker/item.js'
-export type { RetryOptions as QueueRetryOptions } from './queue/worker/retry-rule.js'
+export { type ItemHandler, QueueItem } from './queue/worker/item.js'
+export type { NackOptions, RetryOptions as QueueRetryOptions } from './queue/worker/retry-rule.js'
 export type { RateLimit } from './rate-limiter/rate.js'
 export {
   type AcquireOptions,

@@ -40,7 +40,7 @@ export {
 export { type Survey, surveyCluster } from './inspect/checks/survey.js'
 export { findRevisionAt } from './inspect/kept-history.js'
 export { countOf, formatLimits, formatSpan, formatWhen } from './inspect/wording.js'
-export { exportItems, type RollbackReport } from './queue/legacy/export-items.js'
+export { LegacyQueue, type RollbackReport } from './queue/legacy/legacy-queue.js'
 export { QueueKeys } from './queue/store/keys.js'
 export type { ItemRecord } from './queue/store/records.js'
 export { findAddressProblem } from './registry/address.js'

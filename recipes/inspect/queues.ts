@@ -1,7 +1,7 @@
 /** Finds work queues, in today's keys and in those of legacy versions. */
 
 import type { KeyValue } from '../../client/index.js'
-import { findLegacyQueueName, LegacyKeys } from '../queue/legacy/layout.js'
+import { LegacyQueue } from '../queue/legacy/legacy-queue.js'
 import { QueueKeys } from '../queue/store/keys.js'
 import { parseLimits } from '../queue/store/limits.js'
 import { type DeadRecord, parseRecord } from '../queue/store/records.js'
@@ -65,7 +65,7 @@ export class QueueReader {
     const keys = new QueueKeys(path)
     const ranges = [
       ...(['status/worker', 'v2', 'dead', 'done'] as const).map((one) => keys.all(one)),
-      new LegacyKeys(keys).all,
+      new LegacyQueue(keys).ranges.all,
       keys.one('live/paused'),
       keys.one('status/limits'),
     ]
@@ -77,7 +77,7 @@ export class QueueReader {
   async #findPath(kv: KeyValue): Promise<string | undefined> {
     const key = kv.keyString
     const path = RECORD_KEY.exec(key)?.[1]
-    if (path === undefined) return OWN_KEY.exec(key)?.[1] ?? findLegacyQueueName(key)
+    if (path === undefined) return OWN_KEY.exec(key)?.[1] ?? LegacyQueue.findName(key)
     return (await this.#hasRecord(path, kv)) ? path : undefined
   }
 

@@ -32,10 +32,10 @@ import { runOperation } from '../core/waiting/operation.js'
 import { startTimeLimit } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 import { createClosedError } from './errors.js'
-import { LegacyKeys, warnOfIgnoredPause } from './legacy/layout.js'
+import { LegacyQueue } from './legacy/legacy-queue.js'
 import { createLengthOps } from './lookup/locate.js'
 import { DeadLetters } from './manage/dead-letters.js'
-import { Holders, type QueueParticipant } from './manage/holders.js'
+import { Holders } from './manage/holders.js'
 import { type ItemReport, inspectQueue, type QueueReport, readItem } from './manage/inspect.js'
 import { ItemChanger } from './manage/item-changer.js'
 import { ItemEditor } from './manage/item-editor.js'
@@ -70,7 +70,8 @@ import { checkKeep } from './store/keep.js'
 import { QueueKeys } from './store/keys.js'
 import { parseLimits, type QueueLimits } from './store/limits.js'
 import { getMarkerLeases } from './store/marker-lease.js'
-import { getKeyValues, sumCounts } from './store/responses.js'
+import type { QueueParticipant } from './store/participants.js'
+import { sumCounts } from './store/responses.js'
 import { type ConsumeOptions, Consumer, readDrainMs } from './worker/consumer.js'
 import type { ItemHandler, QueueItem } from './worker/item.js'
 import { ItemClaimer } from './worker/item-claimer.js'
@@ -424,13 +425,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    */
   async pause(options: RequestOptions = {}): Promise<void> {
     checkRequest(options, 'pause')
-    const { consumers } = new LegacyKeys(this.#keys)
-    const txn = this.client.txn().then(op.put(this.#keys.one('live/paused'), ''), op.get(consumers))
-    warnOfIgnoredPause(
-      this.client,
-      this.name,
-      getKeyValues((await txn.commit(options)).responses[1]),
-    )
+    const txn = this.client.txn().then(op.put(this.#keys.one('live/paused'), ''))
+    await new LegacyQueue(this.#keys).commitPause(this.client, txn, options)
   }
 
   /** Ends a pause. Does nothing if the queue is not paused. */

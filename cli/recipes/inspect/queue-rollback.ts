@@ -2,9 +2,9 @@
 
 import {
   countOf,
-  exportItems,
   type Inspector,
   type ItemRecord,
+  LegacyQueue,
   QueueKeys,
   type QueueSummary,
   type RollbackReport,
@@ -23,7 +23,7 @@ export async function rollback(inspection: Inspection): Promise<void> {
     !!flags.withGroups || group === undefined
   const move = async ({ name, path }: QueueSummary): Promise<Outcome> => ({
     name,
-    ...(await exportItems(inspector.client, new QueueKeys(path), isChosen, {})),
+    ...(await new LegacyQueue(new QueueKeys(path)).rollBack(inspector.client, isChosen)),
   })
   const describe = (outcome: Outcome) => describeOutcome(outcome, !!flags.withGroups)
   if (given !== undefined) {

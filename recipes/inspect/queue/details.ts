@@ -1,6 +1,7 @@
 /** Looks up an item in any state, and lists the finished ones. */
 
 import { ConclaveError, type KeyValue } from '../../../client/index.js'
+import { locateItems } from '../../queue/lookup/locate.js'
 import { toDeadLetter } from '../../queue/manage/dead-letters.js'
 import { toFinishedItem } from '../../queue/manage/inspect.js'
 import { readInlineValue } from '../../queue/store/item-value.js'
@@ -11,7 +12,7 @@ import { parseDeadRecord } from '../../queue/store/records.js'
 import { type Listed, passesFilter, type Slice } from '../catalog.js'
 import type { Reader } from '../reader.js'
 import type { ItemDetails } from '../summaries.js'
-import { describeItems, findItems } from './items.js'
+import { describeItems, toKeyReader } from './items.js'
 import { scanSorted } from './scan.js'
 import { readValues, showValue } from './values.js'
 
@@ -24,7 +25,8 @@ export async function readDetails(
   const ended = await reader.readMany(
     (['dead', 'done', 'result'] as const).map((folder) => [keys.in(folder, id)]),
   )
-  const [item] = await findItems(reader, keys, [id], reader.pastRevision ?? reader.latestRevision)
+  const revision = reader.pastRevision ?? reader.latestRevision
+  const { item } = (await locateItems(toKeyReader(reader, revision), keys, [id]))[0]!
   if (item !== undefined) return (await describeItems(reader, keys, [item]))[0]!
   const [dead, done, result] = ended.map(({ kvs }) => kvs[0])
   const record = parseDeadRecord(dead)

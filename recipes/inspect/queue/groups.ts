@@ -1,5 +1,6 @@
 /** Lists the groups of a queue. Their keys have hashes, so their names come from their items. */
 
+import { locateItems } from '../../queue/lookup/locate.js'
 import { getEnding, type QueueKeys } from '../../queue/store/keys.js'
 import { hashName } from '../../queue/store/positions.js'
 import { parseDeadRecord, parseItemRecord } from '../../queue/store/records.js'
@@ -7,7 +8,7 @@ import { countRowsToRead, type Listed, type Slice, toFiltered } from '../catalog
 import { skipPrefix, toPosition, toSpan } from '../key-spans.js'
 import type { Reader } from '../reader.js'
 import type { ItemGroupSummary } from '../summaries.js'
-import { findItems } from './items.js'
+import { toKeyReader } from './items.js'
 
 /** Upper bound on the started items of a group that are checked for being dead letters. */
 const CHECKED_ITEMS_MAX = 20
@@ -80,8 +81,8 @@ async function describeGroups(
     ids.map((id) => [keys.in('dead', id), { revision }]),
   )
   const unnamed = started.flatMap(([id], i) => (found[i]![0]!.count === 0 && id) || [])
-  const items = await findItems(reader, keys, unnamed, revision)
-  const records = new Map(items.map((item) => [item?.id, item?.record]))
+  const located = await locateItems(toKeyReader(reader, revision), keys, unnamed)
+  const records = new Map(located.map(({ item }) => [item?.id, item?.record]))
   return found.map(([waiting, active], i) => {
     const [[first], letters] = [waiting!.kvs, dead[i]!.flatMap(({ kvs }) => kvs)]
     const record = first

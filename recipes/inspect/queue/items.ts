@@ -1,8 +1,8 @@
 /** Lists the ready, delayed and claimed items of a queue. */
 
 import type { KeyValue } from '../../../client/index.js'
-import { describeLegacyClaim, LegacyKeys } from '../../queue/legacy/layout.js'
-import { parseAnyItem } from '../../queue/lookup/locate.js'
+import { LegacyQueue } from '../../queue/legacy/legacy-queue.js'
+import { type KeyReader, parseAnyItem } from '../../queue/lookup/locate.js'
 import { toValueFields, toWaitingItem } from '../../queue/manage/inspect.js'
 import type { Prefix, QueueKeys } from '../../queue/store/keys.js'
 import { parseWorkerReport } from '../../queue/store/messages.js'
@@ -21,7 +21,7 @@ export function listFolders(keys: QueueKeys): Prefix[] {
   const own = (['held', 'turn', 'ready', 'later', 'group'] as const).map((one) =>
     keys.all(`v2/${one}`),
   )
-  return [new LegacyKeys(keys).items, ...own]
+  return [new LegacyQueue(keys).ranges.items, ...own]
 }
 
 /** Returns a page of items. */
@@ -46,8 +46,12 @@ export async function describeItems(
   keys: QueueKeys,
   items: readonly StoredItem[],
 ): Promise<QueuedItem[]> {
+  const legacy = new LegacyQueue(keys)
   const toClaimReads = ({ id, folder, record }: StoredItem): Read[] => {
-    if (folder === 'legacy') return [[new LegacyKeys(keys).claim(id)]]
+    if (folder === 'legacy') {
+      const [, claim] = legacy.listKeys(id)
+      return [[claim]]
+    }
     return folder === 'held'
       ? [[keys.in('status/worker', `${record.worker}`)], [keys.in('progress', id)]]
       : []
@@ -66,7 +70,8 @@ export async function describeItems(
       ...(claim && { attempts: record.attempts }),
       state: claim ? 'inflight' : (record.dueMs ?? 0) > nowMs ? 'delayed' : 'ready',
       enqueuedMs: getEnqueuedMs(item),
-      owner: (folder === 'legacy' ? describeLegacyClaim : parseWorkerReport)(claim)?.owner,
+      owner: (claim && folder === 'legacy' ? legacy.parseClaim(claim) : parseWorkerReport(claim))
+        ?.owner,
       ...values[i]!,
       ...(folder === 'group' && { waitsForGroup: true }),
       ...(record.isCancelled && { isCancelled: true }),
@@ -85,27 +90,13 @@ export async function readEnqueuedTimes(reader: Reader, items: readonly StoredIt
     isUnknown ? undefined : (record.atMs ?? times.get(revision))
 }
 
-/** Returns the ready, delayed or claimed item for each id, as of a revision. */
-export async function findItems(
-  reader: Reader,
-  keys: QueueKeys,
-  ids: readonly string[],
-  revision: number,
-): Promise<(StoredItem | undefined)[]> {
-  const pointers = await reader.readMany(ids.map((id) => [keys.in('at', id), { revision }]))
-  const found = await reader.readEach([...ids.entries()], ([i, id]) => {
-    const [pointer] = pointers[i]!.kvs
-    const waiting = pointer ? keys.name + pointer.text() : keys.in('v2/ready', id)
-    return [keys.in('v2/held', id), waiting, new LegacyKeys(keys).item(id)].map((key) => [
-      key,
-      { revision },
-    ])
-  })
-  return found.map((places, i) =>
-    places
-      .map(({ kvs }) => kvs[0] && parseAnyItem(keys, kvs[0]))
-      .find((item) => item?.id === ids[i]),
-  )
+/** Lets `locateItems` read as of a revision, and leave out what the user may not read. */
+export function toKeyReader(reader: Reader, revision: number): KeyReader {
+  const readAt = async (lists: readonly string[][]) => {
+    const found = await reader.readEach(lists, (list) => list.map((key) => [key, { revision }]))
+    return found.map((row) => row.map(({ kvs }) => kvs[0]))
+  }
+  return { readAt, read: async (lists) => ({ rows: await readAt(lists), revision }) }
 }
 
 /** The active item of a group has a later revision than those behind it, so they come last. */

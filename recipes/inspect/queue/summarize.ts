@@ -1,6 +1,6 @@
 /** Counts the items of queues, and estimates their age from a few items of each folder. */
 
-import { LegacyKeys } from '../../queue/legacy/layout.js'
+import { LegacyQueue } from '../../queue/legacy/legacy-queue.js'
 import { parseAnyItem } from '../../queue/lookup/locate.js'
 import { QueueKeys } from '../../queue/store/keys.js'
 import type { ItemRecord } from '../../queue/store/records.js'
@@ -25,7 +25,7 @@ export async function summarizeQueues(
 ): Promise<Omit<QueueSummary, 'name'>[]> {
   const all = paths.map((path) => new QueueKeys(path))
   const found = await reader.readEach(all, (keys) => {
-    const { claims, consumers } = new LegacyKeys(keys)
+    const { claims, consumers } = new LegacyQueue(keys).ranges
     const own = (['v2/held', 'status/worker', 'dead', 'done'] as const).map((one) => keys.all(one))
     return [...own, claims, consumers, keys.one('live/paused'), ...listFolders(keys)].map(
       (range): Read => [range, COUNT],

@@ -5,8 +5,8 @@
  * the order of their keys, which comes from the wall clocks of their writers.
  */
 
-import { type Keyspace, op } from '../../../client/index.js'
-import { getRemainingMs } from '../store/delays.js'
+import { op } from '../../../client/index.js'
+import { compareDueTimes, type TimedItem, toTimedItem } from '../store/delays.js'
 import { createReturnOps } from '../store/moves.js'
 import { NUMBER_DIGITS } from '../store/positions.js'
 import { compareItems, isUnchanged, type StoredItem } from '../store/stored-item.js'
@@ -16,22 +16,6 @@ import { KeyedItems } from './keyed-items.js'
 
 const SHORT_DELAY_MS_MAX = 600_000
 const SHORT_ITEMS_MAX = 10_000
-
-/** An item and the end of its delay on the monotonic clock. */
-export interface TimedItem extends StoredItem {
-  readonly dueAtMs: number
-}
-
-/** @param isFresh whether the item has just been written. */
-export function toTimedItem(client: Keyspace, item: StoredItem, isFresh: boolean): TimedItem {
-  const leftMs = isFresh ? (item.record.delayMs ?? 0) : getRemainingMs(client, item.record)
-  return { ...item, dueAtMs: client.clock.now() + leftMs }
-}
-
-/** Compares by the end of the delay. */
-export function compareDueTimes(a: TimedItem, b: TimedItem): number {
-  return a.dueAtMs - b.dueAtMs || compareItems(a, b)
-}
 
 /** The delayed items that are due next. */
 export class DelayedItems {

@@ -11,7 +11,7 @@ import { getEnding } from '../store/keys.js'
 import { parseWorkerReport } from '../store/messages.js'
 import { parseRecord } from '../store/records.js'
 import { getFirstKeyValue, getKeyValues } from '../store/responses.js'
-import { compareItems, parseItem, type StoredItem } from '../store/stored-item.js'
+import { parseItem, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
 import { Assigner, type LocalWorker } from './assigner.js'
 import type { DispatcherContext, Task } from './context.js'
@@ -43,11 +43,11 @@ export class Dispatcher {
     this.#delayed = new DelayedItems(context)
     this.#groups = new GroupScheduler(context)
     this.#importer = new Importer(context)
-    this.#ready = new ReadyItems(context, (item) => {
-      const { next } = this.#importer
-      return this.#delayed.precedes(item) || (next !== undefined && compareItems(next, item) < 0)
-    })
-    this.#shareSpareItems = shareSpareItems(context, this.#ready, this.#importer)
+    this.#ready = new ReadyItems(
+      context,
+      (item) => this.#delayed.precedes(item) || this.#importer.precedes(item),
+    )
+    this.#shareSpareItems = shareSpareItems(context, this.#ready, this.#importer.cache)
     this.#offers = new Offers(context, this.#ready, rate)
     this.#assigner = new Assigner(context, local, this.#ready, this.#offers, rate)
     this.#orphans = context.createTask(() => returnOrphans(context, local.getBackoffMs))
@@ -83,7 +83,7 @@ export class Dispatcher {
 
   /** Whether consumers of an older version run. */
   get hasLegacyConsumers(): boolean {
-    return this.#importer.hasConsumers
+    return this.#importer.cache.hasConsumers
   }
 
   /** Offers what can be offered now. */
@@ -91,7 +91,7 @@ export class Dispatcher {
     if (this.context.signal.aborted) return
     this.#delayed.update()
     if (!this.#isOpen) return
-    this.#importer.want(this.#assigner.assign())
+    this.#importer.setWorkerRoom(this.#assigner.assign())
     this.#offers.flush()
     this.#shareSpareItems()
   }

@@ -1,185 +1,158 @@
 /**
- * Moves unclaimed items from the legacy keys into today's, at their original revisions.
+ * Imports items from the "legacy" keys of versions 0.1 and 0.2, where today's workers cannot claim.
  *
- * While legacy consumers run, it moves only as many as today's workers have room for. Otherwise
- * it moves all, the most urgent first. The legacy keys have no order, so it keeps a list of them.
+ * While legacy consumers run, it imports only due items for which today's workers have room, so
+ * that both versions have work. Otherwise it imports all, the most urgent first.
+ *
+ * An import deletes the legacy item and writes the new one in one transaction, on the condition
+ * that the item is unchanged and unclaimed. So the two versions never both get an item.
  */
 
-import {
-  type Compare,
-  compare,
-  type KeyValue,
-  type Op,
-  op,
-  type WatchEvent,
-} from '../../../client/index.js'
-import { SortedList } from '../../core/sorted-list.js'
-import { LegacyKeys, parseLegacyHolder, parseLegacyItem } from '../legacy/layout.js'
+import { compare, type Op, op, type WatchEvent } from '../../../client/index.js'
+import type { SortedList } from '../../core/sorted-list.js'
+import { type LegacyItemCache, LegacyQueue } from '../legacy/legacy-queue.js'
 import { createReplacementOps, guardLocated } from '../lookup/changes.js'
-import { locateItems } from '../lookup/locate.js'
-import { createDelay } from '../store/delays.js'
-import { getEnding } from '../store/keys.js'
+import { createKeyReader, type Located, locateItems } from '../lookup/locate.js'
+import { createDelay, type TimedItem } from '../store/delays.js'
 import { createReturnOps } from '../store/moves.js'
 import { createPosition, createStem, hashName } from '../store/positions.js'
 import type { ItemRecord } from '../store/records.js'
-import { compareItems, isUnchanged, type StoredItem } from '../store/stored-item.js'
+import { compareItems, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
 import { type DispatcherContext, MOVES_PER_TXN, type Task } from './context.js'
-import { compareDueTimes, type TimedItem, toTimedItem } from './delayed-items.js'
 
 const PAGE_KEYS = 2_000
 
-/** The dispatcher's importer. */
+/** Imports in the background, for as long as its dispatcher runs. */
 export class Importer {
+  /** The legacy items and consumers, as far as the watch has reported them. */
+  readonly cache: LegacyItemCache
   readonly #context: DispatcherContext
-  readonly #keys: LegacyKeys
-  /** By id, with the end of the delay on the monotonic clock. */
-  readonly #items = new Map<string, TimedItem>()
-  readonly #ready = new SortedList<TimedItem>(compareItems)
-  readonly #delayed = new SortedList<TimedItem>(compareDueTimes)
-  /** The keys of claims, and those of consumers with their slots. */
-  readonly #claims = new Set<string>()
-  readonly #consumers = new Map<string, number>()
+  readonly #legacy: LegacyQueue
   readonly #task: Task
-  #moving: StoredItem | undefined
-  #wantedCount = 0
+  /** The most urgent ready item of the batch that is being imported. */
+  #firstInFlight: StoredItem | undefined
+  #workerRoom = 0
 
   constructor(context: DispatcherContext) {
     this.#context = context
-    this.#keys = new LegacyKeys(context.keys)
+    this.#legacy = new LegacyQueue(context.keys)
+    this.cache = this.#legacy.createCache(context.client)
     this.#task = context.createTask(() => this.#importBatch())
   }
 
-  /** The first item that is about to become ready. Later ones must wait for it. */
-  get next(): StoredItem | undefined {
-    return this.#consumers.size > 0 ? undefined : (this.#moving ?? this.#ready.first)
-  }
-
-  get hasConsumers(): boolean {
-    return this.#consumers.size > 0
-  }
-
-  /** Number of items that legacy consumers would take, and do not find in their keys. */
-  get consumerRoom(): number {
-    let room = -this.#claims.size - this.#ready.size
-    for (const slots of this.#consumers.values()) room += slots
-    return room
-  }
-
-  /** Lists the legacy keys, and then follows them. */
+  /** Fills the cache, and then keeps it up to date and imports after each change. */
   async start(): Promise<void> {
     const { client, signal } = this.#context
+    const range = this.#legacy.ranges.all
     let revision = 0
-    for await (const page of client.kv.pages(this.#keys.all, { signal, pageSize: PAGE_KEYS })) {
+    for await (const page of client.kv.pages(range, { signal, pageSize: PAGE_KEYS })) {
       revision = page.revision
-      for (const kv of page.kvs) this.#apply(kv, 'listed')
+      for (const kv of page.kvs) this.cache.apply(kv, 'listed')
     }
     const onEvents = (events: readonly WatchEvent[]) => {
-      for (const { type, kv } of events) this.#apply(kv, type)
+      for (const { type, kv } of events) this.cache.apply(kv, type)
       this.#task.request()
     }
-    this.#context.run(watchAll(client, revision, signal, [[this.#keys.all, onEvents]]))
+    this.#context.run(watchAll(client, revision, signal, [[range, onEvents]]))
     this.#task.request()
   }
 
-  /** Sets the number of items for which today's workers have room. */
-  want(count: number): void {
-    const hasGrown = count > this.#wantedCount
-    this.#wantedCount = count
-    if (hasGrown && this.#items.size > 0) this.#task.request()
+  /** Whether an item that must be delivered before this one is about to be imported. */
+  precedes(item: StoredItem): boolean {
+    const next = this.#firstInFlight ?? this.cache.ready.first
+    return !this.cache.hasConsumers && next !== undefined && compareItems(next, item) < 0
   }
 
-  #apply(kv: KeyValue, type: 'listed' | 'put' | 'delete'): void {
-    const [key, keys, { client }] = [kv.keyString, this.#keys, this.#context]
-    const id = getEnding(key)
-    if (key.startsWith(keys.consumers.prefix)) {
-      if (type === 'delete') this.#consumers.delete(key)
-      else this.#consumers.set(key, parseLegacyHolder(kv).slots ?? 0)
-      return
-    }
-    this.#unlist(this.#items.get(id))
-    if (key === keys.claim(id)) this.#claims[type === 'delete' ? 'delete' : 'add'](key)
-    else if (key === keys.item(id)) {
-      const item = parseLegacyItem(kv)
-      if (item) this.#items.set(id, toTimedItem(client, item, type === 'put'))
-      else this.#items.delete(id)
-    }
-    const item = this.#items.get(id)
-    if (item !== undefined && !this.#claims.has(keys.claim(id)))
-      (item.dueAtMs > client.clock.now() ? this.#delayed : this.#ready).add(item)
+  /** Sets the number of further items for which today's workers have room. */
+  setWorkerRoom(count: number): void {
+    const hasGrown = count > this.#workerRoom
+    this.#workerRoom = count
+    if (hasGrown && this.cache.hasItems) this.#task.request()
   }
 
-  #unlist(item: TimedItem | undefined): void {
-    if (item !== undefined) for (const list of [this.#ready, this.#delayed]) list.delete(item)
-  }
-
+  /** Returns the time until the next batch, in milliseconds; undefined to wait for a change. */
   async #importBatch(): Promise<number | undefined> {
-    const { clock } = this.#context.client
-    const isShared = this.#consumers.size > 0
-    const batch: TimedItem[] = []
-    while (batch.length < Math.min(MOVES_PER_TXN, isShared ? this.#wantedCount : MOVES_PER_TXN)) {
-      const delayed = this.#delayed.first
-      const waitMs = delayed ? delayed.dueAtMs - clock.now() : undefined
-      const item = this.#ready.first ?? (isShared && waitMs! > 0 ? undefined : delayed)
-      if (item === undefined && batch.length === 0) return waitMs
-      if (item === undefined) break
-      if (item !== delayed) this.#moving ??= item
-      // If the move fails, the watch reports why, and lists the item again.
-      this.#unlist(item)
-      batch.push(item)
-    }
-    if (batch.length === 0) return undefined
-    const moved = await this.#context.move(batch.map((item) => this.#createMove(item)))
-    const others = batch.filter((_, i) => !moved[i])
-    if (others.length > 0) await this.#replaceNamesakes(others)
-    this.#moving = undefined
+    const { ready, delayed, hasConsumers } = this.cache
+    const nowMs = this.#context.client.clock.now()
+    const countMax = hasConsumers ? Math.min(MOVES_PER_TXN, this.#workerRoom) : MOVES_PER_TXN
+    if (countMax <= 0) return undefined
+    const batch = takeFirst(ready, countMax)
+    this.#firstInFlight = batch[0]
+    batch.push(...takeFirst(delayed, countMax - batch.length, hasConsumers ? nowMs : undefined))
+    if (batch.length === 0) return delayed.first && delayed.first.dueAtMs - nowMs
+    const moved = await this.#context.move(batch.map((item) => this.#createImport(item)))
+    let failed = batch.filter((_, i) => !moved[i])
+    while (failed.length > 0) failed = await this.#resolveConflicts(failed)
+    this.#firstInFlight = undefined
     return 0
   }
 
-  #guard(item: StoredItem): Compare[] {
-    return [isUnchanged(item), compare(this.#keys.claim(item.id)).missing()]
+  /** Moves an item, unless today's keys have its id. */
+  #createImport(item: TimedItem): Op {
+    const { keys } = this.#context
+    const { id, revision, record } = item
+    // A position from the revision of its enqueue keeps the item in front of younger ones.
+    const position = createPosition(record.priority, createStem(revision - 1, hashName(id)), 0)
+    const isIdFree = (['at', 'v2/ready', 'v2/held'] as const).map((folder) =>
+      compare(keys.in(folder, id)).missing(),
+    )
+    return op.txn({
+      compare: [...this.#legacy.guardUnclaimed(item), ...isIdFree],
+      success: createReturnOps(keys, { ...item, position }, this.#toRecord(item)),
+    })
   }
 
+  /** Finds out why imports have failed, and tries once more. Returns the items to check again. */
+  async #resolveConflicts(items: readonly TimedItem[]): Promise<TimedItem[]> {
+    const context = this.#context
+    const [reader, ids] = [createKeyReader(context.client, {}), items.map(({ id }) => id)]
+    const all = await context.retry(() =>
+      locateItems(reader, context.keys, ids, (id) => this.#legacy.listKeys(id)),
+    )
+    const ops = items.map((item, i) => this.#createResolution(item, all[i]!))
+    await context.commit(ops.flatMap((one) => one ?? []))
+    return items.filter((_, i) => ops[i] !== undefined)
+  }
+
+  /** Returns the next write for an item whose import has failed; undefined if it needs none. */
+  #createResolution(item: TimedItem, found: Located): Op | undefined {
+    const { keys } = this.#context
+    const [stored, claim] = found.more
+    // The item is gone, changed or claimed. If it can be imported later, the watch reports that.
+    if (stored?.modRevision !== item.modRevision || claim !== undefined) return undefined
+    const conditions = [...this.#legacy.guardUnclaimed(item), ...guardLocated(keys, found)]
+    // A legacy producer cannot see today's keys, and has reused an id. That acts as an upsert.
+    if (found.item?.folder !== 'legacy') {
+      const replacement = createReplacementOps(keys, found, this.#toRecord(item))
+      return op.txn({ compare: conditions, success: [...replacement, op.delete(item.key)] })
+    }
+    // The key `at/<id>` points to no item, and only blocks the id.
+    if (found.pointer)
+      return op.txn({ compare: conditions, success: [op.delete(found.pointer.key)] })
+    // The other item with this id has ended meanwhile.
+    return this.#createImport(item)
+  }
+
+  /** Returns the record for today's keys, with what is left of the delay. */
   #toRecord({ id, record, dueAtMs }: TimedItem): ItemRecord {
     const { client } = this.#context
     const delay = createDelay(client, Math.max(0, Math.ceil(dueAtMs - client.clock.now())))
     return { ...record, ...delay, id, rejectedBy: undefined }
   }
+}
 
-  #createMove(item: TimedItem): Op {
-    const { keys } = this.#context
-    const { id, revision, record } = item
-    const position = createPosition(record.priority, createStem(revision - 1, hashName(id)), 0)
-    const namesakes = [keys.in('at', id), keys.in('v2/ready', id), keys.in('v2/held', id)]
-    return op.txn({
-      compare: [...this.#guard(item), ...namesakes.map((key) => compare(key).missing())],
-      success: createReturnOps(keys, { ...item, position }, this.#toRecord(item)),
-    })
+/** Removes and returns the first items of a list, as long as they are due by the given time. */
+function takeFirst(
+  list: SortedList<TimedItem>,
+  countMax: number,
+  dueByMs = Number.POSITIVE_INFINITY,
+): TimedItem[] {
+  const taken: TimedItem[] = []
+  for (let item = list.first; item && taken.length < countMax; item = list.first) {
+    if (item.dueAtMs > dueByMs) break
+    list.delete(item)
+    taken.push(item)
   }
-
-  /** A legacy producer cannot see today's keys. If it uses an id again, that acts as an upsert. */
-  async #replaceNamesakes(items: readonly TimedItem[]): Promise<void> {
-    const context = this.#context
-    const { client, keys } = context
-    const listMore = (id: string) => [this.#keys.item(id), this.#keys.claim(id)]
-    for (let left = items; left.length > 0; ) {
-      const ids = left.map(({ id }) => id)
-      const all = await context.retry(() => locateItems(client, keys, ids, {}, listMore))
-      const ops: Op[] = []
-      left = left.filter((item, i) => {
-        const found = all[i]!
-        const [stored, claim] = found.more
-        if (stored?.modRevision !== item.modRevision || claim !== undefined) return false
-        const conditions = [...this.#guard(item), ...guardLocated(keys, found)]
-        if (found.item?.folder !== 'legacy') {
-          const replacement = createReplacementOps(keys, found, this.#toRecord(item))
-          ops.push(op.txn({ compare: conditions, success: [...replacement, op.delete(item.key)] }))
-        } else if (found.pointer)
-          ops.push(op.txn({ compare: conditions, success: [op.delete(found.pointer.key)] }))
-        else ops.push(this.#createMove(item))
-        return true
-      })
-      await context.commit(ops)
-    }
-  }
+  return taken
 }

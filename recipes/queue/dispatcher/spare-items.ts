@@ -2,10 +2,8 @@
 
 import type { Op } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { createExportOp } from '../legacy/export-items.js'
-import { suitsLegacyConsumer } from '../legacy/producer-route.js'
+import { type LegacyItemCache, LegacyQueue } from '../legacy/legacy-queue.js'
 import { type DispatcherContext, MOVES_PER_TXN } from './context.js'
-import type { Importer } from './importer.js'
 import type { ReadyItems } from './ready-items.js'
 
 /** Time for the importer's watch to report a move, in milliseconds. */
@@ -15,18 +13,19 @@ const PAUSE_MS = 50
 export function shareSpareItems(
   context: DispatcherContext,
   ready: ReadyItems,
-  importer: Importer,
+  cache: LegacyItemCache,
 ): () => void {
   const { client, keys, signal } = context
+  const legacy = new LegacyQueue(keys)
   const findSpare = (takenCount: number) => {
-    const item = takenCount < Math.min(importer.consumerRoom, MOVES_PER_TXN) && ready.peek()
-    return typeof item === 'object' && suitsLegacyConsumer(item.record) ? item : undefined
+    const item = takenCount < Math.min(cache.consumerRoom, MOVES_PER_TXN) && ready.peek()
+    return typeof item === 'object' && LegacyQueue.supports(item.record) ? item : undefined
   }
   const task = context.createTask(async () => {
     const ops = new Map<string, Op>()
     for (let item = findSpare(0); item && !ops.has(item.id); item = findSpare(ops.size)) {
       ready.delete(item.key, item.modRevision)
-      ops.set(item.id, createExportOp(client, keys, item, ops.size))
+      ops.set(item.id, legacy.createExportOp(client, item, ops.size))
     }
     await context.commit([...ops.values()])
     await sleep(client.clock, PAUSE_MS, signal)

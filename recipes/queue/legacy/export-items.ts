@@ -11,13 +11,12 @@ import {
 import { SortedList } from '../../core/sorted-list.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitOptions } from '../../core/waiting/wait-context.js'
-import { createGroupCleanUp } from '../lookup/changes.js'
-import { createLengthOps } from '../lookup/locate.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
+import { hasInlineValue } from '../store/item-value.js'
 import { changeAll, toBatches } from '../store/key-batches.js'
 import { getEnding, type QueueKeys } from '../store/keys.js'
-import { createDeleteOps, getActiveKey } from '../store/moves.js'
+import { createGroupCleanUp, createRecordDeletions, getActiveKey } from '../store/moves.js'
 import {
   type DeadRecord,
   encodeRecord,
@@ -26,11 +25,14 @@ import {
 } from '../store/records.js'
 import { getCount } from '../store/responses.js'
 import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
-import { createLegacyPutOps, LegacyKeys } from './layout.js'
+import { createLegacyPutOps, createValueDeletion, LegacyKeys } from './layout.js'
 
 /** Legacy consumers list their queue, and cannot start on many more items. */
 const LEGACY_ITEMS_MAX = 450_000
 const BATCH_ITEMS = 31
+
+/** Chooses items and dead letters by their records. */
+export type ItemFilter = (record: Pick<ItemRecord, 'group' | 'terms'>) => boolean
 
 /** Result of moving the items of a queue to the keys of version 0.2. */
 export interface RollbackReport {
@@ -47,7 +49,7 @@ export interface RollbackReport {
 export function exportItems(
   client: Keyspace,
   keys: QueueKeys,
-  isChosen: (record: Pick<ItemRecord, 'group' | 'terms'>) => boolean,
+  isChosen: ItemFilter,
   options: WaitOptions,
 ): Promise<RollbackReport> {
   const info = { label: `the rollback of the queue '${keys.name}'` }
@@ -62,7 +64,9 @@ export function exportItems(
       const text = `The queue '${keys.name}' has consumers of this version, which would take its items back. Stop them first.`
       throw new ConclaveError('failed-precondition', text)
     }
-    const [before = 0, legacy = 0] = (await commit(createLengthOps(keys))).map(getCount)
+    const ranges = [keys.all('v2'), new LegacyKeys(keys).items]
+    const counts = ranges.map((range) => op.get(range, { countOnly: true }))
+    const [before = 0, legacy = 0] = (await commit(counts)).map(getCount)
     if (before > 0 && before + legacy > LEGACY_ITEMS_MAX) {
       const text = `The queue '${keys.name}' has ${before + legacy} items; version 0.2 supports ${LEGACY_ITEMS_MAX}. Let consumers work off the rest first.`
       throw new ConclaveError('too-many-keys', text)
@@ -87,7 +91,7 @@ export function exportItems(
       for (const batch of toBatches(ops, BATCH_ITEMS)) await commit(batch)
       return ops.length
     })
-    const left = getCount((await commit(createLengthOps(keys)))[0])
+    const left = getCount((await commit(counts))[0])
     if (before > 0 && left === 0) await commit([createGroupCleanUp(keys)])
     return { moved: Math.max(0, before - left), left }
   })
@@ -101,8 +105,11 @@ export function createExportOp(
   place: number,
 ): Op {
   const { id, record } = item
-  if (record.isCancelled)
-    return op.txn({ compare: [isUnchanged(item)], success: createDeleteOps(keys, item) })
+  if (record.isCancelled) {
+    const success = createRecordDeletions(keys, item)
+    if (!hasInlineValue(record)) success.push(createValueDeletion(keys, item))
+    return op.txn({ compare: [isUnchanged(item)], success })
+  }
   const {
     group,
     worker: _worker,

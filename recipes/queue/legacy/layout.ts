@@ -8,9 +8,7 @@
  * Dead letters, markers, the tail and the pause are the same in all versions.
  */
 
-import { compare, type Keyspace, type KeyValue, type Op, op } from '../../../client/index.js'
-import type { Holder, QueueParticipant } from '../manage/holders.js'
-import { findLostAttempt } from '../store/attempts.js'
+import { compare, type KeyValue, type Op, op } from '../../../client/index.js'
 import { readInlineValue } from '../store/item-value.js'
 import { getEnding, type Prefix, type QueueKeys } from '../store/keys.js'
 import { encodeRecord, type ItemRecord, parseItemRecord, parseRecord } from '../store/records.js'
@@ -39,10 +37,8 @@ export class LegacyKeys {
   }
 }
 
-/** Returns the name of the queue that a legacy key belongs to. */
-export function findLegacyQueueName(key: string): string | undefined {
-  return /^(.*[^/])\/live\/(?:item|claim|consumer)\/[^/]+$/s.exec(key)?.[1]
-}
+/** Matches a legacy key, and captures the name of its queue. */
+export const LEGACY_KEY = /^(.*[^/])\/live\/(?:item|claim|consumer)\/[^/]+$/s
 
 /** The value of a claim or of a consumer. */
 export interface LegacyHolder {
@@ -100,57 +96,7 @@ export function createValueDeletion(keys: QueueKeys, { id, folder }: StoredItem)
   })
 }
 
-/**
- * Tells a legacy consumer that an upsert has replaced its item. Version 0.2 leaves the item in the
- * queue if its claim is written again. Version 0.1 would delete the item, so it loses its claim.
- */
-export function createReplacedClaimOp({ record }: StoredItem, claim: KeyValue): Op {
-  if (claim.version === 1 && findLostAttempt(record) === undefined) return op.delete(claim.key)
-  return op.put(claim.key, '', { ignoreValue: true, ignoreLease: true })
-}
-
-/** Warns of the consumers of version 0.1, which ignore a pause. */
-export function warnOfIgnoredPause(client: Keyspace, name: string, consumers: readonly KeyValue[]) {
-  const owners = consumers
-    .map(parseLegacyHolder)
-    .flatMap(({ owner, isPausable }) => (isPausable ? [] : [JSON.stringify(owner)]))
-  if (owners.length > 0)
-    client.log?.warn(
-      `The queue '${name}' is paused, but consumers of an older version continue: ${owners.join(', ')}. Upgrade or stop them.`,
-    )
-}
-
-/** Describes legacy consumers. */
-export function listLegacyConsumers(
-  consumers: readonly KeyValue[],
-  claims: readonly KeyValue[],
-): QueueParticipant[] {
-  const counts = new Map<bigint, number>()
-  for (const { lease } of claims) counts.set(lease, (counts.get(lease) ?? 0) + 1)
-  return consumers.map((kv) => {
-    const { owner = '', slots = 0 } = parseLegacyHolder(kv)
-    return { owner, leaseId: kv.lease, slots, inflight: counts.get(kv.lease) ?? 0 }
-  })
-}
-
-/** Describes the claim of a legacy consumer, if there is one. */
-export function describeLegacyClaim(kv: KeyValue | undefined): Holder | undefined {
-  if (kv === undefined) return undefined
-  const { owner = '', sinceMs = 0 } = parseLegacyHolder(kv)
-  return { owner, leaseId: kv.lease, fencingToken: kv.createRevision, sinceMs }
-}
-
-/** Adds an item to the legacy keys while a legacy consumer runs, and else applies `ops`. */
-export function createRoutedAddOp(
-  keys: QueueKeys,
-  id: string,
-  record: ItemRecord,
-  ops: readonly Op[],
-): Op {
-  const hasNoConsumer = compare(new LegacyKeys(keys).consumers).missing()
-  return op.txn({
-    compare: [hasNoConsumer],
-    success: ops,
-    failure: createLegacyPutOps(keys, id, record),
-  })
+/** Whether a legacy consumer can do all that the item asks for. */
+export function suitsLegacyConsumer({ group, terms }: Pick<ItemRecord, 'group' | 'terms'>) {
+  return group === undefined && !terms?.keepsResult
 }

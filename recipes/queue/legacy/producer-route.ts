@@ -18,18 +18,12 @@ import { messageOf } from '../../../client/internal.js'
 import { ClientMap } from '../../core/client-map.js'
 import { hasCode } from '../../core/errors.js'
 import type { QueueKeys } from '../store/keys.js'
-import type { ItemRecord } from '../store/records.js'
 import { getCount, getNested } from '../store/responses.js'
 import { exportItems } from './export-items.js'
-import { LegacyKeys } from './layout.js'
+import { LegacyKeys, suitsLegacyConsumer } from './layout.js'
 
 /** The queues with legacy consumers, and the export of what was enqueued before these started. */
 const handOvers = new ClientMap<Promise<void>>(10_000)
-
-/** Whether a legacy consumer can do all that the item asks for. */
-export function suitsLegacyConsumer({ group, terms }: Pick<ItemRecord, 'group' | 'terms'>) {
-  return group === undefined && !terms?.keepsResult
-}
 
 /** The choice of keys for one transaction. */
 export class ProducerRoute {
@@ -50,6 +44,11 @@ export class ProducerRoute {
     this.conditions = this.legacy ? [] : [compare(consumers).missing()]
     const ranges = [consumers, keys.one('control/dispatcher')]
     this.probe = op.txn({ success: ranges.map((range) => op.get(range, { countOnly: true })) })
+  }
+
+  /** The prefix by which servers measure the queue. */
+  get backlog(): string {
+    return this.legacy ? this.#keys.all('value').prefix : this.#keys.backlog
   }
 
   /** Reads the response to {@link probe}. Returns whether the conditions have failed. */

@@ -1,4 +1,4 @@
-/** Finds items by their ids. */
+/** Finds and counts items, in today's keys and the legacy keys. */
 
 import {
   type Keyspace,
@@ -8,7 +8,7 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { hasCode } from '../../core/errors.js'
-import { LegacyKeys, parseLegacyItem } from '../legacy/layout.js'
+import { LegacyQueue } from '../legacy/legacy-queue.js'
 import type { Prefix, QueueKeys } from '../store/keys.js'
 import { getFirstKeyValue, getNested } from '../store/responses.js'
 import { parseItem, type StoredItem } from '../store/stored-item.js'
@@ -26,43 +26,62 @@ export interface Located {
   readonly more: readonly (KeyValue | undefined)[]
 }
 
-/** Reads up to 100 ids, in one or two round trips. */
+/** The result of reading some keys; undefined for each that is missing. */
+type Row = readonly (KeyValue | undefined)[]
+
+/** How {@link locateItems} reads. Both methods take a list of keys for each id. */
+export interface KeyReader {
+  /** Reads at one revision of its choice. */
+  read(lists: readonly string[][]): Promise<{ rows: Row[]; revision: number }>
+  readAt(lists: readonly string[][], revision: number): Promise<Row[]>
+}
+
+/** Returns a reader of the latest revision, for up to 100 ids. */
+export function createKeyReader(client: Keyspace, options: RequestOptions): KeyReader {
+  return {
+    async read(lists) {
+      const reads = lists.map((list) => op.txn({ success: list.map((key) => op.get(key)) }))
+      const txn = client.txn().then(...reads)
+      const { responses, revision } = await txn.commit(options)
+      return { rows: responses.map((one) => getNested(one).map(getFirstKeyValue)), revision }
+    },
+    readAt(lists, revision) {
+      const get = async (key: string) =>
+        (await client.kv.get(key, { ...options, revision })) ?? undefined
+      return Promise.all(lists.map((list) => Promise.all(list.map(get))))
+    },
+  }
+}
+
+/** Looks up ids in one or two round trips. @param listMore further keys to read for an id. */
 export async function locateItems(
-  client: Keyspace,
+  reader: KeyReader,
   keys: QueueKeys,
   ids: readonly string[],
-  options: RequestOptions,
   listMore: (id: string) => string[] = () => [],
 ): Promise<Located[]> {
-  const legacy = new LegacyKeys(keys)
-  const reads = ids.map((id) => {
-    const own = (['v2/held', 'v2/ready', 'at', 'dead', 'seen'] as const).map((one) =>
-      keys.in(one, id),
-    )
-    const all = [...own, legacy.item(id), legacy.claim(id), ...listMore(id)]
-    return op.txn({ success: all.map((key) => op.get(key)) })
-  })
+  const legacy = new LegacyQueue(keys)
+  const lists = ids.map((id) => [
+    ...(['v2/held', 'v2/ready', 'at', 'dead', 'seen'] as const).map((one) => keys.in(one, id)),
+    ...legacy.listKeys(id),
+    ...listMore(id),
+  ])
+  // A claimed item names the key of its worker, and a pointer the key of its waiting item.
+  const listNamed = ([held, , pointer]: Row) => {
+    if (held) return [keys.in('status/worker', `${parseItem(keys, held)?.record.worker}`)]
+    return pointer ? [keys.name + pointer.text()] : []
+  }
   for (;;) {
-    const { responses, revision } = await client
-      .txn()
-      .then(...reads)
-      .commit(options)
-    const read = async (key: string) =>
-      (await client.kv.get(key, { ...options, revision })) ?? undefined
-    const locate = async (id: string, i: number): Promise<Located> => {
-      const kvs = getNested(responses[i]).map(getFirstKeyValue)
-      const [held, ready, pointer, dead, seen, old, oldClaim, ...more] = kvs
-      const found = { id, revision, dead, pointer, seen, more }
-      const item = parseItem(
-        keys,
-        held ?? (pointer ? await read(keys.name + pointer.text()) : ready),
-      )
-      if (item?.id !== id) return { ...found, item: parseLegacyItem(old), holder: oldClaim }
-      const holder = held && (await read(keys.in('status/worker', `${item.record.worker}`)))
-      return { ...found, item, holder }
+    const { rows, revision } = await reader.read(lists)
+    const locate = ([named]: Row, i: number): Located => {
+      const [held, ready, pointer, dead, seen, legacyItem, legacyClaim, ...more] = rows[i]!
+      const found = { id: ids[i]!, revision, dead, pointer, seen, more }
+      const item = parseItem(keys, held ?? (pointer ? named : ready))
+      if (item?.id === found.id) return { ...found, item, holder: held && named }
+      return { ...found, item: legacy.parseItem(legacyItem), holder: legacyClaim }
     }
     try {
-      return await Promise.all(ids.map(locate))
+      return (await reader.readAt(rows.map(listNamed), revision)).map(locate)
     } catch (error) {
       if (!hasCode(error, 'compacted')) throw error
     }
@@ -71,7 +90,7 @@ export async function locateItems(
 
 /** Returns the ranges that together have one key for each ready, delayed and claimed item. */
 export function listItemRanges(keys: QueueKeys): Prefix[] {
-  return [keys.all('v2'), new LegacyKeys(keys).items]
+  return [keys.all('v2'), new LegacyQueue(keys).ranges.items]
 }
 
 /** Returns the operations whose counts add up to the length of a queue. */
@@ -81,5 +100,7 @@ export function createLengthOps(keys: QueueKeys): Op[] {
 
 /** Parses a key in one of those ranges. Returns undefined if it is in another format. */
 export function parseAnyItem(keys: QueueKeys, kv: KeyValue): StoredItem | undefined {
-  return kv.keyString.startsWith(keys.all('v2').prefix) ? parseItem(keys, kv) : parseLegacyItem(kv)
+  return kv.keyString.startsWith(keys.all('v2').prefix)
+    ? parseItem(keys, kv)
+    : new LegacyQueue(keys).parseItem(kv)
 }

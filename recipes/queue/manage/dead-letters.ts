@@ -12,8 +12,7 @@ import { checkInternalCall } from '../../core/checks/values.js'
 import type { Failure } from '../../core/failure-record.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitOptions } from '../../core/waiting/wait-context.js'
-import { createLegacyPutOps, createRoutedAddOp } from '../legacy/layout.js'
-import { suitsLegacyConsumer } from '../legacy/producer-route.js'
+import { LegacyQueue } from '../legacy/legacy-queue.js'
 import type { Located } from '../lookup/locate.js'
 import { type Decoder, tryDecodeItemValue } from '../store/item-value.js'
 import { changeAll, toRangeAfter } from '../store/key-batches.js'
@@ -111,10 +110,9 @@ function createRequeue(
         ...createPutOps(keys, chooseKey(keys, position, record), { id, position }, record),
       ],
     }
-  if (letter.layout === undefined) return { ops: [...ops, ...createLegacyPutOps(keys, id, record)] }
   const added = createAddOps(keys, { id, position }, record)
-  if (suitsLegacyConsumer(record))
-    return { ops: [...ops, createRoutedAddOp(keys, id, record, added)] }
+  const routed = new LegacyQueue(keys).createRequeueOps(id, letter, record, added)
+  if (routed !== undefined) return { ops: [...ops, ...routed] }
   return { ops: [...ops, ...added], arrival: group }
 }
 

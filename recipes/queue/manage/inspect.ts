@@ -4,7 +4,7 @@ import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { withToJson } from '../../../client/internal.js'
 import type { Failure } from '../../core/failure-record.js'
 import { SortedList } from '../../core/sorted-list.js'
-import { listItemRanges, locateItems, parseAnyItem } from '../lookup/locate.js'
+import { createKeyReader, listItemRanges, locateItems, parseAnyItem } from '../lookup/locate.js'
 import { countAttempts } from '../store/attempts.js'
 import { getRemainingMs } from '../store/delays.js'
 import { type Decoder, readInlineValue, tryDecodeItemValue } from '../store/item-value.js'
@@ -15,6 +15,7 @@ import {
   type OutcomeRecord,
   parseOutcomeRecord,
 } from '../store/outcomes.js'
+import type { InflightItem, QueueParticipant } from '../store/participants.js'
 import {
   type InlineValue,
   type ItemRecord,
@@ -23,7 +24,7 @@ import {
 } from '../store/records.js'
 import { compareAges, compareItems, type StoredItem } from '../store/stored-item.js'
 import { toDeadLetter } from './dead-letters.js'
-import { Holders, type QueueParticipant } from './holders.js'
+import { Holders } from './holders.js'
 
 /** An item that no consumer has claimed. */
 export interface WaitingItem {
@@ -60,19 +61,6 @@ export interface ItemReport<T, Result = unknown> extends WaitingItem {
   readonly value: T | undefined
   /** Why a dead letter failed. */
   readonly failure?: Failure
-}
-
-/** An item that a consumer is processing. */
-export interface InflightItem {
-  readonly id: string
-  readonly priority: number
-  readonly attempt: number
-  /** Owner of the consumer's session. */
-  readonly owner: string
-  readonly leaseId: bigint
-  readonly fencingToken: number
-  /** When the item was claimed, by the consumer's wall clock, in milliseconds since 1970. */
-  readonly sinceMs: number
 }
 
 /** State of a queue at one revision. */
@@ -139,7 +127,7 @@ export async function readItem<T>(
   const listMore = () =>
     (['value', 'progress', 'done', 'result'] as const).map((folder) => keys.in(folder, id))
   const { item, holder, dead, more } = (
-    await locateItems(client, keys, [id], options, listMore)
+    await locateItems(createKeyReader(client, options), keys, [id], listMore)
   )[0]!
   const [large, progress, done, result] = more
   const decode = (record: InlineValue) =>

@@ -15,10 +15,10 @@ import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
 import { guardLocated } from '../lookup/changes.js'
-import { type Located, locateItems } from '../lookup/locate.js'
-import type { InsertTarget } from '../producer/insert-batch.js'
+import { createKeyReader, type Located, locateItems } from '../lookup/locate.js'
 import { createDoubtError, retryRequest } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
+import type { InsertTarget } from '../store/marker-lease.js'
 import { createGroupArrivals, createGroupDepartures } from '../store/moves.js'
 import { getResultLeases } from '../store/outcomes.js'
 import { createNonce, encodeRecord } from '../store/records.js'
@@ -102,7 +102,7 @@ export class ItemChanger {
     const results = getResultLeases(client)
     let [pending, count, inDoubt, isFull] = [ids, 0, false, false]
     const changePending = async () => {
-      const all = await locateItems(client, keys, pending, { signal }, (id) => [
+      const all = await locateItems(createKeyReader(client, { signal }), keys, pending, (id) => [
         keys.receipt(id, nonce),
       ])
       const unchanged = all.filter(({ more: [receipt] }) => receipt === undefined)

@@ -4,8 +4,9 @@ import { type KeyValue, type Lease, type Op, op } from '../../../client/index.js
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
+import { LegacyQueue } from '../legacy/legacy-queue.js'
 import {
-  createGroupCleanUp,
+  createDeleteOps,
   createReplacementOps,
   createRewriteOps,
   createValueOps,
@@ -15,11 +16,11 @@ import type { NewItem } from '../producer/new-item.js'
 import type { Producer } from '../producer/producer.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import type { EncodedValue } from '../store/item-value.js'
-import { isKept, type KeepOptions } from '../store/keep.js'
+import type { KeepOptions } from '../store/keep.js'
 import { changeAll } from '../store/key-batches.js'
 import { getEnding } from '../store/keys.js'
-import { createDeleteOps } from '../store/moves.js'
-import { createOutcomeOps } from '../store/outcomes.js'
+import { createGroupCleanUp } from '../store/moves.js'
+import { createOutcomeOps, isKept } from '../store/outcomes.js'
 import { findStem, hashName } from '../store/positions.js'
 import { parseItemRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
@@ -111,8 +112,8 @@ export class ItemEditor {
       if (item === undefined) return undefined
       if (holder === undefined || item.folder === 'legacy') {
         const removal = this.#createRemoval(found, context, isKept(this.#keep, item.record))
-        // A legacy consumer aborts its handler when its claim is deleted.
-        return holder ? { ops: [...removal.ops, op.delete(holder.key)] } : removal
+        if (holder === undefined) return removal
+        return { ops: [...removal.ops, new LegacyQueue(keys).createCancelledNotice(holder)] }
       }
       const ops = createRewriteOps(keys, found, { ...item.record, isCancelled: true })
       const notice = op.put(keys.one('control/cancelled'), id, { lease: lease ?? holder.lease })

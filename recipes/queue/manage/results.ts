@@ -5,7 +5,7 @@ import { WaitContext } from '../../core/waiting/wait-context.js'
 import { type WatchTarget, waitForChange } from '../../core/waiting/wait-for-change.js'
 import { createCancelledError, ItemFailedError } from '../errors.js'
 import { createRewriteOps } from '../lookup/changes.js'
-import { type Located, locateItems } from '../lookup/locate.js'
+import { createKeyReader, type Located, locateItems } from '../lookup/locate.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
@@ -38,7 +38,7 @@ export async function waitForResult(
   const listMore = () => [resultKey, keys.in('done', id)]
   for (;;) {
     const [found] = await retryRequest(waiting, () =>
-      locateItems(client, keys, [id], { signal }, listMore),
+      locateItems(createKeyReader(client, { signal }), keys, [id], listMore),
     )
     const {
       item,

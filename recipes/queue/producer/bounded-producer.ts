@@ -18,6 +18,7 @@ import { QueueFullError } from '../errors.js'
 import { listItemRanges } from '../lookup/locate.js'
 import { createDoubtError, isTooLarge } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
+import type { InsertTarget } from '../store/marker-lease.js'
 import { type Watched, watchAll } from '../store/watch-all.js'
 import {
   countMarkers,
@@ -25,7 +26,6 @@ import {
   type Enqueued,
   InsertBatch,
   type InsertExtras,
-  type InsertTarget,
   ITEMS_PER_TXN,
   takeFittingCalls,
 } from './insert-batch.js'

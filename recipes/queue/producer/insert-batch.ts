@@ -9,7 +9,6 @@
 import {
   type Compare,
   compare,
-  type Keyspace,
   type Op,
   type OpResult,
   op,
@@ -20,9 +19,8 @@ import type { LeasePool } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { markBacklog } from '../../core/no-room.js'
 import { waitForAbort } from '../../core/retry/abort.js'
-import { createLegacyPutOps, LegacyKeys } from '../legacy/layout.js'
-import { ProducerRoute, suitsLegacyConsumer } from '../legacy/producer-route.js'
-import type { QueueKeys } from '../store/keys.js'
+import { LegacyQueue, type ProducerRoute } from '../legacy/legacy-queue.js'
+import type { InsertTarget } from '../store/marker-lease.js'
 import { createAddOps, createGroupArrivals } from '../store/moves.js'
 import { createOutcomeDeletions } from '../store/outcomes.js'
 import { createPosition, createStem, findStem } from '../store/positions.js'
@@ -47,13 +45,6 @@ export interface Enqueued {
   readonly id: string
   /** Whether the id was already in use. In that case, nothing was enqueued. */
   readonly duplicate: boolean
-}
-
-/** The queue that items go to. */
-export interface InsertTarget {
-  readonly client: Keyspace
-  readonly keys: QueueKeys
-  readonly markers: LeasePool
 }
 
 /** More parts for the transaction. Their operations come last. */
@@ -96,6 +87,7 @@ export class InsertBatch {
   /** Whether a request without a response may have enqueued the items. */
   isInDoubt = false
   readonly #target: InsertTarget
+  readonly #legacy: LegacyQueue
   readonly #items: readonly NewItem[]
   readonly #floor: RevisionFloor
   readonly #nonce: string
@@ -104,6 +96,7 @@ export class InsertBatch {
 
   constructor(target: InsertTarget, items: readonly NewItem[], floor: RevisionFloor) {
     this.#target = target
+    this.#legacy = new LegacyQueue(target.keys)
     this.#items = items
     this.#floor = floor
     this.#nonce = createNonce(target.client)
@@ -116,10 +109,9 @@ export class InsertBatch {
   async commit(
     extras: InsertExtras,
   ): Promise<{ result: TxnResult; enqueued: Enqueued[] | undefined }> {
-    const { client, keys } = this.#target
     const { signal } = extras
     for (;;) {
-      const route = new ProducerRoute(client, keys)
+      const route = this.#legacy.chooseRoute(this.#target.client)
       if (route.legacy)
         await Promise.race([route.legacy, ...(signal ? [waitForAbort(signal)] : [])])
       const result = await this.#createTxn(route, extras)
@@ -145,7 +137,7 @@ export class InsertBatch {
     { conditions = [], success = [], failure = [] }: InsertExtras,
   ): Txn {
     const [{ client, keys }, { lease }, items] = [this.#target, this.#floor, this.#items]
-    const txn = markBacklog(client.txn(), route.legacy ? keys.all('value').prefix : keys.backlog)
+    const txn = markBacklog(client.txn(), route.backlog)
       .if(compare(this.#receipt).missing(), ...route.conditions, ...conditions)
       .then(...(route.legacy ? [route.probe] : []))
       .then(...items.map((item, place) => this.#createInsertOp(item, place, route)))
@@ -176,8 +168,8 @@ export class InsertBatch {
     const { id = position, large, isRemembered } = item
     const record = { ...item.record, place }
     const ops =
-      route.legacy && suitsLegacyConsumer(record)
-        ? createLegacyPutOps(keys, id, record)
+      route.legacy && LegacyQueue.supports(record)
+        ? this.#legacy.createPutOps(id, record)
         : createAddOps(keys, { id, position }, record)
     if (large !== undefined) ops.push(op.put(keys.in('value', id), large))
     if (item.id === undefined) return ops.length === 1 ? ops[0]! : op.txn({ success: ops })
@@ -186,17 +178,18 @@ export class InsertBatch {
       op.put(marker, this.#nonce, { lease: this.#floor.lease }),
       ...createOutcomeDeletions(keys, id),
     )
-    const used = [marker, keys.in('at', id), keys.in('dead', id), new LegacyKeys(keys).item(id)]
-    const unless = (all: readonly string[]) =>
-      op.txn({ compare: all.map((key) => compare(key).missing()), success: ops })
+    const isMissing = (key: string) => compare(key).missing()
+    const isIdFree = [marker, keys.in('at', id), keys.in('dead', id)].map(isMissing)
+    isIdFree.push(this.#legacy.guardUnused(id))
+    const insertIf = (all: readonly Compare[]) => op.txn({ compare: all, success: ops })
     const stem = findStem(id)
-    if (stem === undefined) return unless(used)
+    if (stem === undefined) return insertIf(isIdFree)
     // A generated id has no marker. The receipt of its transaction counts, until the item is removed.
-    used.push(keys.in('v2/ready', id), keys.in('v2/held', id))
-    if (!isRemembered) return unless(used)
+    isIdFree.push(isMissing(keys.in('v2/ready', id)), isMissing(keys.in('v2/held', id)))
+    if (!isRemembered) return insertIf(isIdFree)
     const isRemoved = compare(keys.receipt(id, 'removed')).exists()
-    const recent = unless([...used, keys.receipt(stem, 'batch')])
-    return op.txn({ compare: [isRemoved], success: [unless(used)], failure: [recent] })
+    const recent = insertIf([...isIdFree, isMissing(keys.receipt(stem, 'batch'))])
+    return op.txn({ compare: [isRemoved], success: [insertIf(isIdFree)], failure: [recent] })
   }
 
   #readResult(place: number, result: OpResult | undefined): Enqueued {

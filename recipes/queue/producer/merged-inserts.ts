@@ -14,12 +14,12 @@ import { isNoRoom } from '../../core/no-room.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { createDoubtError } from '../store/guarded.js'
+import type { InsertTarget } from '../store/marker-lease.js'
 import {
   countMarkers,
   DOUBT_TEXT,
   type Enqueued,
   InsertBatch,
-  type InsertTarget,
   ITEMS_PER_TXN,
   takeFittingCalls,
 } from './insert-batch.js'

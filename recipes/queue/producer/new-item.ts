@@ -14,7 +14,7 @@ import { checkDelay, createDelay } from '../store/delays.js'
 import { type EncodedValue, encodeItemValue, VALUE_BYTES_MAX } from '../store/item-value.js'
 import { PRIORITY_MAX } from '../store/positions.js'
 import type { ItemRecord, ItemTerms } from '../store/records.js'
-import { readRetryTerms } from '../worker/retry-rule.js'
+import { readRetryTerms } from '../store/retry-terms.js'
 
 /** Options for an enqueued item. */
 export interface ItemOptions {

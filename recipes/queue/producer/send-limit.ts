@@ -4,7 +4,7 @@
  */
 
 import { ClientMap } from '../../core/client-map.js'
-import type { InsertTarget } from './insert-batch.js'
+import type { InsertTarget } from '../store/marker-lease.js'
 
 const ITEMS_MAX = 512
 

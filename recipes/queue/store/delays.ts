@@ -3,6 +3,7 @@
 import type { Keyspace } from '../../../client/index.js'
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import type { ItemRecord } from './records.js'
+import { compareItems, type StoredItem } from './stored-item.js'
 /** Longest possible delay for an item, in milliseconds: 100 years. */
 export const DELAY_MS_MAX = 36_525 * 24 * 60 * 60 * 1_000
 
@@ -29,4 +30,20 @@ export function checkDelay(delayMs: number): void {
     throw invalidArgument(
       `delayMs must be a number from 0 to ${DELAY_MS_MAX} (100 years), not ${describeValue(delayMs)}.`,
     )
+}
+
+/** An item and the end of its delay on the monotonic clock. */
+export interface TimedItem extends StoredItem {
+  readonly dueAtMs: number
+}
+
+/** Notes when an item is due. @param isFresh whether the item has just been written. */
+export function toTimedItem(client: Keyspace, item: StoredItem, isFresh: boolean): TimedItem {
+  const leftMs = isFresh ? (item.record.delayMs ?? 0) : getRemainingMs(client, item.record)
+  return { ...item, dueAtMs: client.clock.now() + leftMs }
+}
+
+/** Compares by the end of the delay. */
+export function compareDueTimes(a: TimedItem, b: TimedItem): number {
+  return a.dueAtMs - b.dueAtMs || compareItems(a, b)
 }

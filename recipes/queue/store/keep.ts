@@ -1,7 +1,6 @@
 /** The option `keep`: how many finished items and dead letters stay, and for how long. */
 
 import { checkInteger, checkObject, checkOptionNames } from '../../../client/internal.js'
-import type { ItemRecord } from './records.js'
 /** Bounds on finished items or on dead letters. The oldest are deleted while a consumer runs. */
 export interface KeepRule {
   /**
@@ -42,15 +41,4 @@ export function checkKeep(keep: KeepOptions): void {
     if (rule.count !== undefined) checkInteger(rule.count, `keep.${kind}.count`, 0, KEPT_COUNT_MAX)
     if (rule.ageMs !== undefined) checkInteger(rule.ageMs, `keep.${kind}.ageMs`, 1)
   }
-}
-
-/** Whether an item is to be kept when it has finished, by a queue's option or else its producer's. */
-export function isKept(keep: KeepOptions | undefined, { terms }: ItemRecord): boolean {
-  const rule = keep?.done ?? terms?.keep?.done
-  return rule !== undefined && rule.count !== 0
-}
-
-/** Whether an item whose last attempt fails is deleted at once, so that its id is free. */
-export function isDropped(keep: KeepOptions | undefined, { terms }: ItemRecord): boolean {
-  return (keep?.dead ?? terms?.keep?.dead)?.count === 0 && !terms?.holdsGroup
 }

@@ -11,9 +11,17 @@
 
 import type { Keyspace } from '../../../client/index.js'
 import { LeasePool } from '../../../client/internal.js'
+import type { QueueKeys } from './keys.js'
 
 /** Returns the leases for all queues of a client that have the same `dedupSeconds`. */
 export function getMarkerLeases(client: Keyspace, dedupSeconds: number): LeasePool {
   const keepMs = dedupSeconds * 1_000
   return LeasePool.shared(client, { keepMs, openMs: keepMs, keysMax: 10_000 })
+}
+
+/** The queue that items go to, and the leases for its markers. */
+export interface InsertTarget {
+  readonly client: Keyspace
+  readonly keys: QueueKeys
+  readonly markers: LeasePool
 }

@@ -9,7 +9,6 @@
  */
 
 import { compare, type Op, op } from '../../../client/index.js'
-import { createValueDeletion } from '../legacy/layout.js'
 import { hasInlineValue, readInlineValue } from './item-value.js'
 import type { QueueKeys } from './keys.js'
 import { formatPriority, hashName, PRIORITY_DIGITS, toHex } from './positions.js'
@@ -61,13 +60,12 @@ export function createReturnOps(keys: QueueKeys, item: StoredItem, changed: Item
   return key === item.key ? ops : [...ops, op.delete(item.key)]
 }
 
-/** Deletes an item and its value; then also {@link createGroupDepartures}. */
-export function createDeleteOps(keys: QueueKeys, item: StoredItem): Op[] {
+/** Deletes an item, except for `value/<id>`; see `createDeleteOps` in ../lookup/changes.ts. */
+export function createRecordDeletions(keys: QueueKeys, item: StoredItem): Op[] {
   const { id, record } = item
   const ops: Op[] = [op.delete(item.key)]
   if (record.id !== undefined) ops.push(op.delete(keys.in('at', id)))
   if (record.group !== undefined) ops.push(op.delete(getActiveKey(keys, record.group, id)))
-  if (!hasInlineValue(record)) ops.push(createValueDeletion(keys, item))
   return ops
 }
 
@@ -120,4 +118,15 @@ export function createGroupCheck(keys: QueueKeys, hash: string): Op {
 
 function hashDistinct(groups: readonly (string | undefined)[]): string[] {
   return [...new Set(groups)].flatMap((group) => (group === undefined ? [] : hashName(group)))
+}
+
+/** Deletes the keys that announce the waiting items of a group, or of all, if there are none. */
+export function createGroupCleanUp(keys: QueueKeys, hash = ''): Op {
+  const under = (folder: 'v2/group' | 'waiting' | 'status/group') => ({
+    prefix: keys.in(folder, hash),
+  })
+  return op.txn({
+    compare: [compare(under('v2/group')).missing()],
+    success: [op.delete(under('waiting')), op.delete(under('status/group'))],
+  })
 }

@@ -3,8 +3,9 @@
 import { type Keyspace, type KeyValue, type Lease, type Op, op } from '../../../client/index.js'
 import { describeValue, invalidArgument, LeasePool, messageOf } from '../../../client/internal.js'
 import type { Failure } from '../../core/failure-record.js'
+import type { KeepOptions } from './keep.js'
 import type { QueueKeys } from './keys.js'
-import { encodeRecord, type InlineValue, parseRecord } from './records.js'
+import { encodeRecord, type InlineValue, type ItemRecord, parseRecord } from './records.js'
 import type { StoredItem } from './stored-item.js'
 
 /** Upper bound on a result or a progress value as JSON, in bytes. */
@@ -94,4 +95,15 @@ export function fromJsonValue(value: JsonValue): unknown {
 /** Deletes what an earlier item with this id has left. */
 export function createOutcomeDeletions(keys: QueueKeys, id: string): Op[] {
   return [op.delete(keys.in('result', id)), op.delete(keys.in('done', id))]
+}
+
+/** Whether an item is to be kept when it has finished, by a queue's option or else its producer's. */
+export function isKept(keep: KeepOptions | undefined, { terms }: ItemRecord): boolean {
+  const rule = keep?.done ?? terms?.keep?.done
+  return rule !== undefined && rule.count !== 0
+}
+
+/** Whether an item whose last attempt fails is deleted at once, so that its id is free. */
+export function isDropped(keep: KeepOptions | undefined, { terms }: ItemRecord): boolean {
+  return (keep?.dead ?? terms?.keep?.dead)?.count === 0 && !terms?.holdsGroup
 }

@@ -13,7 +13,7 @@ import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import { delayRevocation } from '../../core/session/abandoned-leases.js'
 import type { Session } from '../../core/session/session.js'
 import { createRewriteOps } from '../lookup/changes.js'
-import { locateItems } from '../lookup/locate.js'
+import { createKeyReader, locateItems } from '../lookup/locate.js'
 import { type PlannedAttempt, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import type { QueueKeys } from '../store/keys.js'
@@ -155,7 +155,7 @@ export class HeldClaims {
     const [client, keys, { session }] = [this.#client, this.#keys, membership]
     const unclaims = changes === undefined
     const write = async (): Promise<void> => {
-      const found = (await locateItems(client, keys, [id], {}))[0]!
+      const found = (await locateItems(createKeyReader(client, {}), keys, [id]))[0]!
       const { item } = found
       if (item === undefined || item.folder === 'legacy') return
       const { worker, lastClaim } = item.record

@@ -27,22 +27,20 @@ import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { createCancelledError } from '../errors.js'
+import { createDeleteOps } from '../lookup/changes.js'
 import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import { writeFailure } from '../store/failure-write.js'
 import { commitGuarded, type GuardedOutcome, limitToSession } from '../store/guarded.js'
 import { toInlineValue } from '../store/item-value.js'
-import { isDropped, isKept, type KeepOptions } from '../store/keep.js'
+import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
-import {
-  createDeadOps,
-  createDeleteOps,
-  createGroupDepartures,
-  createReturnOps,
-} from '../store/moves.js'
+import { createDeadOps, createGroupDepartures, createReturnOps } from '../store/moves.js'
 import {
   createOutcomeOps,
   getResultLeases,
+  isDropped,
+  isKept,
   type JsonValue,
   toJsonValue,
 } from '../store/outcomes.js'

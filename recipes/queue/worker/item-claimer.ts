@@ -23,7 +23,7 @@ import type { Session } from '../../core/session/session.js'
 import { SessionSource } from '../../core/session/source.js'
 import type { WaitOptions } from '../../core/waiting/wait-context.js'
 import { createClosedError } from '../errors.js'
-import { handOverItems } from '../legacy/producer-route.js'
+import { LegacyQueue } from '../legacy/legacy-queue.js'
 import { type DeadLetter, toDeadLetter } from '../manage/dead-letters.js'
 import { measureQueue } from '../manage/queue-telemetry.js'
 import { describeExhaustion } from '../store/attempts.js'
@@ -151,7 +151,7 @@ export class ItemClaimer<T> {
     const membership = this.#batcher?.membership
     const handsOver = membership?.dispatcher?.hasLegacyConsumers
     await membership?.leave()
-    if (handsOver) await handOverItems(this.#client, this.#keys)
+    if (handsOver) await new LegacyQueue(this.#keys).handOver(this.#client)
   }
 
   /**

@@ -6,23 +6,7 @@ import { checkInternalCall } from '../../core/checks/values.js'
 import { rethrowUnlessLost } from '../../core/errors.js'
 import { checkDelay } from '../store/delays.js'
 import { ItemClaim } from './item-claim.js'
-import type { RetryRule } from './retry-rule.js'
-
-/** Options for {@link QueueItem.nack}. */
-export interface NackOptions {
-  /**
-   * Delay before the next attempt, in milliseconds, from 0 to 100 years. Default: determined by
-   * the queue's `backoffMinMs`, `backoffMaxMs` and `backoffMs`.
-   */
-  readonly delayMs?: number | undefined
-  /** Why the attempt failed: an error or a string. It is stored with the item. */
-  readonly reason?: unknown
-  /**
-   * With false, the item becomes a dead letter even if it has attempts left. Default: true, unless
-   * `reason` is an `UnrecoverableError`.
-   */
-  readonly retry?: boolean | undefined
-}
+import type { NackOptions, RetryRule } from './retry-rule.js'
 
 const NACK_NAMES: Known<keyof NackOptions> = { delayMs: true, reason: true, retry: true }
 

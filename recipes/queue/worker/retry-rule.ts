@@ -2,8 +2,6 @@
 
 import type { Keyspace } from '../../../client/index.js'
 import {
-  type BackoffBounds,
-  checkInteger,
   checkOptionalFunction,
   computeBackoffMs,
   describeValue,
@@ -17,11 +15,10 @@ import { isUnrecoverable } from '../errors.js'
 import { DELAY_MS_MAX } from '../store/delays.js'
 import { ignoreRejection } from '../store/item-value.js'
 import type { ItemRecord, RetryTerms } from '../store/records.js'
-import type { NackOptions } from './item.js'
+import { BACKOFF, readRetryTerms } from '../store/retry-terms.js'
 import type { ItemClaim } from './item-claim.js'
 
 const ATTEMPTS_MAX = 5
-const BACKOFF: BackoffBounds = { minMs: 1_000, maxMs: 60_000 }
 
 /**
  * When an item whose attempt failed is delivered again. The options of an item come first, then
@@ -53,6 +50,22 @@ export interface RetryOptions extends BackoffOptions {
    * two apply and a warning is logged. A function cannot be stored, so set it on the consumers.
    */
   readonly backoffMs?: ((attempts: number) => number) | undefined
+}
+
+/** Options for {@link QueueItem.nack}. */
+export interface NackOptions {
+  /**
+   * Delay before the next attempt, in milliseconds, from 0 to 100 years. Default: determined by
+   * the queue's `backoffMinMs`, `backoffMaxMs` and `backoffMs`.
+   */
+  readonly delayMs?: number | undefined
+  /** Why the attempt failed: an error or a string. It is stored with the item. */
+  readonly reason?: unknown
+  /**
+   * With false, the item becomes a dead letter even if it has attempts left. Default: true, unless
+   * `reason` is an `UnrecoverableError`.
+   */
+  readonly retry?: boolean | undefined
 }
 
 /** Decides what happens to an item whose attempt failed. */
@@ -127,24 +140,6 @@ export class RetryRule {
     )
     return undefined
   }
-}
-
-/**
- * Checks the retry options that can be stored, and returns them; undefined if there are none.
- *
- * @throws {ConclaveError} `invalid-argument`.
- */
-export function readRetryTerms({
-  attemptsMax,
-  backoffMinMs,
-  backoffMaxMs,
-}: RetryTerms): RetryTerms | undefined {
-  if (attemptsMax === undefined && backoffMinMs === undefined && backoffMaxMs === undefined)
-    return undefined
-  if (attemptsMax !== undefined) checkInteger(attemptsMax, 'attemptsMax', 1)
-  resolveBackoff({ backoffMinMs, backoffMaxMs }, BACKOFF)
-  const bound = (ms: number | undefined) => ms && Math.min(ms, DELAY_MS_MAX)
-  return { attemptsMax, backoffMinMs: bound(backoffMinMs), backoffMaxMs: bound(backoffMaxMs) }
 }
 
 function hasBackoff(terms: RetryTerms | undefined): boolean {
