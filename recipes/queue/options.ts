@@ -8,6 +8,7 @@ import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { ITEM_NAMES } from './producer/new-item.js'
 import type { KeepOptions } from './store/keep.js'
 import type { RetryOptions } from './worker/retry-rule.js'
+
 /** Options for a {@link Queue}. */
 export interface QueueOptions<Out, In = Out>
   extends RetryOptions,

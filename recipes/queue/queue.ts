@@ -3,7 +3,7 @@
  *
  * Producers add items in key order (producer/). One of the workers follows the first of them, and
  * offers them to all (dispatcher/). Workers claim and settle them (worker/). Start with
- * store/keys.ts and store/moves.ts.
+ * store/keys.ts, store/moves.ts and worker/claim-txn.ts.
  */
 
 import {

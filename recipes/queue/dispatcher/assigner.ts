@@ -15,11 +15,16 @@ import type { KnownWorker, Offers } from './offers.js'
 import type { RateLog } from './rate-log.js'
 import type { ReadyItems } from './ready-items.js'
 
-/** Time for which an offer may stay unused while another worker is free, and otherwise. */
+/**
+ * Time for which an offer may stay unused while another worker is free, and otherwise. A shorter
+ * time frees the items of a stalled worker sooner, but recalls more offers that were about to be
+ * used. A recall takes no claimed item away, so a wrong guess only costs requests.
+ */
 const CONTESTED_OFFER_MS = 50
 const OFFER_MS = 500
 /** Upper bound on the part of that time that comes from slow writes. */
 const SLOW_WRITES_MS_MAX = 1_000
+/** Upper bound on the factor by which that time grows for a worker that is always late. */
 const PATIENCE_MAX = 64
 /** Upper bound on the items on offer, beyond which none is offered ahead. */
 const AHEAD_ITEMS_MAX = 6_000
@@ -92,6 +97,7 @@ export class Assigner {
     return concurrency !== undefined || rate !== undefined
   }
 
+  /** A direct offer saves a write, but limits count only the offers that are written. */
   #isDirect({ id }: KnownWorker): boolean {
     return id === this.#local.id && !this.#isLimited
   }
@@ -149,6 +155,7 @@ export class Assigner {
       const room = this.#getRoom(worker)
       const isOutranked = room < 0 && worker.offered.at(-1)!.record.priority < next.record.priority
       if (isOutranked && recallCount++ < URGENT_RECALLS_MAX) offers.recall(worker, 'outdated')
+      // Refilling only when half is used up makes fewer, larger offers.
       return !isOutranked && -room <= getAhead(worker) / 2
     })
     this.#deal(short, (worker) => this.#getRoom(worker) + getAhead(worker), AHEAD_ITEMS_MAX)

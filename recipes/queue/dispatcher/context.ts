@@ -120,7 +120,10 @@ export class DispatcherContext {
     return retryUntilAborted(this.client, this.signal, send)
   }
 
-  /** Applies operations that are independent of each other, and safe to repeat. */
+  /**
+   * Applies operations that are independent of each other, and safe to repeat. They have their own
+   * conditions, so they need no {@link guard}: a replaced dispatcher does no harm with them.
+   */
   async commit(ops: readonly Op[]): Promise<{ result: OpResult; revision: number }[]> {
     if (ops.length === 0) return []
     try {

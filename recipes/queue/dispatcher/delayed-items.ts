@@ -14,6 +14,10 @@ import { type DispatcherContext, MOVES_PER_TXN, type Task } from './context.js'
 import { KeyWindow } from './key-window.js'
 import { KeyedItems } from './keyed-items.js'
 
+/**
+ * Bounds on the delays that are measured on the monotonic clock. That needs each item in memory, so
+ * it is kept for the delays in which a difference between wall clocks matters most.
+ */
 const SHORT_DELAY_MS_MAX = 600_000
 const SHORT_ITEMS_MAX = 10_000
 

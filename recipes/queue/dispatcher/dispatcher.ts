@@ -3,6 +3,10 @@
  *
  * It owns nothing, so it can be replaced at any time. If it is wrong, or two run at once, claims
  * fail, but no item is lost or held twice. Its successor deletes all offers, and reads again.
+ *
+ * If all workers followed the items and raced for them, each would get every event, and each new
+ * worker would slow the others. The price of a dispatcher is a write for each offer, and a pause in
+ * claims while it is replaced.
  */
 
 import { type KeyValue, op, type WatchEvent } from '../../../client/index.js'
@@ -24,6 +28,7 @@ import { RateLog } from './rate-log.js'
 import { ReadyItems } from './ready-items.js'
 import { Retention } from './retention.js'
 import { shareSpareItems } from './spare-items.js'
+
 /** Connects the parts of a dispatcher, for one election. */
 export class Dispatcher {
   readonly context: DispatcherContext

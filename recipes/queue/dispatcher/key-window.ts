@@ -3,6 +3,8 @@
  *
  * Invariant: each item with a key below the cursor is in the window, or was taken from it. The
  * window may also have items that have since changed, which is harmless: moving them fails.
+ *
+ * A window costs a read for each page, but a new dispatcher can start without reading the backlog.
  */
 
 import { limitToSession } from '../store/guarded.js'

@@ -2,6 +2,7 @@
 
 import { SortedList } from '../../core/sorted-list.js'
 import type { StoredItem } from '../store/stored-item.js'
+
 /** A sorted set of items. */
 export class KeyedItems<Item extends StoredItem> {
   /** Read only. */

@@ -14,7 +14,9 @@ import type { DispatcherContext, Task } from './context.js'
 import type { RateLog } from './rate-log.js'
 import type { ReadyItems } from './ready-items.js'
 
+/** A recall takes two operations, and servers allow 128. */
 const WORKERS_PER_TXN = 60
+/** Offers contain whole records, which saves the workers a read but makes the request large. */
 const ITEMS_PER_TXN = 400
 
 /** A worker. */

@@ -1,4 +1,10 @@
-/** Returns the items of workers that are gone. Their records stay, and so show the crash. */
+/**
+ * Returns the items of workers that are gone. Their records stay, and so show the crash.
+ *
+ * The dispatcher does this when it starts, and whenever a worker's key is deleted, so it also finds
+ * the items of workers that ended while there was no dispatcher. A worker that was only paused may
+ * still run its handler, but cannot settle the item without its key.
+ */
 
 import { op } from '../../../client/index.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
@@ -8,6 +14,7 @@ import type { ItemRecord } from '../store/records.js'
 import { getCount, getKeyValues } from '../store/responses.js'
 import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
 import { type DispatcherContext, MOVES_PER_TXN } from './context.js'
+
 /** Returns all such items. @param getDelayMs the backoff for an item. */
 export async function returnOrphans(
   context: DispatcherContext,

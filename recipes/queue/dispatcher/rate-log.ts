@@ -9,7 +9,10 @@ import { type KeyValue, type Op, op } from '../../../client/index.js'
 import { encodeRecord, parseRecord } from '../store/records.js'
 import type { DispatcherContext } from './context.js'
 
-/** Claims that are closer than this share of the interval have one entry. */
+/**
+ * Claims that are closer than this share of the interval have one entry. That keeps the log at
+ * about 50 entries for any limit, and makes a claim count up to 2% too long.
+ */
 const ENTRY_SHARE = 0.02
 /** Up to this interval, a successor assumes that no time has passed, and so needs no wall clock. */
 const SHORT_INTERVAL_MS = 2_000

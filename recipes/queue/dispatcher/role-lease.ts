@@ -3,6 +3,9 @@
  *
  * It is renewed so often that a second without a renewal shows a process that has stopped, or whose
  * event loop is blocked. Renewals write nothing, so an idle queue adds no history.
+ *
+ * The session's lease would do without these renewals, but a stalled dispatcher would then stop the
+ * queue for the whole TTL. Unlike a session, a role is cheap to lose: no handler is aborted.
  */
 
 import type { Keyspace, Lease } from '../../../client/index.js'

@@ -4,6 +4,8 @@
  * A second worker is the deputy. It takes over at once when the dispatcher leaves, and after a
  * second in which the dispatcher has not renewed its lease (role-lease.ts). If both stop, their
  * leases expire, and any worker takes over.
+ *
+ * Only the deputy polls that lease, so fast failover costs the same for any number of workers.
  */
 
 import {

@@ -13,6 +13,7 @@ import { readInlineValue } from '../store/item-value.js'
 import { getEnding, type Prefix, type QueueKeys } from '../store/keys.js'
 import { encodeRecord, type ItemRecord, parseItemRecord, parseRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
+
 /** Names the legacy keys of one queue. */
 export class LegacyKeys {
   readonly items: Prefix

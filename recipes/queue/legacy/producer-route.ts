@@ -17,6 +17,7 @@ import {
 import { messageOf } from '../../../client/internal.js'
 import { ClientMap } from '../../core/client-map.js'
 import { hasCode } from '../../core/errors.js'
+import type { RecipeBacklog } from '../../core/no-room.js'
 import type { QueueKeys } from '../store/keys.js'
 import { getCount, getNested } from '../store/responses.js'
 import { exportItems } from './export-items.js'
@@ -47,7 +48,7 @@ export class ProducerRoute {
   }
 
   /** The prefix by which servers measure the queue. */
-  get backlog(): string {
+  get backlog(): RecipeBacklog | string {
     return this.legacy ? this.#keys.all('value').prefix : this.#keys.backlog
   }
 

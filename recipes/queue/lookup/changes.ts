@@ -8,6 +8,7 @@ import { createRecordDeletions, createReturnOps } from '../store/moves.js'
 import { encodeRecord, type ItemRecord } from '../store/records.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
 import type { Located } from './locate.js'
+
 /** Returns the conditions that nothing has happened to an id since it was read. */
 export function guardLocated(
   keys: QueueKeys,

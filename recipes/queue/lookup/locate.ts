@@ -12,6 +12,7 @@ import { LegacyQueue } from '../legacy/legacy-queue.js'
 import type { Prefix, QueueKeys } from '../store/keys.js'
 import { getFirstKeyValue, getNested } from '../store/responses.js'
 import { parseItem, type StoredItem } from '../store/stored-item.js'
+
 /** Everything that a queue has for one id, at one revision. */
 export interface Located {
   readonly id: string

@@ -23,6 +23,7 @@ import { createGroupArrivals, createGroupDepartures } from '../store/moves.js'
 import { getResultLeases } from '../store/outcomes.js'
 import { createNonce, encodeRecord } from '../store/records.js'
 import { hasSucceeded } from '../store/responses.js'
+
 /** What a change can use. */
 export interface ChangeContext {
   /** For markers; undefined if the database is full. */

@@ -26,6 +26,7 @@ import { parseItemRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
 import { createDeadRemoval } from './dead-letters.js'
 import type { Change, ChangeContext, ItemChanger, ItemWrites } from './item-changer.js'
+
 /** What to change about a waiting item. Fields that are undefined stay as they are. */
 export interface ItemChanges {
   readonly value?: EncodedValue

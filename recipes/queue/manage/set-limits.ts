@@ -10,6 +10,7 @@ import { checkLimits, parseLimits, type QueueLimits } from '../store/limits.js'
 import { createGroupCheck } from '../store/moves.js'
 import { encodeRecord } from '../store/records.js'
 import { isUnchanged } from '../store/stored-item.js'
+
 /** Replaces all limits. If they are the same, it writes nothing, so every process can call it. */
 export function storeLimits(
   client: Keyspace,

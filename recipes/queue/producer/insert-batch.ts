@@ -15,7 +15,6 @@ import {
   type Txn,
   type TxnResult,
 } from '../../../client/index.js'
-import type { LeasePool } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { markBacklog } from '../../core/no-room.js'
 import { waitForAbort } from '../../core/retry/abort.js'
@@ -28,6 +27,7 @@ import { createNonce } from '../store/records.js'
 import { getCount, getFirstKeyValue, getNested, hasSucceeded } from '../store/responses.js'
 import type { NewItem } from './new-item.js'
 import { noteEnqueue, type RevisionFloor } from './revision-floor.js'
+
 /**
  * Upper bound on the items in one transaction. Producers of all versions keep to it, and
  * queue-room.ts relies on that.

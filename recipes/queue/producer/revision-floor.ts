@@ -10,6 +10,7 @@ import { ClientMap } from '../../core/client-map.js'
 import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { InsertTarget } from '../store/marker-lease.js'
+
 /** What a transaction needs to enqueue items. */
 export interface RevisionFloor {
   readonly lease: Lease

@@ -4,6 +4,7 @@ import type { Keyspace } from '../../../client/index.js'
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import type { ItemRecord } from './records.js'
 import { compareItems, type StoredItem } from './stored-item.js'
+
 /** Longest possible delay for an item, in milliseconds: 100 years. */
 export const DELAY_MS_MAX = 36_525 * 24 * 60 * 60 * 1_000
 

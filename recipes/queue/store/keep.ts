@@ -1,6 +1,7 @@
 /** The option `keep`: how many finished items and dead letters stay, and for how long. */
 
 import { checkInteger, checkObject, checkOptionNames } from '../../../client/internal.js'
+
 /** Bounds on finished items or on dead letters. The oldest are deleted while a consumer runs. */
 export interface KeepRule {
   /**

@@ -1,6 +1,7 @@
 /**
  * The keys of a queue, all under `<name>/`. An item is in exactly one of the first five, and every
- * move is one transaction on the condition that the key it leaves is unchanged.
+ * move is one transaction on the condition that the key it leaves is unchanged. These five have
+ * no lease, so an item never expires.
  *
  *     v2/group/<group>/<order>  waits behind other items of its group
  *     v2/later/<due><position>  waits for the end of its delay
@@ -37,6 +38,7 @@
 
 import { checkName } from '../../core/checks/names.js'
 import { BACKLOG_TERMS, type RecipeBacklog } from '../../core/no-room.js'
+
 /** The keys that start with a text. */
 export interface Prefix {
   readonly prefix: string

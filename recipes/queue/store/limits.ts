@@ -9,6 +9,7 @@ import {
 } from '../../../client/internal.js'
 import { DELAY_MS_MAX } from './delays.js'
 import { parseRecord } from './records.js'
+
 /**
  * Limits for all consumers of a queue together. Items wait for them unclaimed.
  *

@@ -7,6 +7,8 @@
  *
  * The enqueues of a client within `dedupSeconds` share a lease, which lives twice as long. It is
  * neither renewed nor revoked, and the server deletes the markers when it expires.
+ *
+ * Sharing saves a grant for each enqueue, but keeps a marker up to twice as long as needed.
  */
 
 import type { Keyspace } from '../../../client/index.js'

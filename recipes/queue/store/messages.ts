@@ -5,6 +5,7 @@ import type { KeepOptions } from './keep.js'
 import type { QueueKeys } from './keys.js'
 import { encodeRecord, type ItemRecord, parseRecord } from './records.js'
 import { type StoredItem, toStoredItem } from './stored-item.js'
+
 /** The value of a worker's key. Every transaction that claims items writes it. */
 export interface WorkerReport {
   readonly owner: string

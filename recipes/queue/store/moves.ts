@@ -1,5 +1,6 @@
 /**
- * The operations that move an item between its keys. Callers add the condition `isUnchanged`.
+ * The operations that move an item between its keys. Callers apply them in one transaction, on the
+ * condition `isUnchanged`: the key that the item leaves still has the mod revision that was read.
  *
  *     enqueue ──► group ──► later ──► ready, turn ──► held ──► done, cancelled, dead
  *                             ▲            ▲            │

@@ -6,6 +6,9 @@
  * floor H therefore knows all of its items up to the revision H, and can sort them exactly.
  *
  * A generated id is the first position of its item.
+ *
+ * A shared counter would give exact keys, but concurrent producers would conflict on it. Times
+ * would make the order depend on their clocks.
  */
 
 import { createHash } from 'node:crypto'

@@ -1,6 +1,7 @@
 /** Reads the responses to the operations of a transaction. */
 
 import type { KeyValue, OpResult } from '../../../client/index.js'
+
 /** Returns the keys that a read has found. */
 export function getKeyValues(result: OpResult | undefined): readonly KeyValue[] {
   return result?.type === 'get' ? result.kvs : []

@@ -4,6 +4,7 @@ import { type Compare, compare, type KeyValue } from '../../../client/index.js'
 import { compareStrings } from '../../core/sorted-list.js'
 import { getEnding, type ItemFolder, type QueueKeys } from './keys.js'
 import { type ItemRecord, parseItemRecord } from './records.js'
+
 /** One version of an item. */
 export interface StoredItem {
   readonly key: string

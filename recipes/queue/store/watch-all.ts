@@ -1,6 +1,7 @@
 /** Watches several keys and ranges as one. */
 
 import type { Keyspace, Range, WatchEvent, Watcher } from '../../../client/index.js'
+
 /** A key or range, and what to do with its events. A batch has whole revisions. */
 export type Watched = readonly [
   keyOrRange: string | Range,

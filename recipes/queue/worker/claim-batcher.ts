@@ -1,31 +1,31 @@
 /**
- * A worker's batches. One transaction acknowledges finished items, claims offered ones, and writes the
- * worker's report. A worker has one batch in flight, which is applied whole or not at all.
+ * Decides when a worker sends the transaction of claim-txn.ts, and how much goes into it.
  *
- * - A claim moves an item to `held/` if it is unchanged, so only one worker gets it. The revision
- *   of that move is the fencing token.
- * - It also requires that the offer stands, that the limits are those which the dispatcher applied,
- *   and that the queue is not paused.
- * - An acknowledgement requires that the key under `held/` is unchanged.
- * - Both require the worker's key; see sequenced-key.ts.
+ * One batch is in flight at a time, and what becomes due meanwhile forms the next. So batches grow
+ * with the load, and no timer delays an idle worker. A batch is applied whole or not at all, so that
+ * its report is exact. The price is a read and a second batch if one of its items has changed.
  */
 
-import { type Compare, compare, op } from '../../../client/index.js'
+import { op } from '../../../client/index.js'
 import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { hasCode } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
+import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { countEnqueues } from '../producer/revision-floor.js'
-import { type PlannedAttempt, planAttempt } from '../store/attempts.js'
+import { planAttempt } from '../store/attempts.js'
 import { type GuardedOutcome, isTooLarge, limitToSession } from '../store/guarded.js'
-import { hasInlineValue, readInlineValue } from '../store/item-value.js'
+import { readInlineValue } from '../store/item-value.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { WorkerReport } from '../store/messages.js'
-import { createGroupDepartures } from '../store/moves.js'
-import { encodeRecord } from '../store/records.js'
 import { hasSucceeded } from '../store/responses.js'
-import type { SequencedTxn } from '../store/sequenced-key.js'
-import { isUnchanged, type StoredItem } from '../store/stored-item.js'
 import { type Ack, ClaimBatch } from './claim-batch.js'
+import {
+  type Claim,
+  type ClaimTxn,
+  commitClaimTxn,
+  createClaim,
+  listConditions,
+} from './claim-txn.js'
 import type { Demand, Taker } from './demand.js'
 import type { HeldClaims } from './held-claims.js'
 import type { Settler } from './item-claim.js'
@@ -33,20 +33,23 @@ import type { Membership } from './membership.js'
 import type { OfferedItem } from './offer-list.js'
 import type { RetryRule } from './retry-rule.js'
 
-/** Servers allow 128 operations by default, nested ones included. */
+/**
+ * Servers allow 128 operations by default, nested ones included. The rest is for the report and the
+ * conditions that all items share. A claim takes at least two.
+ */
 const OPS_MAX = 122
-/** A worker asks for what it will claim in this time or this many round trips, within a bound. */
+/**
+ * A worker asks for what it will claim in this time or this many round trips, within a bound.
+ * Otherwise each fast handler would wait for a report and an offer. Asking for more saves offers,
+ * but more items must be recalled if the worker slows down.
+ */
 const AHEAD_MS = 400
 const AHEAD_TRIPS = 16
 const AHEAD_MAX = 400
 const REFUSED_RETRY_MS = 20
 
-/** An item that a batch claims. */
-export interface PlannedClaim<T> extends Taker<T> {
-  /** The item before the claim. */
-  readonly item: StoredItem
-  readonly attempt: PlannedAttempt
-}
+/** An item that a batch claims, and the consumer or call that gets it. */
+export interface PlannedClaim<T> extends Claim, Taker<T> {}
 
 /** What a batcher needs from its claimer. */
 export interface BatcherHost<T> {
@@ -103,7 +106,7 @@ export class ClaimBatcher<T> implements Settler {
     return new Promise((resolve) => this.#acks.push({ ...ack, resolve }))
   }
 
-  /** Sends a batch if there is anything to write, after the handlers that return in this turn. */
+  /** Sends a batch if needed, after all handlers that return in this turn of the event loop. */
   schedule(): void {
     if (this.#isScheduled || this.running || this.#room !== undefined) return
     this.#isScheduled = true
@@ -132,6 +135,7 @@ export class ClaimBatcher<T> implements Settler {
       this.#mayClaim && !this.#hasJustEnqueued(batch)
         ? Math.min(this.#host.demand.count(batch.acks), this.#opsMax >> 1)
         : 0
+    // A dispatcher in this process calls getRoom(), and adds direct offers before it returns.
     this.#room = room
     dispatcher?.assign()
     this.#room = undefined
@@ -204,50 +208,15 @@ export class ClaimBatcher<T> implements Settler {
     const holder = { worker, sinceMs: client.clock.wall() }
     const nonce = worker.slice(0, 8) + reportKey.revision.toString(36)
     return claims.map(({ item }, i) => {
-      const { record, revision } = item
+      const { record } = item
       const attempt = planAttempt(
         record,
         this.#host.rule.getAttemptsMax(record),
         takers[i]?.mode,
         nonce,
       )
-      Object.assign(attempt.record, holder, { revision })
-      return { item, attempt, ...takers[i] }
+      return Object.assign(createClaim(item, attempt, holder), takers[i])
     })
-  }
-
-  #createTxn(
-    batch: ClaimBatch,
-    claims: readonly PlannedClaim<T>[],
-    value: WorkerReport,
-  ): SequencedTxn {
-    const { keys } = this.membership
-    const { acks } = batch
-    const conditions = [
-      ...this.#listOfferConditions(batch),
-      ...[...acks, ...claims].map(({ item }) => isUnchanged(item)),
-    ]
-    const writes = [
-      ...acks.flatMap(({ ops }) => ops),
-      ...claims.map(({ item, attempt }) =>
-        op.put(keys.in('v2/held', item.id), encodeRecord(attempt.record)),
-      ),
-      ...claims.map(({ item }) => op.delete(item.key)),
-      ...createGroupDepartures(
-        keys,
-        acks.map(({ item }) => item.record.group),
-      ),
-    ]
-    const reads = claims.flatMap(({ item }) =>
-      hasInlineValue(item.record) ? [] : keys.in('value', item.id),
-    )
-    return { value, conditions, writes, reads }
-  }
-
-  #listOfferConditions({ claims: [first] }: ClaimBatch): Compare[] {
-    return first
-      ? [...first.conditions, compare(this.membership.keys.one('live/paused')).missing()]
-      : []
   }
 
   async #send(
@@ -261,10 +230,12 @@ export class ClaimBatcher<T> implements Settler {
       offers,
       session: { client },
     } = membership
+    const offerConditions = batch.claims[0]?.conditions ?? []
+    const txn = { acks: batch.acks, claims, offerConditions, report }
     const beganMs = client.clock.now()
     offers.needsReport = false
     try {
-      const kvs = await reportKey.commit(this.#createTxn(batch, claims, report))
+      const kvs = await commitClaimTxn(membership.keys, reportKey, txn)
       if (kvs !== undefined) {
         this.#roundTripMs = client.clock.now() - beganMs
         this.#report = report
@@ -278,7 +249,7 @@ export class ClaimBatcher<T> implements Settler {
         // An earlier request may have been applied before the key was deleted.
         reportKey.isInDoubt = true
       }
-      await this.#sortOutChanges(batch)
+      await this.#sortOutChanges(batch, txn)
     } catch (error) {
       this.#acks.unshift(...batch.acks)
       this.#onRejected(error, claims, batch.acks.length)
@@ -288,13 +259,11 @@ export class ClaimBatcher<T> implements Settler {
   }
 
   /** Finds out which conditions of a batch have failed, so that the next does without them. */
-  async #sortOutChanges(batch: ClaimBatch): Promise<void> {
-    const { offers, session, signal } = this.membership
+  async #sortOutChanges(batch: ClaimBatch, failed: ClaimTxn): Promise<void> {
+    const { keys, offers, session, signal } = this.membership
     const { acks, claims } = batch
-    const checks = [
-      ...[...acks, ...claims].map(({ item }) => [isUnchanged(item)]),
-      this.#listOfferConditions(batch),
-    ]
+    const { offer, items } = listConditions(keys, failed)
+    const checks = [...items.map((one) => [one]), offer]
     const txn = session.client
       .txn()
       .then(...checks.map((conditions) => op.txn({ compare: conditions })))
@@ -326,6 +295,7 @@ export class ClaimBatcher<T> implements Settler {
     }
     if (!membership.alive) return void this.#endAcks('given-up')
     if (isTooLarge(error) && claims.length + ackCount > 1) {
+      // The server has lower limits than the default, and does not say which.
       this.#opsMax = Math.max(2, Math.floor(0.7 * this.#opsMax))
       return
     }

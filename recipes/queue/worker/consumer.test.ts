@@ -147,7 +147,7 @@ describe('a consumer', () => {
       let runs = 0
       const consumer = user.queue.consume(async () => {
         if (++runs > 1) return
-        // An ack that is rejected with its step is sent again on its own.
+        // An ack that is rejected with its batch is sent again on its own.
         for (let i = 0; i < (fails ? 3 : 6); i++)
           void user.worker.injectFault('Txn', 'refused', isSettling)
         if (fails) throw new Error('not yet')

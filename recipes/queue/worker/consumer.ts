@@ -133,7 +133,10 @@ export class Consumer<T> implements AsyncDisposable {
   )
   /** Aborts when the consumer closes, so that it starts no more handlers. */
   readonly #closing = new AbortController()
-  /** Items claimed in advance, in order. */
+  /**
+   * Items claimed in advance, in order. They save the round trip between two handlers. Unlike offers
+   * they cannot be recalled for an idle worker or an urgent item, so there are none by default.
+   */
   readonly #prefetched: Delivery<T>[] = []
   /** One for each item, from the end of its wait in {@link #prefetched} until it is settled. */
   readonly #running = new Set<Promise<void>>()

@@ -7,6 +7,7 @@ import type { DeadLetter } from '../manage/dead-letters.js'
 import type { ClaimMode } from '../store/records.js'
 import type { QueueItem } from './item.js'
 import type { ItemClaim } from './item-claim.js'
+
 /** A consumer, as its claimer sees it. */
 export interface ClaimingConsumer<T> {
   /** Returns its `concurrency` and `prefetch`; both 0 once it closes. */

@@ -2,9 +2,10 @@
  * The claim that this process has on an item, until the item is settled (acknowledged, returned to
  * the queue or made a dead letter) or lost.
  *
- * One transaction settles it, on the condition that its key under `held/` is unchanged, and is
- * retried until the cluster responds. If a retry finds the item gone while the worker still has its
- * key, an earlier request was applied, because only a live worker itself moves its items.
+ * One transaction settles it, on the condition that its key under `held/` is unchanged and that the
+ * worker's key exists (`membership.guard`). It is retried until the cluster responds. If a retry
+ * finds the item gone while the worker still has its key, an earlier request was applied, because
+ * only a live worker itself moves its items. Most acknowledgements go with claim-txn.ts instead.
  *
  * Others may rewrite the record: `cancel`, `upsert` and `result` do. The worker then follows the new
  * record, whichever way it wanted to settle the item.

@@ -3,6 +3,9 @@
  *
  * Its claims last as long as its key, which is on its session's lease. Every write for a claim
  * requires that key, so a worker that has lost it can change nothing.
+ *
+ * One lease for all claims needs no renewal for each item, however long its handler runs. In
+ * return, a handler that hangs in a live process keeps its item, unless `handlerTimeoutMs` is set.
  */
 
 import { setMaxListeners } from 'node:events'

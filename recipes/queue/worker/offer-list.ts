@@ -4,6 +4,7 @@ import { type Compare, compare, type WatchEvent } from '../../../client/index.js
 import type { QueueKeys } from '../store/keys.js'
 import { parseOffer } from '../store/messages.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
+
 /** An item on offer. */
 export interface OfferedItem {
   readonly item: StoredItem

@@ -7,6 +7,7 @@ import type { JsonValue } from '../store/outcomes.js'
 import { encodeRecord } from '../store/records.js'
 import type { Membership } from './membership.js'
 
+/** Each write adds history, so a value may be this much out of date, in milliseconds. */
 const INTERVAL_MS = 500
 
 /** Writes the key `progress/<id>`. */

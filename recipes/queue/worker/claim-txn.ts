@@ -1,0 +1,96 @@
+/**
+ * The transaction in which a worker claims items, acknowledges others, and writes its report.
+ *
+ * A worker has the key `status/worker/<worker>` on its session's lease. It holds an item while that
+ * key exists and `v2/held/<id>` names it. Once the key is gone, the process joins with a new id.
+ *
+ * Invariants, whatever a dispatcher offers and however claim-batcher.ts fills the transaction:
+ *
+ * 1. One holder. A claim requires that the key in which the item waits is unchanged, and deletes it.
+ *    Of two claims, the second therefore fails. The revision of the claim is the fencing token.
+ * 2. No loss. The same transaction puts the item into `held/`, without a lease. It stays there until
+ *    its worker settles it (here or in item-claim.ts), or is gone (../dispatcher/orphans.ts).
+ * 3. No former holder writes. The transaction requires the worker's key, and an acknowledgement also
+ *    that the key under `held/` is unchanged.
+ * 4. No forgotten claim. The report is the new value of the worker's key, and so shows after a lost
+ *    response whether the transaction was applied (../store/sequenced-key.ts). The worker retries
+ *    until it knows, or until it gives up its key, which frees its items.
+ *
+ * A claim also requires that its offer stands, that the limits are those which the dispatcher
+ * applied, and that the queue is not paused. Limits and pauses rely on that; the invariants do not.
+ */
+
+import { type Compare, compare, type Op, op } from '../../../client/index.js'
+import type { PlannedAttempt } from '../store/attempts.js'
+import { hasInlineValue } from '../store/item-value.js'
+import type { QueueKeys } from '../store/keys.js'
+import type { WorkerReport } from '../store/messages.js'
+import { createGroupDepartures } from '../store/moves.js'
+import { encodeRecord } from '../store/records.js'
+import type { SequencedKey } from '../store/sequenced-key.js'
+import { isUnchanged, type StoredItem } from '../store/stored-item.js'
+
+/** An item to claim. */
+export interface Claim {
+  /** The item as it was offered. */
+  readonly item: StoredItem
+  /** Has the record for `held/`. */
+  readonly attempt: PlannedAttempt
+}
+
+/** The contents of one transaction, which is applied whole or not at all. */
+export interface ClaimTxn {
+  /** Held items, and the operations that remove them. */
+  readonly acks: readonly { readonly item: StoredItem; readonly ops: readonly Op[] }[]
+  readonly claims: readonly Claim[]
+  /** Hold while the offer of these items stands, and the limits are unchanged. */
+  readonly offerConditions: readonly Compare[]
+  readonly report: WorkerReport
+}
+
+/** Notes the holder in the record of an attempt, and the item's age, which its new key would lose. */
+export function createClaim(
+  item: StoredItem,
+  attempt: PlannedAttempt,
+  holder: { readonly worker: string; readonly sinceMs: number },
+): Claim {
+  Object.assign(attempt.record, holder, { revision: item.revision })
+  return { item, attempt }
+}
+
+/** Returns the conditions for the offer, and one for each acknowledgement and then each claim. */
+export function listConditions(keys: QueueKeys, { acks, claims, offerConditions }: ClaimTxn) {
+  const isRunning = compare(keys.one('live/paused')).missing()
+  return {
+    offer: claims.length > 0 ? [...offerConditions, isRunning] : [],
+    items: [...acks, ...claims].map(({ item }) => isUnchanged(item)),
+  }
+}
+
+/**
+ * Retries the transaction until its outcome is known.
+ *
+ * @param workerKey adds the condition on the worker's key, and puts the report into it.
+ * @returns the values of the claimed items whose records lack them; undefined if a condition failed.
+ * @throws if the server rejects the transaction, or the worker ends.
+ */
+export function commitClaimTxn(keys: QueueKeys, workerKey: SequencedKey, txn: ClaimTxn) {
+  const { acks, claims, report } = txn
+  const { offer, items } = listConditions(keys, txn)
+  const groups = acks.map(({ item }) => item.record.group)
+  return workerKey.commit({
+    value: report,
+    conditions: [...offer, ...items],
+    writes: [
+      ...acks.flatMap(({ ops }) => ops),
+      ...claims.map(({ item, attempt }) =>
+        op.put(keys.in('v2/held', item.id), encodeRecord(attempt.record)),
+      ),
+      ...claims.map(({ item }) => op.delete(item.key)),
+      ...createGroupDepartures(keys, groups),
+    ],
+    reads: claims.flatMap(({ item }) =>
+      hasInlineValue(item.record) ? [] : keys.in('value', item.id),
+    ),
+  })
+}
