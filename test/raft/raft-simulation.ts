@@ -19,7 +19,7 @@ import { drawFaults, type Faults } from './faults.js'
 import { Network } from './network.js'
 import { type CoreFactory, type NodeEnvironment, SimulatedNode } from './node.js'
 import { SafetyChecker } from './safety-checker.js'
-import { listMembers, requestRead, startWorkload } from './workload.js'
+import { listMembers, requestRead, startWorkload, type WorkloadEnvironment } from './workload.js'
 
 /** Time in which the group must recover, in election timeouts. */
 const CALM_ELECTIONS_MAX = 60
@@ -55,7 +55,7 @@ export interface RaftSimulationResult {
 }
 
 /** A run of the simulation. */
-export class RaftSimulation implements NodeEnvironment {
+export class RaftSimulation implements NodeEnvironment, WorkloadEnvironment {
   readonly events = new EventQueue()
   readonly random: SeededRandom
   readonly faults: Faults

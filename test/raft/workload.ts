@@ -10,8 +10,29 @@ import {
   type ConfState,
   Kind,
 } from '../../client/wire/generated/raft.js'
+import type { Raft } from '../../server/raft/raft.js'
+import type { SeededRandom } from '../support/random.js'
+import type { Faults } from './faults.js'
+import type { Network } from './network.js'
 import type { SimulatedNode } from './node.js'
-import type { RaftSimulation } from './raft-simulation.js'
+import type { SafetyChecker } from './safety-checker.js'
+
+/** The part of a run that the workload uses. */
+export interface WorkloadEnvironment {
+  readonly random: SeededRandom
+  readonly faults: Faults
+  readonly network: Network
+  readonly checker: SafetyChecker
+  readonly nodes: ReadonlyMap<bigint, SimulatedNode>
+  readonly isCalm: boolean
+  readonly newestConf: ConfState
+  after(ticks: number, run: () => void): void
+  repeat(ticksMean: number, run: () => void): void
+  attempt(node: SimulatedNode, request: (raft: Raft) => void): void
+  nextContext(): number
+  addNode(): SimulatedNode
+  retireRemoved(): void
+}
 
 /** Maximum number of nodes in a run. */
 const NODE_COUNT_MAX = 12
@@ -22,7 +43,7 @@ export function listMembers(conf: ConfState): Set<bigint> {
 }
 
 /** Starts all kinds of events. They stop when the phase with faults ends. */
-export function startWorkload(sim: RaftSimulation): void {
+export function startWorkload(sim: WorkloadEnvironment): void {
   const { faults, random, network } = sim
   sim.repeat(faults.proposeEvery, () => propose(sim))
   sim.repeat(faults.readEvery, () => requestRead(sim, pickNode(sim)))
@@ -41,7 +62,7 @@ export function startWorkload(sim: RaftSimulation): void {
 }
 
 /** Requests a read and returns its context. The read index later appears in `node.answers`. */
-export function requestRead(sim: RaftSimulation, node: SimulatedNode | undefined): number {
+export function requestRead(sim: WorkloadEnvironment, node: SimulatedNode | undefined): number {
   const context = sim.nextContext()
   if (node !== undefined) {
     sim.checker.recordRead(node.id, context)
@@ -50,11 +71,11 @@ export function requestRead(sim: RaftSimulation, node: SimulatedNode | undefined
   return context
 }
 
-function listRunningNodes(sim: RaftSimulation): SimulatedNode[] {
+function listRunningNodes(sim: WorkloadEnvironment): SimulatedNode[] {
   return [...sim.nodes.values()].filter((node) => node.raft !== undefined)
 }
 
-function pickNode(sim: RaftSimulation): SimulatedNode | undefined {
+function pickNode(sim: WorkloadEnvironment): SimulatedNode | undefined {
   const nodes = listRunningNodes(sim)
   return nodes.length === 0 ? undefined : sim.random.pick(nodes)
 }
@@ -63,12 +84,12 @@ function pickNode(sim: RaftSimulation): SimulatedNode | undefined {
  * Usually picks a node that considers itself the leader; there may be several. Otherwise picks any
  * running node.
  */
-function pickLeaderOrAny(sim: RaftSimulation): SimulatedNode | undefined {
+function pickLeaderOrAny(sim: WorkloadEnvironment): SimulatedNode | undefined {
   const leaders = listRunningNodes(sim).filter((node) => node.raft?.state.role === 'leader')
   return leaders.length > 0 && sim.random.chance(0.8) ? sim.random.pick(leaders) : pickNode(sim)
 }
 
-function propose(sim: RaftSimulation): void {
+function propose(sim: WorkloadEnvironment): void {
   const { random, faults } = sim
   const node = pickLeaderOrAny(sim)
   const data = new Uint8Array(random.between(1, faults.proposeBytesMax))
@@ -79,7 +100,7 @@ function propose(sim: RaftSimulation): void {
   }
 }
 
-function transfer(sim: RaftSimulation): void {
+function transfer(sim: WorkloadEnvironment): void {
   const node = pickLeaderOrAny(sim)
   const { voters, learners } = sim.newestConf
   const to = sim.random.pick([...voters, ...voters, ...learners])
@@ -87,7 +108,7 @@ function transfer(sim: RaftSimulation): void {
 }
 
 /** Cuts the power of one node or of all, either at once or shortly after their next write. */
-function crash(sim: RaftSimulation): void {
+function crash(sim: WorkloadEnvironment): void {
   const { random, faults } = sim
   const count = random.chance(0.15) ? sim.nodes.size : 1
   for (const node of random.shuffle(listRunningNodes(sim)).slice(0, count)) {
@@ -100,7 +121,7 @@ function crash(sim: RaftSimulation): void {
   }
 }
 
-function cutPower(sim: RaftSimulation, node: SimulatedNode): void {
+function cutPower(sim: WorkloadEnvironment, node: SimulatedNode): void {
   if (node.raft === undefined || sim.isCalm) return
   node.crash()
   sim.after(sim.random.exponential(sim.faults.downMean), () => {
@@ -108,18 +129,18 @@ function cutPower(sim: RaftSimulation, node: SimulatedNode): void {
   })
 }
 
-function changeMembers(sim: RaftSimulation): void {
+function changeMembers(sim: WorkloadEnvironment): void {
   const node = pickLeaderOrAny(sim)
   if (node?.raft === undefined) return
   const change = drawChange(sim, node.raft.state.confState)
   sim.attempt(node, (raft) => raft.proposeConfigChange(change))
 }
 
-function drawChange(sim: RaftSimulation, conf: ConfState): ConfigChange {
+function drawChange(sim: WorkloadEnvironment, conf: ConfState): ConfigChange {
   return ConfigChange.create({ steps: [drawStep(sim, conf)] })
 }
 
-function drawStep(sim: RaftSimulation, conf: ConfState): ConfigChangeStep {
+function drawStep(sim: WorkloadEnvironment, conf: ConfState): ConfigChangeStep {
   const { random } = sim
   const voters = conf.voters.length
   const kind = random.pick(

@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from '@jest/globals'
 import { SeedProcess } from './command/seed-process.js'
-import { drawPlan } from './plans/plan.js'
+import { drawPlan } from './plans/draw-plan.js'
 
 const SECONDS = Number(process.env['SIM_SECONDS'] ?? 20)
 /** Timeout for a test. It leaves time for a seed that starts just before `SIM_SECONDS` are over. */

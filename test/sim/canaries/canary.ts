@@ -6,7 +6,8 @@
  * the environment variable `CONCLAVE_CANARY` do this; production code has no switch for it.
  */
 
-import { drawBasePlan, type Plan } from '../plans/plan.js'
+import { drawBasePlan } from '../plans/draw-plan.js'
+import type { Plan } from '../plans/plan.js'
 import { drawQueuePlan } from '../queues/queue-plan.js'
 import { applyFocus, type Focus } from './focus.js'
 

@@ -1,7 +1,7 @@
 /** Messages between the command and its worker processes. */
 
 import type { Plan } from '../plans/plan.js'
-import type { SimulationResult } from '../runs/run-plan.js'
+import type { SimulationResult } from '../runs/run-types.js'
 import type { ScriptCoverage } from './precise-coverage.js'
 
 /** A run to execute. */

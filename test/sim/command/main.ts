@@ -6,7 +6,7 @@
  */
 
 import { orUsage } from '../../support/command-line.js'
-import { drawPlan } from '../plans/plan.js'
+import { drawPlan } from '../plans/draw-plan.js'
 import { runBatch } from './batch.js'
 import { runCanary } from './canary.js'
 import { runOne } from './one.js'

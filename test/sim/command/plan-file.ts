@@ -5,7 +5,8 @@
 
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../support/command-line.js'
-import { drawBasePlan, type Plan } from '../plans/plan.js'
+import { drawBasePlan } from '../plans/draw-plan.js'
+import type { Plan } from '../plans/plan.js'
 import { drawQueuePlan } from '../queues/queue-plan.js'
 import type { Job } from './job.js'
 import type { Subject } from './options.js'

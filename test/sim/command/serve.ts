@@ -6,7 +6,7 @@
  */
 
 import type { Plan } from '../plans/plan.js'
-import type { SimulationOptions, SimulationResult } from '../runs/run-plan.js'
+import type { SimulationOptions, SimulationResult } from '../runs/run-types.js'
 import type { Job, WorkerRequest, WorkerResponse } from './job.js'
 import { createFailedResult } from './job.js'
 import { startCoverage } from './precise-coverage.js'

@@ -1,8 +1,9 @@
 /** Tests that shrinking finds the smallest plan that still fails. */
 
 import { describe, expect, test } from '@jest/globals'
+import { drawPlan } from '../plans/draw-plan.js'
 import type { FaultKind } from '../plans/fault-kinds.js'
-import { drawPlan, type Plan } from '../plans/plan.js'
+import type { Plan } from '../plans/plan.js'
 import { chunks, REDUCTIONS } from './reductions.js'
 import { shrink } from './shrink.js'
 

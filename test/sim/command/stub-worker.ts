@@ -3,8 +3,9 @@
  * {@link STUB_SEEDS} fail.
  */
 
-import { drawPlan, type Plan } from '../plans/plan.js'
-import type { SimulationOptions, SimulationResult } from '../runs/run-plan.js'
+import { drawPlan } from '../plans/draw-plan.js'
+import type { Plan } from '../plans/plan.js'
+import type { SimulationOptions, SimulationResult } from '../runs/run-types.js'
 import { createFailedResult } from './job.js'
 import { serve } from './serve.js'
 import { STUB_BUG_SEED, STUB_SEEDS } from './stub-seeds.js'

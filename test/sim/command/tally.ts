@@ -1,7 +1,7 @@
 /** Adds up the results of a batch. */
 
 import { MATERIAL_KINDS, type MaterialKind } from '../runs/material-counts.js'
-import type { SimulationResult } from '../runs/run-plan.js'
+import type { SimulationResult } from '../runs/run-types.js'
 import type { JobOutcome } from './job.js'
 
 /** A run with a violation. */

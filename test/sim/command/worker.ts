@@ -6,7 +6,7 @@ import { serve } from './serve.js'
 keepStackTracesOutOfStore()
 await serve(async () => {
   const [{ drawPlan }, { runPlan }, { banGlobals }] = await Promise.all([
-    import('../plans/plan.js'),
+    import('../plans/draw-plan.js'),
     import('../runs/run-plan.js'),
     import('../../support/simulator/banned.js'),
   ])

@@ -3,8 +3,9 @@
 import { describe, expect, test } from '@jest/globals'
 import { resolveConfig } from '../../../server/config/config.js'
 import { DEFAULT_TUNING } from '../../../server/config/tuning.js'
+import { drawPlan } from './draw-plan.js'
 import { FAULT_KINDS } from './fault-kinds.js'
-import { drawPlan, type Plan } from './plan.js'
+import type { Plan } from './plan.js'
 
 const plans = Array.from({ length: 400 }, (_, seed) => drawPlan(seed + 1))
 

@@ -1,29 +1,11 @@
 /** The plans of `--workload queue`: short runs of services that share one queue. */
 
-import type { QueueLimits } from '../../../recipes/queue/store/limits.js'
+import type { QueueLimits } from '../../../recipes/index.js'
 import { forkRandom } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
 import { NO_WORK } from '../../support/workloads/table.js'
-import type { FaultSettings } from '../plans/fault-kinds.js'
-import { drawPlan, type Plan, withRoomForValues } from '../plans/plan.js'
-
-/** The services of a run. */
-export interface QueuePlan {
-  /** Number of processes. Each one that ends has a successor. */
-  readonly services: number
-  /** Mean number of calls that all of them make per second. */
-  readonly callsPerSecond: number
-  readonly workMsMax: number
-  /** Probability that a handler throws. */
-  readonly failureShare: number
-  /** Number of groups, and the probability that an item has one. */
-  readonly groups: number
-  readonly groupedShare: number
-  /** The services start with the first, and sometimes set another. */
-  readonly limits: readonly QueueLimits[]
-  /** How often a service is killed, closed, paused or cut off, and for how long. */
-  readonly faults: FaultSettings
-}
+import { drawPlan, withRoomForValues } from '../plans/draw-plan.js'
+import type { Plan } from '../plans/plan.js'
 
 /** Size of a transaction that enqueues, offers or claims a few items. */
 const TRANSACTION_BYTES = 4_000

@@ -14,7 +14,7 @@ import type { ClientProcess, Simulation } from '../../support/simulator/simulati
 import type { Material } from '../../support/workloads/material.js'
 import { QUEUE_ATTEMPTS_MAX } from '../../support/workloads/queue.js'
 import type { WorkPlan } from '../../support/workloads/work-plan.js'
-import type { QueuePlan } from './queue-plan.js'
+import type { QueuePlan } from '../plans/plan.js'
 
 /** Name of the queue. */
 export const SERVICE_QUEUE = 'jobs'

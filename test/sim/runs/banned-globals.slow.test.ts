@@ -13,7 +13,7 @@ test('a banned call whose error is caught fails its run, but not the next one', 
   // The banned call is on line 7.
   const program = `import { banGlobals } from ${built('support/simulator/banned.js')}
     import { runPlan } from ${built('sim/runs/run-plan.js')}
-    import { drawPlan } from ${built('sim/plans/plan.js')}
+    import { drawPlan } from ${built('sim/plans/draw-plan.js')}
     const { log } = console
     const plan = { ...drawPlan(1), safetyMs: 500 }
     banGlobals()

@@ -1,8 +1,8 @@
 /** Tests that clients notice when the store is replaced, and continue with the new one. */
 
 import { expect, test } from '@jest/globals'
-import { drawPlan } from '../plans/plan.js'
-import type { ResetPlan } from './reset-run.js'
+import { drawPlan } from '../plans/draw-plan.js'
+import type { ResetPlan } from '../plans/plan.js'
 import { runPlan } from './run-plan.js'
 
 test.each<[number, ResetPlan]>([

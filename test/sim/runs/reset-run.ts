@@ -19,17 +19,11 @@ import { type Backup, backUp, restore } from '../../support/simulator/backup.js'
 import { takeFirstBannedCall } from '../../support/simulator/banned.js'
 import { Simulation } from '../../support/simulator/simulation.js'
 import { setLatencies } from '../faults/set-latencies.js'
-import type { Plan } from '../plans/plan.js'
+import type { Plan, ResetPlan } from '../plans/plan.js'
 import { FirstViolation } from './first-violation.js'
 import { LiveCheckers } from './live-checkers.js'
 import { APP_PREFIX, LongLivedClient } from './long-lived-client.js'
-import type { SimulationOptions, SimulationResult } from './run-plan.js'
-
-/** How and how often the store is replaced. */
-export interface ResetPlan {
-  readonly kind: 'emptied' | 'restored'
-  readonly times: number
-}
+import type { SimulationOptions, SimulationResult } from './run-types.js'
 
 const LONG_LIVED_CLIENTS = 3
 /** Time in which all clients must recover with the new store, in milliseconds. */

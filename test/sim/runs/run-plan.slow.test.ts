@@ -5,13 +5,14 @@
 
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Machine, Simulation } from '../../support/simulator/simulation.js'
+import { drawBasePlan } from '../plans/draw-plan.js'
 import {
   FAULT_KINDS,
   type FaultKind,
   type FaultSettings,
   type Faults,
 } from '../plans/fault-kinds.js'
-import { drawBasePlan, type Plan } from '../plans/plan.js'
+import type { Plan } from '../plans/plan.js'
 import { REVOCATIONS } from '../users/auth-plan.js'
 import { Fleet } from './fleet.js'
 import { runPlan } from './run-plan.js'

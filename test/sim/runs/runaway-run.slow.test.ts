@@ -2,7 +2,7 @@
 
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { BacklogLimit } from '../../../server/member/space/backlog-limit.js'
-import { drawBasePlan } from '../plans/plan.js'
+import { drawBasePlan } from '../plans/draw-plan.js'
 import { runPlan } from './run-plan.js'
 
 const runaway = { quotaBackendBytes: 2 ** 21, producers: 4, burst: 5, valueBytes: 60_000 }

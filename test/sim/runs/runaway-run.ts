@@ -17,34 +17,15 @@ import type { SeededRandom } from '../../support/random.js'
 import { takeFirstBannedCall } from '../../support/simulator/banned.js'
 import { Simulation } from '../../support/simulator/simulation.js'
 import { setLatencies } from '../faults/set-latencies.js'
-import type { Plan } from '../plans/plan.js'
+import type { Plan, RunawayPlan } from '../plans/plan.js'
 import { FirstViolation } from './first-violation.js'
 import { LiveCheckers } from './live-checkers.js'
 import { isReadable } from './membership-view.js'
-import type { SimulationOptions, SimulationResult } from './run-plan.js'
-
-/** The producers, and the quota that they would fill. */
-export interface RunawayPlan {
-  readonly quotaBackendBytes: number
-  readonly producers: number
-  /** Number of concurrent calls of each producer. */
-  readonly burst: number
-  readonly valueBytes: number
-}
+import type { SimulationOptions, SimulationResult } from './run-types.js'
 
 /** Time in which each phase must reach its goal, in milliseconds. */
 const PHASE_MS_MAX = 600_000
 const PAUSE_MS_MAX = 500
-
-/** Draws the producers. One burst of all of them can exceed the quota. */
-export function drawRunaway(random: SeededRandom): RunawayPlan {
-  return {
-    quotaBackendBytes: random.between(2, 4) * 2 ** 20,
-    producers: random.between(1, 6),
-    burst: random.pick([1, 5, 20]),
-    valueBytes: random.pick([3_000, 20_000, 60_000]),
-  }
-}
 
 /** Runs a plan with runaway producers. */
 export class RunawayRun {

@@ -36,7 +36,7 @@ import { LiveCheckers } from './live-checkers.js'
 import { LivenessCheck, LivenessError } from './liveness.js'
 import { countMaterial, countSessionMaterial } from './material-counts.js'
 import { type CheckResult, runCheckers } from './run-checkers.js'
-import type { SimulationOptions, SimulationResult } from './run-plan.js'
+import type { SimulationOptions, SimulationResult } from './run-types.js'
 import { SpaceReclaimer } from './space-reclaimer.js'
 import { countExpiredLeases, countMembershipChanges, findLongestOutage } from './tally.js'
 

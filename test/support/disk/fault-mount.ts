@@ -1,22 +1,38 @@
-/** The `Disk` port as one process on a {@link FaultDisk} sees it. */
+/** The `Disk` port as one process on a `FaultDisk` sees it. */
 
 import { dirname } from 'node:path'
 import type { Disk, File, OpenMode, Release } from '../../../server/host/disk/disk.js'
 import { DiskError } from '../../../server/host/disk/disk-error.js'
-import type { DiskFault } from './disk-faults.js'
-import type { FaultDisk } from './fault-disk.js'
+import type { SeededRandom } from '../random.js'
+import type { DiskFault, DiskOperation } from './disk-faults.js'
 import { FaultFile, SECTOR_BYTES, type Write } from './fault-file.js'
-import { cleanPath } from './fault-names.js'
+import { cleanPath, type FaultNames } from './fault-names.js'
 
 /** The part of a call that takes effect only when the call completes. */
 export class DeferredEffect<T> {
   constructor(readonly finish: () => T) {}
 }
 
+/** The part of a `FaultDisk` that its mounts share. */
+interface SharedDisk {
+  readonly random: SeededRandom
+  readonly names: FaultNames
+  readonly locks: Map<string, number>
+  readonly capacityBytes: number
+  readonly usedBytes: number
+  writesBeyondCapacity: number
+  run<T>(
+    process: number,
+    operation: DiskOperation,
+    path: string,
+    effect: (fault: DiskFault | undefined) => T | DeferredEffect<T>,
+  ): Promise<T>
+}
+
 /** Implements {@link Disk} for one process. */
 export class FaultMount implements Disk {
   constructor(
-    readonly disk: FaultDisk,
+    readonly disk: SharedDisk,
     readonly process: number,
   ) {}
 

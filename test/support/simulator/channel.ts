@@ -8,19 +8,23 @@ import { cancelled, channelClosed } from '../../../client/host/calls/failure.js'
 import type { MessageStream } from '../../../client/host/calls/stream.js'
 import type { Channel, ChannelOptions } from '../../../client/host/transport.js'
 import { SimClientCall, SimClientStream } from './client-calls.js'
-import { type Caller, SimConnection } from './connection.js'
-import type { SimNetwork } from './network.js'
+import { type Caller, type ConnectionEnvironment, SimConnection } from './connection.js'
 
 /** A channel that reconnects after its connection has broken. */
 export class SimChannel implements Channel {
-  readonly #network: SimNetwork
+  readonly #network: ConnectionEnvironment
   readonly #caller: Caller
   readonly #address: string
   readonly #options: ChannelOptions
   #connection: SimConnection | undefined
   #isClosed = false
 
-  constructor(network: SimNetwork, caller: Caller, address: string, options: ChannelOptions) {
+  constructor(
+    network: ConnectionEnvironment,
+    caller: Caller,
+    address: string,
+    options: ChannelOptions,
+  ) {
     this.#network = network
     this.#caller = caller
     this.#address = address

@@ -1,11 +1,18 @@
 /** A simulated process that uses clients, with its own clock, random source and links. */
 
+import type { Credentials } from '../../../client/connection/tokens.js'
 import type { Transport } from '../../../client/host/transport.js'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
 import type { SeededRandom } from '../random.js'
+import type { ProcessEnvironment } from './process-environment.js'
 import { createProcessLog } from './process-log.js'
 import { SimClock } from './sim-clock.js'
-import type { Simulation } from './simulation.js'
+
+interface ClientEnvironment extends ProcessEnvironment {
+  readonly options: { readonly credentials?: Credentials | undefined }
+  readonly machines: readonly { readonly clientUrl: string }[]
+  reportCrash(error: unknown): void
+}
 
 /** A client process. Its timers and responses wait while it is paused. */
 export class ClientProcess {
@@ -16,9 +23,9 @@ export class ClientProcess {
   readonly transport: Transport
   /** Pauses in true time. The last one may still be in progress. */
   readonly #pauses: { readonly fromMs: number; toMs: number }[] = []
-  readonly #simulation: Simulation
+  readonly #simulation: ClientEnvironment
 
-  constructor(simulation: Simulation, name: string) {
+  constructor(simulation: ClientEnvironment, name: string) {
     this.name = name
     this.#simulation = simulation
     this.random = simulation.fork(`process ${name}`)

@@ -14,11 +14,16 @@ import type { CallContext } from '../../../client/host/calls/service.js'
 import type { Timer } from '../../../client/host/clock.js'
 import type { ChannelOptions } from '../../../client/host/transport.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
+import type { VirtualClock } from '../clock/virtual-clock.js'
 import { exponentialMs } from '../fork-random.js'
-import type { SimListener, SimNetwork } from './network.js'
+import type { SeededRandom } from '../random.js'
+import type { Counts } from './counts.js'
+import type { Link } from './link.js'
 import { Pipe } from './pipe.js'
 import type { SimClock } from './sim-clock.js'
-import { createConnectionBrokenError } from './stream-end.js'
+import type { SimListener } from './sim-listener.js'
+import type { SimTls } from './sim-tls.js'
+import { createConnectionBrokenError, type StreamEnd } from './stream-end.js'
 
 /** The operating system's timeout for new connections, in milliseconds. */
 const CONNECT_TIMEOUT_MS = 20_000
@@ -44,13 +49,32 @@ export interface Caller {
   readonly clock: SimClock
 }
 
+/** The part of a `SimNetwork` that connections and their calls use. */
+export interface ConnectionEnvironment {
+  readonly clock: VirtualClock
+  readonly random: SeededRandom
+  readonly counts: Counts
+  readonly breakMsMean: number
+  readonly tls: SimTls
+  readonly connections: Set<SimConnection>
+  readonly proxied: ReadonlySet<string>
+  readonly raftStreams: Map<Link, StreamEnd<unknown, unknown> | StreamEnd<never, never>>
+  log(subject: string, event: string): void
+  crashed(error: unknown): void
+  resolveNode(address: string): string
+  findListener(address: string): SimListener | undefined
+  remainingListenerMs(address: string): number
+  renewals(name: string): number
+  link(from: string, to: string): Link
+}
+
 /** A connection from a client to a listener. */
 export class SimConnection {
   readonly calls = new Set<ClientSideCall>()
   readonly serverCalls = new Set<ServerSideCall>()
   readonly client: Caller
   readonly address: string
-  readonly network: SimNetwork
+  readonly network: ConnectionEnvironment
   /** The direction from the caller to the server; {@link down} is the other one. */
   readonly up: Pipe
   readonly down: Pipe
@@ -65,7 +89,12 @@ export class SimConnection {
   /** Whether a break is scheduled for the current cut. */
   #isBreakScheduled = false
 
-  constructor(network: SimNetwork, client: Caller, address: string, options: ChannelOptions) {
+  constructor(
+    network: ConnectionEnvironment,
+    client: Caller,
+    address: string,
+    options: ChannelOptions,
+  ) {
     this.network = network
     this.client = client
     this.address = address

@@ -4,6 +4,7 @@
  */
 
 import { type MemberOptions, resolveConfig } from '../../../server/config/config.js'
+import type { Tuning } from '../../../server/config/tuning.js'
 import type { Application } from '../../../server/host/application.js'
 import { MemoryDatabases } from '../../../server/host/database/memory.js'
 import type { Member, MemberHooks } from '../../../server/member/member.js'
@@ -13,8 +14,25 @@ import type { SeededRandom } from '../random.js'
 import { Device } from './device.js'
 import { type CommitFaults, withCommitFaults } from './fault-databases.js'
 import { MemberProcess } from './member-process.js'
+import type { ProcessEnvironment } from './process-environment.js'
 import { SimClock } from './sim-clock.js'
-import type { Simulation } from './simulation.js'
+
+/** Options for all machines of a simulation. */
+export interface MachineConfig {
+  /** Number of machines, m1 to mN, with which the cluster starts. */
+  readonly members: number
+  readonly memberOptions: MemberOptions
+  readonly tuning: Partial<Tuning>
+  /** Gives the members `https://` peer URLs. Default: plain text. */
+  readonly peerTls?: { readonly handshakeMsMean: number } | undefined
+  /** Creates the observer for each new member process. */
+  readonly observer?: (machine: Machine) => MemberObserver
+}
+
+interface MachineEnvironment extends ProcessEnvironment {
+  readonly options: MachineConfig
+  readonly machines: readonly Machine[]
+}
 
 /**
  * Maximum number of database batches that are durable even though the process ended before it
@@ -33,7 +51,7 @@ export class Machine {
   commitFaults: CommitFaults = () => undefined
   /** The state machine that the next process replicates. Default: it is a key-value server. */
   application: Application | undefined
-  readonly #simulation: Simulation
+  readonly #simulation: MachineEnvironment
   readonly #random: SeededRandom
   readonly #isFounder: boolean
   #disk: FaultDisk
@@ -45,7 +63,7 @@ export class Machine {
   #failure: Error | undefined
 
   /** @param number starts at 1, and determines the name and the addresses. */
-  constructor(simulation: Simulation, number: number, isFounder: boolean) {
+  constructor(simulation: MachineEnvironment, number: number, isFounder: boolean) {
     this.#simulation = simulation
     this.name = `m${number}`
     this.clientUrl = `http://127.0.0.1:${1000 + number}`

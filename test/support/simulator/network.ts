@@ -13,7 +13,7 @@ import { normalizeAddress } from '../../../server/host/network/network-inprocess
 import type { VirtualClock } from '../clock/virtual-clock.js'
 import type { SeededRandom } from '../random.js'
 import { SimChannel } from './channel.js'
-import type { SimConnection } from './connection.js'
+import type { ConnectionEnvironment, SimConnection } from './connection.js'
 import { Counts } from './counts.js'
 import { Link, type LinkSettings, QUIET_LINK } from './link.js'
 import { refusesConnections } from './refusal.js'
@@ -21,8 +21,6 @@ import type { SimClock } from './sim-clock.js'
 import { SimListener } from './sim-listener.js'
 import { SimTls } from './sim-tls.js'
 import type { StreamEnd } from './stream-end.js'
-
-export type { SimListener } from './sim-listener.js'
 
 /**
  * Maximum time for which the listener of a dead process still accepts connections, since the
@@ -41,7 +39,7 @@ export interface SimNetworkOptions {
 }
 
 /** The network of a simulation. */
-export class SimNetwork {
+export class SimNetwork implements ConnectionEnvironment {
   readonly clock: VirtualClock
   /** Random source for draws that belong to no link. */
   readonly random: SeededRandom

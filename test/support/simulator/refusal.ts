@@ -1,7 +1,6 @@
 /** Checks on the simulated network whether an address refuses connections. */
 
-import type { Caller } from './connection.js'
-import type { SimNetwork } from './network.js'
+import type { Caller, ConnectionEnvironment } from './connection.js'
 import { Pipe } from './pipe.js'
 
 /**
@@ -9,7 +8,7 @@ import { Pipe } from './pipe.js'
  * or if the connection was accepted, once it is closed or the time limit has passed.
  */
 export function refusesConnections(
-  network: SimNetwork,
+  network: ConnectionEnvironment,
   caller: Caller,
   address: string,
   timeoutMs: number,

@@ -1,12 +1,11 @@
 /** A listener that belongs to one process, with its services and accepted connections. */
 
 import type { Route, ServiceTable } from '../../../client/host/calls/service.js'
-import type { SimConnection } from './connection.js'
 import type { SimClock } from './sim-clock.js'
 
 /** Accepts connections at one address. */
 export class SimListener {
-  readonly connections = new Set<SimConnection>()
+  readonly connections = new Set<{ serverLeft(): void }>()
   /** Number of unary calls in progress. */
   callsOpen = 0
   readonly #routes: ReadonlyMap<string, Route>

@@ -4,7 +4,18 @@
  */
 
 import { exponentialMs } from '../fork-random.js'
-import type { SimConnection } from './connection.js'
+import type { Counts } from './counts.js'
+import type { Pipe } from './pipe.js'
+import type { SimClock } from './sim-clock.js'
+
+/** The part of a connection that a handshake uses. */
+interface AcceptedConnection {
+  readonly up: Pipe
+  readonly down: Pipe
+  readonly client: { readonly name: string; readonly clock: SimClock }
+  readonly server: { readonly clock: SimClock } | undefined
+  readonly network: { readonly counts: Counts }
+}
 
 /** How a handshake ends for the caller. */
 export type HandshakeResult =
@@ -22,7 +33,7 @@ export class SimTls {
   readonly invalidCertificates = new Set<string>()
 
   /** Runs the handshake on an accepted connection. `onEnd` is not called if it closes first. */
-  handshake(connection: SimConnection, onEnd: (result: HandshakeResult) => void): void {
+  handshake(connection: AcceptedConnection, onEnd: (result: HandshakeResult) => void): void {
     const { up, down, client, server, network } = connection
     const respond = () => {
       const result = this.#verify(client.name, up.link.to)

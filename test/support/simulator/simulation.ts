@@ -8,33 +8,22 @@
  */
 
 import type { Credentials } from '../../../client/connection/tokens.js'
-import type { MemberOptions } from '../../../server/config/config.js'
-import type { Tuning } from '../../../server/config/tuning.js'
-import type { MemberObserver } from '../../../server/member/observer.js'
 import { VirtualClock } from '../clock/virtual-clock.js'
 import { forkRandom } from '../fork-random.js'
 import type { SeededRandom } from '../random.js'
 import { ClientProcess } from './client-process.js'
 import { EventLog } from './event-log.js'
-import { Machine } from './machine.js'
+import { Machine, type MachineConfig } from './machine.js'
 import { SimNetwork } from './network.js'
 
 export type { ClientProcess } from './client-process.js'
 export type { Machine } from './machine.js'
 
 /** Options for a {@link Simulation}. */
-export interface SimulationConfig {
+export interface SimulationConfig extends MachineConfig {
   readonly seed: number
-  /** Number of machines, m1 to mN, with which the cluster starts. */
-  readonly members: number
-  readonly memberOptions: MemberOptions
-  readonly tuning: Partial<Tuning>
-  /** Gives the members `https://` peer URLs. Default: plain text. */
-  readonly peerTls?: { readonly handshakeMsMean: number } | undefined
   /** The user of clients that do not name their own. Default: none. */
   readonly credentials?: Credentials | undefined
-  /** Creates the observer for each new member process. */
-  readonly observer?: (machine: Machine) => MemberObserver
 }
 
 /** Step by which time advances while waiting for a condition, in milliseconds. */

@@ -2,6 +2,7 @@
 
 import type { SeededRandom } from '../random.js'
 import { WORKLOAD_NAMES, WORKLOADS, type WorkloadName } from './table.js'
+import type { WorkPlan } from './work-plan.js'
 import type { Worker, Workload } from './worker.js'
 
 /** Maximum pause between two steps, as a multiple of the mean. */
@@ -14,19 +15,20 @@ const GAP_MEANS_MAX = 8
  */
 export async function runWorker(
   worker: Worker,
+  weights: WorkPlan['weights'],
   simulation: { fork(name: string): SeededRandom },
   steps: Record<WorkloadName, number>,
 ): Promise<void> {
   const { plan, process, recorder, stopping } = worker
   const random = simulation.fork(`work/${process}`)
-  const workloads = makeWorkloads(worker, simulation)
+  const workloads = makeWorkloads(worker, weights, simulation)
   const gapMsMean = (1_000 * plan.clients) / plan.stepsPerSecond
   let underWay = 0
   while (!stopping.aborted) {
     const gaps = Math.min(GAP_MEANS_MAX, -Math.log(1 - random.next()))
     await worker.sleep(gaps * gapMsMean)
     if (stopping.aborted || recorder.operations.length >= plan.operationsMax) break
-    const name = random.weighted(plan.weights)
+    const name = random.weighted(weights)
     if (underWay >= plan.stepsUnderWayMax) continue
     underWay++
     steps[name]++
@@ -40,10 +42,11 @@ export async function runWorker(
 
 function makeWorkloads(
   worker: Worker,
+  weights: WorkPlan['weights'],
   simulation: { fork(name: string): SeededRandom },
 ): Map<WorkloadName, Workload> {
   return new Map(
-    WORKLOAD_NAMES.filter((name) => worker.plan.weights[name] > 0).map((name) => [
+    WORKLOAD_NAMES.filter((name) => weights[name] > 0).map((name) => [
       name,
       WORKLOADS[name].make(worker, simulation.fork(`work/${worker.process}/${name}`)),
     ]),

@@ -5,7 +5,7 @@ import { bytesOf } from '../model/requests.js'
 import type { SeededRandom } from '../random.js'
 import type { KnownState } from './known-state.js'
 import { registerKey } from './registers.js'
-import type { WorkPlan } from './work-plan.js'
+import type { WorkSettings } from './work-settings.js'
 
 /** Intervals `[key, end)`; `\0` is an open end. */
 const INTERVALS: readonly (readonly [key: string, end: string])[] = [
@@ -24,7 +24,7 @@ const INTERVALS: readonly (readonly [key: string, end: string])[] = [
 export function drawWatch(
   random: SeededRandom,
   known: KnownState,
-  plan: WorkPlan,
+  plan: WorkSettings,
 ): WatchCreateRequest {
   const one = registerKey(random.between(0, plan.keys - 1))
   const [key, end] = random.chance(0.3) ? [one, ''] : random.pick(INTERVALS)

@@ -15,7 +15,7 @@ import type { SeededRandom } from '../random.js'
 import type { DisposableClient } from './disposable-client.js'
 import type { KnownState } from './known-state.js'
 import type { Material } from './material.js'
-import type { WorkPlan } from './work-plan.js'
+import type { WorkSettings } from './work-settings.js'
 
 /** A kind of work that a process does in small steps. */
 export interface Workload {
@@ -35,7 +35,7 @@ export interface WorkloadRow {
 export interface WorkerOptions {
   readonly process: string
   readonly client: Client
-  readonly plan: WorkPlan
+  readonly plan: WorkSettings
   /** Timeout for a request in milliseconds. */
   readonly timeoutMs: number
   readonly recorder: Recorder
@@ -60,7 +60,7 @@ export interface WorkerOptions {
 export class Worker implements RecordedClient {
   readonly process: string
   readonly client: Client
-  readonly plan: WorkPlan
+  readonly plan: WorkSettings
   readonly timeoutMs: number
   readonly recorder: Recorder
   readonly material: Material

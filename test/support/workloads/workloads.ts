@@ -83,7 +83,9 @@ export class Workloads {
     const steps = {} as Record<WorkloadName, number>
     for (const name of WORKLOAD_NAMES) steps[name] = 0
     this.steps = steps
-    const working = this.#workers.map((worker) => runWorker(worker, simulation, steps))
+    const working = this.#workers.map((worker) =>
+      runWorker(worker, plan.weights, simulation, steps),
+    )
     this.settled = Promise.all(working).then(() => {})
   }
 
