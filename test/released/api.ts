@@ -61,7 +61,7 @@ async function commandFlags(): Promise<Record<string, string[]>> {
     flags[path.join(' ')] = [...new Set(help.match(/--[a-z][a-z0-9-]+/g))].sort()
     // The commands of `proc` share one help text.
     if (help === parentHelp) return
-    for (const [, name] of help.matchAll(/^ {2}([a-z][\w-]*) +[[<]/gm))
+    for (const [, name] of help.matchAll(/^ {2}([a-z][\w-]*) +(?:[[<]|--)/gm))
       if (name !== 'help') await visit([...path, name!], help)
   }
   await visit([])

@@ -8,12 +8,23 @@ import { build } from 'esbuild'
 import { buildOnce } from '../support/build-once.js'
 import type { ServerProgram } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
+import type { Tool } from '../support/tools/command-run.js'
 
-/** The released commits. The first two are version 0.1.0, and the third is 0.2.0. */
-export const RELEASES = { first: 'ce6282c', second: 'a67ecdd5', third: 'd486bc8c' } as const
+/** The released commits. The first two are version 0.1.0, the third is 0.2.0, the fourth 0.3.0. */
+export const RELEASES = {
+  first: 'ce6282c',
+  second: 'a67ecdd5',
+  third: 'd486bc8c',
+  fourth: '4f916773',
+} as const
+
+/** Where the command starts: from 0.4 on, in 0.2 and 0.3, and in 0.1. A later main.js needs a bundle. */
+const COMMAND_PATHS = ['cli/start.js', 'server/cli/start.js', 'server/cli/main.js']
 
 /** A compiled released version. */
 export interface ReleasedBuild {
+  /** Its `conclave` command. */
+  readonly command: Tool
   readonly server: ServerProgram
   /** Imports its `conclave`. The type is today's: use only what the release had. */
   importClient(): Promise<typeof import('../../client/index.js')>
@@ -40,10 +51,10 @@ export async function buildRelease(commit: string): Promise<ReleasedBuild> {
   const directory = resolve('dist/released', commit)
   await buildOnce(directory, () => compile(commit, directory))
   const importFile = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href)
-  // From 0.2.0 on, main.js loads a bundle of start.js.
-  const commands = ['start.js', 'main.js'].map((name) => join(directory, 'dist/server/cli', name))
+  const command = COMMAND_PATHS.map((path) => join(directory, 'dist', path)).find(existsSync)!
   return {
-    server: { program: process.execPath, first: [commands.find(existsSync)!, 'server'] },
+    command: { program: process.execPath, first: [command] },
+    server: { program: process.execPath, first: [command, 'server'] },
     importClient: () => importFile('client/index.js'),
     importRecipes: () => importFile('recipes/index.js'),
   }

@@ -78,6 +78,7 @@ describeReleased('a released version and this one', () => {
     [RELEASES.second, 'SIGTERM'],
     [RELEASES.second, 'SIGKILL'],
     [RELEASES.third, 'SIGKILL'],
+    [RELEASES.fourth, 'SIGKILL'],
   ] as const)('%s: a directory with users opens whole after %s', async (commit, signal) => {
     await start(1, (await buildRelease(commit)).server, ['--bcrypt-cost=4'])
     const lease = await client.lease.grant(3_600)

@@ -1,0 +1,73 @@
+/** Version 0.3 and this one share `once`, and the other methods that `Coordinator` got in 0.3. */
+
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
+import { describeReleased } from '../released-build.js'
+import { BOTH_WAYS, getServer, startService } from './versions.js'
+
+/** Has the characters that keys escape. */
+const NAME = ['a/b,c@%', 7]
+
+describeReleased('a Coordinator', () => {
+  describe.each(BOTH_WAYS)('of %s, with a member and a service of %s', (from, to) => {
+    let cluster: ProcessCluster
+    beforeAll(async () => {
+      cluster = await ProcessCluster.start(1, {
+        server: await getServer(to),
+        flags: ['--storage=memory'],
+      })
+    })
+    afterAll(() => cluster?.stop())
+    const startBoth = () => Promise.all([startService(from, cluster), startService(to, cluster)])
+
+    test.each([{}, { shared: true, keepMs: 3_600_000 }])('runs work once: %j', async (options) => {
+      const [first, second] = await startBoth()
+      const running = new Promise<(result: unknown) => void>((started, fail) => {
+        first.once(NAME, () => new Promise(started), options).catch(fail)
+      })
+      const finish = await running
+      const again = (more = {}) => second.once(NAME, () => 'again', { ...options, ...more })
+      const waiting = again()
+      const refusal = await again({ waitMs: 0 }).catch(({ code }) => code)
+      finish({ paid: true })
+      expect([refusal, await waiting, await again()]).toEqual([
+        'busy',
+        { paid: true },
+        { paid: true },
+      ])
+    })
+
+    test('repeats work that has failed, but not work without a stored result', async () => {
+      const [first, second] = await startBoth()
+      await expect(first.once('failed', () => Promise.reject(new Error('no')))).rejects.toThrow(
+        'no',
+      )
+      expect(await second.once('failed', () => 'again')).toBe('again')
+      await first.once('nothing', () => {})
+      expect(await second.once('nothing', () => 'again')).toBeUndefined()
+      const invalid = { code: 'invalid-value' }
+      await expect(first.once('no JSON', () => 1n)).rejects.toMatchObject(invalid)
+      await expect(second.once('no JSON', () => 'again')).rejects.toMatchObject(invalid)
+    })
+
+    test('shares a semaphore, a limiter, a configuration and a topic', async () => {
+      const [first, second] = await startBoth()
+      const permit = await first.semaphore(NAME, { limit: 1 }).acquire()
+      expect(await second.semaphore(NAME, { limit: 1 }).tryAcquire()).toBeUndefined()
+      await permit.release()
+
+      const rate = { limit: 1, intervalMs: 3_600_000 }
+      await first.limiter(NAME, rate).acquire()
+      expect(await second.limiter(NAME, rate).tryAcquire()).toBe(false)
+
+      const config = second.config(NAME, { default: 0 })
+      await config.ready()
+      await first.config(NAME, { default: 0 }).update(() => 7)
+      await waitFor('the configuration', () => config.get() === 7)
+
+      await first.topic(NAME).publish('news')
+      const messages = second.topic(NAME).subscribe({ from: 'oldest' })[Symbol.asyncIterator]()
+      expect((await messages.next()).value).toMatchObject({ value: 'news' })
+    })
+  })
+})
