@@ -44,6 +44,29 @@ const SERVER_SIDE = [
 ] as const
 /** The only folders that import both sides. No layer imports them. */
 const BOTH_SIDES = ['cli', 'testing']
+const TOP_FOLDERS = [
+  'client',
+  'recipes',
+  'dashboard',
+  'server',
+  ...BOTH_SIDES,
+  'examples',
+  'test',
+  'scripts',
+]
+/** The entries of recipes/queue, from the bottom up. */
+const QUEUE_LAYERS = [
+  'errors.ts',
+  'store',
+  'legacy',
+  'lookup',
+  'producer',
+  'manage',
+  'dispatcher',
+  'worker',
+  'options.ts',
+  'queue.ts',
+]
 
 /** Backoff, errors, option checks and parsers that every layer may import. */
 const SHARED_BY_ALL = [
@@ -99,9 +122,8 @@ function sources(directory: string): Source[] {
     })
 }
 
-const all = ['client', 'recipes', 'dashboard', 'server', ...BOTH_SIDES, 'examples', 'test'].flatMap(
-  sources,
-)
+const all = TOP_FOLDERS.flatMap(sources)
+const allPaths = new Set(all.map(({ path }) => path))
 
 /** Removes comments, because the rules apply to code only. */
 function code(text: string): string {
@@ -119,9 +141,22 @@ function findLayer(path: string): string | undefined {
 /** Returns the paths of the files that a file imports, relative to the root. */
 function imports(source: Source): string[] {
   const found = source.text.matchAll(/(?:from|import)\s*\(?'(\.{1,2}\/[^']+)'/g)
-  return [...found].map(([, target]) =>
-    join(dirname(source.path), target!).split(sep).join('/').replace(/\.js$/, '.ts'),
-  )
+  return [...found]
+    .map(([, target]) => join(dirname(source.path), target!).split(sep).join('/'))
+    .map((path) => path.replace(/\.js$/, '.ts'))
+    .map((path) => (allPaths.has(`${path}x`) ? `${path}x` : path))
+}
+
+/** Returns the cycles that a depth-first search from `starts` finds, each as a chain of paths. */
+function findCycles(graph: ReadonlyMap<string, string[]>, starts: string[]): string[] {
+  const visited = new Set<string>()
+  const visit = (path: string, chain: string[]): string[] => {
+    if (chain.includes(path)) return [[...chain.slice(chain.indexOf(path)), path].join(' -> ')]
+    if (visited.has(path)) return []
+    visited.add(path)
+    return (graph.get(path) ?? []).flatMap((next) => visit(next, [...chain, path]))
+  }
+  return starts.flatMap((path) => visit(path, []))
 }
 
 /** Returns why `from` may not import `to`, or undefined if it may. */
@@ -178,19 +213,38 @@ describe('imports', () => {
   const listPaths = (folder: string) =>
     [...published.keys()].filter((path) => path.startsWith(`${folder}/`))
 
-  test.each(['client/kv', 'recipes/core', 'recipes/locks', 'recipes/registry'])(
-    'in %s form no cycle, not even those of types',
-    (folder) => {
-      const isInCycle = (path: string) => {
-        const reached = new Set(published.get(path))
-        for (const other of reached)
-          for (const next of published.get(other) ?? []) reached.add(next)
-        return reached.has(path)
-      }
-      expect(listPaths(folder)).not.toEqual([])
-      expect(listPaths(folder).filter(isInCycle)).toEqual([])
-    },
-  )
+  const graph = new Map(all.map((source) => [source.path, imports(source)]))
+
+  test.each(TOP_FOLDERS)('in %s form no cycle, not even those of types', (folder) => {
+    expect(listPaths(folder)).not.toEqual([])
+    const paths = [...graph.keys()].filter((path) => path.startsWith(`${folder}/`))
+    expect(findCycles(graph, paths)).toEqual([])
+  })
+
+  test('that form a cycle are reported with its files', () => {
+    const edges = { a: ['b', 'd'], b: ['c'], c: ['d', 'b'], d: [] }
+    expect(findCycles(new Map(Object.entries(edges)), ['a'])).toEqual(['b -> c -> b'])
+  })
+
+  test('in recipes/queue name only earlier folders', () => {
+    const getRank = (path: string) => QUEUE_LAYERS.indexOf(path.split('/')[2]!)
+    const wrong = listPaths('recipes/queue').flatMap((from) =>
+      published
+        .get(from)!
+        .filter((to) => to.startsWith('recipes/queue/'))
+        .filter((to) => getRank(to) < 0 || getRank(to) > getRank(from))
+        .map((to) => `${from} imports ${to}`),
+    )
+    expect(wrong).toEqual([])
+  })
+
+  test("reach the queue's legacy keys through one file", () => {
+    const isLegacy = (path: string) => path.startsWith('recipes/queue/legacy/')
+    const imported = [...published]
+      .filter(([from]) => !isLegacy(from) && !from.startsWith('test/'))
+      .flatMap(([, targets]) => targets.filter(isLegacy))
+    expect([...new Set(imported)]).toEqual(['recipes/queue/legacy/legacy-queue.ts'])
+  })
 
   test('in server/ name neither the recipes nor the dashboard, not even in tests', () => {
     const wrong = all
@@ -293,7 +347,7 @@ describe('folders', () => {
 describe('system APIs', () => {
   /** Whether a file may use them: hosts, adapters, the command line, the page, examples, scripts and tests. */
   const mayUseSystemApis = (path: string): boolean =>
-    /(^|\/)host\/|^recipes\/adapters\/|^cli\/|^dashboard\/page\/|^examples\/|^test\/|generate\.mjs$/.test(
+    /(^|\/)host\/|^recipes\/adapters\/|^cli\/|^dashboard\/page\/|^(examples|scripts|test)\/|generate\.mjs$/.test(
       path,
     )
 

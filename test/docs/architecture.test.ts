@@ -1,11 +1,11 @@
-/** The page on the architecture names each folder of the client and the server, and no missing file. */
+/** The page on the architecture names each folder of client, server and command, and no missing file. */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
 
 const page = readFileSync('docs/architecture.md', 'utf8')
 
-test.each(['client', 'server'])('has a row for each folder in %s', (layer) => {
+test.each(['client', 'server', 'cli'])('has a row for each folder in %s', (layer) => {
   const cells = page.match(new RegExp(`^\\| \`${layer}/[^|]*`, 'gm'))!.join()
   const missing = readdirSync(layer, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
