@@ -28,7 +28,7 @@ let failed = 0
 for (const path of process.argv.slice(2)) {
   const project = basename(path, '.json')
   if (!existsSync(path)) {
-    console.log(`FAIL the project ${project} did not run`)
+    console.log(`FAIL the project ${project} wrote no results`)
     failed++
     continue
   }

@@ -2,8 +2,6 @@
  * Sends random sequences to our server and to etcd. No response may differ, except as
  * described in known-differences.ts. For more sequences: `npm run test:differential -- --seeds N
  * --from S`.
- *
- * @no-sandbox
  */
 
 import { describe, expect } from '@jest/globals'

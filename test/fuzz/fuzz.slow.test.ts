@@ -1,7 +1,5 @@
 /**
  * A short run of every fuzz target: the corpus and some random cases.
- *
- * @no-sandbox
  */
 
 import { afterAll, expect, test } from '@jest/globals'

@@ -1,4 +1,4 @@
-/** What each recipe does in `fleet.slow.test.ts`, and the bounds on what that costs. */
+/** What each recipe does in `fleet.sim.test.ts`, and the bounds on what that costs. */
 
 import type { Client } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'

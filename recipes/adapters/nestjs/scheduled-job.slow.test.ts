@@ -1,4 +1,4 @@
-/** Tests turning the jobs of `@Cron()` off, and looking them up by name. @no-sandbox */
+/** Tests turning the jobs of `@Cron()` off, and looking them up by name. */
 
 import { expect, test } from '@jest/globals'
 import { SchedulerRegistry as NestRegistry, ScheduleModule } from '@nestjs/schedule'

@@ -19,7 +19,7 @@ const CHANGES_CONTEXT = `import { state } from './state.js'
 const FILES = [
   ['first', CHANGES_CONTEXT, 'passed'],
   ['second', CHANGES_CONTEXT, 'passed'],
-  ['fails', "\n\ntest('a', (): void => expect(setTimeout(Date, 60_000)).toBe(2))", 'test.ts:4:'],
+  ['fails', "\n\ntest('a', (): void => expect(!setTimeout(Date, 60_000)).toBe(2))", 'test.ts:4:'],
   ['throws', "setTimeout(Date, 60_000); throw new Error('at the top')", 'at the top'],
   ['timer', "test('a', () => { setTimeout(Date, 60_000) })", 'left these open: Timeout'],
   ['timer.sim', "test('a', () => { setTimeout(Date, 60_000) })", 'left these open: Timeout'],
@@ -44,7 +44,8 @@ test('each file gets its own result, once', async () => {
     program: process.execPath,
     first: ['--experimental-vm-modules', 'node_modules/jest/bin/jest.js'],
   }
-  const { stdout } = await run(jest, ['--json', '--maxWorkers=1', '--roots', directory])
+  const { stdout, stderr } = await run(jest, ['--json', '--maxWorkers=1', '--roots', directory])
+  if (stdout === '') throw new Error(`Jest wrote no results:\n${stderr}`)
   const results: { name: string; status: string; message: string }[] =
     JSON.parse(stdout).testResults
   expect(results).toHaveLength(FILES.length)

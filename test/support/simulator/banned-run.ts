@@ -1,6 +1,6 @@
 /**
  * Runs a cluster while globals are banned. Prints the hash and the number of lines of its event
- * log, and the number of watch events. Used by banned.test.ts.
+ * log, and the number of watch events. Used by banned.slow.test.ts.
  */
 
 import { op } from '../../../client/kv/operations.js'

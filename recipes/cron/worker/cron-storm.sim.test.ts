@@ -113,31 +113,27 @@ class FaultInjector {
 }
 
 describe('cron with random faults', () => {
-  test.each(Array.from({ length: SEEDS }, (_, i) => FIRST_SEED + i))(
-    'seed %i',
-    async (seed) => {
-      const sim = await CronSimulation.start(3)
-      try {
-        const faults = new FaultInjector(sim, seed)
-        const fromMs = sim.now
-        await faults.run()
-        const calls = sim.calls.map(({ context: _context, endMs: _endMs, ...call }) => ({
-          ...call,
-          heldUntilMs: faults.heldUntilMs.get(call.fencingToken) ?? 0,
-        }))
-        expect(checkCron(calls, {}).slice(0, 5)).toEqual([])
-        // After the faults, all jobs run again, delayed by at most the difference between the
-        // clocks.
-        const due = { fromMs: sim.now - RECOVERY_PERIOD_MS / 2, toMs: sim.now }
-        expect(checkCron(calls, { due, gapMs: 6_000 }).slice(0, 5)).toEqual([])
-        expect(calls.length).toBeGreaterThan((sim.now - fromMs) / 1_000)
-        await faults.stopNodes()
-        const left = (await sim.keys()).filter((key) => /\/(open|runs|members)\//.test(key))
-        expect(left).toEqual([])
-      } finally {
-        await sim.stop()
-      }
-    },
-    120_000,
-  )
+  test.each(Array.from({ length: SEEDS }, (_, i) => FIRST_SEED + i))('seed %i', async (seed) => {
+    const sim = await CronSimulation.start(3)
+    try {
+      const faults = new FaultInjector(sim, seed)
+      const fromMs = sim.now
+      await faults.run()
+      const calls = sim.calls.map(({ context: _context, endMs: _endMs, ...call }) => ({
+        ...call,
+        heldUntilMs: faults.heldUntilMs.get(call.fencingToken) ?? 0,
+      }))
+      expect(checkCron(calls, {}).slice(0, 5)).toEqual([])
+      // After the faults, all jobs run again, delayed by at most the difference between the
+      // clocks.
+      const due = { fromMs: sim.now - RECOVERY_PERIOD_MS / 2, toMs: sim.now }
+      expect(checkCron(calls, { due, gapMs: 6_000 }).slice(0, 5)).toEqual([])
+      expect(calls.length).toBeGreaterThan((sim.now - fromMs) / 1_000)
+      await faults.stopNodes()
+      const left = (await sim.keys()).filter((key) => /\/(open|runs|members)\//.test(key))
+      expect(left).toEqual([])
+    } finally {
+      await sim.stop()
+    }
+  })
 })

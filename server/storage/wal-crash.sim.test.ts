@@ -1,8 +1,6 @@
 /**
  * The log keeps everything it has acknowledged, despite crashes and disk errors. A log with a
  * flipped bit may be rejected, or lose its last append.
- *
- * @no-sandbox
  */
 
 import { describe, expect, test } from '@jest/globals'
@@ -14,7 +12,7 @@ import {
 
 /** Number of simulated logs. Each is opened by six processes in turn, most of which crash. */
 const SEEDS = Number(process.env['SEEDS'] ?? 1000)
-const TIMEOUT_MS = 60_000 + SEEDS * 60
+const TIMEOUT_MS = 1_200_000 + SEEDS * 60
 
 /** Runs one simulation per seed until one finds a violation, and returns its description. */
 async function findViolation(

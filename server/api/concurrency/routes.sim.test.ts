@@ -216,7 +216,7 @@ describe('a lock', () => {
       await cluster.asRoot(Lock.unlock, { key: granted.at(-1)! })
       await sim.run(200)
     }
-  }, 60_000)
+  })
 })
 
 describe('a waiter and an observer on a follower', () => {

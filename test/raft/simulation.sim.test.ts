@@ -3,8 +3,6 @@
  *
  * `RAFT_SEEDS=5000` runs 5,000 seeds, `RAFT_SEED=123` runs only seed 123, and `RAFT_FIRST=40000`
  * starts with seed 40,000.
- *
- * @no-sandbox
  */
 
 import { describe, expect, test } from '@jest/globals'
@@ -38,5 +36,5 @@ describe('a Raft group under faults', () => {
   test('is deterministic', () => {
     for (let seed = first; seed < first + 5; seed++)
       expect(runRaftSimulation(seed)).toEqual(runRaftSimulation(seed))
-  }, 60_000)
+  })
 })

@@ -99,7 +99,7 @@ test('a dead letter keeps the causes and the stack of its error', async () => {
   await sim.run(1_000)
   const [{ error, failure }] = (await sim.settle(user.queue.dead.list())) as [DeadLetter<string>]
   expect(error).toMatch(/^TypeError: fetch failed.*ECONNREFUSED.*mirror down/)
-  expect(failure.stack).toContain('dead-letters.test.ts')
+  expect(failure.stack).toContain('dead-letters.sim.test.ts')
   expect(failure.causes).toMatchObject([{}, { code: 'ECONNREFUSED' }, { message: 'mirror down' }])
 })
 

@@ -51,7 +51,7 @@ describe('a handler', () => {
     expect(record!.error).toBe('TypeError: fetch failed; caused by Error: no route (ECONNREFUSED)')
     expect(record!.failure).toMatchObject({
       causes: [{ code: 'ECONNREFUSED' }],
-      stack: expect.stringContaining('failed-runs.test.ts'),
+      stack: expect.stringContaining('failed-runs.sim.test.ts'),
     })
   })
 

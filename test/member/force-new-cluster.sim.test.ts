@@ -151,4 +151,4 @@ test('a power cut at any disk call leaves either all members or one, and loses n
     await sim.stop()
   }
   expect(sizes).toEqual(new Set([3, 1]))
-}, 120_000)
+})

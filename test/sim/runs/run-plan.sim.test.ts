@@ -52,7 +52,7 @@ test('users are served and denied, and certificates accepted and rejected, alike
   expect(result.material['TLS handshakes']).toBeGreaterThan(0)
   expect(result.faults['invalidCertificate']).toBeGreaterThan(0)
   expect(await runPlan(plan)).toEqual(result)
-}, 200_000)
+})
 
 test('members are defragmented and compared while they crash, alike in each run', async () => {
   const maintenance = { defragmentEveryMs: 100, checkEveryMs: 200 }
@@ -61,34 +61,23 @@ test('members are defragmented and compared while they crash, alike in each run'
   expect(result.violation).toBeUndefined()
   expect(result.material['defragmentations']).toBeGreaterThan(0)
   expect(await runPlan(plan)).toEqual(result)
-}, 200_000)
+})
 
 describe('the same plan', () => {
-  test.each([1, 2, 3])(
-    'gives the same event log twice (seed %i)',
-    async (seed) => {
-      const plan = shortPlan(seed, [
-        'kill',
-        'partition',
-        'pause',
-        'loss',
-        'diskStall',
-        'addLearner',
-      ])
-      const first = await runPlan(plan)
-      const again = await runPlan(JSON.parse(JSON.stringify(plan)) as Plan)
-      expect(again).toEqual(first)
-      expect(first.violation).toBeUndefined()
-      expect(first.operations).toBeGreaterThan(10)
-    },
-    60_000,
-  )
+  test.each([1, 2, 3])('gives the same event log twice (seed %i)', async (seed) => {
+    const plan = shortPlan(seed, ['kill', 'partition', 'pause', 'loss', 'diskStall', 'addLearner'])
+    const first = await runPlan(plan)
+    const again = await runPlan(JSON.parse(JSON.stringify(plan)) as Plan)
+    expect(again).toEqual(first)
+    expect(first.violation).toBeUndefined()
+    expect(first.operations).toBeGreaterThan(10)
+  })
 
   test('gives a different event log with a different seed', async () => {
     const plan = shortPlan(1, ['kill'])
     const first = await runPlan(plan)
     expect((await runPlan({ ...plan, seed: 2 })).logHash).not.toBe(first.logHash)
-  }, 60_000)
+  })
 })
 
 /** Maximum number of runs until every kind of fault in a group has taken effect. */
@@ -106,26 +95,22 @@ describe('every kind of fault takes effect, without violations', () => {
     ['addLearner', 'promote', 'moveLeader'],
   ]
 
-  test.each(groups.map((kinds) => [kinds.join(' '), kinds] as const))(
-    '%s',
-    async (_, kinds) => {
-      const seen = new Set<string>()
-      // In a single run, there may be no target for some of the faults.
-      for (let seed = 9; seed < 9 + RUNS_MAX && seen.size < kinds.length; seed++) {
-        const plan = shortPlan(seed, kinds, { safetyMs: 16_000 })
-        // Short segments and frequent snapshots and commits, so that faults have targets.
-        const result = await runPlan({
-          ...plan,
-          member: { ...plan.member, snapshotCount: 40, snapshotCatchupEntries: 30 },
-          tuning: { walSegmentBytes: 2_000, backendCommitWritesMax: 5 },
-        })
-        expect(result.violation).toBeUndefined()
-        for (const kind of Object.keys(result.faults)) seen.add(kind)
-      }
-      expect([...seen].sort()).toEqual([...kinds].sort())
-    },
-    60_000,
-  )
+  test.each(groups.map((kinds) => [kinds.join(' '), kinds] as const))('%s', async (_, kinds) => {
+    const seen = new Set<string>()
+    // In a single run, there may be no target for some of the faults.
+    for (let seed = 9; seed < 9 + RUNS_MAX && seen.size < kinds.length; seed++) {
+      const plan = shortPlan(seed, kinds, { safetyMs: 16_000 })
+      // Short segments and frequent snapshots and commits, so that faults have targets.
+      const result = await runPlan({
+        ...plan,
+        member: { ...plan.member, snapshotCount: 40, snapshotCatchupEntries: 30 },
+        tuning: { walSegmentBytes: 2_000, backendCommitWritesMax: 5 },
+      })
+      expect(result.violation).toBeUndefined()
+      for (const kind of Object.keys(result.faults)) seen.add(kind)
+    }
+    expect([...seen].sort()).toEqual([...kinds].sort())
+  })
 })
 
 test('removing a kind of fault does not change when the others start', async () => {
@@ -140,7 +125,7 @@ test('removing a kind of fault does not change when the others start', async () 
   const alone = await firstStep(['wallStep'])
   expect(alone).toBeDefined()
   expect(await firstStep(['cutClients', 'clockFreeze', 'wallStep'])).toBe(alone)
-}, 60_000)
+})
 
 test('a cluster that cannot elect a leader violates liveness', async () => {
   const far = { minMs: 3_000, meanMs: 3_000 }
@@ -148,7 +133,7 @@ test('a cluster that cannot elect a leader violates liveness', async () => {
   const result = await runPlan({ ...plan, safetyMs: 1_000, links: { near: far, far, farShare: 0 } })
   expect(result.violation?.rule).toBe('liveness')
   expect(result.violation?.message).toContain('a leader that all members follow')
-}, 60_000)
+})
 
 test('a run that exceeds its steps is hung', async () => {
   const result = await runPlan(shortPlan(1, []), { stepsMax: 500 })
@@ -222,6 +207,5 @@ describe('faults beyond the guarantees', () => {
       expect(result.violation).toBeUndefined()
       expect(result.faults[beyondPromise]).toBeGreaterThan(0)
     },
-    60_000,
   )
 })

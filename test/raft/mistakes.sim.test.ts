@@ -1,8 +1,6 @@
 /**
  * Checks that the Raft simulation finds known bugs within a limited number of seeds. Each bug is
  * inserted from outside, by altering the core's inputs, outputs or internal state.
- *
- * @no-sandbox
  */
 
 import { describe, expect, test } from '@jest/globals'
@@ -294,13 +292,9 @@ function findViolation({ createCore, seeds, from = 1, faults, outcomesOnly }: Mi
 }
 
 describe('the simulation detects a core that', () => {
-  test.each(mistakes)(
-    '$name',
-    (mistake) => {
-      const violation = findViolation(mistake)
-      if (process.env['RAFT_VIOLATIONS']) console.log(mistake.name, violation)
-      expect(violation).toBeDefined()
-    },
-    120_000,
-  )
+  test.each(mistakes)('$name', (mistake) => {
+    const violation = findViolation(mistake)
+    if (process.env['RAFT_VIOLATIONS']) console.log(mistake.name, violation)
+    expect(violation).toBeDefined()
+  })
 })

@@ -26,7 +26,7 @@ describe('stored plans', () => {
     test(`${file}: ${stored.description}`, async () => {
       const outcome = await seedProcess.run({ subject: { plan: readPlan(join(directory, file)) } })
       expect(outcome?.result.violation).toBeUndefined()
-    }, 200_000)
+    })
   }
 
   test('have a description of the bug', () => {

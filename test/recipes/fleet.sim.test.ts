@@ -1,4 +1,4 @@
-/** Runs every recipe with 1, 10 and 100 clients, and checks requests, events and fairness. @no-sandbox */
+/** Runs every recipe with 1, 10 and 100 clients, and checks requests, events and fairness. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'

@@ -44,7 +44,7 @@ test('effects and verdicts of 50,000 random requests match the model', async () 
     .flatMap((kind) => [`${kind} allowed`, `${kind} denied`])
     .filter((outcome) => (counts.get(outcome) ?? 0) < 50)
   expect(rare).toEqual([])
-}, 300_000)
+})
 
 /** A state machine and the model, which get the same changes and requests. */
 class Trial {

@@ -1,7 +1,5 @@
 /**
  * Automatic compaction in a cluster that runs for a long time.
- *
- * @no-sandbox
  */
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -94,7 +92,7 @@ describe('automatic compaction', () => {
     expect(alarms()).toEqual([])
     expect(machine!.member!.sizes.totalBytes).toBeLessThan(1.2 * QUOTA_BYTES)
     rmSync(directory, { recursive: true, force: true })
-  }, 30_000)
+  })
 
   /** Writes values of 5 kB until the quota rejects one. */
   async function fill(leader: MemberMachine, nameKey: (i: number) => string): Promise<void> {

@@ -27,4 +27,4 @@ test('a banned call whose error is caught fails its run, but not the next one', 
   expect(violation.message).toMatch(/^Math.random is banned in the simulation: called at/)
   expect(violation.message).toContain('[eval1]:7:')
   expect(later).toBe('none')
-}, 30_000)
+})
