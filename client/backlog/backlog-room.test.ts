@@ -67,3 +67,17 @@ test.each([
   const checked = room.check({ backlogPrefix: Buffer.from('q/'), backlogTerms }, 1)
   await expect(checked).rejects.toThrow(text)
 })
+
+test.each([
+  ['q/v', 'has 4000000 entries, and the limit is 4000000.'],
+  ['topic/', 'has 2000000 entries, and the limit is 450000.'],
+])('recipes of 0.3, which send no terms, keep their limit for %s', async (prefix, text) => {
+  const response = { dbSizeQuota: 2 ** 40, dbSizeInUse: 2 ** 30, count: 2_000_000 }
+  const call = async () => ({ ...response, kvs: [{ value: Buffer.alloc(1) }] })
+  const room = new BacklogRoom(
+    { call } as unknown as Calls,
+    { now: () => 0 } as Clock,
+    {} as Random,
+  )
+  await expect(room.check({ backlogPrefix: Buffer.from(prefix) }, 1)).rejects.toThrow(text)
+})

@@ -21,6 +21,7 @@ import {
 } from '../wire/backlog.js'
 import type { Init } from '../wire/codec.js'
 import { BacklogTerms, type StatusResponse, type TxnRequest } from '../wire/generated/rpc.js'
+import { guessLegacyTerms } from '../wire/legacy-backlog.js'
 import { KV, Maintenance } from '../wire/methods.js'
 
 const MiB = 2 ** 20
@@ -192,7 +193,7 @@ export class BacklogRoom {
   }
 }
 
-/** Without terms, only the values of a backlog count. */
+/** Recipes from a package of 0.3 can use this client, and send no terms. */
 function toBacklog({ backlogPrefix, backlogTerms }: Init<TxnRequest>): Backlog {
   const prefix = backlogPrefix!
   try {
@@ -200,7 +201,7 @@ function toBacklog({ backlogPrefix, backlogTerms }: Init<TxnRequest>): Backlog {
   } catch {
     // A member rejects malformed terms with an error of its own, and etcd ignores them.
   }
-  return { prefix, terms: BacklogTerms.create({ keysMax: Number.POSITIVE_INFINITY }) }
+  return { prefix, terms: guessLegacyTerms(prefix) }
 }
 
 /** A client can sample only the first values of a range, so it reads each part separately. */

@@ -1,9 +1,9 @@
-/** Reads what a transaction says about its backlog, and supplies the terms for clients of 0.3. */
+/** Reads and checks what a transaction says about its backlog. */
 
 import type { Backlog } from '../../../client/wire/backlog.js'
 import { BacklogTerms, type TxnRequest } from '../../../client/wire/generated/rpc.js'
+import { guessLegacyTerms } from '../../../client/wire/legacy-backlog.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import { decodeKey } from '../../mvcc/interval.js'
 
 const ENCODED_BYTES_MAX = 1_024
 const KEYS_MAX = 1_000_000_000
@@ -28,15 +28,6 @@ export function readBacklog({ backlogPrefix: prefix, backlogTerms }: TxnRequest)
   checkRange('the number of parts', terms.parts.length, 0, PARTS_MAX)
   for (const part of terms.parts) checkRange('the length of a part', part.length, 1, PART_BYTES_MAX)
   return { prefix, terms }
-}
-
-/**
- * Clients of 0.3 send only a prefix, which ends in `/v` for a queue. These numbers describe the
- * recipes of that release, and do not follow later changes to them.
- */
-function guessLegacyTerms(prefix: Uint8Array): BacklogTerms {
-  const keysMax = decodeKey(prefix).endsWith('/v') ? 4_000_000 : 450_000
-  return { keysMax, versions: 9, laterVersions: 6, versionBytes: 160, liveKeys: 3, parts: [] }
 }
 
 /**
