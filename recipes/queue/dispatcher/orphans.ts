@@ -1,5 +1,5 @@
 /**
- * Returns the items of workers that are gone. Their records stay, and so show the crash.
+ * Returns the items of workers that are gone. Each keeps its counted attempt, which shows the crash.
  *
  * The dispatcher does this when it starts, and whenever a worker's key is deleted, so it also finds
  * the items of workers that ended while there was no dispatcher. A worker that was only paused may
@@ -43,12 +43,12 @@ export async function returnOrphans(
         .then(...reads)
         .commit(),
     )
-    // A worker that has lost its key never claims with it again.
-    const alive = new Map(getKeyValues(workers).map((kv) => [kv.keyString, kv.createRevision]))
+    // A worker's key that is younger than a claim is not the key with which the claim was made.
+    const joinedAt = new Map(getKeyValues(workers).map((kv) => [kv.keyString, kv.createRevision]))
     const kvs = getKeyValues(held)
     const orphans = kvs
       .flatMap((kv) => parseItem(keys, kv) ?? [])
-      .filter((item) => !(alive.get(getWorkerKey(item))! < item.createRevision))
+      .filter((item) => (joinedAt.get(getWorkerKey(item)) ?? Infinity) >= item.createRevision)
     let hasChanged = false
     for (const batch of toBatches(orphans, MOVES_PER_TXN))
       if ((await context.move(batch.map(toMove))).includes(false)) hasChanged = true

@@ -1,7 +1,8 @@
 /**
- * The keys of a queue, all under `<name>/`. An item is in exactly one of the first five, and every
- * move is one transaction on the condition that the key it leaves is unchanged. These five have
- * no lease, so an item never expires.
+ * The keys of a queue, all under `<name>/`; ../legacy has those of earlier versions. Until it ends
+ * or becomes a dead letter, an item is in exactly one of the first five. Every move is one
+ * transaction on the condition that the key it leaves is unchanged. These five have no lease, so an
+ * item never expires.
  *
  *     v2/group/<group>/<order>  waits behind other items of its group
  *     v2/later/<due><position>  waits for the end of its delay

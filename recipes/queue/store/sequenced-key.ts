@@ -59,7 +59,8 @@ export class SequencedKey {
     const send = async () => {
       const txn = client.txn().if(isLatest, ...conditions)
       txn.then(...gets, ...writes, op.put(key, text, { lease })).else(...gets)
-      // A condition that fails now may hold again when a delayed copy arrives.
+      // A condition that fails now may hold again when a delayed copy arrives. So the retry raises
+      // the key's mod revision, without changing its value, and that copy fails on `isLatest`.
       if (this.isInDoubt && this.revision > 0)
         txn.else(
           op.txn({ compare: [isLatest], success: [op.put(key, '', { lease, ignoreValue: true })] }),

@@ -203,10 +203,10 @@ export class ClaimBatcher<T> implements Settler {
     const {
       id: worker,
       session: { client },
-      reportKey,
+      workerKey,
     } = this.membership
     const holder = { worker, sinceMs: client.clock.wall() }
-    const nonce = worker.slice(0, 8) + reportKey.revision.toString(36)
+    const nonce = worker.slice(0, 8) + workerKey.revision.toString(36)
     return claims.map(({ item }, i) => {
       const { record } = item
       const attempt = planAttempt(
@@ -226,7 +226,7 @@ export class ClaimBatcher<T> implements Settler {
   ): Promise<void> {
     const { membership } = this
     const {
-      reportKey,
+      workerKey,
       offers,
       session: { client },
     } = membership
@@ -235,19 +235,14 @@ export class ClaimBatcher<T> implements Settler {
     const beganMs = client.clock.now()
     offers.needsReport = false
     try {
-      const kvs = await commitClaimTxn(membership.keys, reportKey, txn)
+      const kvs = await commitClaimTxn(membership, txn)
       if (kvs !== undefined) {
         this.#roundTripMs = client.clock.now() - beganMs
         this.#report = report
         offers.shift(batch.used)
         for (const ack of batch.acks) ack.resolve('done')
         const values = claims.map(({ item }) => readInlineValue(item.record) ?? kvs.shift()?.value)
-        return this.#host.onClaimed(claims, values, reportKey.revision)
-      }
-      if (reportKey.revision === 0) {
-        membership.lose('deleted')
-        // An earlier request may have been applied before the key was deleted.
-        reportKey.isInDoubt = true
+        return this.#host.onClaimed(claims, values, workerKey.revision)
       }
       await this.#sortOutChanges(batch, txn)
     } catch (error) {
@@ -284,7 +279,7 @@ export class ClaimBatcher<T> implements Settler {
 
   #onRejected(error: unknown, claims: readonly PlannedClaim<T>[], ackCount: number): void {
     const { membership } = this
-    const { isInDoubt } = membership.reportKey
+    const { isInDoubt } = membership.workerKey
     // An acknowledgement may also use the lease of its result.
     if (hasCode(error, 'lease-not-found') && ackCount === 0)
       membership.session.lose('expired', error)

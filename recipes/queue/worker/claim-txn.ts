@@ -1,5 +1,6 @@
 /**
- * The transaction in which a worker claims items, acknowledges others, and writes its report.
+ * The transaction in which a worker claims items, acknowledges others, and writes its report,
+ * which tells the dispatcher how many items it wants and which offers it has used.
  *
  * A worker has the key `status/worker/<worker>` on its session's lease. It holds an item while that
  * key exists and `v2/held/<id>` names it. Once the key is gone, the process joins with a new id.
@@ -10,8 +11,8 @@
  *    Of two claims, the second therefore fails. The revision of the claim is the fencing token.
  * 2. No loss. The same transaction puts the item into `held/`, without a lease. It stays there until
  *    its worker settles it (here or in item-claim.ts), or is gone (../dispatcher/orphans.ts).
- * 3. No former holder writes. The transaction requires the worker's key, and an acknowledgement also
- *    that the key under `held/` is unchanged.
+ * 3. No former holder settles. The transaction requires the worker's key, and an acknowledgement
+ *    also that the key under `held/` is unchanged.
  * 4. No forgotten claim. The report is the new value of the worker's key, and so shows after a lost
  *    response whether the transaction was applied (../store/sequenced-key.ts). The worker retries
  *    until it knows, or until it gives up its key, which frees its items.
@@ -27,8 +28,8 @@ import type { QueueKeys } from '../store/keys.js'
 import type { WorkerReport } from '../store/messages.js'
 import { createGroupDepartures } from '../store/moves.js'
 import { encodeRecord } from '../store/records.js'
-import type { SequencedKey } from '../store/sequenced-key.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
+import type { Membership } from './membership.js'
 
 /** An item to claim. */
 export interface Claim {
@@ -68,17 +69,18 @@ export function listConditions(keys: QueueKeys, { acks, claims, offerConditions 
 }
 
 /**
- * Retries the transaction until its outcome is known.
+ * Retries the transaction until its outcome is known. `workerKey` adds the condition on the worker's
+ * key, and puts the report into it. Ends the membership if that key is gone.
  *
- * @param workerKey adds the condition on the worker's key, and puts the report into it.
  * @returns the values of the claimed items whose records lack them; undefined if a condition failed.
  * @throws if the server rejects the transaction, or the worker ends.
  */
-export function commitClaimTxn(keys: QueueKeys, workerKey: SequencedKey, txn: ClaimTxn) {
+export async function commitClaimTxn(membership: Membership, txn: ClaimTxn) {
+  const { keys, workerKey } = membership
   const { acks, claims, report } = txn
   const { offer, items } = listConditions(keys, txn)
   const groups = acks.map(({ item }) => item.record.group)
-  return workerKey.commit({
+  const values = await workerKey.commit({
     value: report,
     conditions: [...offer, ...items],
     writes: [
@@ -93,4 +95,11 @@ export function commitClaimTxn(keys: QueueKeys, workerKey: SequencedKey, txn: Cl
       hasInlineValue(item.record) ? [] : keys.in('value', item.id),
     ),
   })
+  if (workerKey.revision === 0) {
+    // Another commit would create the key again, although its items may have new holders.
+    membership.lose('deleted')
+    // An earlier request may have been applied before the key was deleted.
+    workerKey.isInDoubt = true
+  }
+  return values
 }

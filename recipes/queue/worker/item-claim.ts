@@ -5,7 +5,7 @@
  * One transaction settles it, on the condition that its key under `held/` is unchanged and that the
  * worker's key exists (`membership.guard`). It is retried until the cluster responds. If a retry
  * finds the item gone while the worker still has its key, an earlier request was applied, because
- * only a live worker itself moves its items. Most acknowledgements go with claim-txn.ts instead.
+ * while a worker lives, only it moves its items. Most acknowledgements go with claim-txn.ts instead.
  *
  * Others may rewrite the record: `cancel`, `upsert` and `result` do. The worker then follows the new
  * record, whichever way it wanted to settle the item.
@@ -364,6 +364,7 @@ export class ItemClaim {
     const { membership } = this
     this.#settling = commit().then(
       (outcome) => {
+        // With `perhaps`, a response was lost and the retry found the item gone.
         const isDone = outcome === 'done' || (outcome === 'perhaps' && membership.alive)
         if (isDone && count) this.#settler.counts[count]++
         this.#end(!isDone && count !== 'failed')

@@ -1,8 +1,8 @@
 /**
  * A worker's place in a queue: its key, what it watches, and its part in the election.
  *
- * Its claims last as long as its key, which is on its session's lease. Every write for a claim
- * requires that key, so a worker that has lost it can change nothing.
+ * Its claims last as long as its key, which is on its session's lease. A worker that has lost
+ * that key can neither claim nor settle an item. It may still return one that no other worker holds.
  *
  * One lease for all claims needs no renewal for each item, however long its handler runs. In
  * return, a handler that hangs in a live process keeps its item, unless `handlerTimeoutMs` is set.
@@ -46,7 +46,7 @@ export class Membership {
   readonly session: Session
   readonly keys: QueueKeys
   readonly key: string
-  readonly reportKey: SequencedKey
+  readonly workerKey: SequencedKey
   readonly offers: OfferList
   readonly signal: AbortSignal
   /** Holds while the key exists. */
@@ -69,7 +69,7 @@ export class Membership {
     this.key = keys.in('status/worker', this.id)
     this.signal = this.#controller.signal
     setMaxListeners(0, this.signal)
-    this.reportKey = new SequencedKey(session, this.key, session.id, this.signal)
+    this.workerKey = new SequencedKey(session, this.key, session.id, this.signal)
     this.offers = new OfferList(keys)
     this.guard = compare(this.key).exists()
     this.#listener = listener
@@ -89,8 +89,8 @@ export class Membership {
   async join(formerId: string | undefined): Promise<void> {
     const [{ id, session, signal }, listener] = [this, this.#listener]
     const value: WorkerReport = { owner: session.owner, slots: 0, held: 0, free: 0 }
-    await this.reportKey.commit({ value })
-    this.guard = compare(this.key).createRevision('=', this.reportKey.revision)
+    await this.workerKey.commit({ value })
+    this.guard = compare(this.key).createRevision('=', this.workerKey.revision)
     const role = new Role(this.keys, {
       ...{ id, formerId, session, signal, guard: this.guard },
       isPaused: () => this.isPaused,
