@@ -223,7 +223,7 @@ function watchCreate(random: SeededRandom, model: Model): WatchCreateRequest {
 
 /**
  * Chooses the start revision for a watch: now, in the past (compacted or not) or in the future.
- * Negative revisions are tested in edges.test.ts instead, because etcd 3.4 accepts them. On a
+ * Negative revisions are tested in edges.slow.test.ts, because etcd 3.4 accepts them. On a
  * server that has been used, revision 1 is never chosen as a readable start, because it contains
  * the last deletion of the previous sequence.
  */

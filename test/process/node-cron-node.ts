@@ -1,5 +1,5 @@
 /**
- * A process for node-cron.test.ts: schedules a task for every second, whose runs never finish.
+ * A process for node-cron.slow.test.ts: schedules a task for every second, whose runs never finish.
  *
  * Prints `ran <slot>` when a run starts; the slot is the scheduled time. The argument is an
  * endpoint of the cluster.

@@ -1,5 +1,5 @@
 /**
- * Creates the data directory that `data.test.ts` opens, by running a released version.
+ * Creates the data directory that `data.slow.test.ts` opens, by running a released version.
  *
  *     node dist/test/released/write-data.js BUILD DIRECTORY
  *
