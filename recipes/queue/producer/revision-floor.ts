@@ -18,7 +18,7 @@ export interface RevisionFloor {
 }
 
 const floors = new WeakMap<Lease, Promise<RevisionFloor>>()
-const enqueueCounts = new ClientMap<number>(10_000)
+const enqueueListeners = new ClientMap<Set<() => void>>()
 
 /** Returns a lease and its floor. Calls resolve in order. @param keyCount new keys on the lease. */
 export async function getRevisionFloor(
@@ -47,11 +47,15 @@ export function noteEnqueue(
   revision: number,
 ): void {
   floor.revision = revision
-  enqueueCounts.set(client, keys.name, countEnqueues(client, keys) + 1)
+  for (const listener of enqueueListeners.get(client, keys.name) ?? []) listener()
   noteResponse(client)
 }
 
-/** Returns a number that changes whenever this client has enqueued items. */
-export function countEnqueues(client: Keyspace, keys: QueueKeys): number {
-  return enqueueCounts.get(client, keys.name) ?? 0
+/** Calls `listener` whenever this client has enqueued items. Returns a function that removes it. */
+export function onEnqueue(client: Keyspace, { name }: QueueKeys, listener: () => void): () => void {
+  const listeners = enqueueListeners.get(client, name) ?? new Set()
+  enqueueListeners.set(client, name, listeners.add(listener))
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0) enqueueListeners.delete(client, name)
+  }
 }

@@ -11,7 +11,7 @@ import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { hasCode } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
-import { countEnqueues } from '../producer/revision-floor.js'
+import { onEnqueue } from '../producer/revision-floor.js'
 import { planAttempt } from '../store/attempts.js'
 import { type GuardedOutcome, isTooLarge, limitToSession } from '../store/guarded.js'
 import { readInlineValue } from '../store/item-value.js'
@@ -83,13 +83,19 @@ export class ClaimBatcher<T> implements Settler {
   #isBackingOff = false
   /** While a batch is planned: the number of items that it can claim. */
   #room: number | undefined
-  #enqueueCount = 0
+  #hasEnqueued = false
 
   constructor(membership: Membership, host: BatcherHost<T>, keep: KeepOptions | undefined) {
     this.membership = membership
     this.keep = keep
     this.#host = host
-    onAbort(membership.signal, () => this.#endAcks('given-up'))
+    const stopListening = onEnqueue(membership.session.client, membership.keys, () => {
+      this.#hasEnqueued = true
+    })
+    onAbort(membership.signal, () => {
+      stopListening()
+      this.#endAcks('given-up')
+    })
   }
 
   /** Returns how many items the next batch would claim. */
@@ -163,13 +169,9 @@ export class ClaimBatcher<T> implements Settler {
    * reported that yet, so the next claim waits for the acknowledgement.
    */
   #hasJustEnqueued({ acks }: ClaimBatch): boolean {
-    const before = this.#enqueueCount
-    this.#enqueueCount = countEnqueues(this.membership.session.client, this.membership.keys)
-    return (
-      acks.length > 0 &&
-      before !== this.#enqueueCount &&
-      this.#host.demand.getSize().concurrency === 1
-    )
+    const hasEnqueued = this.#hasEnqueued
+    this.#hasEnqueued = false
+    return hasEnqueued && acks.length > 0 && this.#host.demand.getSize().concurrency === 1
   }
 
   #createReport({ acks, claims, used }: ClaimBatch, free: number): WorkerReport {
