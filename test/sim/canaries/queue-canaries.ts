@@ -26,8 +26,8 @@ export const QUEUE_CANARIES: readonly Canary[] = [
     'queue-two-holders',
     'The dispatcher takes the items of live workers for those of crashed ones, and offers them again.',
     'dispatcher/orphans',
-    '< item.createRevision',
-    '> item.createRevision',
+    '>= item.createRevision',
+    '!== item.createRevision',
   ),
   createCanary(
     'queue-group-overtakes',
