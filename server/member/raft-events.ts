@@ -123,6 +123,7 @@ export class MemberRaftEvents implements RaftEvents {
     logCompactor.reset(metadata.index)
     this.#components.eventLog.onMembersChanged()
     reconfiguration.onStateOpened()
+    this.#components.authentication.onSnapshotInstalled()
     this.#components.proposals.onSnapshotInstalled(metadata.term)
     await snapshots.onInstalled()
     const { revision } = this.#components.machine.store

@@ -1,7 +1,7 @@
 /**
  * Authentication: logs users in, and finds the user of a call.
  *
- *     login   verify the password -> issue a token, which all members accept
+ *     login   verify the password -> issue a token
  *     call    token or certificate -> caller, whose permissions the authorizer checks
  */
 
@@ -111,6 +111,11 @@ export class Authentication {
   /** Accepts the token of an applied login. */
   onLogin(login: AppliedLogin): void {
     this.#options.tokens.onLogin?.(login)
+  }
+
+  /** Completes the logins that wait for their log entries. */
+  onSnapshotInstalled(): void {
+    this.#options.tokens.onSnapshotInstalled?.()
   }
 }
 

@@ -9,10 +9,11 @@ import { createHash } from 'node:crypto'
 import { type Random, randomLetters } from '../../../client/host/random.js'
 import type { Init } from '../../../client/wire/codec.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
-import type { Command } from '../../../client/wire/generated/command.js'
+import type { Command, Login } from '../../../client/wire/generated/command.js'
 import type { AuthenticateResponse } from '../../../client/wire/generated/rpc.js'
 import { SIMPLE_TOKENS_MAX } from '../../config/limits.js'
 import type { AppliedLogin } from '../../state/applied.js'
+import { checkLogin, formatToken } from '../../state/auth/apply-auth.js'
 import type { Caller } from '../../state/auth/authorize.js'
 import type { TokenProvider, TokenProviderOptions } from './token-provider.js'
 
@@ -37,6 +38,7 @@ export class SimpleTokens implements TokenProvider {
   readonly #options: SimpleTokensOptions
   /** By digest until their first use, then by text. The tokens that expire first come first. */
   readonly #tokens = new Map<string, Token>()
+  readonly #snapshotListeners = new Set<() => void>()
 
   constructor(options: SimpleTokensOptions) {
     this.#options = options
@@ -46,8 +48,22 @@ export class SimpleTokens implements TokenProvider {
     const { random, propose } = this.#options
     const letters = randomLetters(random, TOKEN_LETTERS)
     const login = { name, tokenPrefix: toDigest(letters), revision }
-    const { token } = (await propose({ auth: { login } })) as AuthenticateResponse
-    return token.replace(login.tokenPrefix, letters)
+    let onSnapshot!: () => void
+    try {
+      const response = (await new Promise<unknown>((resolve, reject) => {
+        onSnapshot = () => resolve(undefined)
+        this.#snapshotListeners.add(onSnapshot)
+        propose({ auth: { login } }).then(resolve, reject)
+      })) as AuthenticateResponse | undefined
+      return (response?.token ?? this.#issueLocally(login)).replace(login.tokenPrefix, letters)
+    } finally {
+      this.#snapshotListeners.delete(onSnapshot)
+    }
+  }
+
+  /** Completes the waiting logins. This member never applies the entries that a snapshot covers. */
+  onSnapshotInstalled(): void {
+    for (const listener of this.#snapshotListeners) listener()
   }
 
   identify(token: string): Caller | Promise<Caller> {
@@ -70,6 +86,18 @@ export class SimpleTokens implements TokenProvider {
 
   clear(): void {
     this.#tokens.clear()
+  }
+
+  /**
+   * Issues a token for this member alone; on another, the client logs in again. A second proposal
+   * would not help a member that gets one snapshot after another.
+   */
+  #issueLocally(login: Login): string {
+    const { auth, appliedIndex } = this.#options
+    checkLogin(auth(), login)
+    const token = formatToken(login, appliedIndex())
+    this.onLogin({ username: login.name, token, revision: auth().revision })
+    return token
   }
 
   #findCaller(token: string): Caller | undefined {

@@ -22,6 +22,8 @@ export interface TokenProvider {
   identify(token: string): Caller | Promise<Caller>
   /** Called when the log entry of a login has been applied. */
   onLogin?(login: AppliedLogin): void
+  /** Called when a snapshot has replaced the state. */
+  onSnapshotInstalled?(): void
   /** Called when authentication has been disabled. */
   clear?(): void
 }

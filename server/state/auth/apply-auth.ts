@@ -55,7 +55,7 @@ export function toAppliedLogin(
 }
 
 /** Formats a simple token like etcd: a prefix and the index of the log entry. */
-function formatToken({ tokenPrefix }: Login, index: number): string {
+export function formatToken({ tokenPrefix }: Login, index: number): string {
   return `${tokenPrefix}.${index}`
 }
 

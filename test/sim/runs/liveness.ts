@@ -109,7 +109,8 @@ export class LivenessCheck {
     const slow: ManagedMachine[] = []
     for (const managed of this.#voters())
       await this.#read(managed, endMs).catch((error: unknown) => {
-        if (!(error instanceof LivenessError && this.#isSlowedByLimits(managed))) throw error
+        const isSlow = this.#hasReducedLimits && this.#progress.isSlow(managed.name)
+        if (!(error instanceof LivenessError && isSlow)) throw error
         slow.push(managed)
       })
     this.#workloads.stop()
@@ -198,16 +199,6 @@ export class LivenessCheck {
   /** With the default limits, every member must keep up with the load. */
   get #hasReducedLimits(): boolean {
     return Object.keys(this.#plan.tuning).length > 0
-  }
-
-  /** Whether reduced limits keep a member behind, although it is not stuck. */
-  #isSlowedByLimits({ name }: ManagedMachine): boolean {
-    if (this.#hasReducedLimits && this.#progress.isSlow(name)) return true
-    if (this.#plan.tuning.logBytesMax === undefined) return false
-    // With a log of a few values, a member that is barely behind needs one snapshot after another.
-    // It applies no entry itself, and so cannot respond to the login that precedes a read.
-    const leader = this.#core.map(({ machine }) => machine.member).find((one) => one?.isLeader)
-    return leader !== undefined && this.#progress.isApproaching(name, leader.raft.firstIndex - 1)
   }
 
   /** Waits until each voter has applied the entries that are committed now, or is stuck. */
