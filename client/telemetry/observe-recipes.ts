@@ -6,7 +6,12 @@ import { ActivitySpan } from './activity-span.js'
 import { MetricLabels } from './metric-labels.js'
 import { type OpenTelemetryApi, QueueTraces } from './queue-traces.js'
 import { RecipeGauges } from './recipe-gauges.js'
-import { type ActivitySubject, addRecipeObserver, type DroppedTicks } from './recipe-observer.js'
+import {
+  type ActivitySubject,
+  addRecipeObserver,
+  type DroppedTicks,
+  type LostWork,
+} from './recipe-observer.js'
 
 /** Bucket boundaries in seconds. Locks take milliseconds; jobs and terms take up to days. */
 const BOUNDARIES_SECONDS = [0.001, 0.005, 0.025, 0.1, 0.5, 1, 5, 15, 60, 300, 1800, 7200, 86_400]
@@ -36,6 +41,7 @@ export function observeRecipes(
     traceSend: (subject, send) => queues?.send(subject, send) ?? send(),
     track: (source) => metrics?.gauges.track(source),
     countDropped: (ticks) => metrics?.countDropped(ticks),
+    countLoss: (loss) => metrics?.countLoss(loss),
   })
   return () => {
     remove()
@@ -70,6 +76,15 @@ class RecipeMetrics {
     }
   }
 
+  countLoss({ kind, cause, name }: LostWork): void {
+    const queue = kind === 'item' && this.#labels.ofQueue(name)
+    this.#instruments.lost.add(1, {
+      ...queue,
+      'conclave.work.kind': kind,
+      'conclave.loss.cause': cause,
+    })
+  }
+
   countDropped({ group, handler, outcome, count }: DroppedTicks): void {
     const labels = this.#labels.ofJob(group, handler)
     this.#instruments.dropped.add(count, { ...labels, 'conclave.outcome': outcome })
@@ -93,6 +108,7 @@ function createInstruments(meter: Meter) {
     terms: counter('leader.terms', '{term}', 'Terms that this process has begun.'),
     lateness: histogram('job.lateness', 'Time from when a run was due to its start.'),
     dropped: counter('job.ticks.dropped', '{tick}', 'Ticks that were missed or skipped.'),
+    lost: counter('work.lost', '{loss}', 'Work that this process lost before it had finished.'),
     queueWait: histogram('queue.wait.duration', 'Time from when an item was ready to its handler.'),
   }
 }

@@ -84,6 +84,13 @@ export interface DroppedTicks {
   readonly count: number
 }
 
+/** Work that a process has lost. `kind` and `cause` each have a few possible values. */
+export interface LostWork {
+  readonly kind: string
+  readonly cause: string
+  readonly name: string
+}
+
 /** Receives the reports of all recipes in this process. */
 export interface RecipeObserver {
   /** @param clock measures the duration. */
@@ -91,6 +98,8 @@ export interface RecipeObserver {
   /** Adds a source, unless an open one has the same type and name. */
   track(source: StateSource): void
   countDropped(ticks: DroppedTicks): void
+  /** The observer of an older copy of the package lacks this method. */
+  countLoss?(loss: LostWork): void
   /**
    * Calls `send` in a span, with the context to store in its items. The observer of an older copy of
    * the package lacks this method, and would throw for an unknown activity.
@@ -140,6 +149,9 @@ function combine(outer: RecipeObserver, inner: RecipeObserver): RecipeObserver {
     },
     track(source) {
       for (const observer of [outer, inner]) observer.track(source)
+    },
+    countLoss(loss) {
+      for (const observer of [outer, inner]) observer.countLoss?.(loss)
     },
     countDropped(ticks) {
       for (const observer of [outer, inner]) observer.countDropped(ticks)

@@ -1,0 +1,81 @@
+/** Work that a process has lost, and the words for its cause and its remedy. */
+
+/** What each kind of work is called, in front of its name. */
+export const LOSS_NOUNS = {
+  lock: 'the lock',
+  permit: 'a permit of',
+  leader: 'the leadership of',
+  tick: 'a tick of',
+  item: 'an item of',
+  once: 'the run of',
+} as const
+
+/** Work that others may take over although its holder has not finished it. */
+export interface Loss {
+  readonly kind: keyof typeof LOSS_NOUNS
+  /** The full name of the recipe. For a tick, the path of the cron group. */
+  readonly name: string
+  /** The id of an item, or the job of a tick. */
+  readonly id?: string | undefined
+  /** The owner of the session. */
+  readonly owner: string
+  readonly cause: keyof typeof LOSS_CAUSES
+  /** How long the loop was blocked, the cluster was silent or the callback was awaited, in milliseconds. */
+  readonly durationMs: number
+}
+
+/** Why work was lost and what helps, in sentences. */
+export interface LossExplanation {
+  readonly reason: string
+  readonly remedy: string
+}
+
+/** Explains each cause, given its duration as text and the kind of work. */
+export const LOSS_CAUSES = {
+  blocked: (span) => ({
+    reason: `The event loop was blocked for ${span}.`,
+    remedy: 'Raise blockedMsMax above that, or move the blocking code to a worker thread.',
+  }),
+  silent: (span, kind) => ({
+    reason: `The cluster did not respond for ${span}.`,
+    remedy: `Check the cluster and the network. To outlast such an outage, raise ${
+      ['item', 'tick', 'once'].includes(kind) ? "the Coordinator's outageMsMax" : 'ttlSeconds'
+    }.`,
+  }),
+  removed: () => ({
+    reason: 'Its key was deleted, or its lease was revoked.',
+    remedy: 'Unless that was intended, find the program or operator that did it.',
+  }),
+  'store-reset': () => ({
+    reason: 'The store was replaced or restored from a backup.',
+    remedy: 'Unless that was intended, check the data directories of the members.',
+  }),
+  refused: () => ({
+    reason: 'The cluster refused to renew its lease.',
+    remedy: 'Check the credentials and the permissions of the user.',
+  }),
+  disconnected: () => ({
+    reason: 'The connection to which its lease was bound has ended.',
+    remedy: "To outlast a broken connection, set releaseOn to 'exit' or 'expiry'.",
+  }),
+  closing: (span) => ({
+    reason: `Its callback was still running after ${span} of closing.`,
+    remedy: 'Make it return when its signal aborts, or raise closeTimeoutMs or drainMs.',
+  }),
+  timeout: (span, kind) => ({
+    reason: `Its handler exceeded its time limit, and was still running after ${span}.`,
+    remedy: `Make it return when its signal aborts, or raise ${
+      kind === 'tick' ? "the job's timeoutMs" : 'handlerTimeoutMs'
+    }.`,
+  }),
+} satisfies Record<string, (span: string, kind: string) => LossExplanation>
+
+/** Returns why the work was lost, and which option helps. */
+export function explainLoss({ cause, durationMs, kind }: Loss): LossExplanation {
+  return LOSS_CAUSES[cause](formatSeconds(durationMs), kind)
+}
+
+/** Formats milliseconds as in `12.3 s`. */
+export function formatSeconds(ms: number): string {
+  return `${Math.round(ms / 100) / 10} s`
+}
