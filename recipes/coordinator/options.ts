@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Client, ConnectOptions } from '../../client/index.js'
 import {
   checkBoolean,
+  checkNotNegative,
   checkObject,
   checkOptionNames,
   checkPositiveMs,
@@ -34,8 +35,20 @@ export interface CoordinatorOptions extends ReleaseOptions {
   readonly version?: string | undefined
   /** Prefix of all keys. Default: `conclave`. */
   readonly prefix?: string
-  /** TTL of the two leases, in seconds. Default: 10. */
+  /** TTL of the leases, in seconds. Default: 10. */
   readonly ttlSeconds?: number
+  /**
+   * How long locks, permits, leaderships, ticks, items and `once` stay with this process while its
+   * event loop is blocked, in milliseconds. Default: 60,000, or 0 if `ttlSeconds` is set.
+   */
+  readonly blockedMsMax?: number
+  /**
+   * How long items, ticks and `once` go on while the cluster does not respond, and `enqueue` and
+   * `publish` wait for it, in milliseconds. Their signals then abort only when the loss is known, so
+   * an instance that is cut off runs beside its successor. Never applies to locks, permits and
+   * leaders. Default: 0.
+   */
+  readonly outageMsMax?: number
   /** Time limit for `close()`, in milliseconds. Default: 25,000. */
   readonly closeTimeoutMs?: number
   /** Client to use, which `close()` leaves open. Default: the coordinator opens its own. */
@@ -71,7 +84,7 @@ export interface JobOptions
 /** Options for `Coordinator.queue`. The lease is that of the coordinator. */
 export type CoordinatorQueueOptions<Out, In = Out> = Omit<
   QueueOptions<Out, In>,
-  keyof ReleaseOptions | 'ttlSeconds' | 'marginMs' | 'owner'
+  keyof ReleaseOptions | 'ttlSeconds' | 'marginMs' | 'blockedMsMax' | 'owner'
 >
 
 /** Options for `Coordinator.semaphore`. The lease and the owner are those of the coordinator. */
@@ -91,6 +104,8 @@ const COORDINATOR_NAMES: Known<keyof CoordinatorOptions> = {
   version: true,
   prefix: true,
   ttlSeconds: true,
+  blockedMsMax: true,
+  outageMsMax: true,
   ...RELEASE_NAMES,
   closeTimeoutMs: true,
   client: true,
@@ -174,6 +189,7 @@ export function checkCoordinatorOptions(options: CoordinatorOptions): void {
   if (version !== undefined) checkString(version, 'version')
   if (prefix !== undefined) checkName(prefix, 'prefix')
   if (closeTimeoutMs !== undefined) checkPositiveMs(closeTimeoutMs, 'closeTimeoutMs')
+  if (options.outageMsMax !== undefined) checkNotNegative(options.outageMsMax, 'outageMsMax')
   if (clientOptions !== undefined) checkObject(clientOptions, 'clientOptions', '{ tls }')
   checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
   if (client === undefined) return

@@ -30,13 +30,11 @@ import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
+  pickSessionOptions,
   REQUEST_NAMES,
+  type SessionOptions,
 } from '../core/session/options.js'
-import {
-  pickReleaseOptions,
-  RELEASE_NAMES,
-  type ReleaseOptions,
-} from '../core/session/release-options.js'
+import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { checkJobName, checkJobZone, checkTags, toPlainJob } from './store/check-job.js'
@@ -60,6 +58,7 @@ const CRON_NAMES: Known<keyof CronOptions> = {
   node: true,
   tags: true,
   ttlSeconds: true,
+  blockedMsMax: true,
   ...RELEASE_NAMES,
   standInMs: true,
   prefix: true,
@@ -84,7 +83,7 @@ const PAUSE_NAMES: Known<keyof PauseOptions> = {
 const HISTORY_NAMES = { limit: true, ...REQUEST_NAMES } as const
 
 /** Options for a {@link Cron}. */
-export interface CronOptions extends ReleaseOptions {
+export interface CronOptions extends ReleaseOptions, Pick<SessionOptions, 'blockedMsMax'> {
   /**
    * Name of the node, unique among the running nodes in the group. Default: random.
    *
@@ -201,7 +200,7 @@ export class Cron implements AsyncDisposable {
     this.#keys = new CronKeys(prefix, group)
     if (node !== undefined) checkSegment(node, 'node')
     if (tags !== undefined) checkTags(tags)
-    checkSessionOptions(pickReleaseOptions(options), ttlSeconds)
+    checkSessionOptions(options, ttlSeconds)
     checkNotNegative(standInMs, 'standInMs')
     if (options.concurrency !== undefined) checkInteger(options.concurrency, 'concurrency', 1)
     this.client = client
@@ -450,14 +449,14 @@ export class Cron implements AsyncDisposable {
     checkOptionNames(options, WAIT_NAMES)
     if (this.#stopping !== undefined)
       throw new ConclaveError('closed', 'The Cron is closed. Create a new one.')
-    const { tags = {}, ttlSeconds = DEFAULT_TTL_SECONDS, standInMs = STAND_IN_MS } = this.#options
+    const { tags = {}, standInMs = STAND_IN_MS } = this.#options
     const { concurrency = Number.POSITIVE_INFINITY } = this.#options
     const label = `the start of the cron group '${this.group}'`
     await runOperation(this.client, { label }, options, (waiting) => {
       waiting.throwIfEnded()
       this.#worker ??= new Worker(this.client, this.#keys, {
-        ...{ node: this.node, tags, ttlSeconds, standInMs, concurrency },
-        release: pickReleaseOptions(this.#options),
+        ...{ node: this.node, tags, standInMs, concurrency },
+        session: pickSessionOptions(this.#options),
         declarations: this.#declarations,
         lentSessions: findLentSessions(this.#options),
         ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },

@@ -27,8 +27,7 @@ import {
 } from '../core/failure-reporter.js'
 import { onAbort } from '../core/retry/abort.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
-import { SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
-import { RELEASE_NAMES } from '../core/session/release-options.js'
+import { pickSessionOptions, SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
 import type { Session } from '../core/session/session.js'
 import { SessionSource } from '../core/session/source.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
@@ -61,14 +60,7 @@ const OPTION_NAMES: Known<keyof LeaderSelectorOptions> = {
   stopTimeoutMs: true,
   backoffMinMs: true,
   backoffMaxMs: true,
-  ttlSeconds: true,
-  ...RELEASE_NAMES,
-  marginMs: true,
-  owner: true,
-  signal: true,
-  timeoutMs: true,
-  metadata: true,
-  requireLeader: true,
+  ...SESSION_NAMES,
 }
 
 /** Events of a {@link LeaderSelector}. */
@@ -414,12 +406,6 @@ export class LeaderSelector implements AsyncDisposable {
   #computeDelayMs(failures: number): number {
     return computeBackoffMs(this.#backoff, failures, 'half', this.#client.random)
   }
-}
-
-/** Returns the options that apply to sessions. */
-function pickSessionOptions(options: LeaderSelectorOptions): SessionOptions {
-  const all = Object.entries(options)
-  return Object.fromEntries(all.filter(([name]) => Object.hasOwn(SESSION_NAMES, name)))
 }
 
 function createStoppedError(): ConclaveError {

@@ -13,7 +13,7 @@ import type { RetryOptions } from './worker/retry-rule.js'
 export interface QueueOptions<Out, In = Out>
   extends RetryOptions,
     ReleaseOptions,
-    Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'owner'> {
+    Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'blockedMsMax' | 'owner'> {
   /**
    * How values are stored. Default: JSON.
    *
@@ -55,6 +55,7 @@ export const QUEUE_OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
   ttlSeconds: true,
   ...RELEASE_NAMES,
   marginMs: true,
+  blockedMsMax: true,
   owner: true,
 }
 

@@ -26,8 +26,11 @@ import {
 import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
-import { checkSessionOptions, DEFAULT_TTL_SECONDS } from '../core/session/options.js'
-import { pickReleaseOptions } from '../core/session/release-options.js'
+import {
+  checkSessionOptions,
+  DEFAULT_TTL_SECONDS,
+  pickSessionOptions,
+} from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { startTimeLimit } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
@@ -519,14 +522,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
 
   get #openClaimer(): ItemClaimer<Out> {
     this.#beginUse()
-    const { ttlSeconds, marginMs, owner, keep } = this.#options
-    const session = {
-      ...(ttlSeconds !== undefined && { ttlSeconds }),
-      ...(marginMs !== undefined && { marginMs }),
-      ...(owner !== undefined && { owner }),
-      ...pickReleaseOptions(this.#options),
-    }
-    const sessions = findLentSessions(this.#options) ?? session
+    const { keep } = this.#options
+    const sessions = findLentSessions(this.#options) ?? pickSessionOptions(this.#options)
     this.#claimer ??= new ItemClaimer(this.client, this.#keys, {
       codec: this.#codec,
       rule: this.#rule,

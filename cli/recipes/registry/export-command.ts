@@ -37,7 +37,7 @@ export async function exportServices(
   const { coredns, traefik, prometheus, prefix } = flags
   const view = new RegistryView(client, toRegistryPrefix(prefix), flags.protect)
   const session = { ttlSeconds: LOCK_TTL_SECONDS, owner: createInstanceName() }
-  const sessions = new SessionSource(client, { ...session, ...defaultToExit({}) })
+  const sessions = new SessionSource(client, { ...session, ...defaultToExit({}), blockedMsMax: 0 })
   const formats = [
     ...(coredns === undefined
       ? []

@@ -3,6 +3,7 @@
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import {
   checkInteger,
+  checkNotNegative,
   describeValue,
   invalidArgument,
   type Known,
@@ -20,9 +21,17 @@ export interface SessionOptions extends RequestOptions, ReleaseOptions {
    * tenth of the TTL; maximum: half of it.
    */
   readonly marginMs?: number
+  /**
+   * How long a thread renews the lease while the event loop is blocked, in milliseconds; 0 starts no
+   * thread. Default: 60,000, or 0 if `ttlSeconds` is set or the session is resumed.
+   */
+  readonly blockedMsMax?: number
   /** Name of this process in the values of its keys, for operators. Default: a random id. */
   readonly owner?: string
 }
+
+/** Key of a coordinator's `outageMsMax` in the options of a session. Locks must not use such a session. */
+export const OUTAGE_MS_MAX = Symbol('outageMsMax')
 
 /** Names of the {@link RequestOptions}. */
 export const REQUEST_NAMES: Known<keyof RequestOptions> = {
@@ -36,12 +45,14 @@ export const REQUEST_NAMES: Known<keyof RequestOptions> = {
 export const SESSION_NAMES: Known<keyof SessionOptions> = {
   ttlSeconds: true,
   marginMs: true,
+  blockedMsMax: true,
   owner: true,
   ...RELEASE_NAMES,
   ...REQUEST_NAMES,
 }
 
 export const DEFAULT_TTL_SECONDS = 10
+const DEFAULT_BLOCKED_MS_MAX = 60_000
 const TTL_SECONDS_MAX = Number.MAX_SAFE_INTEGER
 const OWNER_BYTES = 8
 
@@ -52,14 +63,27 @@ const OWNER_BYTES = 8
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function checkSessionOptions(options: SessionOptions, ttlSeconds = TTL_SECONDS_MAX): void {
-  const { marginMs = 0, owner } = options
+  const { marginMs = 0, blockedMsMax = 0, owner } = options
   pickReleaseOptions(options)
   checkInteger(ttlSeconds, 'ttlSeconds', 1)
   if (!(typeof marginMs === 'number' && marginMs >= 0 && marginMs <= ttlSeconds * 500))
     throw invalidArgument(
       `marginMs must be from 0 to half of the TTL, not ${describeValue(marginMs)}.`,
     )
+  checkNotNegative(blockedMsMax, 'blockedMsMax')
   if (owner !== undefined) checkNotEmpty(owner, 'owner')
+}
+
+/** Returns `blockedMsMax` or its default. A program that sets a TTL has chosen its own limit. */
+export function getBlockedMsMax({ blockedMsMax, ttlSeconds }: SessionOptions): number {
+  return blockedMsMax ?? (ttlSeconds === undefined ? DEFAULT_BLOCKED_MS_MAX : 0)
+}
+
+/** Returns those of a recipe's options that are set and apply to its sessions. */
+export function pickSessionOptions(options: SessionOptions): SessionOptions {
+  const names = Object.keys(SESSION_NAMES) as (keyof SessionOptions)[]
+  const set = names.filter((name) => options[name] !== undefined)
+  return Object.fromEntries(set.map((name) => [name, options[name]]))
 }
 
 /** Returns a random owner. */

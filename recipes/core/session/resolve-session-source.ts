@@ -42,6 +42,8 @@ export function resolveSessionSource(
     const own = new SessionSource(client, {
       ...(ttlSeconds !== undefined && { ttlSeconds }),
       ...pickRelease(options),
+      // These keys show that the process serves, which a blocked one does not.
+      blockedMsMax: 0,
     })
     return { sessions: own, ownsSessions: true }
   }

@@ -159,6 +159,10 @@ export function withRelease(
     throw invalidArgument(
       "Unknown option 'ttlSeconds': the TTL belongs to the session. Pass new SessionSource(client, { ttlSeconds }) as the first argument.",
     )
+  if ('blockedMsMax' in Object(options))
+    throw invalidArgument(
+      "Unknown option 'blockedMsMax': it belongs to the session. Pass new SessionSource(client, { blockedMsMax }) as the first argument.",
+    )
   // The recipe reports options that are not an object.
   const release = pickReleaseOptions(options ?? {})
   if (Object.keys(release).length === 0) return base

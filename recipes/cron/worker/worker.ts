@@ -12,7 +12,7 @@
 import { ConclaveError, type Keyspace, type StoreReset, type Timer } from '../../../client/index.js'
 import { recipeTelemetry, runInCleanContext, sleep } from '../../../client/internal.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../core/session/closing.js'
-import type { ReleaseOptions } from '../../core/session/release-options.js'
+import type { SessionOptions } from '../../core/session/options.js'
 import type { Session } from '../../core/session/session.js'
 import { SessionSource } from '../../core/session/source.js'
 import { type CronKeys, type KeyParts, parseLaneName, WHOLE_GROUP } from '../store/keys.js'
@@ -36,8 +36,7 @@ import { type GroupSnapshot, restoreGroup } from './store-recovery.js'
 /** Options for a {@link Worker}. */
 export interface WorkerOptions extends ProcessorOptions {
   readonly node: string
-  readonly ttlSeconds: number
-  readonly release: ReleaseOptions
+  readonly session: SessionOptions
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   readonly ownJobs: OwnJobs
@@ -100,7 +99,7 @@ export class Worker {
 
   /** Starts the worker. */
   constructor(client: Keyspace, keys: CronKeys, options: WorkerOptions) {
-    const { node, tags, ttlSeconds, handlers, reports, ownJobs } = options
+    const { node, tags, handlers, reports, ownJobs } = options
     this.#client = client
     this.#options = options
     const sinceMs = client.clock.wall()
@@ -141,8 +140,7 @@ export class Worker {
     const parts = { runs: this.#runs, pruner: this.#pruner }
     this.#processor = new JobProcessor(this.#context, options, parts, this.#touchLater)
     this.#sessionSource =
-      options.lentSessions ??
-      new SessionSource(client, { ttlSeconds, owner: node, ...options.release })
+      options.lentSessions ?? new SessionSource(client, { ...options.session, owner: node })
     this.#sessionSource.failureReporter.addListener(reports.listener)
     client.on?.('store-reset', this.#onReset)
     const record = () => {
