@@ -18,6 +18,7 @@ export {
 export { recognizeCopies, shareWithCopies } from './copies.js'
 export { describeValue } from './describe-value.js'
 export { asBuiltIn, invalidArgument } from './errors.js'
+export { getRunningClock, measureBlockedMs, onBlocked } from './host/blocked-time.js'
 export { nextTurn, sleep } from './host/clock.js'
 export { LinkedList } from './host/collections/linked-list.js'
 export { parseAddress as parseEndpoint } from './host/grpc/address.js'

@@ -19,6 +19,7 @@ export interface ProcessScheduler {
  * Timers that expire while the process is paused fire in order when it resumes.
  */
 export class MemberClock implements Clock, ProcessScheduler {
+  loop: Clock['loop']
   readonly #clock: Clock
   /** Pending timers on the shared clock. Empty after {@link end}. */
   readonly #timers = new Set<Timer>()
@@ -29,6 +30,7 @@ export class MemberClock implements Clock, ProcessScheduler {
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.loop = clock.loop
   }
 
   get isPaused(): boolean {

@@ -5,8 +5,9 @@ import type { MessageStream, Receiver } from '../host/calls/stream.js'
 import { queueMicrotask } from '../host/runtime/real-timers.js'
 import { messageOf } from '../thrown-value.js'
 import type { Init } from '../wire/codec.js'
+import { isTokenRefusal } from '../wire/etcd-errors.js'
 import { RpcError, Status } from '../wire/status.js'
-import { isTokenRefusal, type Token, type Tokens } from './tokens.js'
+import type { Token, Tokens } from './tokens.js'
 
 /**
  * Maximum number of sent messages that are kept, so that they can be sent again with a new token.

@@ -26,7 +26,6 @@ export interface ClusterGuardDependencies {
 /** Compares the cluster ids of all endpoints. */
 export class ClusterGuard {
   readonly #deps: ClusterGuardDependencies
-  /** The cluster that the client uses; 0 before the first response. */
   #clusterId = 0n
   readonly #pendingIdentifications = new Map<Endpoint, Promise<void>>()
   readonly #pendingReplacements = new Map<Endpoint, Promise<boolean>>()
@@ -38,6 +37,11 @@ export class ClusterGuard {
 
   constructor(deps: ClusterGuardDependencies) {
     this.#deps = deps
+  }
+
+  /** The cluster that the client uses; 0 before the first response. */
+  get clusterId(): bigint {
+    return this.#clusterId
   }
 
   /**

@@ -4,11 +4,13 @@ import type { InternalRequestOptions } from '../calls/calls.js'
 import { Telemetry } from '../calls/telemetry.js'
 import { checkTimeoutMs } from '../checks.js'
 import { ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
+import { getRunningClock, onBlocked } from '../host/blocked-time.js'
 import type { Clock } from '../host/clock.js'
 import { ServiceRecordsError } from '../host/dns.js'
 import type { getText } from '../host/http/http-get.js'
 import type { Log } from '../host/log.js'
 import type { Random } from '../host/random.js'
+import type { OpenRenewer } from '../host/renewal/renewal-thread.js'
 import { isTlsFailure } from '../host/tls/failure.js'
 import type { Channel, ChannelOptions, Metadata, Transport } from '../host/transport.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -49,6 +51,10 @@ export interface ConnectionOptions {
   readonly timeoutMs: number
   /** User to authenticate as. Default: no authentication. */
   readonly credentials?: Credentials | undefined
+  /** The token that `transport` adds to every call, if it was issued elsewhere. */
+  readonly fixedToken?: string | undefined
+  /** Default: no renewal thread. */
+  readonly openRenewer?: OpenRenewer | undefined
   /** Value of {@link RequestOptions.requireLeader} for calls that do not set it. Default false. */
   readonly requireLeader?: boolean
   /** Limits for retries. Default {@link RETRY_DEFAULT}. */
@@ -65,6 +71,8 @@ const LEADER_METADATA: Metadata = { hasleader: 'true' }
  */
 export class Connection {
   readonly clock: Clock
+  /** The clock for time limits. It does not advance while the event loop is blocked. */
+  readonly runningClock: Clock
   readonly random: Random
   readonly log: Log
   readonly timeoutMs: number
@@ -77,6 +85,8 @@ export class Connection {
   readonly clusterGuard: ClusterGuard
   /** Undefined without credentials. */
   readonly tokens: Tokens | undefined
+  readonly fixedToken: string | undefined
+  readonly openRenewer: OpenRenewer | undefined
   readonly #transport: Transport
   readonly #channelOptions: ChannelOptions
   readonly #getText: typeof getText | undefined
@@ -88,6 +98,9 @@ export class Connection {
 
   constructor(options: ConnectionOptions) {
     this.clock = options.clock
+    this.runningClock = getRunningClock(options.clock)
+    this.fixedToken = options.fixedToken
+    this.openRenewer = options.openRenewer
     this.random = options.random
     this.log = options.log
     this.store = new StoreMonitor({
@@ -114,6 +127,8 @@ export class Connection {
     })
     this.#discovery = options.discovery
     this.#discovery?.attach(this)
+    // Blocks are detected only while there is a listener.
+    this.registerClosable({ close: onBlocked(this.clock, ignoreBlock) })
   }
 
   get closed(): boolean {
@@ -404,6 +419,8 @@ export class Connection {
     return checkTimeoutMs(timeoutMs, 'timeoutMs')
   }
 }
+
+function ignoreBlock(): void {}
 
 function readClusterId(response: unknown): bigint {
   return (response as { readonly header?: ResponseHeader }).header?.clusterId ?? 0n

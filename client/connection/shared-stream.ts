@@ -6,11 +6,11 @@ import { runInCleanContext } from '../host/runtime/clean-context.js'
 import type { CallOptions } from '../host/transport.js'
 import type { PartialHeader } from '../store/monitor.js'
 import type { Init } from '../wire/codec.js'
+import { isTokenRefusal } from '../wire/etcd-errors.js'
 import type { Method } from '../wire/method.js'
 import { RpcError, Status } from '../wire/status.js'
 import type { Connection } from './connection.js'
 import type { Endpoint } from './endpoint.js'
-import { isTokenRefusal } from './tokens.js'
 
 /** Handles the events of a {@link SharedStream}. */
 export interface SharedStreamListener<In> {

@@ -1,8 +1,5 @@
 /** The auth token that a client sends with its calls. */
 
-import { type EtcdErrorName, findEtcdErrorName } from '../wire/etcd-errors.js'
-import { type RpcError, Status } from '../wire/status.js'
-
 /** User name and password. */
 export interface Credentials {
   readonly username: string
@@ -39,20 +36,4 @@ export class Tokens {
   invalidate(token: Token | undefined): void {
     if (this.#current === token) this.#current = undefined
   }
-}
-
-/**
- * Errors for a missing or outdated token. `userEmpty` is the response to a call without a token.
- */
-const TOKEN_REFUSAL_NAMES = new Set<EtcdErrorName>([
-  'invalidAuthToken',
-  'authOldRevision',
-  'userEmpty',
-])
-
-/** Whether a call or stream was rejected because of its token, and so had no effect. */
-export function isTokenRefusal(error: RpcError): boolean {
-  if (error.code === Status.UNAUTHENTICATED) return true
-  const name = findEtcdErrorName(error.details)
-  return name !== undefined && TOKEN_REFUSAL_NAMES.has(name)
 }

@@ -2,6 +2,7 @@
 
 import type { Clock, Timer } from './clock.js'
 import { type Link, LinkedList } from './collections/linked-list.js'
+import { nodeLoop } from './event-loop-node.js'
 import { runInCleanContext } from './runtime/clean-context.js'
 import { clearTimeout, performance, setImmediate, setTimeout } from './runtime/real-timers.js'
 
@@ -62,6 +63,7 @@ class NodeTimer implements Timer {
 
 /** The clock of this process. */
 export const nodeClock: Clock = {
+  loop: nodeLoop,
   now: () => performance.now(),
   wall: () => Date.now(),
   after: (ms, run) => new NodeTimer(Math.max(0, ms), run),
@@ -75,6 +77,7 @@ export const nodeClock: Clock = {
  * in a clean context, since most of them outlive the call that set them.
  */
 export class ClientClock implements Clock {
+  readonly loop = nodeLoop
   readonly #pending = new LinkedList<NodeTimer>()
   #isReleased = false
 

@@ -3,6 +3,8 @@
  * virtual time.
  */
 
+import type { EventLoop } from './event-loop.js'
+
 /** Pending timer. */
 export interface Timer {
   /** Cancels the timer. Has no effect after it has fired. */
@@ -31,6 +33,8 @@ export interface Clock {
    * the process keeps running. Called when the client that uses the clock is closed.
    */
   release?(): void
+  /** @internal The event loop that runs the timers. Undefined if blocks are not detected. */
+  readonly loop?: EventLoop | undefined
 }
 
 /** Resolves after `ms` milliseconds, or as soon as the signal is aborted. Never rejects. */

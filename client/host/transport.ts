@@ -3,6 +3,7 @@
 import type { Init } from '../wire/codec.js'
 import type { Method, MethodKind } from '../wire/method.js'
 import type { MessageStream } from './calls/stream.js'
+import type { OpenRenewer } from './renewal/renewal-thread.js'
 
 /** gRPC metadata. Names are in lower case. */
 export type Metadata = Readonly<Record<string, string>>
@@ -85,4 +86,6 @@ export interface Transport {
    * process has ended; without it, they wait for the election timeout.
    */
   refusesConnections?(address: string, timeoutMs: number): Promise<boolean>
+  /** @internal The renewal thread of a simulated process. */
+  readonly openRenewer?: OpenRenewer | undefined
 }

@@ -6,11 +6,13 @@ import type { Connection } from '../connection/connection.js'
 import { isPermanentFailure } from '../connection/retry.js'
 import { SharedStream, type SharedStreamListener } from '../connection/shared-stream.js'
 import { ConclaveError, createError } from '../errors.js'
+import { measureBlockedMs } from '../host/blocked-time.js'
 import type { Timer } from '../host/clock.js'
 import { throwLater } from '../typed-events.js'
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../wire/generated/rpc.js'
 import { Lease } from '../wire/methods.js'
 import { type RpcError, Status } from '../wire/status.js'
+import { ThreadLeases } from './thread-leases.js'
 
 /**
  * Callbacks for the renewal of a lease. An error thrown by a callback becomes an uncaught exception
@@ -29,6 +31,15 @@ export interface KeepAliveListener {
    * `permission-denied`). Not called after `close`.
    */
   onLost?(error: ConclaveError): void
+  /**
+   * @internal For how many milliseconds of a blocked event loop a thread renews the lease. Its
+   *   renewals move `aliveUntilMs`, without calls to `onRenewed`. Default 0.
+   */
+  readonly blockedMsMax?: number | undefined
+  /** @internal Whether to renew past the TTL, until a member reports that the lease is gone. */
+  readonly ignoresExpiry?: boolean | undefined
+  /** @internal Marks the pipeline's lease, which the thread renews if the client uses the thread. */
+  readonly isPipeline?: boolean | undefined
 }
 
 /** Listener that is also called when a renewal is sent, to trace it. */
@@ -44,6 +55,8 @@ export interface KeepAlive extends AsyncDisposable {
    * first response, if the TTL is not known.
    */
   readonly aliveUntilMs: number | undefined
+  /** @internal Set while the renewal thread starts. Resolves within 2 s, and never rejects. */
+  readonly started?: Promise<void> | undefined
   /** Stops the renewal. The lease is not revoked. Idempotent. */
   close(): void
   /** Same as `close`, for `await using`. */
@@ -96,6 +109,8 @@ interface RenewalRequest {
  * twice the time of the last response, up to TTL / 2 or 2 s.
  */
 export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse> {
+  /** Used by {@link Renewal}. */
+  readonly threadLeases: ThreadLeases
   readonly #connection: Connection
   readonly #stream: SharedStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>
   readonly #renewals = new Map<bigint, Set<Renewal>>()
@@ -109,6 +124,7 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
 
   constructor(connection: Connection) {
     this.#connection = connection
+    this.threadLeases = new ThreadLeases(connection)
     this.#stream = new SharedStream(connection, Lease.leaseKeepAlive, {}, this)
   }
 
@@ -128,6 +144,7 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
 
   /** Removes a renewal. Used by {@link Renewal}. */
   remove(renewal: Renewal): void {
+    this.threadLeases.delete(renewal)
     const sameLease = this.#renewals.get(renewal.id)
     sameLease?.delete(renewal)
     if (sameLease?.size === 0) this.#renewals.delete(renewal.id)
@@ -149,7 +166,7 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     const sentAtMs = this.#connection.clock.now()
     const pending = this.#pendingRequests.get(id)
     if (pending !== undefined && pending.length >= PENDING_REQUESTS_MAX)
-      return this.#shareRequest(pending, renewal, sentAtMs)
+      return this.#shareRequest(pending, renewal)
     const request = { sequence: this.#sentCount++, sentAtMs, renewals: new Set([renewal]) }
     if (pending === undefined) this.#pendingRequests.set(id, [request])
     else pending.push(request)
@@ -202,7 +219,7 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     if (pending?.length === 0) this.#pendingRequests.delete(ID)
     if (oldest === undefined) return
     this.#silentStreams = 0
-    this.#lastResponseMs = this.#connection.clock.now() - oldest.sentAtMs
+    this.#lastResponseMs = this.#measureWaitMs(oldest)
     for (const renewal of oldest.renewals) renewal.handleResponse(TTL)
   }
 
@@ -232,18 +249,20 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     return oldest?.id
   }
 
-  #shareRequest(
-    pending: readonly RenewalRequest[],
-    renewal: Renewal,
-    nowMs: number,
-  ): RenewalRequest | undefined {
-    if (nowMs - pending[0]!.sentAtMs >= RENEWAL_TIMEOUT_MS_MAX) {
+  #shareRequest(pending: readonly RenewalRequest[], renewal: Renewal): RenewalRequest | undefined {
+    if (this.#measureWaitMs(pending[0]!) >= RENEWAL_TIMEOUT_MS_MAX) {
       this.restartStream()
       return undefined
     }
     const newest = pending[pending.length - 1]!
     newest.renewals.add(renewal)
     return newest
+  }
+
+  /** Returns for how long the event loop has run since a request was sent. */
+  #measureWaitMs({ sentAtMs }: RenewalRequest): number {
+    const { clock } = this.#connection
+    return clock.now() - sentAtMs - measureBlockedMs(clock, sentAtMs)
   }
 
   #allRenewals(): Renewal[] {
@@ -284,11 +303,19 @@ class Renewal implements KeepAlive {
     this.#listener = listener
     this.#ttlMs = granted && granted.ttlSeconds * 1000
     this.#confirmedSentAtMs = granted?.grantedAtMs ?? clock.now()
+    this.#updateThread()
     this.#scheduleTimer()
   }
 
   get aliveUntilMs(): number | undefined {
-    return this.#ttlMs === undefined ? undefined : this.#confirmedSentAtMs + this.#ttlMs
+    if (this.#ttlMs === undefined) return undefined
+    const ownMs = this.#confirmedSentAtMs + this.#ttlMs
+    const times = this.#hub.threadLeases.getTimes(this)
+    return times === undefined || times.isGone ? ownMs : Math.max(ownMs, times.threadAliveUntilMs)
+  }
+
+  get started(): Promise<void> | undefined {
+    return this.#listener.blockedMsMax ? this.#hub.threadLeases.started : undefined
   }
 
   /** Whether a request is pending. */
@@ -341,6 +368,7 @@ class Renewal implements KeepAlive {
     }
     this.#ttlMs = ttlSeconds * 1000
     this.#confirmedSentAtMs = sentAtMs
+    this.#updateThread()
     this.#scheduleTimer()
     this.#hub.telemetry.recordLeaseRenewal(this.id, ttlSeconds)
     this.#notify(() => this.#listener.onRenewed?.(sentAtMs, ttlSeconds))
@@ -351,6 +379,15 @@ class Renewal implements KeepAlive {
     this.close()
     this.#hub.telemetry.recordLeaseLoss(this.id, error.code)
     this.#notify(() => this.#listener.onLost?.(error))
+  }
+
+  #updateThread(): void {
+    const ttlMs = this.#ttlMs
+    if (ttlMs === undefined) return
+    const blockedMsMax = this.#listener.isPipeline ? 'longest' : (this.#listener.blockedMsMax ?? 0)
+    const aliveUntilMs = this.#confirmedSentAtMs + ttlMs
+    const { threadLeases, address } = this.#hub
+    threadLeases.set(this, { id: this.id, ttlMs, aliveUntilMs, blockedMsMax }, address)
   }
 
   #notify(call: () => void): void {
@@ -365,15 +402,22 @@ class Renewal implements KeepAlive {
   #scheduleTimer(): void {
     this.#timer?.cancel()
     this.#timer = undefined
-    const dueMs = Math.min(this.#nextActionAtMs, this.aliveUntilMs ?? Number.POSITIVE_INFINITY)
+    const dueMs = Math.min(this.#nextActionAtMs, this.#expiresAtMs)
     if (this.#isClosed || dueMs === Number.POSITIVE_INFINITY) return
     this.#timer = this.#clock.after(Math.max(0, dueMs - this.#clock.now()), () => this.#onTimer())
   }
 
+  /** When to report the lease as expired. */
+  get #expiresAtMs(): number {
+    if (this.#listener.ignoresExpiry) return Number.POSITIVE_INFINITY
+    return this.aliveUntilMs ?? Number.POSITIVE_INFINITY
+  }
+
   /** When to send the next request, or when the pending one times out. */
   get #nextActionAtMs(): number {
-    if (this.#pendingRequest !== undefined)
-      return this.#pendingRequest.sentAtMs + this.#renewalTimeoutMs
+    const sentAtMs = this.#pendingRequest?.sentAtMs
+    if (sentAtMs !== undefined)
+      return sentAtMs + this.#renewalTimeoutMs + measureBlockedMs(this.#clock, sentAtMs)
     // While no stream is open, no request is scheduled. One is sent as soon as a stream opens.
     if (!this.#hub.canSend || this.#ttlMs === undefined) return Number.POSITIVE_INFINITY
     return this.#confirmedSentAtMs + this.#ttlMs / 3
@@ -385,13 +429,14 @@ class Renewal implements KeepAlive {
     const usualMs = this.#hub.hasOtherEndpoint
       ? Math.min(ttlMs / 6, RENEWAL_TIMEOUT_MS_MAX) * 2 ** Math.max(0, this.#timeoutCount - 1)
       : Math.min(ttlMs / 3, 2 * RENEWAL_TIMEOUT_MS_MAX)
-    return Math.max(usualMs, Math.min(ttlMs / 2, this.#hub.slowResponseMs))
+    // After a long outage, one silent endpoint must not use up the TTL that a new leader grants.
+    return Math.min(ttlMs / 2, Math.max(usualMs, this.#hub.slowResponseMs))
   }
 
   #onTimer(): void {
     const now = this.#clock.now()
-    if (now >= (this.aliveUntilMs ?? Number.POSITIVE_INFINITY))
-      this.fail(createError('lease-expired'))
+    if (this.#hub.threadLeases.getTimes(this)?.isGone) this.fail(createError('lease-not-found'))
+    else if (now >= this.#expiresAtMs) this.fail(createError('lease-expired'))
     else if (now < this.#nextActionAtMs) this.#scheduleTimer()
     else if (this.hasPendingRequest) this.#hub.restartStream()
     else this.send()

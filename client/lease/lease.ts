@@ -225,7 +225,9 @@ function checkListener(listener: KeepAliveListener): void {
   checkOptionsObject(listener, 'lease.keepAlive()')
   const prototype: unknown = Object.getPrototypeOf(listener)
   const isClassInstance = prototype !== Object.prototype && prototype !== null
-  if (!isClassInstance) rejectUnknownNames(listener, LISTENER_NAMES, 'lease.keepAlive()')
+  // Error messages must not suggest the internal options.
+  const { blockedMsMax: _limit, ignoresExpiry: _expiry, isPipeline: _pipeline, ...named } = listener
+  if (!isClassInstance) rejectUnknownNames(named, LISTENER_NAMES, 'lease.keepAlive()')
   for (const name of ['onRenewed', 'onLost'] as const)
     if (listener[name] !== undefined) checkFunction(listener[name], name)
 }

@@ -78,7 +78,7 @@ export const SERVICE_NAMES = Object.freeze({
 })
 
 /** Names of the callbacks for `lease.keepAlive`. */
-export const LISTENER_NAMES: Known<keyof KeepAliveListener> = Object.freeze({
+export const LISTENER_NAMES: Known<keyof KeepAliveListener & `on${string}`> = Object.freeze({
   onRenewed: true,
   onLost: true,
 })

@@ -79,7 +79,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
       ? readTlsFromEnvironment(settings, log)
       : toTlsOptions(options.tls, log)
   const found = findEndpoints(options, settings, tls)
-  const { transport, credentials } = resolveAuth(options, given ?? new GrpcTransport(), settings)
+  const { transport, ...auth } = resolveAuth(options, given ?? new GrpcTransport(), settings)
   const time = (name: keyof ConnectOptions & `${string}Ms`, variable: string, defaultMs: number) =>
     checkPositiveMs(options[name] ?? settings.readDurationMs(variable) ?? defaultMs, name)
   if (options.tls && given === undefined && Array.isArray(found)) assertTlsIsUsed(found)
@@ -110,7 +110,8 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
       options.syncIntervalMs === undefined
         ? undefined
         : checkPositiveMs(options.syncIntervalMs, 'syncIntervalMs'),
-    credentials,
+    ...auth,
+    openRenewer: given?.openRenewer,
     requireLeader: options.requireLeader ?? false,
     retry: resolveRetry(options.retry ?? {}),
     pipeline: resolvePipeline(options),
@@ -196,7 +197,7 @@ function resolveAuth(
     return { transport, credentials: resolveCredentials(auth, settings) }
   if ('username' in auth || 'password' in auth)
     throw invalidArgument('Set either auth.token, or auth.username and auth.password.')
-  return { transport: withFixedToken(transport, auth.token), credentials: undefined }
+  return { transport: withFixedToken(transport, auth.token), fixedToken: auth.token }
 }
 
 function resolveCredentials(auth: Credentials | false | undefined, settings: EnvironmentVariables) {

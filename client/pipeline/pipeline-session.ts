@@ -248,6 +248,7 @@ export class PipelineSessionManager {
     const session = new PipelineSession(lease.id)
     this.#current = session
     this.#keepAlive = this.#options.keepAlive(lease, {
+      isPipeline: true,
       // The lease may still exist, since servers remove an expired lease only once its revocation
       // has been replicated. That matters only if a write is still without a response.
       onLost: () => {

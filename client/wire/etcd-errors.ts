@@ -213,3 +213,19 @@ export const answerTooLarge = new EtcdStatus(
   Status.RESOURCE_EXHAUSTED,
   'conclave: the write was carried out, but its answer is too large to be kept',
 )
+
+/**
+ * Errors for a missing or outdated token. `userEmpty` is the response to a call without a token.
+ */
+const TOKEN_REFUSAL_NAMES = new Set<EtcdErrorName>([
+  'invalidAuthToken',
+  'authOldRevision',
+  'userEmpty',
+])
+
+/** Whether a call or stream was rejected because of its token, and so had no effect. */
+export function isTokenRefusal(error: RpcError): boolean {
+  if (error.code === Status.UNAUTHENTICATED) return true
+  const name = findEtcdErrorName(error.details)
+  return name !== undefined && TOKEN_REFUSAL_NAMES.has(name)
+}

@@ -12,9 +12,9 @@ import type { Channel, Transport } from '../../../client/host/transport.js'
 import { type Client, connect } from '../../../client/index.js'
 import type { WatchResponse } from '../../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import { MemberClock } from '../../../testing/member-clock.js'
 import { SeededRandom } from '../random.js'
 import { ClusterSimulation } from './cluster-simulation.js'
+import { WorkerClock } from './worker-clock.js'
 
 /**
  * A fault in a request:
@@ -32,7 +32,7 @@ type RequestTest = (request: object) => boolean
 export interface Worker {
   readonly name: string
   readonly client: Client
-  readonly clock: MemberClock
+  readonly clock: WorkerClock
   /** Number of unary calls and streams by method: `Txn`, `Watch`, …. */
   readonly calls: Map<string, number>
   /** Number of events that the worker's watches have received. */
@@ -81,8 +81,8 @@ export class RecipeSimulation {
    *   because they apply to individual requests.
    */
   worker(name: string, log: Log = silentLog, pipeline: 'auto' | 'off' = 'off'): Worker {
-    const clock = new MemberClock(this.members.clock)
-    const link = new FaultyTransport(this.members.network.createView(name), clock)
+    const clock = new WorkerClock(this.members.clock, this.members.network, name)
+    const link = new FaultyTransport(clock.transport, clock)
     const client = connect({
       endpoints: this.members.machines.map(({ clientUrl }) => clientUrl),
       transport: link,
@@ -139,6 +139,13 @@ export class RecipeSimulation {
     this.members.network.heal()
   }
 
+  /** Advances the time while a worker's event loop is blocked. Its renewal thread goes on. */
+  async block(worker: Worker, ms: number): Promise<void> {
+    worker.clock.block()
+    await this.run(ms)
+    worker.clock.unblock()
+  }
+
   /** Kills a worker's process. */
   kill(worker: Worker): void {
     this.cut(worker)
@@ -165,8 +172,9 @@ class FaultyTransport implements Transport {
   readonly events = { count: 0 }
   distanceMs = 0
   dropsRebase = false
+  readonly openRenewer: Transport['openRenewer']
   readonly #inner: Transport
-  readonly #clock: MemberClock
+  readonly #clock: WorkerClock
   #faults: {
     method: string
     fault: RequestFault
@@ -174,9 +182,10 @@ class FaultyTransport implements Transport {
     sent: (go: () => Promise<void>) => void
   }[] = []
 
-  constructor(inner: Transport, clock: MemberClock) {
+  constructor(inner: Transport, clock: WorkerClock) {
     this.#clock = clock
     this.#inner = inner
+    this.openRenewer = inner.openRenewer
   }
 
   injectFault(

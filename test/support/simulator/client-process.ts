@@ -3,6 +3,7 @@
 import type { Credentials } from '../../../client/connection/tokens.js'
 import type { Transport } from '../../../client/host/transport.js'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
+import { SimulatedThreads } from '../clock/simulated-threads.js'
 import type { SeededRandom } from '../random.js'
 import type { ProcessEnvironment } from './process-environment.js'
 import { createProcessLog } from './process-log.js'
@@ -24,17 +25,26 @@ export class ClientProcess {
   /** Pauses in true time. The last one may still be in progress. */
   readonly #pauses: { readonly fromMs: number; toMs: number }[] = []
   readonly #simulation: ClientEnvironment
+  readonly #threadClock: SimClock
+  readonly #threads: SimulatedThreads
 
   constructor(simulation: ClientEnvironment, name: string) {
     this.name = name
     this.#simulation = simulation
     this.random = simulation.fork(`process ${name}`)
-    this.clock = new SimClock({
-      trueClock: simulation.clock,
-      random: simulation.fork(`process ${name} clock`),
-      onCrash: (error) => simulation.reportCrash(error),
-    })
-    this.transport = simulation.network.attach(name, this.clock)
+    const createClock = (label: string) =>
+      new SimClock({
+        trueClock: simulation.clock,
+        random: simulation.fork(`process ${name} ${label}`),
+        onCrash: (error) => simulation.reportCrash(error),
+      })
+    this.clock = createClock('clock')
+    this.#threadClock = createClock('thread clock')
+    const threadTransport = simulation.network.attach(name, this.#threadClock)
+    this.#threads = new SimulatedThreads(this.clock, this.#threadClock, threadTransport)
+    const { loop, openRenewer } = this.#threads
+    this.clock.loop = loop
+    this.transport = { ...simulation.network.attach(name, this.clock), openRenewer }
   }
 
   /** Connects a client to these endpoints. Default: all current machines. */
@@ -63,25 +73,34 @@ export class ClientProcess {
     return new Promise((resolve) => this.clock.after(ms, resolve))
   }
 
+  /** Whether the event loop does not run, because of a pause or a block. */
   get isPaused(): boolean {
     return this.clock.isPaused
   }
 
+  get isBlocked(): boolean {
+    return this.#threads.isBlocked
+  }
+
   /** Pauses the process, like SIGSTOP. */
   pause(): void {
-    this.#simulation.log.add(this.name, 'paused')
-    this.clock.pause()
-    this.#pauses.push({ fromMs: this.#simulation.clock.now(), toMs: Number.POSITIVE_INFINITY })
+    this.#change('paused', { isPaused: true })
   }
 
   resume(): void {
-    this.#simulation.log.add(this.name, 'resumed')
-    this.clock.resume()
-    const last = this.#pauses.at(-1)
-    if (last !== undefined) last.toMs = Math.min(last.toMs, this.#simulation.clock.now())
+    this.#change('resumed', { isPaused: false })
   }
 
-  /** Whether the process was paused at a given true time. */
+  /** Blocks the event loop: like a pause, but the renewal thread goes on. */
+  block(): void {
+    this.#change('blocked', { isBlocked: true })
+  }
+
+  unblock(): void {
+    this.#change('unblocked', { isBlocked: false })
+  }
+
+  /** Whether the process was paused or blocked at a given true time. */
   wasPausedAt(ms: number): boolean {
     return this.#pauses.some(({ fromMs, toMs }) => fromMs <= ms && ms <= toMs)
   }
@@ -90,7 +109,18 @@ export class ClientProcess {
   kill(): void {
     if (this.clock.hasEnded) return
     this.#simulation.log.add(this.name, 'killed')
-    this.clock.end()
-    this.#simulation.network.disconnect(this.clock)
+    for (const clock of [this.clock, this.#threadClock]) {
+      clock.end()
+      this.#simulation.network.disconnect(clock)
+    }
+  }
+
+  #change(event: string, change: Parameters<SimulatedThreads['set']>[0]): void {
+    this.#simulation.log.add(this.name, event)
+    this.#threads.set(change)
+    const nowMs = this.#simulation.clock.now()
+    const last = this.#pauses.at(-1)
+    if (last !== undefined) last.toMs = Math.min(last.toMs, nowMs)
+    if (this.isPaused) this.#pauses.push({ fromMs: nowMs, toMs: Number.POSITIVE_INFINITY })
   }
 }

@@ -55,6 +55,8 @@ class LocalTimer implements Timer {
 
 /** The clock of a process, which also runs its callbacks. */
 export class SimClock implements Clock, ProcessScheduler {
+  /** Set for client processes. */
+  loop: Clock['loop']
   readonly #options: SimClockOptions
   /** Pending timers, in order of creation. Empty once the process has ended. */
   readonly #timers = new Set<LocalTimer>()
