@@ -15,7 +15,7 @@ import { checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { waitForAbort } from '../core/retry/abort.js'
 import { lendSessions } from '../core/session/lent-sessions.js'
-import { DEFAULT_TTL_SECONDS } from '../core/session/options.js'
+import { DEFAULT_TTL_SECONDS, OUTAGE_MS_MAX, pickSessionOptions } from '../core/session/options.js'
 import { pickReleaseOptions } from '../core/session/release-options.js'
 import { SessionSource } from '../core/session/source.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
@@ -128,6 +128,8 @@ export class Coordinator implements AsyncDisposable {
   readonly #ownsClient: boolean
   readonly #closeTimeoutMs: number
   readonly #sessions: SessionSource
+  /** For items, ticks and `once`. The same as {@link #sessions} without `outageMsMax`. */
+  readonly #workSessions: SessionSource
   readonly #registry: Registry
   readonly #fetch: ServiceFetch
   readonly #startup: Startup
@@ -164,8 +166,12 @@ export class Coordinator implements AsyncDisposable {
     this.#ownsClient = client === undefined
     this.#closeTimeoutMs = options.closeTimeoutMs ?? CLOSE_TIMEOUT_MS
     this.#keys = new CoordinatorKeys(this.prefix)
-    const session = { ttlSeconds, owner: this.instance, ...pickReleaseOptions(options) }
+    const session = { ...pickSessionOptions(options), owner: this.instance }
     this.#sessions = new SessionSource(this.client, session)
+    const patient = { ...session, [OUTAGE_MS_MAX]: options.outageMsMax }
+    this.#workSessions = options.outageMsMax
+      ? new SessionSource(this.client, patient)
+      : this.#sessions
     // 'exit' is the registry's default, but only an explicit one warns if it has no effect.
     const { releaseOn } = options
     const release =
@@ -350,7 +356,7 @@ export class Coordinator implements AsyncDisposable {
     let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
     if (queue === undefined || queue.isClosed) {
       const owner = { handlers: this.#handlers, mayStart: () => this.#mayStart() }
-      queue = new OwnedQueue(this.client, path, lendSessions(options, this.#sessions), owner)
+      queue = new OwnedQueue(this.client, path, lendSessions(options, this.#workSessions), owner)
       this.#queues.set(path, queue as OwnedQueue<unknown, never>)
     } else checkSameOptions(`The queue '${path}'`, queue.options, options)
     return queue as Queue<Out, In> as Queue<Out, In, Result>
@@ -382,7 +388,7 @@ export class Coordinator implements AsyncDisposable {
     checkHandler(work, 'work')
     checkOnceOptions(options)
     this.#owner.checkMayHold()
-    const mutex = new Mutex(this.#sessions, this.#usePath('locks', name, options) + ONCE_SUFFIX)
+    const mutex = new Mutex(this.#workSessions, this.#usePath('locks', name, options) + ONCE_SUFFIX)
     const key = this.#usePath('once', name, options)
     return new OnceCall(this.#owner, mutex, key, options).run(work) as Promise<T>
   }
@@ -615,7 +621,7 @@ export class Coordinator implements AsyncDisposable {
       },
       requests: this.#fetch.pending,
       closeQueues: () => [...this.#queues.values()].map((queue) => queue.close({ drainMs: 0 })),
-      sessions: this.#sessions,
+      sessions: [this.#sessions, this.#workSessions],
     }
     await shutDown(this.client, parts, timeoutMs)
     this.#isClosed = true
@@ -650,7 +656,7 @@ export class Coordinator implements AsyncDisposable {
     let cron = this.#crons.get(scope)
     if (cron === undefined) {
       const node = scope === SHARED_SCOPE ? `${this.service}:${this.instance}` : this.instance
-      const options = lendSessions({ node, prefix: this.#keys.cron }, this.#sessions)
+      const options = lendSessions({ node, prefix: this.#keys.cron }, this.#workSessions)
       cron = new Cron(this.client, scope, options)
       this.#probe.addPath(`${this.#keys.cron}/${scope}`)
       this.#crons.set(scope, cron)

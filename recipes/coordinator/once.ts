@@ -84,6 +84,7 @@ export class OnceCall {
     // Closing the session releases the lock.
     this.#owner.checkMayHold()
     const lock = found
+    lock.reportAs({ kind: 'once', name: this.#key })
     const { handlers } = this.#owner
     const label = `the lock '${this.#mutex.name}'`
     return handlers.run(label, async () => {
@@ -164,6 +165,7 @@ export class OnceCall {
         .commit({ signal: lock.signal }),
     )
     if (result.succeeded) return result.responses[0].kvs[0]!.text()
+    if (lock.held) await this.#mutex.session.waitUntilCertain()
     if (!lock.held) throw lock.signal.reason
     return undefined
   }

@@ -6,7 +6,8 @@
  * 3. Abort the leaders' signals, wait for their callbacks, and resign.
  * 4. Take no more locks, and wait for the callbacks that hold one.
  * 5. Send no more requests, and wait for those that are pending.
- * 6. Revoke both leases, which frees whatever is left.
+ * 6. Abort the signals of the locks. Keep the keys of running callbacks until the last second.
+ * 7. Revoke the leases, which frees whatever is left.
  */
 
 import type { Keyspace } from '../../client/index.js'
@@ -14,6 +15,7 @@ import { messageOf } from '../../client/internal.js'
 import type { SessionSource } from '../core/session/source.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { LeaderSelector } from '../leadership/leader-selector.js'
+import { isStuckError } from '../leadership/leader-term.js'
 import type { Registry } from '../registry/registry.js'
 import type { RunningHandlers } from './running-handlers.js'
 
@@ -34,13 +36,15 @@ export interface OpenParts {
   readonly requests: RunningHandlers
   /** Returns the items that the program has claimed by itself. */
   readonly closeQueues: () => Promise<unknown>[]
-  readonly sessions: SessionSource
+  readonly sessions: readonly SessionSource[]
 }
 
 /** Time that clients have to stop sending requests, in milliseconds. */
 const NOTICE_MS = 500
-/** Upper bound on the time that is kept for the steps 3 to 5, and for step 6, in milliseconds. */
+/** Upper bound on the time that is kept for the steps 3 to 5, and for 6 and 7, in milliseconds. */
 const RESERVE_MS_MAX = 2_500
+/** The share of that time that is kept for step 7. */
+const LAST_SHARE = 0.4
 
 /** Closes the parts. Logs failures, and never rejects. */
 export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: number) {
@@ -54,6 +58,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   const settle = (steps: readonly Promise<unknown>[], ms: number) =>
     waitAtMost(client, Promise.all(steps.map((step) => step.catch(report))), ms)
 
+  for (const source of sessions) source.retainUntil(endMs - LAST_SHARE * reserveMs)
   for (const leader of leaders) leader.stopCampaigning()
   const waitMs = Math.min(NOTICE_MS, reserveMs / 2)
   const leaving = registry.registrations.map((one) =>
@@ -63,16 +68,20 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   const drainMs = leftMs(2)
   const draining = drains.map(async (drain) => drain(drainMs))
   await settle(draining, drainMs)
-  const resigning = leaders.map((leader) => leader.close())
+  const resigning = leaders.map((leader) => leader.close().catch(ignoreStuck))
   await settle(resigning, leftMs(1))
   await settle([parts.afterDrain()], leftMs(1))
   parts.refuseLocks()
   await settle([handlers.waitUntilIdle(), ...draining.map(ignoreFailure)], leftMs(1))
   parts.refuseRequests()
   await settle([requests.waitUntilIdle()], leftMs(1))
+  if (handlers.labels.length > 0) {
+    for (const source of sessions) source.abort()
+    await settle([handlers.waitUntilIdle()], leftMs(LAST_SHARE))
+  }
   const [stuck, unanswered] = [handlers.labels, requests.labels]
-  await settle(parts.closeQueues(), leftMs(0.5))
-  await settle([sessions.close(), registry.close()], leftMs(0))
+  await settle(parts.closeQueues(), leftMs(LAST_SHARE / 2))
+  await settle([...sessions.map((source) => source.close()), registry.close()], leftMs(0))
   if (stuck.length > 0)
     log?.warn(
       `The coordinator has closed, but the callback of ${stuck.slice(0, 10).join(', ')} is still running, ` +
@@ -83,6 +92,11 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
       `The coordinator has closed, but a request to ${unanswered.slice(0, 10).join(', ')} is still pending. ` +
         'Pass it a signal that ends it, or raise closeTimeoutMs.',
     )
+}
+
+/** The callback still has until step 7. */
+function ignoreStuck(error: unknown): void {
+  if (!isStuckError(error)) throw error
 }
 
 function ignoreFailure(promise: Promise<unknown>): Promise<unknown> {

@@ -28,6 +28,7 @@ import {
 import { onAbort } from '../core/retry/abort.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
 import { pickSessionOptions, SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
+import { Retention, STOP_TIMEOUT_MS } from '../core/session/retained-keys.js'
 import type { Session } from '../core/session/session.js'
 import { SessionSource } from '../core/session/source.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
@@ -76,7 +77,6 @@ export interface LeaderSelectorEvents extends RecoveryEvents {
 }
 
 const RUN_NAMES: Known<'signal'> = { signal: true }
-const STOP_TIMEOUT_MS = 5_000
 const BACK_OFF_MS_MIN = 100
 const BACK_OFF_MS_MAX = 10_000
 
@@ -96,8 +96,9 @@ const EVENTS: Known<keyof LeaderSelectorEvents> = {
  *    which deletes the key.
  * 4. Wait, with jitter and exponential backoff, and campaign again behind the other candidates.
  *
- * A process never runs the callback more than once at the same time. If the callback ignores its
- * signal, it can still be running while the next leader is active: use the fencing token.
+ * A process never runs the callback more than once at the same time. If the lease survives a loss,
+ * the next leader waits until the callback has ended. Otherwise a callback that ignores its signal
+ * can still be running while the next leader is active: use the fencing token.
  *
  * @example
  * const selector = new LeaderSelector(client, 'scheduler', { ttlSeconds: 5 })
@@ -367,12 +368,22 @@ export class LeaderSelector implements AsyncDisposable {
     this.#term = term
     this.#isInTerm = true
     const { activity } = leadership
+    const retention = new Retention(session, leadership.key, { kind: 'leader', name: this.name })
+    onAbort(term.signal, () => retention.markStopped())
+    const resign = () => {
+      retention.end()
+      return this.#resign(session, leadership, stopping)
+    }
+    let abandoned: Promise<void> | undefined
     try {
       this.#events.emit('elected', term)
       await runTerm(term, activity ? () => activity.run(() => work(term)) : work, {
         client: this.#client,
         stopTimeoutMs: this.#stopTimeoutMs,
         stopping,
+        onAbandoned: (completion) => {
+          abandoned = completion
+        },
         onStuck: (error) => {
           this.#stuckProblem = `The leader selector '${this.name}' cannot campaign. ${error.message}`
           this.#reportFailure(error)
@@ -387,7 +398,13 @@ export class LeaderSelector implements AsyncDisposable {
       term.end()
       this.#isInTerm = false
       this.#stuckProblem = undefined
-      await this.#resign(session, leadership, stopping)
+      // A closing coordinator gives the callback until its own limit, and then revokes the lease.
+      if (abandoned && session.retained.closesAtMs !== undefined)
+        void abandoned.then(resign, resign)
+      else {
+        if (abandoned && leadership.leads) retention.reportOverdue('closing')
+        await resign()
+      }
     }
   }
 

@@ -80,6 +80,8 @@ export interface TermOptions {
   readonly stopping: AbortSignal
   /** Called if the callback is still running `stopTimeoutMs` after the leadership was lost. */
   readonly onStuck: (error: WorkStuckError) => void
+  /** Called with the end of a callback for which the stopping selector waits no longer. */
+  readonly onAbandoned: (completion: Promise<void>) => void
 }
 
 /** A leader callback ignores its abort signal. */
@@ -123,8 +125,9 @@ export async function runTerm(
       if (!running.hasEnded)
         await waitAtMost(options.client, running.completion, options.stopTimeoutMs)
     }
-    if (!running.hasEnded) throw new WorkStuckError(options.stopTimeoutMs)
-    await running.completion
+    if (running.hasEnded) return await running.completion
+    options.onAbandoned(running.completion)
+    throw new WorkStuckError(options.stopTimeoutMs)
   } catch (error) {
     if (!isCausedByAbort(error, term.signal)) throw error
   } finally {

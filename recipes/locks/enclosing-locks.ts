@@ -8,24 +8,37 @@ export interface EnclosingLock {
   readonly held: boolean
   readonly key?: string
   readonly fencingToken?: number
+  /** Keeps the key after a loss, until {@link stopRetaining}; see retained-keys.ts. */
+  retain(): void
+  /** @param name only if the lock has this name. */
+  stopRetaining(name?: string): void
 }
 
 const enclosing = new AsyncLocalStorage<readonly EnclosingLock[]>()
-let runningCount = 0
+const running = new Set<EnclosingLock>()
 
 /** Returns the locks that the callbacks around the caller still hold. */
 export function findEnclosingLocks(): EnclosingLock[] {
   return enclosing.getStore()?.filter(({ held }) => held) ?? []
 }
 
-/** Runs the callback of a lock. */
+/** A callback that acquires its own lost lock again would wait for the key that it retains. */
+export function releaseLostEnclosing(name: string): void {
+  for (const lock of enclosing.getStore() ?? []) if (!lock.held) lock.stopRetaining(name)
+}
+
+/** Runs the callback of a lock, and retains the key for it. */
 export async function runHolding<T>(lock: EnclosingLock, work: () => T | Promise<T>): Promise<T> {
-  runningCount++
+  running.add(lock)
+  lock.retain()
   try {
-    return await enclosing.run([...findEnclosingLocks(), lock], work)
+    const outer = enclosing.getStore()?.filter((one) => running.has(one)) ?? []
+    return await enclosing.run([...outer, lock], work)
   } finally {
+    running.delete(lock)
+    lock.stopRetaining()
     // Up to Node 22, a storage slows down every promise of the process until it is disabled.
-    if (--runningCount === 0) enclosing.disable()
+    if (running.size === 0) enclosing.disable()
   }
 }
 

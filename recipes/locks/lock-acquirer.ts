@@ -1,7 +1,6 @@
 /** Acquires the keys that represent locks, permits and leaderships. */
 
 import type { Compare } from '../../client/index.js'
-import { recipeTelemetry } from '../../client/internal.js'
 import type { LocalLock } from '../core/session/local-lock.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionRunner } from '../core/session/session-runner.js'
@@ -10,7 +9,7 @@ import {
   type WaitOptions,
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
-import { rethrowNamingOwnHold } from './enclosing-locks.js'
+import { releaseLostEnclosing, rethrowNamingOwnHold } from './enclosing-locks.js'
 import type { GrantPolicy } from './grant-policy.js'
 import { type AcquireRequest, KeyOwnership, LockAttempt } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'
@@ -117,7 +116,8 @@ export class LockAcquirer {
     options: WaitOptions,
     run: (localLock: LocalLock, waiting: WaitContext, session: Session) => Promise<Held>,
   ): Promise<Held> {
-    if (recipeTelemetry.observer === undefined) return this.#runWithLocalLock(options, run)
+    const { kind, name } = this.#subject
+    if (kind === 'mutex' || kind === 'write') releaseLostEnclosing(name)
     const acquire = () => this.#runWithLocalLock(options, run)
     return observeAcquisition(this.#sessionRunner.client, this.#subject, acquire)
   }

@@ -4,6 +4,7 @@ import type { Compare } from '../../client/index.js'
 import type { Activity } from '../../client/internal.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
+import { Retention, type Work } from '../core/session/retained-keys.js'
 import { type EnclosingLock, runHolding } from './enclosing-locks.js'
 import { KeyOwnership } from './lock-protocol.js'
 
@@ -17,6 +18,7 @@ export class LockHandle implements AsyncDisposable {
   readonly owner: string
   readonly #ownership: KeyOwnership
   #isReleased = false
+  #retention: Retention | undefined
 
   /** @internal */
   constructor(held: KeyOwnership, owner: string) {
@@ -65,12 +67,29 @@ export class LockHandle implements AsyncDisposable {
    * @throws {NotHeldError} if this handle was already released.
    */
   async release(): Promise<void> {
+    this.stopRetaining()
     await this.giveUp().release()
   }
 
   /** Releases the lock unless it has already been released or lost. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.held) await this.release().catch(rethrowUnlessLost)
+  }
+
+  /** @internal Sets the name under which a loss is reported. */
+  reportAs(work: Work): void {
+    this.#ownership.work = work
+  }
+
+  /** @internal */
+  retain(): void {
+    const { session, key, work } = this.#ownership
+    this.#retention = new Retention(session, key, work)
+  }
+
+  /** @internal */
+  stopRetaining(name = this.#ownership.work.name): void {
+    if (name === this.#ownership.work.name) this.#retention?.end()
   }
 
   /** Marks this handle as released and returns the ownership. @throws {NotHeldError} */

@@ -11,7 +11,8 @@
  *    of the whole queue then shows that the blocker was deleted first (lock-queue.ts). Later keys
  *    are newer, so nothing can block the key again. No transaction creates two keys of one queue.
  * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
- *    session is lost before its lease can expire (lease-deadline.ts).
+ *    session is lost before its lease can expire (lease-deadline.ts). A lost key may stay until
+ *    its callback ends (lease-drain.ts). That delays the next holder, and never restores this one.
  * 3. A late or repeated request never affects a later holder: a join requires that the key is
  *    missing, a deletion names the create revision (own-key.ts), and no attempt adopts a key for
  *    which a deletion has been sent.
@@ -41,6 +42,7 @@ import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import type { LocalLock } from '../core/session/local-lock.js'
 import { deleteKey, mayBeDeleted, readKey } from '../core/session/own-key.js'
+import type { Work } from '../core/session/retained-keys.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { waitForChange } from '../core/waiting/wait-for-change.js'
@@ -293,6 +295,8 @@ export class KeyOwnership {
   readonly fencingToken: number
   /** Reports the hold to telemetry. It ends with the ownership. */
   activity: Activity | undefined
+  /** Names the key in the report of a loss. */
+  work: Work
   readonly #label: string
   readonly #localLock: LocalLock
   /** Undefined until {@link signal} is read, since an abort signal is expensive. */
@@ -314,6 +318,7 @@ export class KeyOwnership {
     this.#localLock = localLock
     this.session = localLock.session
     this.key = localLock.key
+    this.work = { kind: 'lock', name: this.key }
     this.#label = label
     this.fencingToken = fencingToken
     localLock.contention.setConfirmed(true)
@@ -409,6 +414,7 @@ export class KeyOwnership {
 
   #abort(error: LostError): void {
     this.#lossError = error
+    this.session.reportLoss?.(this.work, error.reason)
     this.#controller?.abort(error)
   }
 

@@ -18,7 +18,6 @@ import type { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { useHandle } from './lock-handle.js'
-import type { KeyOwnership } from './lock-protocol.js'
 import { LockQueue } from './lock-queue.js'
 import { observeHold } from './lock-telemetry.js'
 import { MultiLockAttempt } from './multilock-attempt.js'
@@ -35,9 +34,6 @@ const OPTION_NAMES: Known<keyof MultiLockOptions> = { owner: true, ...RELEASE_NA
 
 /** Upper bound on the number of names: etcd's limit on operations in one transaction. */
 const NAMES_MAX = 128
-
-/** A held mutex, acquired either together with the others or individually. */
-type Part = KeyOwnership | Lock
 
 /**
  * Acquires several mutexes, or none of them.
@@ -104,7 +100,7 @@ export class MultiLock {
       const { signal } = waiting
       const allAtOnce = await this.#tryLockAll(session, waiting)
       if (allAtOnce !== undefined) return allAtOnce
-      const parts: Part[] = []
+      const parts: Lock[] = []
       try {
         for (const name of this.names) {
           const mutex = new Mutex(session, name, { owner: this.owner })
@@ -169,7 +165,8 @@ export class MultiLock {
     }
     const parts = await new MultiLockAttempt(session, mutexes, waiting, this.owner).run()
     for (const [i, name] of this.names.entries()) observeHold(parts?.[i], { kind: 'mutex', name })
-    return parts && new MultiLockHeld(this.names, parts, this.#label)
+    const locks = parts?.map((part) => new Lock(part, this.owner))
+    return locks && new MultiLockHeld(this.names, locks, this.#label)
   }
 }
 
@@ -180,13 +177,13 @@ export class MultiLockHeld implements AsyncDisposable {
    * highest token to all resources: the next holder of one of the mutexes may have a lower one.
    */
   readonly fencingTokens: ReadonlyMap<string, number>
-  readonly #parts: readonly Part[]
+  readonly #parts: readonly Lock[]
   readonly #label: string
   readonly #controller = new AbortController()
   #isReleased = false
 
   /** @internal */
-  constructor(names: readonly string[], parts: readonly Part[], label: string) {
+  constructor(names: readonly string[], parts: readonly Lock[], label: string) {
     checkInternalCall(Array.isArray(parts), 'MultiLockHeld', 'multiLock.acquire()')
     this.#parts = parts
     this.#label = label
@@ -205,12 +202,22 @@ export class MultiLockHeld implements AsyncDisposable {
 
   /** Whether all mutexes are held. False as soon as the lease deadline has passed. */
   get held(): boolean {
-    return !this.#isReleased && this.#parts.every(isHeld)
+    return !this.#isReleased && this.#parts.every(({ held }) => held)
   }
 
   /** @internal */
   get activity(): Activity | undefined {
     return this.#parts[0]!.activity
+  }
+
+  /** @internal */
+  retain(): void {
+    for (const part of this.#parts) part.retain()
+  }
+
+  /** @internal */
+  stopRetaining(name?: string): void {
+    for (const part of this.#parts) part.stopRetaining(name)
   }
 
   /** Whether {@link release} has been called. */
@@ -258,6 +265,3 @@ function checkNames(names: readonly string[]): void {
 }
 
 /** Whether a mutex is held. False as soon as the lease deadline has passed. */
-function isHeld(part: Part): boolean {
-  return part instanceof Lock ? part.held : part.state === 'held'
-}

@@ -9,6 +9,7 @@ import type { Keyspace } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { waitAtMost } from '../waiting/time-limit.js'
+import type { LeaseRenewal } from './lease-renewal.js'
 
 /** Upper bound on abandoned leases per client. */
 const LEASES_MAX = 64
@@ -22,16 +23,23 @@ interface AbandonedLease {
   readonly endsAtMs: number
   /** Promises that settle once keys that must outlive the lease have moved to another one. */
   readonly moves: Promise<void>[]
+  /** While this goes on, the lease drains and is not revoked; see lease-drain.ts. */
+  readonly renewal: LeaseRenewal | undefined
 }
 
 const abandonedLeases = new WeakMap<Keyspace, Map<bigint, AbandonedLease>>()
 
-/** Records a lease that is no longer renewed but may still exist. */
-export function abandonLease(client: Keyspace, id: bigint, endsAtMs: number): void {
+/** Records the lease of a lost session, which may still exist. */
+export function abandonLease(
+  client: Keyspace,
+  id: bigint,
+  endsAtMs: number,
+  renewal?: LeaseRenewal,
+): void {
   const leases = abandonedLeases.get(client) ?? new Map<bigint, AbandonedLease>()
   abandonedLeases.set(client, leases)
-  if (leases.size >= LEASES_MAX) leases.delete(leases.keys().next().value!)
-  leases.set(id, { endsAtMs, moves: [] })
+  if (leases.size >= LEASES_MAX) reclaimLease(client, leases.keys().next().value!)
+  leases.set(id, { endsAtMs, moves: [], renewal })
 }
 
 /**
@@ -49,9 +57,17 @@ export function delayRevocation(client: Keyspace, id: bigint): () => void {
   return finish
 }
 
+/** Waits for the moves that {@link delayRevocation} has announced. */
+export async function waitForMoves(client: Keyspace, id: bigint): Promise<void> {
+  const moves = abandonedLeases.get(client)?.get(id)?.moves ?? []
+  if (moves.length > 0) await waitAtMost(client, Promise.all(moves), MOVE_TIMEOUT_MS)
+}
+
 /** Forgets an abandoned lease after it was revoked or a session has resumed it. */
 export function reclaimLease(client: Keyspace, id: bigint): void {
-  abandonedLeases.get(client)?.delete(id)
+  const leases = abandonedLeases.get(client)
+  leases?.get(id)?.renewal?.stop()
+  leases?.delete(id)
 }
 
 /**
@@ -65,12 +81,13 @@ export function revokeAbandonedLeases(client: Keyspace): void {
 async function revoke(
   client: Keyspace,
   id: bigint,
-  { endsAtMs, moves }: AbandonedLease,
+  { endsAtMs, renewal }: AbandonedLease,
 ): Promise<void> {
+  if (renewal?.stopped.aborted === false) return
   const { clock } = client
   const isAbandoned = () => abandonedLeases.get(client)?.has(id) === true
   if (clock.now() < endsAtMs) await sleep(client.clock, endsAtMs - clock.now())
-  if (moves.length > 0) await waitAtMost(client, Promise.all(moves), MOVE_TIMEOUT_MS)
+  await waitForMoves(client, id)
   const untilMs = clock.now() + REVOKE_TIMEOUT_MS
   const shouldStop = () => client.closed || !isAbandoned() || clock.now() >= untilMs
   if (shouldStop()) return

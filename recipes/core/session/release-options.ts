@@ -62,6 +62,11 @@ export function defaultToExit(options: ReleaseOptions): ReleaseOptions {
   return { ...(!picked.releaseOn && { releaseOn: 'exit', [IS_DEFAULT]: true }), ...picked }
 }
 
+/** Whether the members are asked to revoke the lease when the process ends. */
+export function isBound({ releaseOn = 'expiry' }: ReleaseOptions): boolean {
+  return releaseOn !== 'expiry'
+}
+
 const DELAY_MS_MAX = 60_000
 
 /**

@@ -1,11 +1,11 @@
 /** What the owner of a key needs from its `Session`, which documents these members. */
 
-import type { ConclaveError, Keyspace } from '../../../client/index.js'
+import type { ConclaveError } from '../../../client/index.js'
 import type { LossReason, LostError } from '../errors.js'
+import type { RetainingSession, Work } from './retained-keys.js'
 
 /** A session, seen from one of its keys. */
-export interface SessionLease {
-  readonly client: Keyspace
+export interface SessionLease extends RetainingSession {
   readonly id: bigint
   readonly isResumed: boolean
   readonly alive: boolean
@@ -13,5 +13,7 @@ export interface SessionLease {
   readonly shouldMergeWrites: boolean
   check(): void
   lose(reason: LossReason, cause?: ConclaveError): void
+  /** A session of version 0.3 has none. */
+  reportLoss?(work: Work, reason: LossReason): void
   onLost(listener: (error: LostError) => void): () => void
 }

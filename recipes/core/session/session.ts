@@ -1,7 +1,7 @@
 /** A lease that is kept alive, with a signal that aborts when it is lost. */
 
 import { setMaxListeners } from 'node:events'
-import { ConclaveError, type KeepAlive, type Keyspace } from '../../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import {
   checkOptionNames,
   describeValue,
@@ -14,11 +14,13 @@ import {
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { type LossReason, LostError } from '../errors.js'
+import { reportLoss } from '../losses/loss-reports.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
 import { CLOSE_TIMEOUT_MS } from './closing.js'
 import { type ActiveLease, assertTransferable, grantLease, renewLease } from './lease.js'
-import { LeaseDeadline } from './lease-deadline.js'
+import { LeaseDrain } from './lease-drain.js'
+import { LeaseRenewal } from './lease-renewal.js'
 import { LocalLock } from './local-lock.js'
 import {
   checkSessionOptions,
@@ -27,7 +29,8 @@ import {
   SESSION_NAMES,
   type SessionOptions,
 } from './options.js'
-import { IS_DEFAULT, pickReleaseOptions, type ReleaseOn } from './release-options.js'
+import { IS_DEFAULT, isBound, pickReleaseOptions, type ReleaseOn } from './release-options.js'
+import { RetainedKeys, type Work } from './retained-keys.js'
 
 /** Maximum time that a new session waits until a member has bound its lease, in milliseconds. */
 const BIND_TIMEOUT_MS = 1_000
@@ -56,7 +59,8 @@ const renewedLeases = shareWithCopies('renewed-leases', new WeakMap<Keyspace, Se
  * session can still be lost right after such a check, so writes to other systems need a fencing
  * token.
  *
- * A lost session stays lost. Use a `SessionSource` to get the next one.
+ * A lost session stays lost. Use a `SessionSource` to get the next one. If its lease has survived,
+ * each key whose callback still runs stays until that callback ends, or until {@link close}.
  *
  * @example
  * const session = await Session.create(client, { ttlSeconds: 10 })
@@ -74,18 +78,17 @@ export class Session implements AsyncDisposable {
   readonly isResumed: boolean
   /** Resolves with the reason when the session is lost. Never rejects. */
   readonly done: Promise<LostError>
+  /** @internal */
+  readonly retained = new RetainedKeys()
   #resolveDone: (error: LostError) => void = () => {}
   readonly #controller = new AbortController()
-  readonly #deadline: LeaseDeadline
+  readonly #renewal: LeaseRenewal
   readonly #keySuffix: string
-  readonly #keepAlive: KeepAlive
   readonly #lossListeners = new LinkedList<(error: LostError) => void>()
-  readonly #binding: LeaseBinding | undefined
   readonly #localLocks = new Map<string, LocalLock>()
   #lost: LostError | undefined
+  #lossCause: ReturnType<LeaseRenewal['findCause']>
   #closing: Promise<void> | undefined
-  /** After a reset of the store, other clients may hold this session's keys. */
-  readonly #onReset = () => this.lose('store-reset')
 
   private constructor(client: Keyspace, lease: ActiveLease, options: SessionOptions) {
     if (typeof lease?.id !== 'bigint')
@@ -98,30 +101,13 @@ export class Session implements AsyncDisposable {
     this.ttlSeconds = lease.ttlSeconds
     this.isResumed = lease.isResumed
     this.owner = options.owner ?? generateOwner(client)
-    const marginMs = options.marginMs ?? lease.ttlSeconds * 100
-    this.#deadline = new LeaseDeadline(client.clock, marginMs, () =>
-      this.lose('expired', this.#createExpiredError()),
-    )
     this.done = new Promise((resolve) => {
       this.#resolveDone = resolve
     })
     // Every lock of the session adds a listener.
     setMaxListeners(0, this.#controller.signal)
     getRenewedLeases(client).add(this.id)
-    this.#keepAlive = client.lease.keepAlive(lease, {
-      onRenewed: (sentAtMs, ttlSeconds) => this.#deadline.extend(sentAtMs, ttlSeconds),
-      onLost: (error) => this.lose(toLossReason(error), error),
-    })
-    // The client may come from an older copy of the package.
-    if (isBound(options))
-      this.#binding = client.lease.bind?.(this.id, {
-        allowsProxies: options.releaseOn === 'disconnect',
-        isExplicit: !(IS_DEFAULT in options),
-        delayMs: options.releaseDelayMs,
-        onLost: () => this.lose('disconnected'),
-      })
-    client.on?.('store-reset', this.#onReset)
-    this.#deadline.extend(lease.grantedAtMs, lease.ttlSeconds)
+    this.#renewal = new LeaseRenewal(client, lease, options, (...loss) => this.lose(...loss))
   }
 
   /**
@@ -140,7 +126,9 @@ export class Session implements AsyncDisposable {
     const lease = await grantLease(client, ttlSeconds, options, isTransferable)
     revokeAbandonedLeases(client)
     const session = new Session(client, lease, options)
-    if (session.#binding !== undefined) await waitForBinding(client, session.#binding, options)
+    const { binding, keepAlive } = session.#renewal
+    if (binding !== undefined) await waitForBinding(client, binding, options)
+    if (keepAlive.started !== undefined) await keepAlive.started
     return session
   }
 
@@ -178,7 +166,9 @@ export class Session implements AsyncDisposable {
     assertFree()
     checkSessionOptions(options, lease.ttlSeconds)
     reclaimLease(client, leaseId)
-    return new Session(client, lease, options)
+    const session = new Session(client, lease, { ...options, ttlSeconds: lease.ttlSeconds })
+    await session.#renewal.keepAlive.started
+    return session
   }
 
   /** Returns the fields for `JSON.stringify`. */
@@ -198,18 +188,18 @@ export class Session implements AsyncDisposable {
    * On a direct connection, `disconnect` is the same as `exit`, and is reported as that.
    */
   get releaseOn(): ReleaseOn {
-    return this.#binding?.releaseOn ?? 'expiry'
+    return this.#renewal.binding?.releaseOn ?? 'expiry'
   }
 
   /** Whether the session is alive. False as soon as the clock has reached {@link aliveUntilMs}. */
   get alive(): boolean {
-    this.#deadline.check()
+    this.#renewal.deadline.check()
     return this.#lost === undefined
   }
 
   /** Time at which `signal` aborts unless the lease is renewed, on the client's monotonic clock. */
   get aliveUntilMs(): number {
-    return this.#deadline.atMs
+    return this.#renewal.deadline.atMs
   }
 
   /** Throws if the session is lost. @throws {LostError} */
@@ -225,6 +215,7 @@ export class Session implements AsyncDisposable {
    */
   orphan(): void {
     assertTransferable(this.id)
+    this.#renewal.stop()
     this.lose('orphaned')
   }
 
@@ -288,26 +279,41 @@ export class Session implements AsyncDisposable {
     return name + this.#keySuffix
   }
 
-  /** Creates the error for a deadline that passed without a response from the server. */
-  #createExpiredError(): ConclaveError {
-    const text = `No request to renew the lease got a response for ${this.ttlSeconds} s.`
-    return new ConclaveError('lease-expired', text)
+  /** @internal See {@link SessionOptions.marginMs}. */
+  get marginMs(): number {
+    return this.#renewal.deadline.marginMs
   }
 
-  /** @internal Marks the session as lost. */
+  /** @internal Whether work may start. Differs from {@link alive} only with `outageMsMax`. */
+  get isConfirmed(): boolean {
+    return this.#renewal.deadline.isConfirmed
+  }
+
+  /** @internal Resolves when the session {@link isConfirmed} or is lost. */
+  async waitUntilCertain(): Promise<void> {
+    while (this.alive && !this.isConfirmed) await this.#renewal.waitForRenewal()
+  }
+
+  /** @internal Aborts when this process stops renewing the lease, with the loss or after the drain. */
+  get renewalEnded(): AbortSignal {
+    return this.#renewal.stopped
+  }
+
+  /** @internal Reports lost work with its cause, unless the program has ended the session. */
+  reportLoss(work: Work, reason: LossReason): void {
+    const cause = this.#lost ? this.#lossCause : this.#renewal.findCause(reason)
+    if (cause !== undefined) reportLoss(this.client, { ...work, ...cause, owner: this.owner })
+  }
+
+  /** @internal Marks the session as lost. Its lease drains if callbacks still run. */
   lose(reason: LossReason, cause?: ConclaveError): void {
     if (this.#lost !== undefined) return
     this.#lost = new LostError(`The session ${this.id.toString(16)}`, reason, cause)
-    this.#deadline.stop()
-    this.#keepAlive.close()
-    this.#binding?.close()
-    this.client.off?.('store-reset', this.#onReset)
+    this.#lossCause = this.#renewal.findCause(reason)
+    this.#renewal.deadline.stop()
+    this.#renewal.wakeWaiters()
     getRenewedLeases(this.client).delete(this.id)
-    if (reason === 'expired') abandonLease(this.client, this.id, this.#deadline.leaseEndsAtMs)
-    // A restored backup may contain the lease and its keys. After a disconnection, the members may
-    // have seen no hang-up.
-    if (reason === 'store-reset' || reason === 'disconnected')
-      abandonLease(this.client, this.id, this.client.clock.now() + this.#deadline.marginMs)
+    this.#giveUpLease(reason)
     const lost = this.#lost
     // Any request may be the first to notice the loss, and the listeners belong to others.
     runInCleanContext(() => {
@@ -317,7 +323,33 @@ export class Session implements AsyncDisposable {
     this.#resolveDone(lost)
   }
 
+  #giveUpLease(reason: LossReason): void {
+    const [{ client, id, retained }, renewal] = [this, this.#renewal]
+    const { atMs, marginMs } = renewal.deadline
+    const endsAtMs = Math.min(atMs, client.clock.now()) + marginMs
+    if (retained.isEmpty) renewal.stop()
+    // A restored backup may contain the lease and its keys. After a disconnection, the members may
+    // have seen no hang-up.
+    if (reason === 'expired' || reason === 'store-reset' || reason === 'disconnected')
+      abandonLease(client, id, endsAtMs, renewal)
+    if (renewal.stopped.aborted) return
+    for (const retention of retained.list()) retention.markStopped()
+    const fromMs = reason === 'closed' ? client.clock.now() : endsAtMs
+    const drain = new LeaseDrain(client, id, retained, fromMs)
+    retained.onFreed = (key) => (retained.isEmpty ? renewal.stop() : drain.free(key))
+    void runInCleanContext(async () => {
+      await drain.run(renewal.stopped)
+      // While the outage lasts, this is left to the next session.
+      const hasRenewed = renewal.keepAlive.aliveUntilMs! > client.clock.now() + marginMs
+      if (this.#closing === undefined && (hasRenewed || getRenewedLeases(client).size > 0))
+        revokeAbandonedLeases(client)
+    })
+  }
+
   async #close(): Promise<void> {
+    if (this.retained.closesAtMs !== undefined && !this.renewalEnded.aborted)
+      for (const retention of this.retained.list()) retention.reportOverdue('closing')
+    this.#renewal.stop()
     this.lose('closed')
     if (this.#lost?.reason === 'orphaned' || this.client.closed) return
     const { clock } = this.client
@@ -336,10 +368,6 @@ export class Session implements AsyncDisposable {
       if (code !== 'lease-not-found' && code !== 'closed') throw error
     }
   }
-}
-
-function isBound({ releaseOn = 'expiry' }: SessionOptions): boolean {
-  return releaseOn !== 'expiry'
 }
 
 /** Waits for the first attempt, so that it covers the keys that the caller puts next. */
@@ -364,9 +392,4 @@ function getRenewedLeases(client: Keyspace): Set<bigint> {
   const leases = new Set<bigint>()
   renewedLeases.set(client, leases)
   return leases
-}
-
-function toLossReason({ code }: ConclaveError): LossReason {
-  if (code === 'lease-expired' || code === 'lease-not-found') return 'expired'
-  return code === 'closed' ? 'client-closed' : 'refused'
 }

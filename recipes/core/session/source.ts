@@ -9,6 +9,7 @@ import {
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { FailureReporter } from '../failure-reporter.js'
+import { onAbort } from '../retry/abort.js'
 import { BackOff } from '../retry/back-off.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { waitAtMost } from '../waiting/time-limit.js'
@@ -37,6 +38,9 @@ export class SessionSource implements AsyncDisposable {
   readonly #options: SessionOptions
   readonly #controller = new AbortController()
   #session: Session | undefined
+  /** The sessions whose leases are renewed: the current one, and lost ones that drain. */
+  readonly #renewed = new Set<Session>()
+  #closesAtMs: number | undefined
   #pendingSession: Promise<Session> | undefined
   #owner: string | undefined
   /** Delays a new session if the previous ones were lost soon after they were created. */
@@ -91,7 +95,19 @@ export class SessionSource implements AsyncDisposable {
   async close(): Promise<void> {
     this.#controller.abort()
     await this.#pendingSession?.catch(() => {})
-    await this.#session?.close()
+    await Promise.all([this.#session, ...this.#renewed].map((session) => session?.close()))
+  }
+
+  /** @internal Announces until when closing waits for callbacks, on the client's monotonic clock. */
+  retainUntil(closesAtMs: number): void {
+    this.#closesAtMs = closesAtMs
+    for (const { retained } of this.#renewed) retained.closesAtMs = closesAtMs
+  }
+
+  /** @internal Aborts all signals as {@link close} does, but lets the lease drain until then. */
+  abort(): void {
+    this.#controller.abort()
+    this.#session?.lose('closed')
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -113,6 +129,9 @@ export class SessionSource implements AsyncDisposable {
     )
     if (session === undefined) throw createClosedError()
     this.#session = session
+    session.retained.closesAtMs = this.#closesAtMs
+    this.#renewed.add(session)
+    onAbort(session.renewalEnded, () => this.#renewed.delete(session))
     return session
   }
 

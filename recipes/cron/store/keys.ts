@@ -52,6 +52,8 @@ const TIME_DIGITS = 15
 /** Names and parses the keys of one group. */
 export class CronKeys {
   readonly group: string
+  /** The prefix and the group. */
+  readonly path: string
   /** All keys except for the history. */
   readonly live: Range
   /** The markers of all active runs. */
@@ -69,7 +71,8 @@ export class CronKeys {
     checkName(prefix, 'prefix')
     checkSegment(group, 'group')
     this.group = group
-    this.#root = `${prefix}/${group}/`
+    this.path = `${prefix}/${group}`
+    this.#root = `${this.path}/`
     this.fence = `${this.#root}fence`
     this.openPrefix = `${this.#root}open/`
     this.markers = { prefix: `${this.#root}runs/` }

@@ -78,7 +78,10 @@ async function commitEnd(
       if (deletion.succeeded) return 'removed'
       // The marker is gone. If an earlier request had an unknown outcome, that request deleted it;
       // otherwise the run was lost.
-      return inDoubt ? 'written' : 'lost'
+      if (session.isConfirmed || !session.alive) return inDoubt ? 'written' : 'lost'
+      // With `outageMsMax`, it may also have expired.
+      await session.waitUntilCertain()
+      continue
     } catch (error) {
       if (isOutcomeUnknown(error)) inDoubt = true
       else reports.reportRetry(error, computeBackoffMs(COMMIT_BACKOFF, retries))

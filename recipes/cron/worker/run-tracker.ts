@@ -117,6 +117,10 @@ export class RunTracker {
   }
 
   #start(run: Run): void {
+    if (run.session.alive && !run.session.isConfirmed) {
+      void run.session.waitUntilCertain().then(() => this.#deps.calls.add(() => this.#start(run)))
+      return
+    }
     const { index, handlers, reports } = this.#context
     const { job: name, lane, scheduledMs, attempt } = run.open
     const job = index.jobs.get(name)?.value
@@ -142,6 +146,7 @@ export class RunTracker {
       this.unfinishedCount--
       if (!run.session.alive) this.#forget(run)
       context.touch(run.open.job)
+      if (result?.record.outcome === 'lost') run.reportLoss('deleted')
       if (result !== undefined) context.reports.reportRunEnd(result.record, result.retryAtMs)
     })
   }

@@ -3,7 +3,8 @@
  *
  * A handler that ignores its signal is abandoned after {@link STOP_TIMEOUT_MS}. The run then ends,
  * even though the handler may still be active. Systems that check the fencing token reject its
- * requests once a later run has started. If the run is lost, another node records its end.
+ * requests once a later run has started. If the run is lost, another node records its end. Its
+ * marker then stays until the handler returns or exceeds the job's `timeoutMs`, if the lease survives.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -11,6 +12,7 @@ import { type Compare, ConclaveError, compare, type Timer } from '../../../clien
 import { type Activity, messageOf, runInCleanContext } from '../../../client/internal.js'
 import { type LossReason, LostError } from '../../core/errors.js'
 import { formatFailure, recordFailure } from '../../core/failure-record.js'
+import { Retention, STOP_TIMEOUT_MS, type Work } from '../../core/session/retained-keys.js'
 import type { Session } from '../../core/session/session.js'
 import type { JobRecord } from '../store/job.js'
 import { laneName } from '../store/keys.js'
@@ -19,9 +21,6 @@ import type { ClaimContext } from './claim-context.js'
 import type { JobHandler, RunContext } from './run-context.js'
 import { RunProgress } from './run-progress.js'
 import type { TaskQueue } from './task-queue.js'
-
-/** How long a handler has to return after its signal aborts, in milliseconds. */
-export const STOP_TIMEOUT_MS = 5_000
 
 /** Why a run is aborted. */
 type StopReason = Extract<RunOutcome, 'timeout' | 'cancelled' | 'aborted' | 'lost'>
@@ -56,9 +55,12 @@ export class Run {
   #activity: Activity | undefined
   #log: RunLog | undefined
   #progress: RunProgress | undefined
-  #timer: Timer | undefined
+  #retention: Retention | undefined
+  #limitTimer: Timer | undefined
+  #lossTimer: Timer | undefined
   #stop: { readonly reason: StopReason; readonly error: Error } | undefined
   #thrown: { readonly value: unknown } | undefined
+  #isLossReported = false
   #startedMs = 0
   #endedMs = 0
 
@@ -80,14 +82,17 @@ export class Run {
     this.job = job
     this.phase = 'running'
     this.#startedMs = this.session.client.clock.wall()
-    if (job.timeoutMs !== undefined) this.#setTimer(job.timeoutMs, () => this.#handleTimeout())
-    const fail = (value: unknown) => this.#finish({ value })
+    const marker = this.#deps.context.keys.marker(this.open, this.open.run)
+    this.#retention = new Retention(this.session, marker, this.#work)
+    if (job.timeoutMs !== undefined)
+      this.#limitTimer = this.#setTimer(job.timeoutMs, () => this.#handleTimeout())
+    const fail = (value: unknown) => this.#endHandler({ value })
     try {
       const context = this.#createRunContext(job)
       const result = runInCleanContext(() =>
         activity ? activity.run(() => handler(context)) : handler(context),
       )
-      Promise.resolve(result).then(() => this.#finish(), fail)
+      Promise.resolve(result).then(() => this.#endHandler(), fail)
     } catch (error) {
       fail(error)
     }
@@ -99,17 +104,31 @@ export class Run {
    */
   stop(reason: StopReason, error: Error): void {
     const isFirst = this.#stop === undefined
+    if (reason !== 'lost')
+      this.#retention?.limit(reason === 'aborted' ? 'closing' : 'timeout', () =>
+        this.#deps.calls.add(() => this.#endHandler()),
+      )
     if (this.phase === 'ending' || this.phase === 'ended' || !(isFirst || reason === 'lost')) return
     this.#stop = { reason, error }
-    if (!isFirst || this.phase === 'claimed') return
-    this.#setTimer(STOP_TIMEOUT_MS, () => this.#finish())
+    if (this.phase === 'claimed') return
+    if (reason === 'lost') this.#lossTimer = this.#setTimer(STOP_TIMEOUT_MS, () => this.#finish())
     this.#controller?.abort(error)
   }
 
   /** Marks the run as lost: its marker was deleted, or the session was lost. */
   lose(reason: LossReason, cause?: unknown): void {
     if (this.#stop?.reason === 'lost') return
+    if (this.phase === 'claimed' || this.phase === 'running') this.reportLoss(reason)
     this.stop('lost', new LostError(`Run ${this.#name}`, reason, cause))
+  }
+
+  /** Reports the loss of the run, once. A later run that terminates it is no loss. */
+  reportLoss(reason: LossReason): void {
+    if (this.#isLossReported) return
+    this.#isLossReported = true
+    const { index } = this.#deps.context
+    const isEndedByOthers = !index.findLane(this.open)?.openRuns.has(this.open.run)
+    if (!this.session.isConfirmed || !isEndedByOthers) this.session.reportLoss(this.#work, reason)
   }
 
   /** Describes the attempt, once the handler has returned or was abandoned. */
@@ -137,13 +156,20 @@ export class Run {
     }
   }
 
+  /** The handler has returned, or its time to stop has passed. */
+  #endHandler(thrown?: { readonly value: unknown }): void {
+    this.#limitTimer?.cancel()
+    this.#retention?.end()
+    this.#finish(thrown)
+  }
+
   /** Does little, because thousands of handlers may return in one turn of the event loop. */
   #finish(thrown?: { readonly value: unknown }): void {
     if (this.phase !== 'running') return
     this.phase = 'ending'
     this.#thrown = thrown
     this.#endedMs = this.session.client.clock.wall()
-    this.#timer?.cancel()
+    this.#lossTimer?.cancel()
     this.#progress?.close()
     if (this.#activity !== undefined) this.#endActivity(this.#activity)
     this.#deps.onReturn(this)
@@ -207,6 +233,10 @@ export class Run {
     return !this.session.alive || this.#stop?.reason === 'lost'
   }
 
+  get #work(): Work {
+    return { kind: 'tick', name: this.#deps.context.keys.path, id: this.open.job }
+  }
+
   get #name(): string {
     return `${laneName(this.open)}/${this.open.run}`
   }
@@ -217,15 +247,13 @@ export class Run {
   }
 
   #handleTimeout(): void {
-    if (this.phase !== 'running') return
     const text = `Run ${this.#name} exceeded its limit of ${this.job!.timeoutMs} ms.`
     this.stop('timeout', new ConclaveError('deadline-exceeded', text))
   }
 
-  /** Replaces the timer. The timers of many runs may fire together, so their work is queued. */
-  #setTimer(ms: number, task: () => void): void {
-    this.#timer?.cancel()
-    this.#timer = this.session.client.clock.after(ms, () => this.#deps.calls.add(task))
+  /** The timers of many runs may fire together, so their work is queued. */
+  #setTimer(ms: number, task: () => void): Timer {
+    return this.session.client.clock.after(ms, () => this.#deps.calls.add(task))
   }
 }
 

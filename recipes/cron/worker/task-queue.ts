@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../client/index.js'
 import { Fifo } from '../../../client/internal.js'
+import { takeBreak } from '../../core/loop-break.js'
 import { Slices } from '../store/slices.js'
 
 /** A task. If it returns a promise, it is pending until the promise settles. Must not fail. */
@@ -31,13 +32,14 @@ export class TaskQueue {
     return this.#tasks.length > 0 && this.#pending < this.#getPendingMax()
   }
 
-  #schedule(): void {
+  #schedule(busyMs = 0): void {
     if (this.#isScheduled || !this.#canStart) return
     this.#isScheduled = true
-    this.#clock.soon(() => this.#runSlice())
+    takeBreak(this.#clock, busyMs, () => this.#runSlice())
   }
 
   #runSlice(): void {
+    const startMs = this.#clock.now()
     const slices = new Slices(this.#clock)
     while (this.#canStart) {
       const result = this.#tasks.shift()!()
@@ -48,7 +50,7 @@ export class TaskQueue {
       if (slices.count()) break
     }
     this.#isScheduled = false
-    this.#schedule()
+    this.#schedule(this.#clock.now() - startMs)
   }
 
   readonly #onSettled = () => {

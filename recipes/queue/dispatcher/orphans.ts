@@ -6,14 +6,30 @@
  * still run its handler, but cannot settle the item without its key.
  */
 
-import { op } from '../../../client/index.js'
+import { type Keyspace, type Op, op } from '../../../client/index.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import { toBatches, toRangeAfter } from '../store/key-batches.js'
+import type { QueueKeys } from '../store/keys.js'
 import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
 import { getCount, getKeyValues } from '../store/responses.js'
 import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
 import { type DispatcherContext, MOVES_PER_TXN } from './context.js'
+
+/** Creates the operations that return an item whose worker has lost it. */
+export function createOrphanOps(
+  client: Keyspace,
+  keys: QueueKeys,
+  item: StoredItem,
+  getDelayMs: (record: ItemRecord) => number,
+): Op[] {
+  const { record } = item
+  const returned =
+    record.isReplaced || record.isCancelled
+      ? withRemainingDelay(client, record)
+      : { ...record, ...createDelay(client, getDelayMs(record)) }
+  return createReturnOps(keys, item, returned)
+}
 
 /** Returns all such items. @param getDelayMs the backoff for an item. */
 export async function returnOrphans(
@@ -22,14 +38,11 @@ export async function returnOrphans(
 ): Promise<undefined> {
   const { client, keys } = context
   const getWorkerKey = ({ record }: StoredItem) => keys.in('status/worker', `${record.worker}`)
-  const toMove = (item: StoredItem) => {
-    const { record } = item
-    const returned =
-      record.isReplaced || record.isCancelled
-        ? withRemainingDelay(client, record)
-        : { ...record, ...createDelay(client, getDelayMs(record)) }
-    return op.txn({ compare: [isUnchanged(item)], success: createReturnOps(keys, item, returned) })
-  }
+  const toMove = (item: StoredItem) =>
+    op.txn({
+      compare: [isUnchanged(item)],
+      success: createOrphanOps(client, keys, item, getDelayMs),
+    })
   for (let after: string | undefined; ; ) {
     const reads = [
       op.get(toRangeAfter(keys.all('v2/held'), after), { limit: 1_000 }),

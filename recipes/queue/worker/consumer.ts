@@ -32,6 +32,7 @@ import {
 } from '../../core/failure-reporter.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import { waitWithCloseTimeout } from '../../core/session/closing.js'
+import { STOP_TIMEOUT_MS } from '../../core/session/retained-keys.js'
 import type { DeadLetter } from '../manage/dead-letters.js'
 import { measureWaitMs } from '../manage/queue-telemetry.js'
 import type { ClaimingConsumer, Delivery } from './demand.js'
@@ -52,7 +53,8 @@ export interface ConsumeOptions {
   readonly prefetch?: number
   /**
    * Time limit for one attempt, in milliseconds. After that, the signal aborts and the attempt
-   * counts as failed. Default: no limit.
+   * counts as failed. The handler has 5 s to stop before its item, its group and its slot go on.
+   * Default: no limit.
    */
   readonly handlerTimeoutMs?: number
   /** Aborting closes the consumer, like `close()`. */
@@ -140,7 +142,7 @@ export class Consumer<T> implements AsyncDisposable {
   readonly #prefetched: Delivery<T>[] = []
   /** One for each item, from the end of its wait in {@link #prefetched} until it is settled. */
   readonly #running = new Set<Promise<void>>()
-  /** Handlers that have not returned. */
+  /** The attempts whose handlers have been called, until their items are settled. */
   readonly #attempts = new Set<HandlerAttempt<T>>()
   readonly #gate: HandlerGate
   readonly #hooks: ClaimingConsumer<T> = {
@@ -271,7 +273,8 @@ export class Consumer<T> implements AsyncDisposable {
 
   /**
    * Stops claiming, returns prefetched items and waits for running handlers. If handlers exceed
-   * `drainMs`, their signals abort and their items are returned without counting the attempt. If
+   * `drainMs`, their signals abort. Each item is returned without counting the attempt when its
+   * handler has stopped, but after at most 5 s; with `drainMs: 0`, at once. If
    * the cluster does not respond, it resolves 3 s after the last handler has ended. Later calls,
    * also after `signal` has aborted, return the same promise and ignore their options.
    *
@@ -299,6 +302,7 @@ export class Consumer<T> implements AsyncDisposable {
     await this.ended
     await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
     timer.cancel()
+    await Promise.all([...this.#attempts].map(({ stopped }) => stopped))
     const settling = Promise.all(this.#running).then(() => this.#claimer.finish())
     await waitWithCloseTimeout(this.#client, settling)
     this.#gate.slots -= this.#concurrency
@@ -310,7 +314,7 @@ export class Consumer<T> implements AsyncDisposable {
     const queue = this.#name
     const claims = [...this.#attempts].map(({ delivery }) => delivery.claim)
     const held = claims.filter(({ state }) => state === 'held')
-    for (const attempt of this.#attempts) attempt.interrupt()
+    for (const attempt of this.#attempts) attempt.interrupt(drainMs > 0 ? STOP_TIMEOUT_MS : 0)
     if (held.length > 0)
       log?.warn(
         `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within drainMs (${drainMs} ms). Their items will run again. Raise drainMs, and check that no handler awaits close(), which waits for that handler.`,
@@ -372,6 +376,8 @@ export class Consumer<T> implements AsyncDisposable {
       const mode = preparation === 'isolate' ? 'alone' : this.#getSharingMode()
       await this.#retryWhileHeld(claim, () => claim.recordStart(mode))
     }
+    const { session } = claim.membership
+    if (!session.isConfirmed) await session.waitUntilCertain()
     // Any of these may have happened while the item waited. It is delivered again.
     if (
       !item.held ||
@@ -382,6 +388,14 @@ export class Consumer<T> implements AsyncDisposable {
       return this.#claimer.release(claim)
     const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs, this.#needsSignal)
     this.#attempts.add(attempt)
+    const running = this.#runHandler(attempt)
+    claim.attemptEnded = running
+    await running
+  }
+
+  async #runHandler(attempt: HandlerAttempt<T>): Promise<void> {
+    const { delivery } = attempt
+    const { item, claim } = delivery
     const activity = recipeTelemetry.observer?.start(this.#client.clock, {
       type: 'queue.handler',
       name: this.#claimer.name,
@@ -391,11 +405,24 @@ export class Consumer<T> implements AsyncDisposable {
       trace: claim.record.terms?.trace,
     })
     const start = () => attempt.start(this.#handler)
-    void runInCleanContext(() => activity?.run(start) ?? start())
+    this.#gate.measure(() => runInCleanContext(() => activity?.run(start) ?? start()))
     const failure = await attempt.outcome
     if (failure !== undefined) activity?.fail(failure.error)
     activity?.end(failure === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')
-    this.#attempts.delete(attempt)
+    try {
+      await this.#endAttempt(attempt, failure)
+      if (attempt.stopped !== undefined && claim.state === 'lost') await attempt.stopped
+    } finally {
+      this.#attempts.delete(attempt)
+      attempt.end()
+    }
+  }
+
+  async #endAttempt(
+    attempt: HandlerAttempt<T>,
+    failure: { readonly error: unknown } | undefined,
+  ): Promise<void> {
+    const { item, claim } = attempt.delivery
     if (attempt.isValueRejected) return this.#claimer.rejectValue(claim, failure?.error)
     // A request of the handler to settle the item may still fail.
     if (claim.state === 'settled') await claim.waitForSettling()
@@ -403,6 +430,7 @@ export class Consumer<T> implements AsyncDisposable {
       if (failure && !claim.isInterrupted) this.#callbackFailures.reportSingleFailure(failure.error)
       return
     }
+    claim.settlesAfter = attempt.stopped
     const error = await this.#retryWhileHeld(claim, () => this.#settle(attempt, failure))
     if (error !== undefined) this.#events.emit('lost', { item, error })
   }

@@ -1,12 +1,13 @@
 /**
  * Runs a handler once, with a signal that aborts when the item is lost, the time limit is reached,
  * or the consumer stops. At the time limit, and when the consumer stops, the attempt ends even if
- * the handler ignores the signal.
+ * the handler ignores the signal. The item then stays claimed while the handler has time to stop.
  */
 
 import { setMaxListeners } from 'node:events'
 import { types } from 'node:util'
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
+import { Retention } from '../../core/session/retained-keys.js'
 import type { Delivery } from './demand.js'
 import type { ItemHandler } from './item.js'
 
@@ -30,6 +31,12 @@ export class HandlerAttempt<T> {
   isValueRejected = false
   /** What the handler has returned. */
   result: unknown
+  /** Set once the attempt has ended early. Resolves when the handler has returned or is overdue. */
+  stopped: Promise<void> | undefined
+  /** Keeps the worker's key, and so the item, after a loss of the session. */
+  readonly #retention: Retention
+  #onStopped: (() => void) | undefined
+  #hasEnded = false
   readonly #controller: AbortController | undefined
   #end: (outcome: { readonly error: unknown } | undefined) => void = () => {}
 
@@ -39,6 +46,8 @@ export class HandlerAttempt<T> {
    */
   constructor(client: Keyspace, delivery: Delivery<T>, timeoutMs: number, needsSignal: boolean) {
     this.delivery = delivery
+    const { membership, work } = delivery.claim
+    this.#retention = new Retention(membership.session, membership.key, work)
     if (needsSignal || types.isPromise(delivery.item.value)) {
       this.#controller = new AbortController()
       // The handler may pass the signal to any number of calls.
@@ -46,6 +55,7 @@ export class HandlerAttempt<T> {
     }
     const onTimeout = () =>
       this.#abort(
+        'timeout',
         new ConclaveError(
           'deadline-exceeded',
           `The handler did not return within ${timeoutMs} ms.`,
@@ -55,6 +65,7 @@ export class HandlerAttempt<T> {
     delivery.claim.onAbort = (error) => this.#controller?.abort(error)
     this.outcome = new Promise((resolve) => {
       this.#end = (outcome) => {
+        this.#hasEnded = true
         timer?.cancel()
         delivery.claim.onAbort = undefined
         resolve(outcome)
@@ -79,17 +90,33 @@ export class HandlerAttempt<T> {
     } catch (error) {
       this.#end({ error })
     }
+    this.#retention.markReturned()
+    this.#onStopped?.()
   }
 
-  /** Ends the attempt because the consumer closes. It does not count as failed. */
-  interrupt(): void {
+  /**
+   * Ends the attempt because the consumer closes. It does not count as failed.
+   *
+   * @param stopMs how long the handler has to stop, unless a coordinator closes.
+   */
+  interrupt(stopMs: number): void {
+    if (this.#hasEnded) return
     this.delivery.claim.isInterrupted = true
-    this.#abort(
-      new ConclaveError('cancelled', 'The consumer was closed before the handler returned.'),
-    )
+    const text = 'The consumer was closed before the handler returned.'
+    this.#abort('closing', new ConclaveError('cancelled', text), stopMs)
   }
 
-  #abort(error: ConclaveError): void {
+  /** Called once the item is settled or lost, and the handler has stopped or is overdue. */
+  end(): void {
+    this.#retention.end()
+    this.#onStopped?.()
+  }
+
+  #abort(cause: 'timeout' | 'closing', error: ConclaveError, stopMs?: number): void {
+    this.stopped = new Promise((resolve) => {
+      this.#onStopped = resolve
+      this.#retention.limit(cause, resolve, stopMs)
+    })
     this.#end({ error })
     this.#controller?.abort(error)
   }

@@ -5,13 +5,18 @@
  * Handlers may hang or wait for each other, so no wait lasts long: an isolated attempt waits at most
  * {@link ISOLATION_MS} for running handlers, and holds back others for at most as long. Two isolated
  * attempts never overlap.
+ *
+ * The gate also lets the event loop turn between handlers that start together and compute.
  */
 
 import type { Clock, Keyspace } from '../../../client/index.js'
+import { takeBreak } from '../../core/loop-break.js'
 import { onAbort } from '../../core/retry/abort.js'
 
 /** Upper bound on each wait, in milliseconds. */
 export const ISOLATION_MS = 10_000
+/** The loop turns once handlers have held it for this long, in milliseconds. */
+const BUSY_MS_MAX = 10
 
 /** Gates by clock, which a client shares with its namespaces. */
 const gates = new WeakMap<Clock, HandlerGate>()
@@ -23,6 +28,9 @@ export class HandlerGate {
   readonly #clock: Clock
   readonly #waiters = new Set<() => void>()
   #runningCount = 0
+  /** Time in the calls to handlers since the last break, in milliseconds. */
+  #busyMs = 0
+  #break: Promise<void> | undefined
   /** State of the isolated attempt. `overdue`: it still runs, but no longer holds back others. */
   #isolation: 'none' | 'exclusive' | 'overdue' = 'none'
 
@@ -42,7 +50,8 @@ export class HandlerGate {
 
   /** Calls `work` once the gate is open. Returns false instead if the signal aborts first. */
   async run(signal: AbortSignal, work: () => Promise<void>): Promise<boolean> {
-    while (!this.isOpen && !signal.aborted) await this.#waitForChange(signal)
+    while ((this.#break || !this.isOpen) && !signal.aborted)
+      await (this.#break ?? this.#waitForChange(signal))
     if (signal.aborted) return false
     this.#runningCount++
     try {
@@ -82,6 +91,21 @@ export class HandlerGate {
       this.#isolation = 'none'
       this.#notify()
     }
+  }
+
+  /** Calls a handler, and holds back the next ones if handlers have blocked the loop. */
+  measure(start: () => void): void {
+    const startMs = this.#clock.now()
+    start()
+    this.#busyMs += this.#clock.now() - startMs
+    if (this.#busyMs < BUSY_MS_MAX) return
+    this.#break ??= new Promise((resolve) =>
+      takeBreak(this.#clock, this.#busyMs, () => {
+        this.#busyMs = 0
+        this.#break = undefined
+        resolve()
+      }),
+    )
   }
 
   async #waitForChange(signal: AbortSignal): Promise<void> {

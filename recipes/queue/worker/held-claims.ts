@@ -7,11 +7,13 @@
  */
 
 import type { Keyspace } from '../../../client/index.js'
+import { sleep } from '../../../client/internal.js'
 import type { LostError } from '../../core/errors.js'
 import { BackOff } from '../../core/retry/back-off.js'
 import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
-import { delayRevocation } from '../../core/session/abandoned-leases.js'
+import { delayRevocation, waitForMoves } from '../../core/session/abandoned-leases.js'
 import type { Session } from '../../core/session/session.js'
+import { createOrphanOps } from '../dispatcher/orphans.js'
 import { createRewriteOps } from '../lookup/changes.js'
 import { createKeyReader, locateItems } from '../lookup/locate.js'
 import { type PlannedAttempt, toUncountedRecord } from '../store/attempts.js'
@@ -19,7 +21,7 @@ import { createDelay, withRemainingDelay } from '../store/delays.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
-import { isUnchanged } from '../store/stored-item.js'
+import { isUnchanged, parseItem } from '../store/stored-item.js'
 import type { ItemClaim } from './item-claim.js'
 import type { Membership } from './membership.js'
 import type { RetryRule } from './retry-rule.js'
@@ -86,6 +88,7 @@ export class HeldClaims {
   /** Forgets a claim that has ended. Takes its attempt back if it was interrupted. */
   remove(claim: ItemClaim, isInterrupted: boolean): void {
     if (this.#claims.get(claim.id) === claim) this.#claims.delete(claim.id)
+    if (claim.membership.signal.aborted && !this.#isClosed) void this.#returnWhenStopped(claim)
     if (!isInterrupted) return
     const { membership, id, attempt, record } = claim
     if (this.#isClosed) {
@@ -143,6 +146,34 @@ export class HeldClaims {
       for (const claim of claims) claim.lose('closed')
       await Promise.all([...claims.map((claim) => claim.waitForSettling()), ...this.#writes])
     }
+  }
+
+  /**
+   * Returns a lost item once its handler has stopped. The dispatcher would do that only when the
+   * worker's key is gone, which other handlers may retain for long.
+   */
+  async #returnWhenStopped(claim: ItemClaim): Promise<void> {
+    const [client, keys, { session, key }] = [this.#client, this.#keys, claim.membership]
+    const { renewalEnded, retained } = session
+    if (session.alive || renewalEnded.aborted) return
+    await sleep(client.clock, session.marginMs, renewalEnded)
+    await claim.attemptEnded
+    const shouldStop = () => renewalEnded.aborted || !retained.has(key)
+    const write = async (): Promise<void> => {
+      await waitForMoves(client, session.id)
+      const kv = await client.kv.get(keys.in('v2/held', claim.id))
+      const item = parseItem(keys, kv ?? undefined)
+      if (item?.createRevision !== claim.token) return
+      const ops = createOrphanOps(client, keys, item, (record) => this.#rule.getDelayMs(record))
+      const txn = client
+        .txn()
+        .if(isUnchanged(item))
+        .then(...ops)
+      if (!(await txn.commit()).succeeded) await write()
+    }
+    // After a rejection, the item waits for the dispatcher.
+    if (!shouldStop())
+      await retryUntilSettled(client, shouldStop, write, renewalEnded).catch(() => {})
   }
 
   /** @param changes for the record of an item that stays claimed. Undefined returns the item. */

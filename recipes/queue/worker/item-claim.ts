@@ -27,6 +27,7 @@ import { hasCode, type LossReason, LostError, NotHeldError } from '../../core/er
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
+import type { Work } from '../../core/session/retained-keys.js'
 import { createCancelledError } from '../errors.js'
 import { createDeleteOps } from '../lookup/changes.js'
 import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
@@ -93,6 +94,10 @@ export class ItemClaim {
   isInterrupted = false
   /** Called when the item is lost or cancelled, before {@link signal} aborts. */
   onAbort: ((error: ConclaveError) => void) | undefined
+  /** Delays the write that settles the item, until an aborted handler has stopped. */
+  settlesAfter: Promise<void> | undefined
+  /** Resolves when the consumer is done with the item. Undefined if no handler has started. */
+  attemptEnded: Promise<void> | undefined
   readonly #settler: Settler
   readonly #client: Keyspace
   readonly #listener: ClaimListener
@@ -125,6 +130,10 @@ export class ItemClaim {
     this.#value = value
     this.#listener = listener
     this.#claimedAtMs = this.#client.clock.now()
+  }
+
+  get work(): Work {
+    return { kind: 'item', name: this.membership.keys.name, id: this.id }
   }
 
   get attempt(): PlannedAttempt {
@@ -165,6 +174,7 @@ export class ItemClaim {
     if (this.#state !== 'held') return
     this.#state = 'lost'
     this.#lostError = new LostError(this.#description, reason, cause)
+    this.membership.session.reportLoss(this.work, reason)
     this.#abort(this.#lostError)
     this.#end(true)
   }
@@ -362,13 +372,15 @@ export class ItemClaim {
     this.#checkHeld()
     this.#state = 'settled'
     const { membership } = this
-    this.#settling = commit().then(
+    this.#settling = (this.settlesAfter?.then(commit) ?? commit()).then(
       (outcome) => {
         // With `perhaps`, a response was lost and the retry found the item gone.
         const isDone = outcome === 'done' || (outcome === 'perhaps' && membership.alive)
         if (isDone && count) this.#settler.counts[count]++
         this.#end(!isDone && count !== 'failed')
-        if (!isDone) throw new LostError(this.#description, this.#lossReason)
+        if (isDone) return
+        membership.session.reportLoss(this.work, this.#lossReason)
+        throw new LostError(this.#description, this.#lossReason)
       },
       (error: unknown) => {
         // The transaction was rejected, for example because the caller passed an invalid operation.

@@ -138,7 +138,7 @@ export class Membership {
         .txn()
         .then(...deletions, ...(this.#role?.createResignOps() ?? []))
         .commit(limitToSession(session))
-    // After a lost session, the key stays until the lease ends, so that handlers have time to stop.
+    // After a lost session, the key stays while handlers retain it; see lease-drain.ts.
     const hasLeft = await retryUntilAborted(client, session.signal, send).then(
       () => true,
       () => false,

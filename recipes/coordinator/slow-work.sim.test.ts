@@ -1,0 +1,301 @@
+/** Work whose callback ignores its signal stays with a slow process, and leaves a dead one. */
+
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { promiseWithResolvers } from '../../client/internal.js'
+import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
+import {
+  type Coordinator,
+  type CoordinatorOptions,
+  MultiLock,
+  Mutex,
+  type QueueItem,
+  RWLock,
+  Session,
+} from '../index.js'
+
+let sim: CoordinatorSimulation
+
+beforeEach(async () => {
+  sim = await CoordinatorSimulation.start(3)
+})
+afterEach(() => sim.stop())
+
+type Callback = (run: { readonly signal: AbortSignal }) => unknown
+
+const STARTS = {
+  item: (app, work) => app.queue('q', { attemptsMax: 2 }).consume((_, signal) => work({ signal })),
+  leader: (app, work) => app.lead('x', work),
+  lock: (app, work) => app.lock('x', work, { waitMs: 900_000 }),
+  once: (app, work) => app.once('x', work),
+  permit: (app, work) => app.semaphore('x', { limit: 1 }).using(work),
+  tick: (app, work) => app.schedule('x', '* * * * * *', work),
+} satisfies Record<string, (app: Coordinator, work: Callback) => unknown>
+type Kind = keyof typeof STARTS
+const KINDS = Object.keys(STARTS) as Kind[]
+
+/** Instance a runs one of each kind until the test ends it, and b waits for the same work. */
+async function startPair(options: Partial<CoordinatorOptions> = {}) {
+  const [a, b] = [sim.createInstance('a', options), sim.createInstance('b', options)]
+  const runs = new Map<Kind, { signal: AbortSignal; end(): void }>()
+  const repeated = new Set<Kind>()
+  const start = (app: Coordinator) => {
+    for (const kind of KINDS) {
+      const work: Callback = ({ signal }) =>
+        runs.has(kind)
+          ? void repeated.add(kind)
+          : new Promise<void>((end) => runs.set(kind, { signal, end }))
+      Promise.resolve(STARTS[kind](app, work)).catch(() => {})
+    }
+  }
+  start(a.app)
+  await sim.settle(a.app.queue('q').enqueue(1, { id: 'first' }))
+  await sim.until('all callbacks', () => runs.size === KINDS.length)
+  start(b.app)
+  await sim.run(3_000)
+  return {
+    ...a,
+    other: b.app,
+    listRepeated: () => [...repeated].sort(),
+    listAborted: () => KINDS.filter((kind) => runs.get(kind)!.signal.aborted),
+    end: (...kinds: Kind[]) => kinds.map((kind) => runs.get(kind)!.end()),
+  }
+}
+
+/** Kills all members, and starts them again after `ms`. */
+async function takeStoreDown(ms: number, meanwhile = () => {}): Promise<void> {
+  const { members } = sim
+  for (const machine of members.machines) await members.kill(machine)
+  await sim.run(ms)
+  meanwhile()
+  for (const machine of members.machines) await members.boot(machine)
+  await sim.run(25_000)
+}
+
+describe('a blocked event loop', () => {
+  test('loses nothing but the registration, and is logged', async () => {
+    const a = await startPair()
+    await sim.settle(a.app.register({ address: '10.0.0.7', port: 80 }))
+    a.worker.clock.block()
+    await sim.run(55_000)
+    expect((await sim.keys()).filter((key) => key.includes('/services/'))).toEqual([])
+    a.worker.clock.unblock()
+    await sim.run(15_000)
+    expect([a.listAborted(), a.listRepeated()]).toEqual([[], []])
+    expect(sim.logged.join()).toMatch(/blocked for 5\d.* s\. This process has kept its work/)
+  })
+
+  test.each([
+    [{}, 80_000, KINDS],
+    [{ ttlSeconds: 10 }, 20_000, KINDS],
+    [{ ttlSeconds: 5, blockedMsMax: 30_000 }, 29_000, []],
+  ])('with %j, loses in %i ms: %j', async (options, ms, lost) => {
+    const a = await startPair(options)
+    await sim.block(a.worker, ms)
+    await sim.run(2_000)
+    expect([a.listAborted(), a.listRepeated()]).toEqual([lost, lost])
+    expect(/first.*blocked for .*blockedMsMax/.test(sim.logged.join('\n'))).toBe(lost.length > 0)
+  })
+})
+
+describe('after an outage', () => {
+  test('each piece of work goes on when its own callback ends', async () => {
+    const a = await startPair()
+    await takeStoreDown(45_000, () => expect(a.listAborted()).toEqual(KINDS))
+    for (const [i, kind] of KINDS.entries()) {
+      expect(a.listRepeated()).toEqual(KINDS.slice(0, i))
+      a.end(kind)
+      await sim.run(4_000)
+    }
+    expect(a.listRepeated()).toEqual(KINDS)
+    expect(sim.logged.join('\n')).toMatch(/first.*did not respond.*outageMsMax/)
+  })
+
+  test('the work of a process that then dies goes on within the TTL', async () => {
+    const a = await startPair()
+    await takeStoreDown(15_000)
+    sim.kill(a.worker)
+    await sim.until('all work', () => a.listRepeated().length === KINDS.length, 14_000)
+  })
+
+  test('a running callback does not keep handles and places in line', async () => {
+    const a = await startPair()
+    await sim.settle(a.app.lock('handle'))
+    const waiting = a.other.lock('handle', () => 'b', { waitMs: 900_000 })
+    await sim.settle(a.other.lock('line'))
+    const own = a.app.lock('line', () => 'a', { waitMs: 900_000 })
+    await sim.run(500)
+    await takeStoreDown(15_000)
+    expect(await sim.settle(Promise.all([own, waiting]))).toEqual(['a', 'b'])
+    expect(a.listRepeated()).toEqual([])
+  })
+
+  test('a running handler does not keep the other items of its worker', async () => {
+    const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+    const queue = a.app.queue<string>('q', { attemptsMax: 1 })
+    const ends = new Map<string, () => void>()
+    const later: string[] = []
+    const handle = ({ value }: QueueItem<string>) =>
+      ends.size < 2 ? new Promise<void>((end) => ends.set(value, end)) : later.push(value)
+    await sim.settle(queue.enqueueMany(['long', 'short', 'prefetched'].map((value) => ({ value }))))
+    queue.consume(handle, { concurrency: 2, prefetch: 1 })
+    await sim.run(1_000)
+    b.app.queue<string>('q', { attemptsMax: 1 }).consume(handle)
+    await takeStoreDown(15_000)
+    expect(later).toEqual(['prefetched'])
+    ends.get('short')!()
+    await sim.run(4_000)
+    expect(later).toEqual(['prefetched', 'short'])
+  })
+
+  test('time limits still end the hold of handlers that hang', async () => {
+    const starts: string[] = []
+    for (const { app } of [sim.createInstance('a'), sim.createInstance('b')]) {
+      const hang = (kind: string) => () => new Promise(() => starts.push(kind))
+      app.queue('q').consume(hang('item'), { handlerTimeoutMs: 60_000 })
+      await sim.settle(app.queue('q').enqueue(1, { id: 'one' }))
+      await sim.settle(app.schedule('x', '* * * * * *', hang('tick'), { timeoutMs: 60_000 }))
+    }
+    await sim.run(3_000)
+    await takeStoreDown(30_000)
+    expect(starts).toHaveLength(2)
+    await sim.run(15_000)
+    expect(starts.sort()).toEqual(['item', 'item', 'tick', 'tick'])
+  })
+
+  test('the locks of a bare client stay too', async () => {
+    const [a, b] = [sim.worker('a').client, sim.worker('b').client]
+    const { promise, resolve } = promiseWithResolvers<void>()
+    new MultiLock(a, ['m', 'n']).using(() => promise).catch(() => {})
+    new RWLock(a, 'r').read.using(() => promise).catch(() => {})
+    await sim.run(500)
+    await takeStoreDown(15_000)
+    const tryAll = () =>
+      sim.settle(
+        Promise.all([new Mutex(b, 'n').tryAcquire(), new RWLock(b, 'r').write.tryAcquire()]),
+      )
+    expect(await tryAll()).toEqual([undefined, undefined])
+    resolve()
+    await sim.run(500)
+    expect(await tryAll()).not.toContain(undefined)
+  })
+
+  test('a callback can acquire its own lost lock again', async () => {
+    const { worker, sleep } = sim.createInstance('a')
+    const mutex = new Mutex(worker.client, 'm', { reentrant: true })
+    let isInside = false
+    const outer = mutex.using(async () => {
+      await sleep(60_000)
+      isInside = await mutex.using(({ held }) => held)
+    })
+    await sim.run(500)
+    await takeStoreDown(15_000)
+    expect([(await sim.failure(outer)).code, isInside]).toEqual(['lost', true])
+  })
+
+  test('a session that resumes the lease keeps its keys', async () => {
+    const { worker, sleep } = sim.createInstance('a')
+    const first = await sim.settle(Session.create(worker.client))
+    new Mutex(first, 'm').using(() => sleep(60_000)).catch(() => {})
+    await sim.run(500)
+    await takeStoreDown(15_000)
+    const second = await sim.settle(Session.resume(worker.client, first.id))
+    const lock = await sim.settle(new Mutex(second, 'n').acquire())
+    await sim.run(60_000)
+    expect(lock.held).toBe(true)
+  })
+})
+
+describe('outageMsMax', () => {
+  const options = { outageMsMax: 60_000 }
+
+  test.each(['during', 'after'])('work that ends %s the outage counts', async (when) => {
+    const a = await startPair(options)
+    await takeStoreDown(50_000, () => when === 'during' && a.end('item', 'once'))
+    expect(a.listAborted()).toEqual(['leader', 'lock', 'permit'])
+    a.end('item', 'once')
+    await sim.run(15_000)
+    expect(a.listRepeated()).toEqual([])
+    expect(await sim.settle(a.other.queue('q').length())).toBe(0)
+  })
+
+  test('signals abort after that time, and the work stays', async () => {
+    const a = await startPair(options)
+    await takeStoreDown(64_000, () => expect(a.listAborted()).toEqual(KINDS))
+    expect(a.listRepeated()).toEqual([])
+  })
+
+  test('an instance that was cut off stops once it knows, and starts nothing before', async () => {
+    const a = await startPair(options)
+    const started: unknown[] = []
+    const queue = a.app.queue('more')
+    await sim.settle(queue.enqueueMany([{ value: 1 }, { value: 2 }]))
+    const consumer = queue.consume(({ value }) => new Promise(() => started.push(value)), {
+      prefetch: 1,
+    })
+    await sim.run(1_000)
+    sim.cut(a.worker)
+    await sim.run(20_000)
+    consumer.setConcurrency(2)
+    await sim.run(1_000)
+    expect([started, a.listRepeated()]).toEqual([[1], KINDS])
+    sim.heal()
+    await sim.until('all signals', () => a.listAborted().length === KINDS.length, 10_000)
+  })
+})
+
+describe('closing', () => {
+  test.each([false, true])(
+    'keeps work until the last second; after an outage: %s',
+    async (isLost) => {
+      const a = await startPair()
+      if (isLost) await takeStoreDown(15_000)
+      const closed = a.app.close()
+      await sim.run(23_900)
+      expect([a.listAborted(), a.listRepeated()]).toEqual([KINDS, []])
+      expect(await sim.time(closed)).toBeLessThan(1_100)
+      await sim.run(4_000)
+      expect(a.listRepeated()).toEqual(KINDS)
+      expect(sim.logged.join('\n')).toMatch(/first.*closeTimeoutMs/)
+    },
+  )
+
+  test('hands over each piece as its callback ends, and acknowledges no aborted item', async () => {
+    const a = await startPair()
+    const closed = a.app.close()
+    await sim.run(21_000)
+    a.end('leader')
+    await sim.run(500)
+    expect(a.listRepeated()).toEqual(['leader'])
+    await sim.run(1_300)
+    a.end('item', 'lock')
+    await sim.run(700)
+    expect(a.listRepeated()).toEqual(['item', 'leader', 'lock'])
+    a.end(...KINDS)
+    expect(await sim.time(closed)).toBeLessThan(100)
+  })
+})
+
+describe.each(['handlerTimeoutMs', 'drainMs'])('after %s', (limit) => {
+  test.each([
+    [3_000, 3],
+    [60_000, 6],
+  ])('a handler of %i ms keeps its group for %i s', async (workMs, seconds) => {
+    const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+    const queue = a.app.queue('q', { attemptsMax: 1 })
+    await sim.settle(queue.enqueueMany([1, 2].map((value) => ({ value, group: 'g' }))))
+    const startsMs: number[] = []
+    let lateAck: unknown
+    const handle = async (item: QueueItem<unknown>) => {
+      if (startsMs.push(sim.now) > 1) return
+      await a.sleep(workMs)
+      lateAck = await item.ack().catch(({ code }) => code)
+    }
+    const consumer = queue.consume(handle, limit === 'drainMs' ? {} : { handlerTimeoutMs: 1_000 })
+    await sim.until('the handler', () => startsMs.length > 0)
+    if (limit === 'drainMs') void consumer.close({ drainMs: 1_000 })
+    b.app.queue('q', { attemptsMax: 1 }).consume(handle)
+    await sim.run(61_000)
+    expect(Math.floor((startsMs[1]! - startsMs[0]!) / 1_000)).toBe(seconds)
+    expect(lateAck).toBe('not-held')
+  })
+})

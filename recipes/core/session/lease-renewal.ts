@@ -1,0 +1,152 @@
+/** Renews the lease of a session, and knows when and why the session is lost. */
+
+import {
+  ConclaveError,
+  type KeepAlive,
+  type KeepAliveListener,
+  type Keyspace,
+  type Lease,
+} from '../../../client/index.js'
+import {
+  type LeaseBinding,
+  measureBlockedMs,
+  onBlocked,
+  type PromiseWithResolvers,
+  promiseWithResolvers,
+} from '../../../client/internal.js'
+import type { LossReason } from '../errors.js'
+import type { Loss } from '../losses/loss.js'
+import { reportBlock } from '../losses/loss-reports.js'
+import { LeaseDeadline } from './lease-deadline.js'
+import { getBlockedMsMax, OUTAGE_MS_MAX, type SessionOptions } from './options.js'
+import { IS_DEFAULT, isBound } from './release-options.js'
+
+/** A block of the event loop is logged from this length, in milliseconds. */
+const LOGGED_BLOCK_MS_MIN = 5_000
+
+type LoseSession = (reason: LossReason, cause?: ConclaveError) => void
+
+/** The renewal of one lease. It outlasts the session while the lease drains. */
+export class LeaseRenewal implements KeepAliveListener {
+  readonly blockedMsMax: number
+  readonly ignoresExpiry = true
+  readonly deadline: LeaseDeadline
+  readonly keepAlive: KeepAlive
+  readonly binding: LeaseBinding | undefined
+  readonly #client: Keyspace
+  readonly #loseSession: LoseSession
+  readonly #controller = new AbortController()
+  /** When the event loop sent the last acknowledged renewal. Those of the thread do not count. */
+  #renewedAtMs: number
+  #nextRenewal: PromiseWithResolvers<void> | undefined
+
+  /** @param loseSession may be called more than once. */
+  constructor(
+    client: Keyspace,
+    lease: Lease,
+    options: SessionOptions & { readonly [OUTAGE_MS_MAX]?: number },
+    loseSession: LoseSession,
+  ) {
+    const ttlMs = lease.ttlSeconds * 1_000
+    const { marginMs = ttlMs / 10, [OUTAGE_MS_MAX]: outageMsMax = 0 } = options
+    const blockedMsMax = getBlockedMsMax(options)
+    // An outage begins up to a third of the TTL after a renewal.
+    const graceMs = Math.max(0, ttlMs / 3 + outageMsMax - (ttlMs - marginMs))
+    this.blockedMsMax = blockedMsMax
+    this.#loseSession = loseSession
+    this.#client = client
+    this.#renewedAtMs = lease.grantedAtMs
+    this.deadline = new LeaseDeadline(client.clock, {
+      marginMs,
+      graceMs,
+      readLeaseEndMs: () => this.keepAlive.aliveUntilMs!,
+      onPassed: () => loseSession('expired', this.#createExpiredError(ttlMs + graceMs)),
+    })
+    // The client may be of an older version, which ignores unknown fields only in a class instance.
+    this.keepAlive = client.lease.keepAlive(lease, this)
+    if (isBound(options))
+      this.binding = client.lease.bind?.(lease.id, {
+        allowsProxies: options.releaseOn === 'disconnect',
+        isExplicit: !(IS_DEFAULT in options),
+        delayMs: options.releaseDelayMs,
+        // Broken connections do not show that the lease is gone.
+        onLost: () => (outageMsMax > 0 ? undefined : loseSession('disconnected')),
+      })
+    // After a reset of the store, other clients may hold this session's keys.
+    const onReset = () => {
+      this.stop()
+      loseSession('store-reset')
+    }
+    client.on?.('store-reset', onReset)
+    const removeBlockListener = onBlocked(client.clock, (blockedMs) => {
+      if (blockedMs >= LOGGED_BLOCK_MS_MIN && this.deadline.isConfirmed)
+        reportBlock(client, { blockedMs, blockedMsMax })
+    })
+    this.stopped.addEventListener('abort', () => {
+      this.keepAlive.close()
+      this.binding?.close()
+      client.off?.('store-reset', onReset)
+      removeBlockListener()
+    })
+    this.deadline.start()
+  }
+
+  /** Aborts when the renewal has ended. */
+  get stopped(): AbortSignal {
+    return this.#controller.signal
+  }
+
+  onRenewed(sentAtMs: number): void {
+    this.#renewedAtMs = sentAtMs
+    this.wakeWaiters()
+  }
+
+  onLost(error: ConclaveError): void {
+    this.stop()
+    this.#loseSession(toLossReason(error), error)
+  }
+
+  /** Idempotent. */
+  stop(): void {
+    this.#controller.abort()
+  }
+
+  /** Resolves after the next renewal, or on {@link wakeWaiters}. */
+  waitForRenewal(): Promise<void> {
+    this.#nextRenewal ??= promiseWithResolvers()
+    return this.#nextRenewal.promise
+  }
+
+  wakeWaiters(): void {
+    this.#nextRenewal?.resolve()
+    this.#nextRenewal = undefined
+  }
+
+  /** Explains a loss that happens now. Undefined if the program has ended the session itself. */
+  findCause(reason: LossReason): Pick<Loss, 'cause' | 'durationMs'> | undefined {
+    if (reason === 'closed' || reason === 'orphaned' || reason === 'client-closed') return undefined
+    if (reason !== 'expired' && reason !== 'deleted') return { cause: reason, durationMs: 0 }
+    const { clock } = this.#client
+    if (clock.now() < this.deadline.confirmedUntilMs) return { cause: 'removed', durationMs: 0 }
+    const silentMs = clock.now() - this.#renewedAtMs
+    const blockedMs = measureBlockedMs(clock, this.#renewedAtMs)
+    return blockedMs > silentMs / 2
+      ? { cause: 'blocked', durationMs: blockedMs }
+      : { cause: 'silent', durationMs: silentMs }
+  }
+
+  #createExpiredError(limitMs: number): ConclaveError {
+    const { cause, durationMs } = this.findCause('expired')!
+    return new ConclaveError(
+      'lease-expired',
+      cause === 'blocked'
+        ? `The lease was not renewed: the event loop was blocked, or the process paused, for ${Math.round(durationMs / 1_000)} s.`
+        : `No request to renew the lease got a response for ${Math.round(limitMs / 1_000)} s.`,
+    )
+  }
+}
+
+function toLossReason({ code }: ConclaveError): LossReason {
+  if (code === 'lease-expired' || code === 'lease-not-found') return 'expired'
+  return code === 'closed' ? 'client-closed' : 'refused'
+}
