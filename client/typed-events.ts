@@ -8,6 +8,11 @@ import { type Known, rejectUnknownEvent } from './options/known-names.js'
 /** Listener for one event. */
 export type Listener<T> = (event: T) => void
 
+/** Calls listeners for an emitter whose owner waits for them. */
+interface ListenerRunner {
+  runListener(call: () => unknown): unknown
+}
+
 /**
  * Event emitter with typed events. Allocates nothing until the first listener is added.
  *
@@ -17,13 +22,19 @@ export type Listener<T> = (event: T) => void
 export class TypedEvents<Events extends object> {
   readonly #known: Known<keyof Events & string>
   readonly #onError: ((error: unknown) => void) | undefined
+  readonly #runner: ListenerRunner | undefined
   #emitter: EventEmitter | undefined
 
   /**
    * @param known the names of all events.
    * @param onError receives what listeners throw or reject with, which is then not rethrown.
    */
-  constructor(known: Known<keyof Events & string>, onError?: (error: unknown) => void) {
+  constructor(
+    known: Known<keyof Events & string>,
+    onError?: (error: unknown) => void,
+    runner?: ListenerRunner,
+  ) {
+    this.#runner = runner
     this.#known = known
     this.#onError = onError
   }
@@ -55,7 +66,10 @@ export class TypedEvents<Events extends object> {
     if (this.#emitter === undefined) return
     for (const listener of this.#emitter.listeners(name)) {
       try {
-        const result: unknown = runInCleanContext(() => (listener as Listener<Events[K]>)(event))
+        const call = () => (listener as Listener<Events[K]>)(event)
+        const result = runInCleanContext(() =>
+          this.#runner ? this.#runner.runListener(call) : call(),
+        )
         if (this.#onError && result) Promise.resolve(result).catch(this.#onError)
       } catch (error) {
         ;(this.#onError ?? throwLater)(error)

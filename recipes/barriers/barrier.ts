@@ -5,6 +5,8 @@ import { checkOptionNames, sleep } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { type CommitResult, ConfirmedCommits } from '../core/commits/confirmed-commits.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
@@ -41,6 +43,11 @@ export class Barrier implements AsyncDisposable {
   readonly #sessionRunner: SessionRunner | undefined
   /** Whether {@link hold} closed the barrier and {@link release} has not been called since. */
   #isHolder = false
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Barrier.prototype, (one) => one.#pending, ['hold', 'release', 'isHeld'])
+  }
 
   /**
    * Creates the barrier without sending anything.
@@ -61,6 +68,7 @@ export class Barrier implements AsyncDisposable {
     this.#session = 'onLost' in this.#sessionOrClient ? this.#sessionOrClient : undefined
     this.#client =
       'onLost' in this.#sessionOrClient ? this.#sessionOrClient.client : this.#sessionOrClient
+    this.#pending = new PendingWork(this.#client, name)
   }
 
   /**

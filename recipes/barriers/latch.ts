@@ -11,6 +11,8 @@ import { checkInteger, checkOptionNames, type Known, sleep } from '../../client/
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { readAndWatch } from '../core/retry/read-and-watch.js'
 import { generateOwner } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
@@ -68,6 +70,11 @@ export class Latch {
   readonly #callerRange: { readonly prefix: string }
   /** Last known create revision of the latch key. */
   #generation: number | undefined
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Latch.prototype, (one) => one.#pending, ['countDown', 'count', 'reset'])
+  }
 
   /**
    * Creates the latch without sending anything.
@@ -90,6 +97,7 @@ export class Latch {
     this.id = id
     this.#latchKey = `${name}/latch`
     this.#callerRange = { prefix: `${name}/down/` }
+    this.#pending = new PendingWork(client, name)
   }
 
   /**

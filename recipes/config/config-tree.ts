@@ -22,6 +22,7 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { encodeChecked } from './config.js'
 import { LastValidValue } from './last-valid-value.js'
 
@@ -74,6 +75,10 @@ export class ConfigTree<T> extends LastValidValue<T> {
   readonly prefix: string
   readonly #codec: ValueCodec<unknown>
 
+  static {
+    trackMethods(ConfigTree.prototype, (one) => one.pending, ['set'])
+  }
+
   /**
    * @param prefix must not be empty or end in `/`.
    * @throws {ConclaveError} `invalid-argument`.
@@ -92,7 +97,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
       const tree = buildTree(cache.getAll(), `${prefix}/`.length, codec)
       return { value: validateTree(check, tree, prefix), isDefault: false }
     }
-    super(client, `Reading the configuration ${prefix}/`, { prefix: `${prefix}/` }, read, absent)
+    super(client, `${prefix}/`, { prefix: `${prefix}/` }, read, absent)
     this.prefix = prefix
     this.#codec = codec
   }

@@ -14,6 +14,7 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import { KeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
@@ -54,6 +55,10 @@ export class Config<T> extends LastValidValue<T> {
   readonly key: string
   readonly #codec: ValueCodec<T>
 
+  static {
+    trackMethods(Config.prototype, (one) => one.pending, ['set', 'update'])
+  }
+
   /**
    * @param key must not be empty or end in `/`.
    * @throws {ConclaveError} `invalid-argument`.
@@ -72,7 +77,7 @@ export class Config<T> extends LastValidValue<T> {
       if (absent !== undefined) return absent
       throw new ConclaveError('failed-precondition', `The key ${key} does not exist.`)
     }
-    super(client, `Reading the configuration ${key}`, { from: key, to: `${key}\0` }, read, absent)
+    super(client, key, { from: key, to: `${key}\0` }, read, absent)
     this.key = key
     this.#codec = codec
   }

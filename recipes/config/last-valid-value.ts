@@ -16,6 +16,8 @@ import {
   type FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import { BackOff } from '../core/retry/back-off.js'
 
 /** Events that a configuration emits. */
@@ -94,22 +96,30 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   #revision = 0
   #isLoaded = false
   #staleSinceMs: number | undefined
+  /** @internal */
+  protected readonly pending: PendingWork
 
   /**
    * @internal
-   * @param label subject of log lines, such as "Reading the configuration a".
+   * @param name the key or the prefix.
    * @param read decodes the cache. Throws a `ConclaveError` if the value is invalid.
    * @param fallback value to use until the cache has been read.
    */
   constructor(
     client: Keyspace,
-    label: string,
+    name: string,
     range: Range,
     read: (cache: Cache) => ValidValue<T>,
     fallback: ValidValue<T> | undefined,
   ) {
+    const label = `Reading the configuration ${name}`
     this.client = client
-    this.#events = new TypedEvents(EVENTS, logListenerErrors(client, 'a configuration'))
+    this.pending = new PendingWork(client, name)
+    this.#events = new TypedEvents(
+      EVENTS,
+      logListenerErrors(client, 'a configuration'),
+      this.pending,
+    )
     this.#range = range
     this.#backOff = new BackOff(client, this.#closing.signal)
     this.#read = read
@@ -192,7 +202,12 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** Waits until this revision has been read. */
   protected async reached(revision: number): Promise<void> {
-    await this.#cache.waitFor(revision)
+    try {
+      await this.#cache.waitFor(revision)
+    } catch (error) {
+      // The write has succeeded, and a closed configuration has no value to bring up to date.
+      if (!this.#closing.signal.aborted) throw error
+    }
   }
 
   /** Stops watching the store. Idempotent. */
@@ -202,7 +217,9 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     this.#cache.close()
   }
 
+  /** Waits up to 3 s for pending writes and async listeners, and then closes. */
   async [Symbol.asyncDispose](): Promise<void> {
+    await exemptCaller(this.pending.finish())
     this.close()
   }
 

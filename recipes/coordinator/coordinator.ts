@@ -13,6 +13,7 @@ import {
 import type { Config } from '../config/config.js'
 import { checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
 import { waitForAbort } from '../core/retry/abort.js'
 import { lendSessions } from '../core/session/lent-sessions.js'
 import { DEFAULT_TTL_SECONDS, OUTAGE_MS_MAX, pickSessionOptions } from '../core/session/options.js'
@@ -34,6 +35,7 @@ import { checkOwn, type RunningHealthChecks } from '../registry/health.js'
 import type { Registration } from '../registry/registration.js'
 import { Registry } from '../registry/registry.js'
 import { acquireLock, checkLockOptions, type LockOptions } from './acquire-lock.js'
+import { ClosingCalls } from './closing-calls.js'
 import { ClusterProbe } from './cluster-probe.js'
 import { warnOfDuplicate } from './duplicates.js'
 import { findLocalAddress } from './host/local-address.js'
@@ -505,8 +507,10 @@ export class Coordinator implements AsyncDisposable {
   }
 
   /**
-   * Leaves the registry, waits for running requests, jobs, items and calls to `fetch`, resigns, and
-   * releases all locks. It logs what does not finish in time, and does not reject for it. Idempotent.
+   * Leaves the registry, waits for running requests, jobs, items, async listeners and the pending
+   * calls of `fetch` and of all recipes on its client, resigns, and releases all locks. It does not wait
+   * for calls that wait for others, as for a lock that is held.
+   * It logs what does not finish in time, and does not reject for it. Idempotent.
    *
    * Called from a running callback of this coordinator, or from a timer or promise that such a
    * callback has created, it starts to close and resolves at once: it has to wait for that callback.
@@ -521,7 +525,7 @@ export class Coordinator implements AsyncDisposable {
     const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#closeTimeoutMs, 'timeoutMs')
     this.#startClosing(timeoutMs)
     this.#closeCalled.abort()
-    if (!this.#handlers.includesCaller) await this.#closing
+    if (!this.#handlers.includesCaller) await exemptCaller(this.#closing!)
   }
 
   /**
@@ -530,7 +534,7 @@ export class Coordinator implements AsyncDisposable {
    */
   async drain(): Promise<void> {
     this.#startClosing(this.#closeTimeoutMs)
-    if (!this.#handlers.includesCaller) await waitForAbort(this.#drained.signal)
+    if (!this.#handlers.includesCaller) await exemptCaller(waitForAbort(this.#drained.signal))
   }
 
   /** @internal Lets closing end the connections of a server that its framework stops. */
@@ -548,7 +552,6 @@ export class Coordinator implements AsyncDisposable {
       sessions: this.#sessions,
       ttlLeases: new TtlLeases(this.client),
       handlers: this.#handlers,
-      requests: this.#fetch.pending,
       checkMayHold: () => {
         if (this.#refusesLocks) throw this.#createClosedError()
       },
@@ -604,13 +607,17 @@ export class Coordinator implements AsyncDisposable {
         ...[...this.#crons.values()].map((cron) => cron.close({ drainMs })),
         ...[...this.#queues.values()].map((queue) => queue.drain(drainMs)),
       ])
+    const calls = new ClosingCalls(this.client, this.prefix)
+    const fetches = this.#fetch.pending
     const parts = {
       registry: this.#registry,
       drains: [...this.#servers.drains, drainWork],
       leaders: [...this.#leaders.values()],
-      afterDrain: () => {
+      afterDrain: async () => {
+        await calls.wait('listener')
         this.#drained.abort()
-        return waitForAbort(this.#closeCalled.signal)
+        await waitForAbort(this.#closeCalled.signal)
+        await calls.wait()
       },
       refuseLocks: () => {
         this.#refusesLocks = true
@@ -619,11 +626,17 @@ export class Coordinator implements AsyncDisposable {
       refuseRequests: () => {
         this.#refusesRequests = true
       },
-      requests: this.#fetch.pending,
+      requests: {
+        waitUntilIdle: () => fetches.waitUntilIdle().then(() => calls.wait()),
+        get labels() {
+          return fetches.labels
+        },
+      },
       closeQueues: () => [...this.#queues.values()].map((queue) => queue.close({ drainMs: 0 })),
       sessions: [this.#sessions, this.#workSessions],
     }
     await shutDown(this.client, parts, timeoutMs)
+    calls.end()
     this.#isClosed = true
     for (const listener of this.#closeListeners) listener()
     this.#servers.end()

@@ -13,6 +13,7 @@
 import { ConclaveError, compare, type Keyspace, op, type WatchEvent } from '../../client/index.js'
 import { checkOptionNames, checkPositive, type Known, sleep } from '../../client/internal.js'
 import { hasCode, isTransient, LostError } from '../core/errors.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort } from '../core/retry/abort.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
@@ -110,7 +111,8 @@ export class OnceCall {
   async #getRecordOrLock(): Promise<string | Lock> {
     const isNested = findEnclosingLocks().some(({ key }) => key?.startsWith(`${this.#mutex.name}/`))
     const { signal, waitMs = isNested ? NESTED_WAIT_MS : Number.POSITIVE_INFINITY } = this.#options
-    const { record, revision } = await this.#read(signal)
+    const pending = new PendingWork(this.#client, this.#key)
+    const { record, revision } = await pending.track(this.#read(signal))
     const found = record ?? (await this.#mutex.tryAcquire({ signal }))
     if (found !== undefined) return found
     const stop = new AbortController()

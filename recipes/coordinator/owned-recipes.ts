@@ -113,7 +113,7 @@ export class OwnedConfig<T> extends Config<T> {
   }
 }
 
-/** A topic whose messages are published, and whose subscriptions end, when the coordinator closes. */
+/** A topic whose subscriptions end when the coordinator closes. */
 export class OwnedTopic<Out, In = Out> extends Topic<Out, In> {
   readonly options: TopicOptions<Out, In>
   readonly #owner: Owner
@@ -126,7 +126,7 @@ export class OwnedTopic<Out, In = Out> extends Topic<Out, In> {
 
   override async publish(value: In, options?: WaitOptions): Promise<number> {
     this.#owner.checkOpen()
-    return this.#owner.requests.run(`the topic '${this.name}'`, () => super.publish(value, options))
+    return super.publish(value, options)
   }
 
   override subscribe(options?: SubscribeOptions) {

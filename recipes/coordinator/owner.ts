@@ -4,7 +4,6 @@ import type { Keyspace } from '../../client/index.js'
 import type { TtlLeases } from '../../client/internal.js'
 import type { SessionSource } from '../core/session/source.js'
 import type { RunningCallbacks } from './running-callbacks.js'
-import type { RunningHandlers } from './running-handlers.js'
 
 /** A coordinator, seen from its recipes. */
 export interface Owner {
@@ -13,8 +12,6 @@ export interface Owner {
   readonly ttlLeases: TtlLeases
   /** The callbacks for which closing waits. */
   readonly handlers: RunningCallbacks
-  /** The requests for which closing waits after that. */
-  readonly requests: RunningHandlers
   /** Throws once closing waits for the last callbacks. @throws {ConclaveError} `closed`. */
   checkMayHold(): void
   /** Throws once closing has ended. @throws {ConclaveError} `closed`. */

@@ -32,8 +32,8 @@ export interface OpenParts {
   readonly refuseLocks: () => void
   readonly handlers: RunningHandlers
   readonly refuseRequests: () => void
-  /** The pending calls to `fetch` and `publish`. */
-  readonly requests: RunningHandlers
+  /** The pending calls to `fetch` and to recipes, and async listeners. */
+  readonly requests: Pick<RunningHandlers, 'waitUntilIdle' | 'labels'>
   /** Returns the items that the program has claimed by itself. */
   readonly closeQueues: () => Promise<unknown>[]
   readonly sessions: readonly SessionSource[]

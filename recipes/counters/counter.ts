@@ -10,6 +10,8 @@ import {
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { type PendingRequest, RequestQueue } from '../core/waiting/request-queue.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
@@ -69,6 +71,11 @@ export class Counter {
   readonly #label: string
   readonly #atomicValue: AtomicValue
   readonly #pendingChanges: RequestQueue<Change, number>
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Counter.prototype, (one) => one.#pending, ['add', 'get', 'set', 'compareAndSet'])
+  }
 
   /**
    * Creates the counter without sending anything.
@@ -84,6 +91,7 @@ export class Counter {
     this.#label = `The counter '${name}'`
     this.#atomicValue = new AtomicValue(client, `${name}/value`, this.#label, `${name}/marks`)
     this.#pendingChanges = new RequestQueue(client, this.#label)
+    this.#pending = new PendingWork(client, name)
   }
 
   /**

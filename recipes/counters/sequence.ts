@@ -11,6 +11,8 @@ import {
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -68,6 +70,11 @@ export class Sequence {
   #blockStart = Number.MIN_SAFE_INTEGER
   #blockEnd = Number.MIN_SAFE_INTEGER
   #isServing = false
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Sequence.prototype, (one) => one.#pending, ['next'])
+  }
 
   /**
    * Creates the sequence without sending anything.
@@ -90,6 +97,7 @@ export class Sequence {
     this.#blockSize = blockSize
     this.#first = first
     this.#requests = new RequestQueue(client, this.#label)
+    this.#pending = new PendingWork(client, name)
   }
 
   /**

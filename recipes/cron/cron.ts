@@ -25,6 +25,9 @@ import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
@@ -182,6 +185,22 @@ export class Cron implements AsyncDisposable {
   readonly #declarations = new Declarations(this.#ownJobs)
   #worker: Worker | undefined
   #stopping: Promise<void> | undefined
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Cron.prototype, (one) => one.#pending, [
+      'add',
+      'put',
+      'remove',
+      'pause',
+      'resume',
+      'trigger',
+      'backfill',
+      'jobs',
+      'next',
+      'history',
+    ])
+  }
 
   /**
    * @param group name of the group whose jobs this node helps to run.
@@ -208,8 +227,13 @@ export class Cron implements AsyncDisposable {
     this.node = node ?? generateOwner(client)
     this.#options = options
     this.#jobStore = new JobStore(client, this.#keys, this.node)
+    this.#pending = new PendingWork(client, `${prefix}/${group}`)
     const listeners = new FailureReporter(client, `A listener of the cron group '${group}'`)
-    this.#events = new TypedEvents(EVENTS, (error) => listeners.reportSingleFailure(error))
+    this.#events = new TypedEvents(
+      EVENTS,
+      (error) => listeners.reportSingleFailure(error),
+      this.#pending,
+    )
     this.#reporter = new CronReporter(client, group, this.#events)
   }
 
@@ -481,8 +505,8 @@ export class Cron implements AsyncDisposable {
     checkOptionNames(options, STOP_NAMES)
     const { drainMs = DRAIN_MS } = options
     checkNotNegative(drainMs, 'drainMs')
-    this.#stopping ??= this.#worker?.stop(drainMs) ?? Promise.resolve()
-    return this.#stopping
+    this.#stopping ??= this.#pending.finishAfter(drainMs, (ms) => this.#worker?.stop(ms))
+    return exemptCaller(this.#stopping)
   }
 
   /** @deprecated Use {@link close}. */

@@ -25,6 +25,8 @@ import {
   logListenerErrors,
   type RecoveryEvents,
 } from '../core/failure-reporter.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort } from '../core/retry/abort.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
 import { pickSessionOptions, SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
@@ -125,6 +127,7 @@ export class LeaderSelector implements AsyncDisposable {
   /** Set while the callback of a lost term ignores its signal. */
   #stuckProblem: string | undefined
   #stuckError: WorkStuckError | undefined
+  readonly #pending: PendingWork
 
   /**
    * Creates the selector without sending anything.
@@ -141,9 +144,11 @@ export class LeaderSelector implements AsyncDisposable {
     new SessionSource(client, pickSessionOptions(options))
     this.#client = client
     this.name = name
+    this.#pending = new PendingWork(client, name)
     this.#events = new TypedEvents(
       EVENTS,
       logListenerErrors(client, `the leader selector '${name}'`),
+      this.#pending,
     )
     this.#failureReporter = new FailureReporter(
       client,
@@ -258,7 +263,7 @@ export class LeaderSelector implements AsyncDisposable {
    */
   async close(): Promise<void> {
     this.#closeController.abort(createStoppedError())
-    await this.#running?.catch(() => {})
+    await exemptCaller(this.#pending.finishAfter(0, () => this.#running?.catch(() => {})))
     if (this.#stuckError !== undefined) throw this.#stuckError
   }
 

@@ -1,6 +1,7 @@
 /** Acquires the keys that represent locks, permits and leaderships. */
 
 import type { Compare } from '../../client/index.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import type { LocalLock } from '../core/session/local-lock.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionRunner } from '../core/session/session-runner.js'
@@ -22,6 +23,7 @@ export class LockAcquirer {
   readonly #label: string
   readonly #subject: LockSubject
   readonly #getLocalLock: (session: Session) => LocalLock
+  readonly #pending: PendingWork
 
   /**
    * @param label subject of error messages, such as "The lock 'a'".
@@ -37,6 +39,7 @@ export class LockAcquirer {
     this.#label = label
     this.#subject = subject
     this.#getLocalLock = getLocalLock
+    this.#pending = new PendingWork(sessionRunner.client, subject.name)
   }
 
   /** Waits until the key is granted. */
@@ -126,8 +129,12 @@ export class LockAcquirer {
     options: WaitOptions,
     run: (localLock: LocalLock, waiting: WaitContext, session: Session) => Promise<T>,
   ): Promise<T> {
-    return this.#sessionRunner.run(options, this.#label, (session, waiting) =>
-      run(this.#getLocalLock(session), waiting, session),
-    )
+    let current: WaitContext | undefined
+    const call = this.#sessionRunner.run(options, this.#label, (session, waiting) => {
+      current = waiting
+      return run(this.#getLocalLock(session), waiting, session)
+    })
+    if (this.#subject.kind === 'election') return call
+    return this.#pending.trackAcquisition(call, () => current?.obstacle !== undefined)
   }
 }

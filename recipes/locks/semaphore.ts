@@ -4,6 +4,8 @@ import type { KeyValue, RequestOptions } from '../../client/index.js'
 import { checkOptionNames, invalidArgument, type Known } from '../../client/internal.js'
 import { checkNotEmpty } from '../core/checks/names.js'
 import { checkHandler } from '../core/checks/values.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
@@ -70,6 +72,16 @@ export class Semaphore {
   readonly #label: string
   readonly #acquirer: LockAcquirer
   #expected: number | undefined
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Semaphore.prototype, (one) => one.#pending, [
+      'tryAcquire',
+      'participants',
+      'limit',
+      'setLimit',
+    ])
+  }
 
   /**
    * Creates the semaphore without sending anything.
@@ -96,6 +108,7 @@ export class Semaphore {
       { kind: 'semaphore', name },
       (session) => this.#slots(session).findFree(),
     )
+    this.#pending = new PendingWork(sessionRunner.client, name)
   }
 
   /**

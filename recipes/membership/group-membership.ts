@@ -29,6 +29,8 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import { defaultToExit, RELEASE_NAMES } from '../core/session/release-options.js'
 import {
   resolveSessionSource,
@@ -112,6 +114,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
   readonly #failureReporter: FailureReporter
   readonly #listFailureReporter: FailureReporter
   #closing: Promise<void> | undefined
+  readonly #pending: PendingWork
 
   /**
    * Creates the group without sending anything.
@@ -130,7 +133,12 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
     const { sessions, ownsSessions } = resolveSessionSource(client, options, defaultToExit)
     this.client = client
     this.name = name
-    this.#events = new TypedEvents(EVENTS, logListenerErrors(client, `the group '${name}'`))
+    this.#pending = new PendingWork(client, name)
+    this.#events = new TypedEvents(
+      EVENTS,
+      logListenerErrors(client, `the group '${name}'`),
+      this.#pending,
+    )
     this.memberId = memberId
     this.#codec = codec
     this.#prefix = `${name}/`
@@ -275,8 +283,8 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * {@link leave}.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
+    this.#closing ??= this.#pending.finishAfter(0, () => this.#close())
+    return exemptCaller(this.#closing)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -29,6 +29,8 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import { resolveSessionSource } from '../core/session/resolve-session-source.js'
 import type { SessionSource } from '../core/session/source.js'
@@ -94,6 +96,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    * Why the node stopped without `pause()` or `close()`: its client or session source was closed.
    */
   #endError: Error | undefined
+  readonly #pending: PendingWork
 
   /**
    * Creates the node without sending anything.
@@ -113,7 +116,12 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     checkCodec(codec, ['encode'])
     this.client = client
     this.key = key
-    this.#events = new TypedEvents(EVENTS, logListenerErrors(client, `the key ${key}`))
+    this.#pending = new PendingWork(client, key)
+    this.#events = new TypedEvents(
+      EVENTS,
+      logListenerErrors(client, `the key ${key}`),
+      this.#pending,
+    )
     this.#codec = codec
     this.#bytes = this.#encode(value)
     this.#value = value
@@ -266,8 +274,8 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `unavailable`: a persistent key may still exist.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
+    this.#closing ??= this.#pending.finishAfter(0, () => this.#close())
+    return exemptCaller(this.#closing)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -26,6 +26,8 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -87,6 +89,11 @@ export class Topic<Out, In = Out> {
   readonly #store: TopicStore
   readonly #codec: ValueCodec<Out, In>
   readonly #publisher: Publisher
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Topic.prototype, (one) => one.#pending, ['publish', 'length'])
+  }
 
   /**
    * @param name must not be empty or end in `/`. The topic owns all keys under `<name>/`.
@@ -111,6 +118,7 @@ export class Topic<Out, In = Out> {
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#publisher = new Publisher(this.#store, { count, ageMs })
+    this.#pending = new PendingWork(client, name)
   }
 
   /**
@@ -215,12 +223,18 @@ export class Topic<Out, In = Out> {
 export class TopicCursor {
   readonly #client: Keyspace
   readonly #key: string
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(TopicCursor.prototype, (one) => one.#pending, ['position', 'ack', 'forget'])
+  }
 
   /** @internal */
   constructor(client: Keyspace, key: string) {
     checkInternalCall(typeof key === 'string', 'TopicCursor', 'topic.cursor()')
     this.#client = client
     this.#key = key
+    this.#pending = new PendingWork(client, key)
   }
 
   /** Returns the revision of the last acknowledged message, or 0. */

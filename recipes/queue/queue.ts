@@ -25,6 +25,9 @@ import {
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
+import { exemptCaller } from '../core/pending/listener-context.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
@@ -131,6 +134,27 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   #closed: Promise<void> | undefined
   /** Whether the queue is closed, and its handlers have ended. Until then, they can use it. */
   #isDrained = false
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(Queue.prototype, (one) => one.#pending, [
+      'get',
+      'cancel',
+      'remove',
+      'replace',
+      'upsert',
+      'changeDelay',
+      'purge',
+      'pause',
+      'resume',
+      'isPaused',
+      'setLimits',
+      'getLimits',
+      'length',
+      'inspect',
+      'participants',
+    ])
+  }
 
   /**
    * @param name must not be empty or end in `/`. The queue owns all keys under `<name>/`.
@@ -169,7 +193,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     this.#producer = new Producer(target, lengthMax)
     this.#changer = new ItemChanger(target)
     this.#editor = new ItemEditor(this.#changer, keep)
-    this.dead = new DeadLetters(this.#changer, this.#codec)
+    this.#pending = new PendingWork(client, name)
+    this.dead = new DeadLetters(this.#changer, this.#codec, this.#pending)
   }
 
   /**
@@ -197,7 +222,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     this.#beginUse()
     const item = createNewItem(this.client, this.#defaults, value, options)
     const send = () => this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
-    return (await traceEnqueue(this.name, [item], send))[0]!.id
+    return (await this.#trackEnqueue(traceEnqueue(this.name, [item], send), waitsForRoom))[0]!.id
   }
 
   /**
@@ -258,6 +283,17 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
     this.#beginUse()
+    return this.#trackEnqueue(
+      this.#enqueueMany(items, { signal, timeoutMs }, waitsForRoom),
+      waitsForRoom,
+    )
+  }
+
+  async #enqueueMany(
+    items: readonly (ItemOptions & { readonly value: In })[],
+    options: WaitOptions,
+    waitsForRoom: boolean,
+  ): Promise<Enqueued[]> {
     const newItems: NewItem[] = []
     let [count, bytes] = [0, 0]
     for (const [i, item] of [...items].entries()) {
@@ -270,7 +306,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
       newItems.push(createNewItem(this.client, this.#defaults, item.value, item))
       bytes += newItems[i]!.record.bytes
     }
-    const send = () => this.#producer.enqueue(newItems, { signal, timeoutMs }, waitsForRoom)
+    const send = () => this.#producer.enqueue(newItems, options, waitsForRoom)
     return traceEnqueue(this.name, newItems, send)
   }
 
@@ -488,12 +524,15 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * A handler must not await this call, which waits for the handler. Later calls return the same
    * promise, and ignore their options.
    *
+   * It also waits for async listeners and pending calls, except those that wait for an item, a result
+   * or room. Calls get the rest of `drainMs`, and at least 3 s.
+   *
    * @param options.drainMs how long running handlers may take, in milliseconds. Default: 10,000.
    * @throws {ConclaveError} `invalid-argument`.
    */
   close(options: { readonly drainMs?: number } = {}): Promise<void> {
     this.#closed ??= this.#close(readDrainMs(options))
-    return this.#closed
+    return exemptCaller(this.#closed)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -501,11 +540,17 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   }
 
   async #close(drainMs: number): Promise<void> {
+    const { clock } = this.client
+    const endMs = clock.now() + drainMs
     const consumers = [...this.#consumers]
     if (consumers.length > 0) await Promise.all(consumers.map((one) => one.close({ drainMs })))
     this.#isDrained = true
     for (const waiting of this.#resultWaits) waiting.end(createClosedError(this.name))
-    await this.#claimer?.close()
+    await Promise.all([this.#claimer?.close(), this.#pending.finish(endMs - clock.now())])
+  }
+
+  #trackEnqueue<T>(call: Promise<T>, waitsForRoom: boolean): Promise<T> {
+    return this.#pending.track(call, waitsForRoom ? () => this.#producer.isFull : undefined)
   }
 
   /** @throws {ConclaveError} `closed`. */

@@ -14,6 +14,8 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { FairAccess } from '../core/fairness/fair-access.js'
 import { getKeepMs } from '../core/fairness/line.js'
+import { PendingWork } from '../core/pending/pending-work.js'
+import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
@@ -105,6 +107,16 @@ export class RateLimiter {
   #isExhausted = false
   /** Ends when no `acquire` call waits any more. Undefined while none needs tokens. */
   #refill: WaitContext | undefined
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(RateLimiter.prototype, (one) => one.#pending, [
+      'take',
+      'available',
+      'setLimit',
+      'reset',
+    ])
+  }
 
   /**
    * @param name must not be empty or end in `/`. The limiter owns all keys under `<name>/`.
@@ -131,6 +143,7 @@ export class RateLimiter {
       label: this.#permitInfo.label,
       getObstacle: () => (this.#isExhausted ? 'its permits are used up' : undefined),
     })
+    this.#pending = new PendingWork(client, name)
   }
 
   /** The option, or the value from {@link setLimit} once this object has seen it. */
@@ -163,7 +176,8 @@ export class RateLimiter {
     if (permits > this.burst) await this.#checkBurst(permits, wait)
     const granted = this.#requests.enqueue(permits, wait)
     if (!this.#isServing) void this.#serve()
-    return granted.catch((error: unknown) => {
+    const tracked = this.#pending.trackAcquisition(granted, () => this.#isExhausted)
+    return tracked.catch((error: unknown) => {
       if (this.#requests.size === 0) this.#refill?.timeOut(0)
       throw error
     })

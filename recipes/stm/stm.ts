@@ -42,6 +42,7 @@ import {
   type TransactionSpec,
 } from '../core/commits/confirmed-commits.js'
 import { FailureReporter } from '../core/failure-reporter.js'
+import { PendingWork } from '../core/pending/pending-work.js'
 import { KeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
@@ -148,10 +149,11 @@ export async function stm<T>(
   const { signal, timeoutMs } = options
   let runner: TransactionRunner<T> | undefined
   const info = { label: 'the transaction', getObstacle: () => runner?.obstacle }
-  return runOperation(client, info, { signal, timeoutMs }, (waiting) => {
+  const call = runOperation(client, info, { signal, timeoutMs }, (waiting) => {
     runner = new TransactionRunner(client, body, waiting, options)
     return runner.run()
   })
+  return new PendingWork(client, 'stm').track(call)
 }
 
 /** Result of a commit, and its position among those of the client. */

@@ -41,6 +41,11 @@ export class LinkedList<T> {
     return link
   }
 
+  /** Yields the values, oldest first. The list must not change meanwhile. */
+  *[Symbol.iterator](): Generator<T> {
+    for (let link = this.#head.next; link !== this.#head; link = link.next) yield link.value
+  }
+
   /** Removes the values one by one, oldest first. Skips those that are removed meanwhile. */
   *drain(): Generator<T> {
     for (let link = this.#head.next; link !== this.#head; link = this.#head.next) {

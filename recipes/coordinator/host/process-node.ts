@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { constants, hostname } from 'node:os'
-import { readProperty } from '../../../client/internal.js'
+import { readProperty, shareWithCopies } from '../../../client/internal.js'
 
 /**
  * Returns `<host name>-<pid>-<8 random hex digits>`. Worker threads share the first two parts, and
@@ -26,19 +26,38 @@ let exitsWhenClosed = false
  * Calls `close` on SIGTERM or SIGINT. The process then exits, unless the program has a listener of
  * its own. A second signal ends it at once.
  *
+ * All copies of the package use the function of the first, and so have one listener.
+ *
  * @param close must call `done` when it has finished, whatever caused it.
  * @returns `done`.
  */
-export function closeOnSignals(close: () => Promise<void>): () => void {
+export const closeOnSignals = shareWithCopies('closeOnSignals', addCloser)
+
+function addCloser(close: () => Promise<void>): () => void {
   // Listeners that were added with `once` are gone by the time that later ones run.
   if (closers.size === 0) for (const signal of SIGNALS) process.prependListener(signal, onSignal)
   closers.add(close)
   return () => {
     if (!closers.delete(close) || closers.size > 0) return
+    if (exitsWhenClosed && countOlderCopies('SIGTERM') > 0) {
+      // An older copy removes its listeners when it has closed.
+      process.on('removeListener', () => countOlderCopies('SIGTERM') === 0 && process.exit())
+      return
+    }
     for (const signal of SIGNALS) process.off(signal, onSignal)
     if (exitsWhenClosed) process.exit()
     firstSignalMs = undefined
   }
+}
+
+/**
+ * Copies up to version 0.3 take our listener for the program's, and leave the exit to it. Theirs has no
+ * mark, so it is recognized by the parts of its code that bundlers keep.
+ */
+function countOlderCopies(signal: NodeJS.Signals): number {
+  const code = /performance\.now\(\).*performance\.now\(\).*process\.exit\(128 ?\+.*\.signals\[/s
+  return process.listeners(signal).filter((one) => one !== onSignal && code.test(String(one)))
+    .length
 }
 
 function onSignal(signal: NodeJS.Signals): void {
@@ -57,5 +76,5 @@ function countOtherListeners(signal: NodeJS.Signals): number {
     readProperty(process, '__signal_exit_emitter__'),
   ]
   const passive = emitters.map((one) => Number(readProperty(one, 'count') ?? 0))
-  return process.listenerCount(signal) - 1 - passive[0]! - passive[1]!
+  return process.listenerCount(signal) - 1 - countOlderCopies(signal) - passive[0]! - passive[1]!
 }

@@ -10,6 +10,8 @@ import {
 import { checkSegment } from '../../core/checks/names.js'
 import { checkInternalCall } from '../../core/checks/values.js'
 import type { Failure } from '../../core/failure-record.js'
+import type { PendingWork } from '../../core/pending/pending-work.js'
+import { trackMethods } from '../../core/pending/track-methods.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitOptions } from '../../core/waiting/wait-context.js'
 import { LegacyQueue } from '../legacy/legacy-queue.js'
@@ -141,14 +143,27 @@ export class DeadLetters<T> {
   readonly #keys: QueueKeys
   readonly #changer: ItemChanger
   readonly #codec: Decoder<T>
+  readonly #pending: PendingWork
+
+  static {
+    trackMethods(DeadLetters.prototype, (one) => one.#pending, [
+      'count',
+      'list',
+      'requeue',
+      'requeueAll',
+      'purge',
+      'purgeAll',
+    ])
+  }
 
   /** @internal Use `Queue.dead`. */
-  constructor(changer: ItemChanger, codec: Decoder<T>) {
+  constructor(changer: ItemChanger, codec: Decoder<T>, pending: PendingWork) {
     checkInternalCall(changer instanceof ItemChanger, 'DeadLetters', 'queue.dead')
     this.#changer = changer
     this.#client = changer.client
     this.#keys = changer.keys
     this.#codec = codec
+    this.#pending = pending
   }
 
   /** Returns the number of dead letters. */

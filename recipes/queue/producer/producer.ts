@@ -31,6 +31,11 @@ export class Producer {
     if (lengthMax !== undefined) this.#bounded = new BoundedProducer(target, lengthMax)
   }
 
+  /** Whether calls wait for room in the queue or in the store. */
+  get isFull(): boolean {
+    return this.#bounded?.shared.isFull || this.#waitingCalls > 0
+  }
+
   /**
    * Enqueues items in order, each batch atomically.
    *
@@ -46,10 +51,7 @@ export class Producer {
     const bounded = this.#bounded
     const info = {
       label: `the enqueue request to the queue '${keys.name}'`,
-      getObstacle: () =>
-        waitsForRoom && (bounded?.shared.isFull || this.#waitingCalls > 0)
-          ? 'the queue is full'
-          : undefined,
+      getObstacle: () => (waitsForRoom && this.isFull ? 'the queue is full' : undefined),
     }
     const run = waitsForRoom && bounded !== undefined ? runOperation : runRequests
     return run(client, info, options, (waiting) => this.enqueueWithin(items, waiting, waitsForRoom))

@@ -30,6 +30,8 @@ import {
   FailureReporter,
   type RecoveryEvents,
 } from '../../core/failure-reporter.js'
+import { exemptCaller } from '../../core/pending/listener-context.js'
+import { PendingWork } from '../../core/pending/pending-work.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import { waitWithCloseTimeout } from '../../core/session/closing.js'
 import { STOP_TIMEOUT_MS } from '../../core/session/retained-keys.js'
@@ -129,10 +131,7 @@ export class Consumer<T> implements AsyncDisposable {
   #concurrency: number
   readonly #prefetch: number
   readonly #timeoutMs: number
-  readonly #events = new TypedEvents<ConsumerEvents<T>>(
-    { acked: true, failed: true, dead: true, lost: true, ...FAILURE_EVENTS },
-    (error) => this.#callbackFailures.reportSingleFailure(error),
-  )
+  readonly #events: TypedEvents<ConsumerEvents<T>>
   /** Aborts when the consumer closes, so that it starts no more handlers. */
   readonly #closing = new AbortController()
   /**
@@ -179,6 +178,7 @@ export class Consumer<T> implements AsyncDisposable {
   #stopError: unknown
   #closed: Promise<void> | undefined
   readonly #removeAbortListener: () => void
+  readonly #pending: PendingWork
 
   /** @internal */
   constructor(
@@ -205,6 +205,12 @@ export class Consumer<T> implements AsyncDisposable {
     this.#claimer = claimer
     this.#handler = handler
     this.#needsSignal = mayReadSignal(handler)
+    this.#pending = new PendingWork(client, name)
+    this.#events = new TypedEvents<ConsumerEvents<T>>(
+      { acked: true, failed: true, dead: true, lost: true, ...FAILURE_EVENTS },
+      (error) => this.#callbackFailures.reportSingleFailure(error),
+      this.#pending,
+    )
     const listener = createEmittingListener(this.#events)
     this.#failureReporter = new FailureReporter(client, `The consumer of '${name}'`, listener)
     const hasListener = () => this.#events.has('failed')
@@ -287,8 +293,8 @@ export class Consumer<T> implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`.
    */
   close(options: { readonly drainMs?: number } = {}): Promise<void> {
-    this.#closed ??= this.#close(readDrainMs(options))
-    return this.#closed
+    this.#closed ??= this.#pending.finishAfter(readDrainMs(options), (ms) => this.#close(ms))
+    return exemptCaller(this.#closed)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
