@@ -23,6 +23,7 @@ export const queries = {
   checkJobs: checkPage('jobs'),
   checkQueues: checkPage('queues'),
   checkLocks: checkPage('locks'),
+  checkLosses: checkPage('losses'),
 
   /** Leaves out notes. Members have no history, so there is no finding while the visitor looks back. */
   async checkCluster({ client, read }: Context): Promise<Omit<Report, 'passed'>> {

@@ -49,6 +49,7 @@ import {
   ONCE_SUFFIX,
   SHARED_SCOPE,
 } from './keys.js'
+import { LossRecorder } from './loss-recorder.js'
 import { NamedRecipes } from './named-recipes.js'
 import { checkOnceOptions, OnceCall, type OnceOptions, type OnceRun } from './once.js'
 import {
@@ -144,6 +145,7 @@ export class Coordinator implements AsyncDisposable {
   readonly #named: NamedRecipes
   readonly #closeListeners = new Set<() => void>()
   readonly #servers: OwnServers
+  readonly #losses: LossRecorder
   readonly #forgetIdentity: () => void
   readonly #drained = new AbortController()
   readonly #closeCalled = new AbortController()
@@ -192,6 +194,7 @@ export class Coordinator implements AsyncDisposable {
     this.#owner = this.#createOwner()
     this.#named = new NamedRecipes(this.#owner)
     this.#servers = new OwnServers(this.client)
+    this.#losses = new LossRecorder(this.client, `${this.#keys.once}/${service}`, this.instance)
     this.#forgetIdentity = warnOfDuplicate(this.client, options)
   }
 
@@ -357,7 +360,7 @@ export class Coordinator implements AsyncDisposable {
     const path = this.#usePath('queues', name)
     let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
     if (queue === undefined || queue.isClosed) {
-      const owner = { handlers: this.#handlers, mayStart: () => this.#mayStart() }
+      const owner = { ...this.#owner, mayStart: () => this.#mayStart() }
       queue = new OwnedQueue(this.client, path, lendSessions(options, this.#workSessions), owner)
       this.#queues.set(path, queue as OwnedQueue<unknown, never>)
     } else checkSameOptions(`The queue '${path}'`, queue.options, options)
@@ -635,7 +638,9 @@ export class Coordinator implements AsyncDisposable {
       closeQueues: () => [...this.#queues.values()].map((queue) => queue.close({ drainMs: 0 })),
       sessions: [this.#sessions, this.#workSessions],
     }
+    const endMs = this.client.clock.now() + timeoutMs
     await shutDown(this.client, parts, timeoutMs)
+    await this.#losses.close(endMs - this.client.clock.now())
     calls.end()
     this.#isClosed = true
     for (const listener of this.#closeListeners) listener()

@@ -12,6 +12,7 @@
  *     <prefix>/topics/<name>/…                  topic
  *     <prefix>/once/<scope>/<name>              result of `once`
  *     <prefix>/locks/<scope>/<name>@once/…      mutex of `once`
+ *     <prefix>/once/<service>/@losses/…         lost work; see loss-record.ts
  *
  * `<scope>` is a service or `@shared`. `<name>` is one segment, so no name lies under another.
  */

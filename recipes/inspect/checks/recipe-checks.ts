@@ -1,14 +1,15 @@
-/** Checks jobs, queues and locks, one page at a time. */
+/** Checks jobs, queues, locks and lost work, one page at a time. */
 
 import type { InspectListOptions, Inspector } from '../inspector.js'
 import type { InspectorPage, JobSummary, LockSummary, QueueSummary } from '../summaries.js'
 import { countOf, formatSpan } from '../wording.js'
+import { checkLosses } from './losses.js'
 import type { Finding, RECIPE_CHECKS } from './report.js'
 
 const OLD_LOCK_MS = 5 * 60_000
 const OLD_ITEM_MS = 5 * 60_000
 
-/** The name of a check of recipes, and of the `Inspector`'s list for it. */
+/** The name of a check of recipes. */
 export type RecipeCheck = (typeof RECIPE_CHECKS)[number]
 
 type Problem = Omit<Finding, 'check' | 'subject'>
@@ -32,6 +33,7 @@ export async function checkRecipes(
     })
     return { findings, checked: items.length, next, isPartial }
   }
+  if (check === 'losses') return checkLosses(inspector, page, nowMs)
   if (check === 'jobs') return judge(await inspector.jobs(page), findJobProblems)
   if (check === 'queues') return judge(await inspector.queues(page), findQueueProblems)
   return judge(await inspector.locks(page), findLockProblems)

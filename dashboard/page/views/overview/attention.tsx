@@ -18,6 +18,7 @@ const KINDS: Readonly<Record<string, { noun: string; view: string }>> = {
   queues: { noun: 'Queue', view: 'queues' },
   locks: { noun: 'Lock', view: 'locks' },
   services: { noun: 'Service', view: 'services' },
+  losses: { noun: 'Service', view: 'services' },
 }
 /** For each kind, so that many failing jobs do not hide a dead letter. */
 const SHOWN_MAX = 20
@@ -60,8 +61,8 @@ export function Attention({ checks, services, lost }: AttentionProps) {
     >
       <Table
         rows={shown}
-        toKey={({ check, subject, problem }) =>
-          `${check}/${subject}/${problem.replace(/\d.*/, '')}`
+        toKey={({ check, subject, problem, detail }) =>
+          `${check}/${subject}/${check === 'losses' ? detail : problem.replace(/\d.*/, '')}`
         }
         columns={{
           Name: ({ check, subject }) => (

@@ -9,6 +9,8 @@ import { ServiceList } from '../services/services-view.js'
 import { Attention } from './attention.js'
 import { useCheck } from './use-check.js'
 
+const LOSSES_PAUSE_MS = 5_000
+
 /** The view. */
 export function OverviewView() {
   const services = useQuery('services')
@@ -17,6 +19,7 @@ export function OverviewView() {
     jobs: useCheck('checkJobs'),
     queues: useCheck('checkQueues'),
     locks: useCheck('checkLocks'),
+    services: useCheck('checkLosses', { pauseMs: LOSSES_PAUSE_MS }),
   }
   const { items, next } = services.data ?? {}
   const count = (view: string, value: number | undefined, hasMore: boolean) =>

@@ -19,8 +19,11 @@ const SECOND_PAGE_PAUSE_MS = 60_000
 export type Check = ReturnType<typeof useCheck>
 
 /** Runs a check while the component is shown. */
-export function useCheck(name: 'checkJobs' | 'checkQueues' | 'checkLocks') {
-  const { data: first, error } = useQuery(name)
+export function useCheck(
+  name: 'checkJobs' | 'checkQueues' | 'checkLocks' | 'checkLosses',
+  options: { pauseMs?: number } = {},
+) {
+  const { data: first, error } = useQuery(name, {}, options)
   const moment = past.value ?? {}
   const { rest, ended } = useMemo(
     () => ({
