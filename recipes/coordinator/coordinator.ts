@@ -13,6 +13,7 @@ import {
 import type { Config } from '../config/config.js'
 import { checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
+import { OutageBuffer } from '../core/outage/outage-buffer.js'
 import { exemptCaller } from '../core/pending/listener-context.js'
 import { waitForAbort } from '../core/retry/abort.js'
 import { lendSessions } from '../core/session/lent-sessions.js'
@@ -191,7 +192,7 @@ export class Coordinator implements AsyncDisposable {
     const ownPaths = [services, locks, leaders, cron].map((path) => `${path}/${service}`)
     this.#probe = new ClusterProbe(this.client, [this.prefix, ...ownPaths])
     this.#handlers = new RunningCallbacks(this.client.log)
-    this.#owner = this.#createOwner()
+    this.#owner = this.#createOwner(options)
     this.#named = new NamedRecipes(this.#owner)
     this.#servers = new OwnServers(this.client)
     this.#losses = new LossRecorder(this.client, `${this.#keys.once}/${service}`, this.instance)
@@ -549,11 +550,12 @@ export class Coordinator implements AsyncDisposable {
     return this.close()
   }
 
-  #createOwner(): Owner {
+  #createOwner({ outageMsMax }: CoordinatorOptions): Owner {
     return {
       client: this.client,
       sessions: this.#sessions,
       ttlLeases: new TtlLeases(this.client),
+      buffer: outageMsMax ? new OutageBuffer(this.client, outageMsMax) : undefined,
       handlers: this.#handlers,
       checkMayHold: () => {
         if (this.#refusesLocks) throw this.#createClosedError()

@@ -2,6 +2,7 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { checkHandler } from '../core/checks/values.js'
+import { lendBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { QueueOptions } from '../queue/options.js'
 import { Queue } from '../queue/queue.js'
 import type { ConsumeOptions, Consumer } from '../queue/worker/consumer.js'
@@ -11,6 +12,7 @@ import type { RunningHandlers } from './running-handlers.js'
 /** What a queue needs from its coordinator. */
 export interface QueueOwner {
   readonly handlers: RunningHandlers
+  readonly buffer: OutageBuffer | undefined
   /** Returns false if a consumer must not start. @throws {ConclaveError} `closed`. */
   mayStart(): boolean
 }
@@ -23,7 +25,7 @@ export class OwnedQueue<Out, In = Out> extends Queue<Out, In> {
   readonly #consumers = new Set<Consumer<Out>>()
 
   constructor(client: Keyspace, name: string, options: QueueOptions<Out, In>, owner: QueueOwner) {
-    super(client, name, options)
+    super(client, name, lendBuffer(options, owner.buffer))
     this.options = options
     this.#owner = owner
   }

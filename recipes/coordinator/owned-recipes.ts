@@ -4,6 +4,7 @@ import { checkObject, checkSignal, leavable } from '../../client/internal.js'
 import { Config, type ConfigOptions } from '../config/config.js'
 import { checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
+import { lendBuffer } from '../core/outage/outage-buffer.js'
 import { onAbort } from '../core/retry/abort.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { useHandle } from '../locks/lock-handle.js'
@@ -119,7 +120,7 @@ export class OwnedTopic<Out, In = Out> extends Topic<Out, In> {
   readonly #owner: Owner
 
   constructor(owner: Owner, name: string, options: TopicOptions<Out, In>) {
-    super(owner.client, name, options)
+    super(owner.client, name, lendBuffer(options, owner.buffer))
     this.options = options
     this.#owner = owner
   }

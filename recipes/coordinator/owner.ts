@@ -2,6 +2,7 @@
 
 import type { Keyspace } from '../../client/index.js'
 import type { TtlLeases } from '../../client/internal.js'
+import type { OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { SessionSource } from '../core/session/source.js'
 import type { RunningCallbacks } from './running-callbacks.js'
 
@@ -10,6 +11,8 @@ export interface Owner {
   readonly client: Keyspace
   readonly sessions: SessionSource
   readonly ttlLeases: TtlLeases
+  /** Undefined without `outageMsMax`. */
+  readonly buffer: OutageBuffer | undefined
   /** The callbacks for which closing waits. */
   readonly handlers: RunningCallbacks
   /** Throws once closing waits for the last callbacks. @throws {ConclaveError} `closed`. */

@@ -12,6 +12,7 @@ import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { explainNoRoom, isNoRoom, markBacklog } from '../core/no-room.js'
+import { findTurn } from '../core/outage/write-line.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { Cleaner } from './cleaner.js'
 import { type Floor, parseFloor, type TopicStore } from './topic-store.js'
@@ -116,6 +117,7 @@ export class Publisher {
         const isFinal = waiting.hasEnded || client.closed || error instanceof MessageDroppedError
         if (isFinal || !isTransient(error)) throw toPublishError(error, isInDoubt)
         await sleep(client.clock, applyJitter(RETRY_MS, 'centered', client.random), waiting.signal)
+        await findTurn(waiting)?.waitUntilFirst()
       }
     }
   }

@@ -26,11 +26,13 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
+import { findLentBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
+import { countLeading, type LinedWrite } from '../core/outage/write-line.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
-import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { Publisher, RETENTION_NAMES, type Retention } from './publisher.js'
 import { Subscription, type TopicMessage } from './subscription.js'
 import { formatRevision, parseRevision, TopicStore } from './topic-store.js'
@@ -89,6 +91,7 @@ export class Topic<Out, In = Out> {
   readonly #store: TopicStore
   readonly #codec: ValueCodec<Out, In>
   readonly #publisher: Publisher
+  readonly #buffer: OutageBuffer | undefined
   readonly #pending: PendingWork
 
   static {
@@ -118,6 +121,7 @@ export class Topic<Out, In = Out> {
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#publisher = new Publisher(this.#store, { count, ageMs })
+    this.#buffer = findLentBuffer(options)
     this.#pending = new PendingWork(client, name)
   }
 
@@ -131,7 +135,8 @@ export class Topic<Out, In = Out> {
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
    *   `no-space`: the topic needs as much of the store's quota as is still free;
    *   `outcome-unknown`: the cluster did not respond in time, and the message may have been
-   *   published; `cancelled`, `permission-denied`, ….
+   *   published; `too-many-requests`: too many calls wait for the cluster, with a coordinator's
+   *   `outageMsMax`; `cancelled`, `permission-denied`, ….
    */
   async publish(value: In, options: WaitOptions = {}): Promise<number> {
     const encoded = encodeValue(this.#codec, value)
@@ -141,6 +146,13 @@ export class Topic<Out, In = Out> {
       throw new ConclaveError('request-too-large', text)
     }
     const info = { label: `the publish request to the topic '${this.name}'` }
+    if (this.#buffer !== undefined) {
+      checkOptionNames(options, WAIT_NAMES)
+      const write = { ...info, bytes, line: this.name, data: this.#publisher, countRound }
+      return this.#buffer.run(write, options, (waiting, turn) =>
+        turn.then(() => this.#publisher.publish(encoded, waiting)),
+      )
+    }
     return runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
       this.#publisher.publish(encoded, waiting),
     )
@@ -206,6 +218,13 @@ export class Topic<Out, In = Out> {
     const message = `The subscription to the topic '${this.name}' was aborted.`
     throw new ConclaveError('cancelled', message, { cause: signal.reason })
   }
+}
+
+/** Each message has its own request, so only the pipeline keeps several in order. */
+function countRound(writes: readonly LinedWrite<Publisher>[]): number {
+  const { data, waiting } = writes[0]!
+  if (waiting.client.guarantees.order !== 'as issued') return 1
+  return countLeading(writes, (one) => one.data === data)
 }
 
 /**

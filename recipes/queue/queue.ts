@@ -25,6 +25,7 @@ import {
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
+import { findLentBuffer } from '../core/outage/outage-buffer.js'
 import { exemptCaller } from '../core/pending/listener-context.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
@@ -190,7 +191,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
       keys: this.#keys,
       markers: getMarkerLeases(client, dedupSeconds || DEDUP_SECONDS),
     }
-    this.#producer = new Producer(target, lengthMax)
+    this.#producer = new Producer(target, lengthMax, findLentBuffer(options))
     this.#changer = new ItemChanger(target)
     this.#editor = new ItemEditor(this.#changer, keep)
     this.#pending = new PendingWork(client, name)
@@ -213,7 +214,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
    *   `no-space`: the queue needs as much of the store's quota as is still free;
    *   `outcome-unknown`: the cluster did not respond in time, and the item may have been enqueued
-   *   (call `enqueue` again with the same `id`); `deadline-exceeded`, `cancelled`, ….
+   *   (call `enqueue` again with the same `id`); `too-many-requests`: too many calls wait for the
+   *   cluster, with a coordinator's `outageMsMax`; `deadline-exceeded`, `cancelled`, ….
    */
   async enqueue(value: In, options: ItemOptions & EnqueueOptions = {}): Promise<string> {
     checkOptionNames(options, ENQUEUE_ITEM_NAMES)

@@ -12,28 +12,39 @@ export function noteResponse(client: Keyspace): void {
   respondedAtMs.set(client, client.clock.now())
 }
 
+/** Returns the time of the last {@link noteResponse}. */
+export function findLastResponseMs(client: Keyspace): number | undefined {
+  return respondedAtMs.get(client)
+}
+
 /**
  * Runs an operation. Without `timeoutMs`, it times out when the cluster has not responded for the
  * client's `timeoutMs`. A call with many requests, or behind many other calls, may thus take longer.
+ *
+ * @param timeoutMs takes the place of the client's.
  */
 export function runRequests<T>(
   client: Keyspace,
   info: OperationInfo,
   options: WaitOptions,
   run: (waiting: WaitContext) => Promise<T>,
+  timeoutMs = client.timeoutMs,
 ): Promise<T> {
-  const { timeoutMs } = client
   if (options.timeoutMs !== undefined || timeoutMs === undefined)
     return runOperation(client, info, options, run)
   return runOperation(client, info, options, (waiting) => {
-    waiting.timeOutWhenDue(timeoutMs, startTimeLimit(client, options))
+    waiting.timeOutWhenDue(timeoutMs, startTimeLimit(client, options, timeoutMs))
     return run(waiting)
   })
 }
 
 /** Returns a function that tells how many milliseconds are left of that time limit. */
-export function startTimeLimit(client: Keyspace, { timeoutMs }: WaitOptions): () => number {
-  const { clock, timeoutMs: defaultMs = Number.POSITIVE_INFINITY } = client
+export function startTimeLimit(
+  client: Keyspace,
+  { timeoutMs }: WaitOptions,
+  defaultMs = client.timeoutMs ?? Number.POSITIVE_INFINITY,
+): () => number {
+  const { clock } = client
   const calledAtMs = clock.now()
   if (timeoutMs !== undefined) return () => calledAtMs + timeoutMs - clock.now()
   return () =>

@@ -2,6 +2,7 @@
 
 import { type KeyValue, type Lease, type Op, op } from '../../../client/index.js'
 import { describeValue, invalidArgument } from '../../../client/internal.js'
+import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { LegacyQueue } from '../legacy/legacy-queue.js'
@@ -87,13 +88,19 @@ export class ItemEditor {
       !found.item && (found.seen || found.dead || found.pointer || findStem(id))
         ? this.#createRemoval(found, context)
         : undefined
-    return changer.runInOrder(id, options, async (waiting) => {
+    const upsert = async (waiting: WaitContext, turn?: Promise<void>) => {
+      if (turn) await turn
       while ((await changer.change([id], waiting, overwrite, record.bytes)) === 0) {
         await changer.change([id], waiting, free)
         const [enqueued] = await producer.enqueueWithin([fresh], waiting, false)
         if (!enqueued!.duplicate) return
       }
-    })
+    }
+    const info = { label: `the upsert of the item ${id} in the queue '${keys.name}'` }
+    // The lock is that of `runInOrder`. It comes before the turn, so that later changes wait.
+    return producer.runCall({ method: 'upsert', items: [fresh] }, info, options, (waiting, turn) =>
+      withKeyedLock(waiting, keys.in('at', id), () => upsert(waiting, turn)),
+    )
   }
 
   /** Removes a ready or delayed item, or a dead letter. Returns false if there is none. */

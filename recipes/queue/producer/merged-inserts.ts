@@ -11,6 +11,7 @@ import { applyJitter, sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { CallMerger } from '../../core/merging/call-merger.js'
 import { isNoRoom } from '../../core/no-room.js'
+import { findTurn } from '../../core/outage/write-line.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { createDoubtError } from '../store/guarded.js'
@@ -62,7 +63,10 @@ export function insertItems(
 }
 
 /** Returns how many calls, from this index on, can share one transaction: at least one. */
-function countFittingCalls(calls: readonly Call[], from: number): number {
+export function countFittingCalls(
+  calls: readonly Pick<Call, 'items' | 'waiting'>[],
+  from: number,
+): number {
   const fitting = takeFittingCalls(calls.slice(from, from + ITEMS_PER_TXN), ITEMS_PER_TXN)
   // If one call ended before the request is sent, the others would move behind later calls.
   const other = fitting.findIndex(({ waiting }) => !waiting.hasSameOptions(calls[from]!.waiting))
@@ -104,7 +108,12 @@ class InsertTxn {
     for (let tries = 0; this.#rejectEndedCalls(); tries++) {
       this.#controller = new AbortController()
       const { signal } = this.#controller
+      const turns =
+        tries === 0
+          ? []
+          : this.#calls.flatMap(({ waiting }) => (!waiting.hasEnded && findTurn(waiting)) || [])
       try {
+        if (turns.length > 0) await Promise.race(turns.map((turn) => turn.waitUntilFirst()))
         return await this.#commit(slot, signal)
       } catch (error) {
         if (signal.aborted) continue

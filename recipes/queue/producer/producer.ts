@@ -2,8 +2,10 @@
 
 import { applyJitter, sleep } from '../../../client/internal.js'
 import { isNoRoom } from '../../core/no-room.js'
+import type { OutageBuffer } from '../../core/outage/outage-buffer.js'
+import { findTurn } from '../../core/outage/write-line.js'
 import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
-import { runOperation } from '../../core/waiting/operation.js'
+import { type OperationInfo, runOperation } from '../../core/waiting/operation.js'
 import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
@@ -12,9 +14,12 @@ import { BoundedProducer } from './bounded-producer.js'
 import { type Enqueued, ITEMS_PER_TXN } from './insert-batch.js'
 import { insertItems } from './merged-inserts.js'
 import { type NewItem, splitIntoBatches } from './new-item.js'
+import { type Addition, countRound } from './rounds.js'
 
 /** Interval at which the first call that waits for room in the store tries again. */
 const NO_ROOM_RETRY_MS = 500
+/** Estimate of the memory that a waiting item takes besides its value, in bytes. */
+const ITEM_BYTES = 256
 
 /** Enqueues items exactly once. */
 export class Producer {
@@ -22,10 +27,13 @@ export class Producer {
   readonly #itemsMax: number
   /** Undefined without `lengthMax`. */
   readonly #bounded: BoundedProducer | undefined
+  /** Undefined without `outageMsMax`. */
+  readonly #buffer: OutageBuffer | undefined
   /** Number of calls that wait for room in the store. */
   #waitingCalls = 0
 
-  constructor(target: InsertTarget, lengthMax?: number) {
+  constructor(target: InsertTarget, lengthMax?: number, buffer?: OutageBuffer) {
+    this.#buffer = buffer
     this.#target = target
     this.#itemsMax = Math.min(ITEMS_PER_TXN, lengthMax ?? ITEMS_PER_TXN)
     if (lengthMax !== undefined) this.#bounded = new BoundedProducer(target, lengthMax)
@@ -53,8 +61,24 @@ export class Producer {
       label: `the enqueue request to the queue '${keys.name}'`,
       getObstacle: () => (waitsForRoom && this.isFull ? 'the queue is full' : undefined),
     }
-    const run = waitsForRoom && bounded !== undefined ? runOperation : runRequests
-    return run(client, info, options, (waiting) => this.enqueueWithin(items, waiting, waitsForRoom))
+    const send = (waiting: WaitContext) => this.enqueueWithin(items, waiting, waitsForRoom)
+    if (waitsForRoom && bounded !== undefined) return runOperation(client, info, options, send)
+    return this.runCall({ method: 'enqueue', items }, info, options, (waiting, turn) =>
+      turn ? turn.then(() => send(waiting)) : send(waiting),
+    )
+  }
+
+  /** Runs a call within its time limit. `send` must await `turn` before it sends. */
+  runCall<T>(
+    data: Addition,
+    info: OperationInfo,
+    options: WaitOptions,
+    send: (waiting: WaitContext, turn?: Promise<void>) => Promise<T>,
+  ): Promise<T> {
+    const { client, keys } = this.#target
+    if (this.#buffer === undefined) return runRequests(client, info, options, send)
+    const bytes = data.items.reduce((sum, { record }) => sum + record.bytes + ITEM_BYTES, 0)
+    return this.#buffer.run({ ...info, bytes, line: keys.name, data, countRound }, options, send)
   }
 
   /** Like {@link enqueue}, as part of an operation that has its own time limit. */
@@ -109,6 +133,8 @@ export class Producer {
         await sleep(client.clock, applyJitter(delayMs, 'half', client.random), waiting.signal)
       }
     }
+    // Later calls may have to fail at once.
+    findTurn(waiting)?.leave(true)
     this.#waitingCalls++
     return withKeyedLock(waiting, keys.one('tail'), retry).finally(() => this.#waitingCalls--)
   }

@@ -1,0 +1,77 @@
+/** Lets the calls to `enqueue` and `publish` of a coordinator wait for the cluster, for `outageMsMax`. */
+
+import type { Keyspace } from '../../../client/index.js'
+import type { OperationInfo } from '../waiting/operation.js'
+import { noteResponse, runRequests } from '../waiting/run-requests.js'
+import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
+import { WaitingLimit } from './waiting-limit.js'
+import { type CountRound, WriteLine } from './write-line.js'
+
+/** A call that adds to a queue or topic. */
+export interface BufferedWrite<Data> extends OperationInfo {
+  readonly bytes: number
+  /** The name of the queue or topic. */
+  readonly line: string
+  readonly data: Data
+  readonly countRound: CountRound<Data>
+}
+
+/** The time limit, the order and the bound of such calls. */
+export class OutageBuffer {
+  readonly #client: Keyspace
+  readonly #timeoutMs: number
+  readonly #limit: WaitingLimit
+  readonly #lines = new Map<string, unknown>()
+
+  constructor(client: Keyspace, outageMsMax: number) {
+    this.#client = client
+    this.#timeoutMs = Math.max(outageMsMax, client.timeoutMs ?? 0)
+    this.#limit = new WaitingLimit(client)
+  }
+
+  /**
+   * Runs a write. Without `timeoutMs`, it times out when the cluster has been silent for `outageMsMax`.
+   *
+   * @param send is called at once, and must await `turn` before it sends.
+   * @throws {ConclaveError} `too-many-requests`, `deadline-exceeded`, or the error of `send`.
+   */
+  run<Data, T>(
+    write: BufferedWrite<Data>,
+    options: WaitOptions,
+    send: (waiting: WaitContext, turn: Promise<void>) => Promise<T>,
+  ): Promise<T> {
+    const run = async (waiting: WaitContext) => {
+      this.#limit.add(waiting, write.bytes)
+      const turn = this.#getLine(write).join(write.data, waiting)
+      try {
+        const result = await send(waiting, turn.started)
+        noteResponse(this.#client)
+        turn.leave(true)
+        return result
+      } finally {
+        turn.leave(false)
+        this.#limit.remove(waiting)
+      }
+    }
+    return runRequests(this.#client, write, options, run, this.#timeoutMs)
+  }
+
+  #getLine<Data>({ line: name, countRound }: BufferedWrite<Data>): WriteLine<Data> {
+    const lines = this.#lines
+    if (!lines.has(name))
+      lines.set(name, new WriteLine(this.#client.clock, countRound, () => lines.delete(name)))
+    return lines.get(name) as WriteLine<Data>
+  }
+}
+
+const LENT_BUFFER = Symbol('outage buffer')
+
+/** Returns options with which a queue or topic uses this buffer. */
+export function lendBuffer<T extends object>(options: T, buffer: OutageBuffer | undefined): T {
+  return { ...options, [LENT_BUFFER]: buffer }
+}
+
+/** Returns the buffer that {@link lendBuffer} has added to the options. */
+export function findLentBuffer(options: object): OutageBuffer | undefined {
+  return (options as { readonly [LENT_BUFFER]?: OutageBuffer })[LENT_BUFFER]
+}
