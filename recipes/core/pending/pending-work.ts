@@ -39,7 +39,8 @@ const closingOwners = new WeakMap<Keyspace, Set<{ readonly prefix: string }>>()
  * within its own time limit. Returns a function that ends this.
  */
 export function takeOverWaiting(client: Keyspace, prefix: string): () => void {
-  const [owner, owners] = [{ prefix }, closingOwners.get(client) ?? new Set()]
+  const owner = { prefix }
+  const owners = closingOwners.get(client) ?? new Set()
   closingOwners.set(client, owners.add(owner))
   return () => owners.delete(owner)
 }
