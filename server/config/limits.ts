@@ -184,6 +184,15 @@ export const SNAPSHOTS_SENDING_MAX = 2
 /** Interval in milliseconds at which the leader checks for expired leases, as in etcd. */
 export const LEASE_EXPIRY_INTERVAL_MS = 500
 
+/** Time in milliseconds without a completed check, after which the leader counts as stalled. */
+export const LEASE_STALL_MS = LEASE_EXPIRY_INTERVAL_MS + 250
+
+/**
+ * Upper bound on the time in milliseconds that clients get to renew after a stall. They wait up to
+ * about 2 s before they reconnect, and as long before they open a stream again.
+ */
+export const LEASE_GRACE_MS_MAX = 5_000
+
 /**
  * Maximum number of leases revoked per check, so that a mass expiry leaves room for client
  * requests.

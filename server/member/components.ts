@@ -186,6 +186,7 @@ export class MemberComponents {
       leaseDuty: new LeaseDuty({
         clock,
         lessor,
+        canRenew: () => this.leaseCalls.canRenew(),
         revokesMax: tuning.leaseRevokesMax,
         propose: (command) => {
           const { appliedIndex } = this.machine

@@ -36,6 +36,8 @@ export class LeaseCalls {
   renewedCount = 0
   readonly #options: LeaseCallsOptions
   readonly #leaderForwarder: LeaderForwarder
+  /** The last log entry that a renewal has had to wait for. */
+  #clearing: Promise<unknown> | undefined
 
   constructor(options: LeaseCallsOptions) {
     this.#options = options
@@ -61,7 +63,8 @@ export class LeaseCalls {
     this.#assertLeading()
     if (lessor().mustClear(ID)) {
       const endClear = lessor().beginClear(ID)
-      await propose({ leaseCheckpoint: { checkpoints: [{ ID, remaining_TTL: 0 }] } })
+      this.#clearing = propose({ leaseCheckpoint: { checkpoints: [{ ID, remaining_TTL: 0 }] } })
+      await this.#clearing
       endClear()
     }
     await readBarrier()
@@ -69,6 +72,15 @@ export class LeaseCalls {
     const ttlSeconds = lessor().renew(ID)
     this.renewedCount++
     return ttlSeconds
+  }
+
+  /** Waits for all that renewals wait for. Returns whether they would succeed. Never rejects. */
+  async canRenew(): Promise<boolean> {
+    await this.#clearing?.catch(() => {})
+    return this.#options.readBarrier().then(
+      () => true,
+      () => false,
+    )
   }
 
   /** Returns the remaining time of a lease. Undefined if the lease does not exist. */

@@ -1,7 +1,7 @@
 /** How a leader revokes leases and replicates their remaining times. */
 
 import { expect, test } from '@jest/globals'
-import type { Clock } from '../../../client/host/clock.js'
+import { sleep } from '../../../client/host/clock.js'
 import { VirtualClock } from '../../../test/support/clock/virtual-clock.js'
 import {
   LEASE_CHECKPOINT_CHECK_INTERVAL_MS,
@@ -13,27 +13,24 @@ import { LeaseDuty } from './lease-duty.js'
 
 function setup() {
   const time = new VirtualClock()
-  const pause = { ms: 0 }
-  const clock: Clock = {
-    now: () => time.now() + pause.ms,
-    wall: () => time.wall(),
-    after: (ms, run) => time.after(ms, run),
-    soon: (run) => time.soon(run),
-  }
+  const probe = { result: Promise.resolve(true) }
   const proposed: unknown[] = []
   const lessor = {
+    size: 1,
+    confirmServing: () => {},
     expiredIds: [] as bigint[],
     due: [] as { ID: bigint; remaining_TTL: number }[],
     expired: (limit: number) => lessor.expiredIds.splice(0, limit),
     checkpoints: (limit: number) => lessor.due.splice(0, limit),
   }
   const duty = new LeaseDuty({
-    clock,
+    clock: time,
+    canRenew: () => probe.result,
     lessor: () => lessor as unknown as Lessor,
     revokesMax: LEASE_REVOKES_MAX,
     propose: (command) => proposed.push(command),
   })
-  return { time, pause, proposed, lessor, duty }
+  return { time, probe, proposed, lessor, duty }
 }
 
 test("each check revokes a limited number of expired leases, with the leader's term in the command", async () => {
@@ -67,15 +64,17 @@ test('the remaining times of several leases are proposed together', async () => 
   ])
 })
 
-test('a leader that was paused skips one check', async () => {
-  const { time, pause, proposed, lessor, duty } = setup()
+test('a check revokes nothing if renewals fail, or if the term has ended meanwhile', async () => {
+  const { time, probe, proposed, lessor, duty } = setup()
   duty.start(7)
   lessor.expiredIds = [1n]
-  pause.ms = 20_000
-  await time.run(2 * LEASE_EXPIRY_INTERVAL_MS - 1)
-  expect(proposed).toEqual([])
-  await time.run(1)
-  expect(proposed.length).toBe(1)
+  probe.result = Promise.resolve(false)
+  await time.run(LEASE_EXPIRY_INTERVAL_MS)
+  probe.result = sleep(time, LEASE_EXPIRY_INTERVAL_MS + 1).then(() => true)
+  await time.run(LEASE_EXPIRY_INTERVAL_MS)
+  duty.start(8)
+  await time.run(LEASE_EXPIRY_INTERVAL_MS)
+  expect(proposed).toEqual([{ leaseRevoke: { ID: 1n, leaderTerm: 8 } }])
 })
 
 test('starting the checks for a new term stops the previous ones, and a stop leaves no timer', async () => {

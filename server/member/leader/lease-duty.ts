@@ -2,9 +2,11 @@
  * The leader's periodic work for leases: revoking expired ones and replicating remaining times.
  *
  * The command that revokes a lease contains the leader's term. It has no effect if it is applied in
- * another term, so a deposed leader cannot revoke a lease (etcd #15247, #12528). A leader whose
- * process was paused skips one check, so that keep-alives that arrived in the meantime are
- * processed first.
+ * another term, so a deposed leader cannot revoke a lease (etcd #15247, #12528).
+ *
+ * Each check first waits for all that a renewal would wait for. A paused process, a blocked event
+ * loop, a stalled disk and a missing quorum thus all delay it, and the lessor does not count that
+ * delay against leases.
  */
 
 import type { Clock, Timer } from '../../../client/host/clock.js'
@@ -21,21 +23,21 @@ import type { Lessor } from '../../state/leases/lessor.js'
 export interface LeaseDutyOptions {
   readonly clock: Clock
   readonly lessor: () => Lessor
+  /** Takes as long as a renewal, and returns whether one would have succeeded. Never rejects. */
+  readonly canRenew: () => Promise<boolean>
   /** Maximum number of leases that a check revokes. */
   readonly revokesMax: number
   /** Proposes a command. Has no effect if this member is not the leader. */
   readonly propose: (command: Init<Command>) => void
 }
 
-/** A timer that fires this many milliseconds late shows that the process was paused. */
-const STALL_MS = 500
-
 /** Revokes expired leases and replicates remaining times while this member is the leader. */
 export class LeaseDuty {
   readonly #options: LeaseDutyOptions
   #expiryTimer: Timer | undefined
   #checkpointTimer: Timer | undefined
-  #dueAtMs = 0
+  /** What the running check waits for. */
+  #probe: Promise<boolean> | undefined
 
   constructor(options: LeaseDutyOptions) {
     this.#options = options
@@ -44,27 +46,35 @@ export class LeaseDuty {
   /** Starts the checks for a term in which this member is the leader. */
   start(term: number): void {
     this.stop()
+    this.#options.lessor().confirmServing()
     this.#armExpiry(term)
     this.#armCheckpoint()
   }
 
   stop(): void {
+    this.#probe = undefined
     this.#expiryTimer?.cancel()
     this.#checkpointTimer?.cancel()
   }
 
   #armExpiry(term: number): void {
-    const { clock } = this.#options
-    this.#dueAtMs = clock.now() + LEASE_EXPIRY_INTERVAL_MS
-    this.#expiryTimer = clock.after(LEASE_EXPIRY_INTERVAL_MS, () => {
-      const wasPaused = clock.now() - this.#dueAtMs > STALL_MS
-      if (!wasPaused) this.#revokeExpired(term)
+    this.#expiryTimer = this.#options.clock.after(LEASE_EXPIRY_INTERVAL_MS, () => {
       this.#armExpiry(term)
+      if (this.#probe === undefined) void this.#check(term)
     })
   }
 
-  #revokeExpired(term: number): void {
-    const { lessor, revokesMax, propose } = this.#options
+  async #check(term: number): Promise<void> {
+    const { lessor, canRenew, revokesMax, propose } = this.#options
+    if (lessor().size > 0) {
+      const probe = canRenew()
+      this.#probe = probe
+      const isServing = await probe
+      if (this.#probe !== probe) return
+      this.#probe = undefined
+      if (!isServing) return
+    }
+    lessor().confirmServing()
     for (const ID of lessor().expired(revokesMax))
       propose({ leaseRevoke: { ID, leaderTerm: term } })
   }

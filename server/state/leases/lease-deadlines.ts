@@ -1,22 +1,22 @@
 /**
- * Lease deadlines. Only the leader tracks them, in memory and with its monotonic clock.
+ * Lease deadlines. Only the leader tracks them, in memory and on its {@link LeaseClock}.
  *
  * When a log entry is applied, only `add` and `remove` are called, which do not read the clock. The
  * TTL of a new lease therefore starts the next time that the leader uses the deadlines. A lease can
  * expire up to one check interval late, but never early.
  */
 
-import type { Clock } from '../../../client/host/clock.js'
 import type { LeaseCheckpoint } from '../../../client/wire/generated/rpc.js'
 import { DeadlineHeap } from './deadline-heap.js'
 import type { Lease } from './lease.js'
+import type { LeaseClock } from './lease-clock.js'
 
 /** Time in milliseconds after which the revocation of an expired lease is retried, as in etcd. */
 export const REVOKE_RETRY_MS = 3_000
 
 /** The deadlines of all leases while this member leads. */
 export class LeaseDeadlines {
-  readonly #clock: Clock
+  readonly #clock: LeaseClock
   readonly #checkpointIntervalMs: number
   /** Ordered by deadline, or by the next retry of a revocation. */
   readonly #expiry = new DeadlineHeap<Lease>()
@@ -27,7 +27,7 @@ export class LeaseDeadlines {
   #renewals = 0
   #checkpointCount = 0
 
-  constructor(clock: Clock, checkpointIntervalMs: number) {
+  constructor(clock: LeaseClock, checkpointIntervalMs: number) {
     this.#clock = clock
     this.#checkpointIntervalMs = checkpointIntervalMs
   }
@@ -44,6 +44,7 @@ export class LeaseDeadlines {
 
   /** Clears all deadlines. Called if this member is not the leader. */
   stop(leases: ReadonlyMap<bigint, Lease>): void {
+    this.#clock.reset()
     this.#expiry.clear()
     this.#checkpoints.clear()
     this.#notStarted.clear()
@@ -71,7 +72,10 @@ export class LeaseDeadlines {
     this.#now()
   }
 
-  /** Milliseconds until the lease expires; 0 if it has expired. */
+  /**
+   * Milliseconds until the deadline; 0 if it has passed. A grace period does not count, because the
+   * next leader would not know of it.
+   */
   remainingMs(lease: Lease): number {
     const now = this.#now()
     return Math.max(0, lease.deadlineMs - now)
@@ -98,7 +102,7 @@ export class LeaseDeadlines {
     const ids: bigint[] = []
     while (ids.length < limit) {
       const node = this.#expiry.peek()
-      if (node === undefined || node.dueMs > now) break
+      if (node === undefined || this.#clock.addGrace(node.dueMs) > now) break
       node.item.revoking = true
       ids.push(node.item.id)
       this.#expiry.set(node, now + REVOKE_RETRY_MS)

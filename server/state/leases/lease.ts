@@ -29,7 +29,7 @@ export interface Lease {
   readonly keys: Set<string>
   /** A user who may write all attached keys. Saves checking each key again for the next put. */
   writer: LeaseWriter | undefined
-  /** Leader only: deadline in monotonic milliseconds; infinite on other members. */
+  /** Leader only: deadline in milliseconds on the `LeaseClock`; infinite on other members. */
   deadlineMs: number
   /** Leader only: counter that orders leases with equal deadlines by their last renewal. */
   renewal: number

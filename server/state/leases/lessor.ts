@@ -23,6 +23,7 @@ import type { Backend } from '../../storage/backend.js'
 import { compareIds, idKey } from '../id-key.js'
 import type { HeapQuota } from '../space/heap-quota.js'
 import { LEASE_TTL_SECONDS_MAX, type Lease, type LeaseWriter, newLease } from './lease.js'
+import { LeaseClock } from './lease-clock.js'
 import { LeaseDeadlines } from './lease-deadlines.js'
 
 /** Options for {@link Lessor}. */
@@ -59,6 +60,7 @@ const ENTRIES_MAX = 8_000_000
 export class Lessor {
   readonly #backend: Backend
   readonly #leases = new Map<bigint, Lease>()
+  readonly #clock: LeaseClock
   readonly #deadlines: LeaseDeadlines
   #leading = false
   /** Leases that have had {@link ENTRIES_MAX} keys. */
@@ -70,7 +72,8 @@ export class Lessor {
    */
   constructor(options: LessorOptions, keys: Iterable<{ key: string; lease: bigint }>) {
     this.#backend = options.backend
-    this.#deadlines = new LeaseDeadlines(options.clock, options.checkpointIntervalMs ?? 300_000)
+    this.#clock = new LeaseClock(options.clock)
+    this.#deadlines = new LeaseDeadlines(this.#clock, options.checkpointIntervalMs ?? 300_000)
     options.heapQuota?.track(this)
     for (const [, bytes] of this.#backend.entries(TABLE)) {
       options.heapQuota?.assertFits()
@@ -246,6 +249,11 @@ export class Lessor {
   promote(extendMs: number): void {
     this.#leading = true
     this.#deadlines.start(this.#leases, extendMs)
+  }
+
+  /** Notes that this leader can serve renewals now. Deadlines are postponed if the calls stop. */
+  confirmServing(): void {
+    this.#clock.confirmServing()
   }
 
   /** Stops all deadlines. Called if this member is not the leader. */

@@ -16,7 +16,7 @@
  */
 
 import { PutRequest, RangeRequest } from '../../../client/wire/generated/rpc.js'
-import { LEASE_EXPIRY_INTERVAL_MS } from '../../../server/config/limits.js'
+import { LEASE_EXPIRY_INTERVAL_MS, LEASE_GRACE_MS_MAX } from '../../../server/config/limits.js'
 import { DEFAULT_TUNING } from '../../../server/config/tuning.js'
 import type { CalmPeriod } from '../../support/checkers/lease-rules.js'
 import type { Answer } from '../../support/checkers/operation.js'
@@ -128,7 +128,7 @@ export class LivenessCheck {
     const boundMs = this.#leaseBoundMs(Math.max(leases, this.#leaseCount))
     // The services of a queue still renew their leases.
     if (!this.#plan.queue) await this.#waitForLeaseEnd(boundMs)
-    return { fromMs, toMs: simulation.clock.now(), boundMs }
+    return { fromMs, toMs: simulation.clock.now(), boundMs, graceMs: LEASE_GRACE_MS_MAX }
   }
 
   /** Members that still have their data. */
@@ -275,7 +275,8 @@ export class LivenessCheck {
     const least = Math.ceil((1.5 * electionTimeoutMs) / 1000)
     const ttlMs = 1000 * Math.max(least, this.#plan.work.leaseTtlSecondsMax)
     const { rateMin } = clockRates(this.#plan)
-    const untilMs = this.#fleet.simulation.clock.now() + ttlMs / rateMin + boundMs
+    const untilMs =
+      this.#fleet.simulation.clock.now() + Math.max(ttlMs, LEASE_GRACE_MS_MAX) / rateMin + boundMs
     await this.#runUntil(() => this.#leaseCount === 0, untilMs)
   }
 

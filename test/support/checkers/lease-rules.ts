@@ -16,7 +16,8 @@
  * - *L5*: L1 for guarantees given by earlier leaders; also, a reported remaining time is not less
  *   than the guaranteed one;
  * - *L6*: the log entry that expires a lease is from the term of the leader that proposed it;
- * - *L7*: while there are no faults, an abandoned lease expires at most `boundMs` after its TTL.
+ * - *L7*: while there are no faults, an abandoned lease expires at most `boundMs` after its TTL, or
+ *   after the grace period that follows the leader's last stall.
  */
 
 import type { ModelEvent } from '../model/model.js'
@@ -34,6 +35,8 @@ export interface CalmPeriod {
    * an election and pending requests.
    */
   readonly boundMs: number
+  /** Time from `fromMs` in which a leader that was stalled may keep all leases. Default 0. */
+  readonly graceMs?: number
 }
 
 /** Input of the checker. */
@@ -209,7 +212,8 @@ class LeaseChecker {
     let lastMs = Math.max(calm.fromMs, lastTermMs, life.grantedAtMs)
     for (const { kind, beganMs, endedMs } of records)
       if (kind === 'keepAlive') lastMs = Math.max(lastMs, endedMs ?? beganMs)
-    const dueMs = lastMs + (life.ttlSeconds * 1000) / rateMin + calm.boundMs
+    const graceEndMs = calm.fromMs + (calm.graceMs ?? 0) / rateMin
+    const dueMs = Math.max(lastMs + (life.ttlSeconds * 1000) / rateMin, graceEndMs) + calm.boundMs
     if (dueMs > calm.toMs || (life.end !== undefined && life.end.atMs <= dueMs)) return
     const ended = life.end === undefined ? 'still exists' : `ended at ${life.end.atMs} ms`
     this.#addViolation(
