@@ -26,6 +26,8 @@ const OFFER_MS = 500
 const SLOW_WRITES_MS_MAX = 1_000
 /** Upper bound on the factor by which that time grows for a worker that is always late. */
 const PATIENCE_MAX = 64
+/** Time for which an item that all others have rejected waits for a worker that ignores its offer. */
+const SILENT_MS_MAX = 10_000
 /** Upper bound on the items on offer, beyond which none is offered ahead. */
 const AHEAD_ITEMS_MAX = 6_000
 /** Upper bound on the offers that are being recalled for an urgent item. */
@@ -80,8 +82,7 @@ export class Assigner {
       return 0
     }
     const available = [...offers.workers.values()].filter(
-      ({ id, recall, reportRevision, silentRevision }) =>
-        id !== this.#local.formerId && !recall && reportRevision > silentRevision,
+      ({ id, recall, isSilent }) => id !== this.#local.formerId && !recall && !isSilent,
     )
     const allowed = this.#deal(available, (worker) => this.#getRoom(worker), this.#countAllowed())
     const room = available.reduce((sum, worker) => sum + Math.max(0, this.#getRoom(worker)), 0)
@@ -141,8 +142,18 @@ export class Assigner {
   #mayTry({ id }: KnownWorker, rejectedBy: readonly string[]): boolean {
     if (!rejectedBy.includes(id)) return true
     return [...this.#offers.workers.values()].every(
-      (one) => one.report.slots === 0 || rejectedBy.includes(one.id),
+      (one) => rejectedBy.includes(one.id) || !this.#isConsuming(one),
     )
+  }
+
+  /** A worker's key can stay for minutes while its loop is blocked, or after it has lost its session. */
+  #isConsuming({ id, report, isSilent, progressMs }: KnownWorker): boolean {
+    if (report.slots === 0 || id === this.#local.formerId) return false
+    if (!isSilent) return true
+    const dueMs = progressMs + SILENT_MS_MAX
+    if (dueMs <= this.#context.client.clock.now()) return false
+    this.#wakeAt(dueMs)
+    return true
   }
 
   #offerAhead(available: readonly KnownWorker[], next: StoredItem): void {

@@ -41,6 +41,11 @@ export class KnownWorker {
   constructor(id: string) {
     this.id = id
   }
+
+  /** Whether it has ignored an offer, and has not reported since. */
+  get isSilent(): boolean {
+    return this.reportRevision <= this.silentRevision
+  }
 }
 
 /** Writes and recalls offers, one transaction at a time. */

@@ -1,5 +1,5 @@
 /**
- * The short lease on which a client is the dispatcher or the deputy of any number of queues.
+ * The lease on which a client has one role, dispatcher or deputy, in any number of queues.
  *
  * It is renewed so often that a second without a renewal shows a process that has stopped, or whose
  * event loop is blocked. Renewals write nothing, so an idle queue adds no history.
@@ -13,46 +13,25 @@ import { sleep } from '../../../client/internal.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { grantLease } from '../../core/session/lease.js'
 
-/** The least that servers grant by default. */
-const TTL_SECONDS = 2
 const RENEW_MS = 400
-const CHECK_VALID_MS = 300
-
-const roleLeases = new WeakMap<Keyspace, RoleLease>()
+const REVOKE_TIMEOUT_MS = 2_000
 
 /** A lease that lives while it has users. */
 export class RoleLease {
   readonly #client: Keyspace
-  readonly #checks = new Map<bigint, Promise<boolean>>()
-  #checksEndMs = 0
+  readonly #ttlSeconds: number
+  #id: bigint | undefined
   readonly #users = new Set<object>()
   #current: { readonly granted: Promise<Lease>; readonly controller: AbortController } | undefined
 
-  private constructor(client: Keyspace) {
+  constructor(client: Keyspace, ttlSeconds: number) {
     this.#client = client
+    this.#ttlSeconds = ttlSeconds
   }
 
-  static forClient(client: Keyspace): RoleLease {
-    if (!roleLeases.has(client)) roleLeases.set(client, new RoleLease(client))
-    return roleLeases.get(client)!
-  }
-
-  /** Whether another lease has had no renewal for over a second. Queues share the requests. */
-  isStale(id: bigint): Promise<boolean> {
-    const { clock, lease } = this.#client
-    if (clock.now() >= this.#checksEndMs) {
-      this.#checks.clear()
-      this.#checksEndMs = clock.now() + CHECK_VALID_MS
-    }
-    // The time that is left is rounded down.
-    const check =
-      this.#checks.get(id) ??
-      lease.timeToLive(id, { timeoutMs: 1_000 }).then(
-        ({ ttlSeconds, grantedTtlSeconds }) => grantedTtlSeconds - ttlSeconds >= 2,
-        () => false,
-      )
-    this.#checks.set(id, check)
-    return check
+  /** The id of the lease while it is being renewed. */
+  get id(): bigint | undefined {
+    return this.#id
   }
 
   /** Returns the lease, and keeps it alive until {@link release}. */
@@ -60,7 +39,7 @@ export class RoleLease {
     this.#users.add(user)
     if (this.#current === undefined) {
       const [granted, controller] = [
-        grantLease(this.#client, TTL_SECONDS, {}),
+        grantLease(this.#client, this.#ttlSeconds, {}),
         new AbortController(),
       ]
       this.#current = { granted, controller }
@@ -76,12 +55,13 @@ export class RoleLease {
     if (this.#users.delete(user) && this.#users.size === 0) await this.discard()
   }
 
-  /** Ends the lease, and with it all roles of the client. Never rejects. */
+  /** Ends the lease, and with it this role in all queues. Never rejects. */
   async discard(): Promise<void> {
     const current = this.#current
     this.#current = undefined
+    this.#id = undefined
     current?.controller.abort()
-    const options = { timeoutMs: TTL_SECONDS * 1_000 }
+    const options = { timeoutMs: REVOKE_TIMEOUT_MS }
     await current?.granted
       .then((lease) => this.#client.lease.revoke(lease, options))
       .catch(() => {})
@@ -90,6 +70,7 @@ export class RoleLease {
   async #renew(granted: Promise<Lease>, signal: AbortSignal): Promise<void> {
     const client = this.#client
     const lease = await granted
+    if (!signal.aborted) this.#id = lease.id
     for (let pause = sleep(client.clock, RENEW_MS, signal); ; ) {
       await pause
       pause = sleep(client.clock, RENEW_MS, signal)

@@ -2,8 +2,9 @@
  * Elects the dispatcher among the workers of a queue.
  *
  * A second worker is the deputy. It takes over at once when the dispatcher leaves, and after a
- * second in which the dispatcher has not renewed its lease (role-lease.ts). If both stop, their
- * leases expire, and any worker takes over.
+ * second in which the dispatcher has not renewed its lease (stale-leases.ts). If both stop, the
+ * deputy's short lease expires, and the next deputy takes over. The dispatcher's lease is longer, so
+ * a stall costs no election unless another worker can do better.
  *
  * Only the deputy polls that lease, so fast failover costs the same for any number of workers.
  */
@@ -29,7 +30,12 @@ import type { LocalWorker } from './assigner.js'
 import { DispatcherContext } from './context.js'
 import { Dispatcher } from './dispatcher.js'
 import { RoleLease } from './role-lease.js'
+import { StaleLeases } from './stale-leases.js'
 
+/** As for a session by default, so that the key of a dead dispatcher goes with its other keys. */
+const DISPATCHER_TTL_SECONDS = 10
+/** The least that servers grant by default. */
+const DEPUTY_TTL_SECONDS = 2
 const DEPUTY_CHECK_MS = 400
 /** Upper bound on the random time for which a worker leaves a vacant role to others. */
 const HESITATION_MS = 200
@@ -47,6 +53,13 @@ export interface Candidate extends LocalWorker {
 
 type RoleKey = 'control/dispatcher' | 'control/deputy'
 
+/** What all queues of a client share. */
+interface SharedLeases extends Readonly<Record<RoleKey, RoleLease>> {
+  readonly others: StaleLeases
+}
+
+const sharedLeases = new WeakMap<Keyspace, SharedLeases>()
+
 /** The part of one worker in the election. */
 export class Role {
   /** Set while this worker has the role. */
@@ -54,7 +67,7 @@ export class Role {
   readonly #worker: Candidate
   readonly #client: Keyspace
   readonly #keys: QueueKeys
-  readonly #lease: RoleLease
+  readonly #leases: SharedLeases
   readonly #known = new Map<
     string,
     { readonly kv: KeyValue | undefined; readonly revision: number }
@@ -69,7 +82,12 @@ export class Role {
     this.#worker = worker
     this.#client = worker.session.client
     this.#keys = keys
-    this.#lease = RoleLease.forClient(this.#client)
+    this.#leases = sharedLeases.get(this.#client) ?? {
+      'control/dispatcher': new RoleLease(this.#client, DISPATCHER_TTL_SECONDS),
+      'control/deputy': new RoleLease(this.#client, DEPUTY_TTL_SECONDS),
+      others: new StaleLeases(this.#client),
+    }
+    sharedLeases.set(this.#client, this.#leases)
     onAbort(worker.signal, () => {
       this.#context?.end()
       this.#change.abort()
@@ -108,7 +126,7 @@ export class Role {
         if (!isExpected && !signal.aborted) this.#worker.onFailure(error)
         // Others must not wait for a dispatcher that keeps failing.
         if (!signal.aborted) void this.#resign()
-        // Each handler that blocks the event loop lets the lease expire. The next renewal replaces it.
+        // A handler that blocks the event loop can let a lease expire. The next renewal replaces it.
         await (hasCode(error, 'lease-not-found')
           ? sleep(this.#client.clock, RETRY_MS, signal)
           : backOff.wait(RETRY_MS))
@@ -124,9 +142,10 @@ export class Role {
     ]
   }
 
-  /** Stops renewing the lease. @param hasResigned false if it may still have this worker's keys. */
+  /** Stops renewing the leases. @param hasResigned false if they may still have this worker's keys. */
   async releaseLease(hasResigned: boolean): Promise<void> {
-    await Promise.all([hasResigned || this.#lease.discard(), this.#lease.release(this)])
+    const leases = [this.#leases['control/dispatcher'], this.#leases['control/deputy']]
+    await Promise.all(leases.flatMap((one) => [hasResigned || one.discard(), one.release(this)]))
   }
 
   async #resign(): Promise<void> {
@@ -162,17 +181,18 @@ export class Role {
         : this.#dispatch(holder)
     if (deputy?.text() === id) {
       if (holder === undefined) return this.#take('control/dispatcher', holder)
-      this.#isNewcomer = false
-      const isStale = await this.#lease.isStale(holder.lease)
+      const isStale = await this.#leases.others.isStale(holder.lease)
       if (signal.aborted) return
-      return isStale
-        ? this.#take('control/dispatcher', holder)
-        : sleep(client.clock, DEPUTY_CHECK_MS, signal)
-    }
-    if (holder !== undefined && deputy !== undefined) {
+      if (isStale) return this.#take('control/dispatcher', holder)
       this.#isNewcomer = false
-      void this.#lease.release(this)
-      return waitForAbort(signal)
+      void this.#leases['control/dispatcher'].release(this)
+      return sleep(client.clock, DEPUTY_CHECK_MS, signal)
+    }
+    // A deputy on the dispatcher's own client would stall with it.
+    if (holder && (deputy || holder.lease === this.#leases['control/dispatcher'].id)) {
+      this.#isNewcomer = false
+      void this.releaseLease(true)
+      return deputy ? waitForAbort(signal) : sleep(client.clock, DEPUTY_CHECK_MS, signal)
     }
     if (!this.#isNewcomer && (holder ?? deputy))
       await sleep(client.clock, applyJitter(HESITATION_MS, 'full', client.random), signal)
@@ -183,7 +203,7 @@ export class Role {
   /** Takes a role if its key is as given. */
   async #take(role: RoleKey, from: KeyValue | undefined): Promise<void> {
     const [keys, { id, guard, session, signal }] = [this.#keys, this.#worker]
-    const lease = await this.#lease.acquire(this)
+    const lease = await this.#leases[role].acquire(this)
     if (signal.aborted) return
     const txn = this.#client
       .txn()
@@ -204,6 +224,7 @@ export class Role {
   async #dispatch(role: KeyValue): Promise<void> {
     const context = new DispatcherContext(this.#worker.session, this.#keys, role)
     this.#context = context
+    void this.#leases['control/deputy'].release(this)
     try {
       this.dispatcher = await Dispatcher.start(context, this.#worker, this.#isNewcomer)
       await waitForAbort(context.signal)
