@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { QueueSimulation } from '../../../test/support/simulated-cluster/queue-simulation.js'
 import type { MemberClock } from '../../../testing/member-clock.js'
+import { waitForAbort } from '../../core/retry/abort.js'
 import { Queue } from '../../index.js'
 
 let sim: QueueSimulation
@@ -97,4 +98,26 @@ test('an item that the others cannot decode waits 10 s for a silent worker', asy
   expect(await isDead()).toBe(false)
   await sim.run(2_000)
   expect(await isDead()).toBe(true)
+})
+
+test('a lost worker uses up a limit only with the handlers that still run', async () => {
+  let count = 0
+  const [user] = await sim.startConsumers(
+    1,
+    (_item, _user, signal) =>
+      ++count === 1 ? new Promise(() => {}) : count > 3 || waitForAbort(signal),
+    { concurrency: 3 },
+  )
+  await sim.settle(user!.queue.setLimits({ concurrency: 3 }))
+  await sim.fill(user!, 5)
+  await sim.until('three have started', () => count === 3)
+  const [machine] = sim.members.machines
+  await sim.members.kill(machine!)
+  await sim.run(15_000)
+  await sim.members.boot(machine!)
+  await sim.until('the other four have run', () => count === 7, 10_000)
+  await sim.run(5_000)
+  const before = getRevision()
+  await sim.run(30_000)
+  expect([count, getRevision()]).toEqual([7, before])
 })

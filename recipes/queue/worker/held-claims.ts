@@ -23,6 +23,7 @@ import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
 import { isUnchanged, parseItem } from '../store/stored-item.js'
 import type { ItemClaim } from './item-claim.js'
+import { correctLostReport } from './lost-report.js'
 import type { Membership } from './membership.js'
 import type { RetryRule } from './retry-rule.js'
 
@@ -174,6 +175,7 @@ export class HeldClaims {
     // After a rejection, the item waits for the dispatcher.
     if (!shouldStop())
       await retryUntilSettled(client, shouldStop, write, renewalEnded).catch(() => {})
+    await correctLostReport(claim.membership)
   }
 
   /** @param changes for the record of an item that stays claimed. Undefined returns the item. */
@@ -231,6 +233,7 @@ export class HeldClaims {
         }
       } while (!shouldStop())
       allowRevocation()
+      if (unclaims) void correctLostReport(membership)
       if (--this.#refundCount === 0) this.#listener.onRefunded()
     }
     this.#refundCount++
