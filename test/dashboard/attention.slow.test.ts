@@ -1,9 +1,11 @@
 /** "Needs attention" has the findings of `conclave doctor` about the cluster, for few requests. */
 
 import { expect, jest, test } from '@jest/globals'
+import { listServiceGrants } from '../../cli/cluster/setup/permissions.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { createDashboard } from '../../dashboard/index.js'
+import { Coordinator } from '../../recipes/index.js'
 import type { Report } from '../../recipes/inspect/checks/report.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { run, startMember } from '../support/processes/tool-commands.js'
@@ -14,7 +16,7 @@ async function start(advertisedUrl?: string) {
   await waitFor('its URL', async () => !!(await member.client.cluster.list())[0]!.clientUrls[0])
   const url = await listen(createDashboard({ client: member.client }))
   const readFindings = async () => ((await call(`${url}api/checkCluster`)).data as Report).findings
-  return { ...member, readFindings }
+  return { ...member, readFindings, dashboardUrl: url }
 }
 
 test('shows the findings of doctor', async () => {
@@ -35,4 +37,23 @@ test('shows nothing on loopback, and asks only for the status until that changes
   await client.rpc(Maintenance.alarm, { ...alarm, memberID: server.memberId })
   await waitFor('the alarm', async () => (await readFindings()).length > 0, 20_000)
   expect(await readFindings()).toMatchObject([{ check: 'alarms', problem: 'alarm: corrupt' }])
+})
+
+test("shows a lost lock as doctor does, from a key that the service's role covers", async () => {
+  const { client, url, dashboardUrl } = await start()
+  const app = new Coordinator({ service: 'orders', instance: 'a', client, ttlSeconds: 120 })
+  const lock = await app.lock('page')
+  await client.kv.delete(lock.key)
+  await waitFor('the loss', async () => lock.signal.aborted)
+  await waitFor('its record', async () => (await client.kv.count({ all: true })) > 0)
+  await app.close()
+  const detail = expect.stringMatching(/was deleted.* a lost the lock 'conclave.locks.orders.page'/)
+  const report = {
+    findings: expect.arrayContaining([expect.objectContaining({ subject: 'orders', detail })]),
+  }
+  expect((await call(`${dashboardUrl}api/checkLosses`)).data).toMatchObject(report)
+  expect(JSON.parse((await run(url, 'doctor -w json')).stdout)).toMatchObject(report)
+  const [record] = (await client.kv.getAll({ all: true })).kvs
+  const keys = { prefix: record!.keyString.split('@')[0] }
+  expect(listServiceGrants('orders', 'conclave')).toContainEqual({ access: 'readwrite', keys })
 })

@@ -208,3 +208,21 @@ test('the alerts use only metrics and labels that are emitted', async () => {
     expect(readFileSync('docs/monitoring.md', 'utf8')).toContain(`| \`${rule.alert}\` |`)
   }
 })
+
+test('lost work is counted by kind and cause, without the names of locks', async () => {
+  const { app, worker } = sim.createInstance('a')
+  app.queue('q').consume(never)
+  await sim.settle(Promise.all([app.queue('q').enqueue(1), app.lock(['order', 7])]))
+  await sim.run(1_000)
+  sim.cut(worker)
+  await sim.run(15_000)
+  const silent = { 'conclave.loss.cause': 'silent' }
+  expect(
+    new Set(telemetry.recorded('conclave.work.lost').map(({ attributes }) => attributes)),
+  ).toEqual(
+    new Set([
+      { ...silent, 'conclave.work.kind': 'lock' },
+      { ...silent, 'conclave.work.kind': 'item', 'conclave.queue.name': 'conclave/queues/q' },
+    ]),
+  )
+})

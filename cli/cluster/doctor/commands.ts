@@ -24,6 +24,7 @@ Checks:
   jobs            late, failing, or declared by no instance
   queues          dead letters; items that fail, have no consumer, or wait for 5 minutes
   locks           held for 5 minutes
+  losses          work that a service has lost in the last hour
 
 It asks the endpoints, and the other members at their advertised URLs. It changes no data.
 Each request may take --command-timeout.
