@@ -1,6 +1,6 @@
 /** A distributed counter. */
 
-import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
+import type { ConclaveError, Keyspace, RequestOptions } from '../../client/index.js'
 import {
   ADDITION_MAX,
   describeValue,
@@ -11,7 +11,6 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { PendingWork } from '../core/pending/pending-work.js'
-import { trackMethods } from '../core/pending/track-methods.js'
 import { type PendingRequest, RequestQueue } from '../core/waiting/request-queue.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
@@ -30,18 +29,6 @@ export class CounterOverflowError extends RangeError implements ConclaveError {
   declare readonly toJSON: () => Record<string, unknown>
 
   // A class can extend only one class, so the members of ConclaveError are copied.
-  static {
-    const { constructor: _, ...members } = Object.getOwnPropertyDescriptors(ConclaveError.prototype)
-    Object.defineProperties(CounterOverflowError.prototype, members)
-  }
-
-  constructor(label: string, value: number, amount: number) {
-    super(`${label} is ${value}. Adding ${amount} would exceed the range of safe integers.`)
-  }
-}
-recognizeCopies({ CounterOverflowError })
-
-interface Change {
   /** Returns the new value, or undefined to leave the value as it is. */
   next(current: number): number | undefined
   /** Undefined if the change is not an addition. */
@@ -118,7 +105,7 @@ export class Counter {
 
   /** Returns the value; 0 if the counter has never been used. */
   async get(options: RequestOptions = {}): Promise<number> {
-    return this.#parseNumber(await this.#atomicValue.read(options))
+    return this.#parseNumber(await this.#pending.track(this.#atomicValue.read(options)))
   }
 
   /**
@@ -153,7 +140,7 @@ export class Counter {
   #change(change: Change, options: WaitOptions): Promise<number> {
     const before = this.#pendingChanges.enqueue(change, withClientTimeout(this.client, options))
     void Counter.#batches.add(this.client, this.name, this)
-    return before
+    return this.#pending.track(before)
   }
 
   /** Applies the waiting changes of these objects in one write. Never rejects. */

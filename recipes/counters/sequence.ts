@@ -12,7 +12,6 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { PendingWork } from '../core/pending/pending-work.js'
-import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -72,10 +71,6 @@ export class Sequence {
   #isServing = false
   readonly #pending: PendingWork
 
-  static {
-    trackMethods(Sequence.prototype, (one) => one.#pending, ['next'])
-  }
-
   /**
    * Creates the sequence without sending anything.
    *
@@ -113,7 +108,7 @@ export class Sequence {
     checkInteger(count, 'count', 1, COUNT_MAX)
     const result = this.#requests.enqueue(count, withClientTimeout(this.client, options))
     if (!this.#isServing) void this.#processRequests()
-    return result
+    return this.#pending.track(result)
   }
 
   async #processRequests(): Promise<void> {

@@ -5,7 +5,10 @@ import type { PendingWork } from './pending-work.js'
 type AsyncMethod = (...args: never[]) => Promise<unknown>
 type AsyncMethodName<T> = { [K in keyof T]: T[K] extends AsyncMethod ? K : never }[keyof T]
 
-/** Tracks every call to these methods, which must wait only for the cluster. Call it once per class. */
+/**
+ * Tracks every call to these methods, which must wait only for the cluster. Call it in a static block,
+ * unless the class has private static members: the compiler then leaves its name undefined there.
+ */
 export function trackMethods<T>(
   prototype: T,
   getWork: (recipe: T) => PendingWork,
