@@ -77,7 +77,10 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   await settle([requests.waitUntilIdle()], leftMs(1))
   if (handlers.labels.length > 0) {
     for (const source of sessions) source.abort()
-    await settle([handlers.waitUntilIdle()], leftMs(LAST_SHARE))
+    await settle(
+      [handlers.waitUntilIdle().then(() => requests.waitUntilIdle())],
+      leftMs(LAST_SHARE),
+    )
   }
   const [stuck, unanswered] = [handlers.labels, requests.labels]
   await settle(parts.closeQueues(), leftMs(LAST_SHARE / 2))
