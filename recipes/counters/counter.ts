@@ -1,6 +1,6 @@
 /** A distributed counter. */
 
-import type { ConclaveError, Keyspace, RequestOptions } from '../../client/index.js'
+import { ConclaveError, type Keyspace, type RequestOptions } from '../../client/index.js'
 import {
   ADDITION_MAX,
   describeValue,
@@ -29,6 +29,18 @@ export class CounterOverflowError extends RangeError implements ConclaveError {
   declare readonly toJSON: () => Record<string, unknown>
 
   // A class can extend only one class, so the members of ConclaveError are copied.
+  static {
+    const { constructor: _, ...members } = Object.getOwnPropertyDescriptors(ConclaveError.prototype)
+    Object.defineProperties(CounterOverflowError.prototype, members)
+  }
+
+  constructor(label: string, value: number, amount: number) {
+    super(`${label} is ${value}. Adding ${amount} would exceed the range of safe integers.`)
+  }
+}
+recognizeCopies({ CounterOverflowError })
+
+interface Change {
   /** Returns the new value, or undefined to leave the value as it is. */
   next(current: number): number | undefined
   /** Undefined if the change is not an addition. */
@@ -59,10 +71,6 @@ export class Counter {
   readonly #atomicValue: AtomicValue
   readonly #pendingChanges: RequestQueue<Change, number>
   readonly #pending: PendingWork
-
-  static {
-    trackMethods(Counter.prototype, (one) => one.#pending, ['add', 'get', 'set', 'compareAndSet'])
-  }
 
   /**
    * Creates the counter without sending anything.
