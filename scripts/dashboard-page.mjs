@@ -3,11 +3,11 @@
  * that mounts the dashboard can then be bundled, and reads no file.
  */
 
-import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'vite'
+import { writeModule } from './write-module.mjs'
 
 /**
  * Writes `dist/dashboard/built-page.js`, which sources import as `#dashboard-page`. Returns the
@@ -34,13 +34,8 @@ export async function writeDashboardPage(root) {
     fileName,
     gzipSync(code ?? source, { level: 9 }).toString('base64'),
   ])
-  const directory = join(root, 'dist/dashboard')
-  await mkdir(directory, { recursive: true })
   const code = `export const PAGE_FILES = new Map(${JSON.stringify(files)})\n`
-  // Programs may import the file while a package is being packed.
-  const temporary = join(directory, `built-page.${process.pid}.tmp`)
-  await writeFile(temporary, code)
-  await rename(temporary, join(directory, 'built-page.js'))
+  await writeModule(join(root, 'dist/dashboard/built-page.js'), code)
   return output.flatMap(({ moduleIds = [] }) => moduleIds)
 }
 

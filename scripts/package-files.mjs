@@ -10,6 +10,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
 import { writeDashboardPage } from './dashboard-page.mjs'
+import { writeRenewalThread } from './renewal-thread.mjs'
 
 /** Root of the repository. */
 export const ROOT = resolve(fileURLToPath(import.meta.url), '../..')
@@ -36,6 +37,7 @@ const EMPTY = '\0empty'
 export async function writePackageFiles(manifest, directory, isIncluded = () => false) {
   const out = join(directory, 'dist/package')
   await rm(out, { recursive: true, force: true })
+  await writeRenewalThread(ROOT)
   const pageModules = await writeDashboardPage(ROOT)
   const entries = Object.fromEntries(
     Object.entries(manifest.exports)

@@ -7,7 +7,7 @@ import { invalidArgument } from '../errors.js'
 import { checkTls, readFile } from '../host/environment-node.js'
 import type { Log } from '../host/log.js'
 import type { ClientTls } from '../host/tls/connect.js'
-import { followTlsFiles } from '../host/tls/renewal.js'
+import { followTlsFiles, resolvePemPaths } from '../host/tls/renewal.js'
 import type { TlsOptions } from '../host/transport.js'
 import type { EnvironmentVariable, EnvironmentVariables } from '../options/environment.js'
 import { invalidVariable } from '../options/environment.js'
@@ -46,7 +46,7 @@ export function toTlsOptions(tls: TlsSettings | boolean, log: Log): ClientTls | 
     )
   }
   checkTlsOptions(pem, (message, error) => invalidArgument(`tls ${message}`, error))
-  return { ...pem, getCurrent: followTlsFiles(pem, files, log) }
+  return { ...pem, getCurrent: followTlsFiles(pem, files, log), paths: resolvePemPaths(files) }
 }
 
 /** Reads TLS options from environment variables. @throws {ConclaveError} `invalid-argument`. */
@@ -71,7 +71,7 @@ export function readTlsFromEnvironment(
   const last = files.key ?? files.cert ?? first
   checkTlsOptions(pem, (message, error) => invalidVariable(last, `TLS ${message}`, error))
   const paths = { ca: files.ca?.value, cert: files.cert?.value, key: files.key?.value }
-  return { ...pem, getCurrent: followTlsFiles(pem, paths, log) }
+  return { ...pem, getCurrent: followTlsFiles(pem, paths, log), paths: resolvePemPaths(paths) }
 }
 
 /** Also accepts certificates that have their host only as the common name. Warns about the first. */

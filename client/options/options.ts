@@ -24,6 +24,7 @@ import { getText } from '../host/http/http-get.js'
 import { guardLog, toLog } from '../host/log.js'
 import { warningLog } from '../host/log-node.js'
 import { nodeRandom } from '../host/random-node.js'
+import { openNodeRenewer } from '../host/renewal/renewal-thread-node.js'
 import type { TlsOptions, Transport } from '../host/transport.js'
 import { GrpcTransport } from '../host/transport-grpc.js'
 import { checkTtlSeconds } from '../kv/request-checks.js'
@@ -83,6 +84,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
   const time = (name: keyof ConnectOptions & `${string}Ms`, variable: string, defaultMs: number) =>
     checkPositiveMs(options[name] ?? settings.readDurationMs(variable) ?? defaultMs, name)
   if (options.tls && given === undefined && Array.isArray(found)) assertTlsIsUsed(found)
+  const clock = options.clock ?? new ClientClock()
   const isDiscovered = found instanceof Discovery
   return {
     addresses: isDiscovered ? [found.address] : found,
@@ -99,7 +101,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
       // An `https` endpoint needs no options, but a custom transport may take them as a request for TLS.
       ...((tls !== undefined || given === undefined) && { tls: acceptCommonNames(tls, log) }),
     },
-    clock: options.clock ?? new ClientClock(),
+    clock,
     random: options.random ?? nodeRandom,
     log,
     timeoutMs: checkTimeoutMs(
@@ -111,7 +113,7 @@ export function resolveOptions(options: ConnectOptions): ResolvedOptions {
         ? undefined
         : checkPositiveMs(options.syncIntervalMs, 'syncIntervalMs'),
     ...auth,
-    openRenewer: given?.openRenewer,
+    openRenewer: given ? given.openRenewer : () => openNodeRenewer({ clock, log, tls: tls ?? {} }),
     requireLeader: options.requireLeader ?? false,
     retry: resolveRetry(options.retry ?? {}),
     pipeline: resolvePipeline(options),

@@ -5,6 +5,7 @@ import { checkServerIdentity, connect, type TLSSocket } from 'node:tls'
 import { secureContextOptions } from '../environment-node.js'
 import type { TlsOptions } from '../transport.js'
 import { createVerifyingContext, type TlsContext } from './context.js'
+import type { PemPaths } from './renewal.js'
 import { type VerifiedCertificate, verifyCertificate } from './verify.js'
 import { findForbiddenName } from './x509/name-constraints.js'
 import { coversHost, describeHosts, readNames } from './x509/names.js'
@@ -13,6 +14,8 @@ import { coversHost, describeHosts, readNames } from './x509/names.js'
 export interface ClientTls extends TlsOptions, Pick<TlsTarget, 'onCommonName'> {
   /** Returns the certificates and the key for a new connection: the same object until they change. */
   readonly getCurrent?: () => TlsOptions
+  /** Absolute paths of the files that `getCurrent` follows. */
+  readonly paths?: PemPaths
 }
 
 /** Settings for TLS connections to one server. */

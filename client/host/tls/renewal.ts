@@ -49,6 +49,11 @@ export function followTlsFiles(initial: TlsOptions, paths: PemPaths, log: Log): 
   }
 }
 
+/** Makes the paths independent of the working directory. */
+export function resolvePemPaths({ ca, cert, key }: PemPaths): PemPaths {
+  return { ca: ca && resolve(ca), cert: cert && resolve(cert), key: key && resolve(key) }
+}
+
 /** Whether a path can be read more than once, unlike a pipe. */
 export function isRegularFile(path: string | undefined): boolean {
   return path !== undefined && statSync(path, { throwIfNoEntry: false })?.isFile() === true

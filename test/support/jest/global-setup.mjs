@@ -1,10 +1,13 @@
-/** Sets the variables that all workers of a test run inherit. */
+/** Sets the variables that all workers of a test run inherit, and builds the renewal thread. */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { writeRenewalThread } from '../../../scripts/renewal-thread.mjs'
 
-export default function setUpRun() {
+export default async function setUpRun() {
+  await writeRenewalThread(join(import.meta.dirname, '../../..'))
+
   const { env } = process
   // See test/support/processes/environment.ts.
   if (env.NODE_EXTRA_CA_CERTS) env.REGISTRY_CA_CERTS = env.NODE_EXTRA_CA_CERTS

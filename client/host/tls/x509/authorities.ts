@@ -25,17 +25,27 @@ export function parseAuthorities(pem: string | Uint8Array): Authorities {
 
 /** Returns the authorities that Node trusts and can list. It cannot list OpenSSL's directory. */
 export function getDefaultAuthorities(): Authorities {
-  const { getCACertificates } = tls as { getCACertificates?: () => string[] }
-  defaultAuthorities ??= parseAuthorities((getCACertificates ?? listWithoutApi)().join('\n'))
+  defaultAuthorities ??= parseAuthorities(listDefaultCertificates().join('\n'))
   return defaultAuthorities
+}
+
+/** Returns the same in PEM format. */
+export function listDefaultCertificates(): string[] {
+  const { getCACertificates } = tls as { getCACertificates?: () => string[] }
+  return (getCACertificates ?? listWithoutApi)()
+}
+
+/** Whether Node trusts OpenSSL's directory instead of its own list. */
+export function usesOpensslStore(): boolean {
+  const { node_use_openssl_ca: isBuiltSo } = process.config.variables as Record<string, unknown>
+  const flags = `${process.execArgv} ${process.env.NODE_OPTIONS}`
+  return Boolean(isBuiltSo) || /--use.openssl.ca/.test(flags)
 }
 
 /** For Node before 22.15. */
 function listWithoutApi(): string[] {
-  const { NODE_OPTIONS, NODE_EXTRA_CA_CERTS } = process.env
-  const { node_use_openssl_ca: isBuiltSo } = process.config.variables as Record<string, unknown>
-  const usesOpenssl = isBuiltSo || /--use.openssl.ca/.test(`${process.execArgv} ${NODE_OPTIONS}`)
-  const bundled = usesOpenssl ? [] : [...tls.rootCertificates]
+  const { NODE_EXTRA_CA_CERTS } = process.env
+  const bundled = usesOpensslStore() ? [] : [...tls.rootCertificates]
   try {
     return NODE_EXTRA_CA_CERTS ? [...bundled, readFileSync(NODE_EXTRA_CA_CERTS, 'utf8')] : bundled
   } catch {
