@@ -99,7 +99,8 @@ export class Client implements Keyspace, AsyncDisposable {
       this.#connection.telemetry,
       this.#connection.store,
     )
-    this.#calls = new BacklogCalls(observed, this.#connection)
+    const { runningClock, random, timeoutMs } = this.#connection
+    this.#calls = new BacklogCalls(observed, { clock: runningClock, random, timeoutMs })
     this.#namespaceDeps = this.#createNamespaceDeps()
     if (options.namespace !== undefined)
       this.#namespace = getNamespace(this.#namespaceDeps, options.namespace)

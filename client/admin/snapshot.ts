@@ -94,11 +94,11 @@ async function* readChunks(
   checkSignal(signal)
   checkPositiveMs(silenceMs, 'silenceMs')
   if (timeoutMs !== undefined) checkTimeoutMs(timeoutMs, 'timeoutMs')
-  const endsAtMs = connection.clock.now() + (timeoutMs ?? Number.POSITIVE_INFINITY)
+  const endsAtMs = connection.runningClock.now() + (timeoutMs ?? Number.POSITIVE_INFINITY)
   for (let triesLeft = connection.endpoints.all.length; ; triesLeft--) {
     connection.assertOpen()
     const endpoint = chooseEndpoint(connection, options)
-    const leftMs = Math.max(1, endsAtMs - connection.clock.now())
+    const leftMs = Math.max(1, endsAtMs - connection.runningClock.now())
     call.recordAttempt(endpoint.address)
     const stream = endpoint.channel.stream(Maintenance.snapshot, {
       signal,
@@ -106,7 +106,11 @@ async function* readChunks(
     })
     let hasData = false
     try {
-      for await (const piece of readResponses(stream, {}, { clock: connection.clock, silenceMs })) {
+      for await (const piece of readResponses(
+        stream,
+        {},
+        { clock: connection.runningClock, silenceMs },
+      )) {
         if (!hasData) endpoint.recordSuccess()
         hasData = true
         yield piece
@@ -116,7 +120,7 @@ async function* readChunks(
       if (hasData || options.endpoint !== undefined || triesLeft <= 1) throw error
       if (!(error instanceof RpcError) || !(isEndpointFailure(error) || error.neverSent))
         throw error
-      if (signal?.aborted || connection.clock.now() >= endsAtMs) throw error
+      if (signal?.aborted || connection.runningClock.now() >= endsAtMs) throw error
       endpoint.recordFailure(error)
     }
   }

@@ -9,6 +9,7 @@ import type { Calls } from '../calls/calls.js'
 import { checkFunction, toBoolean, toCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
 import { ConclaveError, createAbortError, createError } from '../errors.js'
+import { getRunningClock } from '../host/blocked-time.js'
 import type { Clock } from '../host/clock.js'
 import { runInCleanContext } from '../host/runtime/clean-context.js'
 import { type Bytes, toText } from '../kv/bytes.js'
@@ -295,9 +296,10 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
     checkWait(options, 'a consistent read', CACHE_NAMES.read)
     const { timeoutMs = this.#timeoutMs, signal } = options
     if (this.#endError !== undefined) throw this.#endError
-    const deadlineMs = this.#clock.now() + timeoutMs
+    const clock = getRunningClock(this.#clock)
+    const deadlineMs = clock.now() + timeoutMs
     const revision = await this.#waiters.withTimeout(this.#readStoreRevision(), timeoutMs, signal)
-    const remainingMs = Math.max(1, deadlineMs - this.#clock.now())
+    const remainingMs = Math.max(1, deadlineMs - clock.now())
     await this.waitFor(revision, { timeoutMs: remainingMs, ...(signal && { signal }) })
     return read()
   }

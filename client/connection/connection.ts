@@ -148,7 +148,7 @@ export class Connection {
     if (options.endpoint !== undefined)
       return this.callEndpoint(options.endpoint, method, request, intent, options)
     const timeoutMs = this.#resolveTimeoutMs(options)
-    const endsAtMs = this.clock.now() + timeoutMs
+    const endsAtMs = this.runningClock.now() + timeoutMs
     let leftMs = timeoutMs
     let last: RpcError | undefined
     for (let attempt = 1; ; attempt++) {
@@ -158,7 +158,7 @@ export class Connection {
         await this.#waits.withTimeout(discovery.find(), leftMs, options.signal, () =>
           discovery.createLookupError(),
         )
-        leftMs = Math.max(1, endsAtMs - this.clock.now())
+        leftMs = Math.max(1, endsAtMs - this.runningClock.now())
       }
       if (last !== undefined) this.telemetry.recordRetry()
       const endpoint = this.endpoints.choose()
@@ -166,13 +166,13 @@ export class Connection {
         if (last !== undefined && endpoint.waitMs >= leftMs)
           throw ConclaveError.from(this.explainFailure(last, intent), intent)
         await this.sleep(Math.min(endpoint.waitMs, leftMs), options.signal)
-        leftMs = endsAtMs - this.clock.now()
+        leftMs = endsAtMs - this.runningClock.now()
       }
       try {
         const identification = this.clusterGuard.identify(endpoint)
         if (identification !== undefined) {
           await this.#waits.withTimeout(identification, Math.max(1, leftMs), options.signal)
-          leftMs = endsAtMs - this.clock.now()
+          leftMs = endsAtMs - this.runningClock.now()
         }
         const limitMs = computeAttemptTimeoutMs(
           intent,
@@ -183,7 +183,7 @@ export class Connection {
         return await this.#attempt(endpoint, method, request, intent, options, limitMs)
       } catch (error) {
         if (!(error instanceof RpcError)) throw error
-        leftMs = endsAtMs - this.clock.now()
+        leftMs = endsAtMs - this.runningClock.now()
         const canMove = isLearnerRefusal(error) && this.endpoints.all.length > 1
         const isOver = leftMs <= 0 || attempt >= this.#attemptsMax || this.isUnrecoverable(error)
         if (isOver || !(canMove || mayRetry(error, intent)))
@@ -331,7 +331,7 @@ export class Connection {
   }
 
   #addAuthorization(transport: Transport): Transport {
-    const { tokens, clock } = this
+    const { tokens, runningClock: clock } = this
     if (tokens === undefined) return transport
     return new AuthorizedTransport(transport, { tokens, clock, waits: this.#waits })
   }

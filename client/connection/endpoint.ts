@@ -2,6 +2,7 @@
 
 import { type BackoffBounds, computeBackoffMs } from '../backoff.js'
 import type { Telemetry } from '../calls/telemetry.js'
+import { getRunningClock } from '../host/blocked-time.js'
 import type { Clock, Timer } from '../host/clock.js'
 import type { Random } from '../host/random.js'
 import { isTlsFailure } from '../host/tls/failure.js'
@@ -255,7 +256,7 @@ export class Endpoint {
     if (this.#isClosed) return
     this.#checkIntervalMs = silenceMs
     const responses = this.#responseCount
-    this.#timer = this.#options.clock.after(silenceMs, () => {
+    this.#timer = getRunningClock(this.#options.clock).after(silenceMs, () => {
       this.#timer = undefined
       if (this.#responseCount !== responses) this.#scheduleCheck(STATUS_CHECK_INTERVAL_MS)
       else if (!this.#isCheckingStatus) void this.#checkStatus(responses)

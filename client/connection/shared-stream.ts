@@ -110,7 +110,7 @@ export class SharedStream<Out, In> {
    * move ends without a callback.
    */
   move({ endpoint, request, timeoutMs, accepts, onMoved, onFailed }: StreamMove<Out, In>): void {
-    const { clock, endpoints } = this.#connection
+    const { runningClock, endpoints } = this.#connection
     const previous = this.#stream
     if (!previous || this.#candidate || !endpoints.all.includes(endpoint)) {
       onFailed()
@@ -122,7 +122,7 @@ export class SharedStream<Out, In> {
       this.#closeCandidate()
       onFailed()
     }
-    const timer = clock.after(timeoutMs, fail)
+    const timer = runningClock.after(timeoutMs, fail)
     this.#candidate = { stream, timer }
     const receiver = this.#createReceiver(endpoint, stream)
     stream.receive({

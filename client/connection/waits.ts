@@ -1,6 +1,7 @@
 /** A client's timers and time limits. All pending waits are rejected when the client closes. */
 
 import { type ConclaveError, createAbortError, createError } from '../errors.js'
+import { getRunningClock } from '../host/blocked-time.js'
 import type { Clock } from '../host/clock.js'
 
 /** Object that is closed together with the connection. */
@@ -24,7 +25,7 @@ export class Waits {
 
   /**
    * Applies a time limit to a promise. Also rejects when the signal is aborted or the client
-   * closes. The work itself continues.
+   * closes. The work itself continues. Time in which the event loop is blocked does not count.
    *
    * @param createTimeoutError default: `deadline-exceeded`.
    */
@@ -67,7 +68,8 @@ export class Waits {
       }
       const onAbort = () => settle(() => reject(createAbortError(signal?.reason)))
       const unregister = this.registerClosable({ close: (error) => settle(() => reject(error)) })
-      const timer = this.#clock.after(ms, () => settle(() => onTimeout(resolve, reject)))
+      const clock = work === undefined ? this.#clock : getRunningClock(this.#clock)
+      const timer = clock.after(ms, () => settle(() => onTimeout(resolve, reject)))
       signal?.addEventListener('abort', onAbort, { once: true })
       work?.then(
         (value) => settle(() => resolve(value)),

@@ -26,8 +26,11 @@ import {
   GrpcClientCall,
   GrpcClientStream,
 } from './grpc/calls.js'
+import { backgroundRunningClock } from './grpc/clocks.js'
 import { PlainCredentials, TlsCredentials } from './grpc/credentials.js'
 import { watchSocket } from './grpc/lifeline-socket.js'
+import { destroyWhenSilent } from './grpc/ping-timeout.js'
+import { IS_NODE } from './runtime/is-node.js'
 import { TlsMismatch } from './tls/mismatch.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from './transport.js'
 
@@ -51,14 +54,20 @@ export class GrpcTransport implements Transport {
   /** Opens a channel. @throws {TypeError} if the address is not valid. */
   connect(address: string, options: ChannelOptions = {}): Channel {
     const { target, secure, host, port } = parseAddress(address)
-    const onSocket = (socket: Socket) => options.onConnected?.(watchSocket(socket, 'client'))
+    const { keepAliveIntervalMs: intervalMs, keepAliveTimeoutMs: timeoutMs } = options
+    const onSocket = (socket: Socket, secured = socket) => {
+      options.onConnected?.(watchSocket(socket, 'client'))
+      if (IS_NODE && intervalMs !== undefined && timeoutMs !== undefined)
+        destroyWhenSilent(secured, intervalMs + timeoutMs, () => opened.hasCalls)
+    }
     const credentials = secure
       ? new TlsCredentials(options.tls ?? {}, host, port, onSocket)
       : new PlainCredentials(port, onSocket)
     const channel = new GrpcJsChannel(target, credentials, toGrpcOptions(options))
     const mutualTls = credentials instanceof TlsCredentials ? credentials.mutualTls : undefined
     const tlsMismatch = new TlsMismatch(channel.getTarget(), secure, mutualTls)
-    return new GrpcChannel(channel, tlsMismatch, options.connectTimeoutMs)
+    const opened: GrpcChannel = new GrpcChannel(channel, tlsMismatch, options.connectTimeoutMs)
+    return opened
   }
 }
 
@@ -79,8 +88,11 @@ function toGrpcOptions(options: ChannelOptions): GrpcJsOptions {
   }
   if (options.keepAliveIntervalMs !== undefined) {
     chosen['grpc.keepalive_time_ms'] = Math.min(options.keepAliveIntervalMs, TIMER_MS_MAX)
+    // On Node, `destroyWhenSilent` applies the time limit.
     if (options.keepAliveTimeoutMs !== undefined)
-      chosen['grpc.keepalive_timeout_ms'] = Math.min(options.keepAliveTimeoutMs, TIMER_MS_MAX)
+      chosen['grpc.keepalive_timeout_ms'] = IS_NODE
+        ? TIMER_MS_MAX
+        : Math.min(options.keepAliveTimeoutMs, TIMER_MS_MAX)
   }
   return chosen
 }
@@ -100,6 +112,10 @@ class GrpcChannel implements Channel {
     this.#channel = channel
     this.#tlsMismatch = tlsMismatch
     this.#connectTimeoutMs = connectTimeoutMs
+  }
+
+  get hasCalls(): boolean {
+    return this.#openCalls.size > 0
   }
 
   call<Request, Response>(
@@ -163,13 +179,10 @@ class GrpcChannel implements Channel {
     if (this.#connectTimeoutMs === undefined) return
     if (this.#channel.getConnectivityState(false) === connectivityState.READY) return
     const timeoutMs = this.#connectTimeoutMs
-    setTimeout(
-      () => {
-        if (this.#channel.getConnectivityState(false) === connectivityState.READY) return
-        open.onConnectTimeout(timeoutMs)
-      },
-      Math.min(timeoutMs, TIMER_MS_MAX),
-    ).unref()
+    backgroundRunningClock.after(timeoutMs, () => {
+      if (this.#channel.getConnectivityState(false) === connectivityState.READY) return
+      open.onConnectTimeout(timeoutMs)
+    })
   }
 
   #create(path: string): GrpcCall {

@@ -4,6 +4,7 @@ import type { Init } from '../wire/codec.js'
 import { encodeAnswer } from '../wire/encoded-message.js'
 import type { Method, MethodKind } from '../wire/method.js'
 import { RpcError, Status } from '../wire/status.js'
+import { getRunningClock } from './blocked-time.js'
 import { failedStream } from './calls/failed-stream.js'
 import {
   cancelled,
@@ -166,7 +167,9 @@ class OpenCall {
     set.add(this)
     options.signal?.addEventListener('abort', this.#onAbort, { once: true })
     if (options.timeoutMs !== undefined)
-      this.#timer = clock.after(options.timeoutMs, () => this.cancel(deadlineExceeded()))
+      this.#timer = getRunningClock(clock).after(options.timeoutMs, () =>
+        this.cancel(deadlineExceeded()),
+      )
   }
 
   /** Whether the call has finished. */

@@ -1,5 +1,6 @@
 /** Reads a gRPC server stream as an async iterable. The server waits if the reader is slow. */
 
+import { getRunningClock } from '../host/blocked-time.js'
 import type { MessageStream } from '../host/calls/stream.js'
 import type { Clock, Timer } from '../host/clock.js'
 import type { Init } from '../wire/codec.js'
@@ -71,8 +72,9 @@ class ResponseBuffer<In, Out> {
       if (this.#outcome !== undefined) return undefined
       await new Promise<void>((resolve) => {
         this.#wake = resolve
-        this.#silenceTimer = this.#options.clock.after(this.#options.silenceMs, () =>
-          this.#onSilence(),
+        this.#silenceTimer = getRunningClock(this.#options.clock).after(
+          this.#options.silenceMs,
+          () => this.#onSilence(),
         )
         this.#stream.resume()
       })

@@ -1,6 +1,7 @@
 /** Grants a lease although responses may be lost. */
 
 import { ConclaveError } from '../errors.js'
+import { getRunningClock, measureBlockedMs } from '../host/blocked-time.js'
 import type { Clock } from '../host/clock.js'
 import { type Random, randomId } from '../host/random.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -32,14 +33,24 @@ export async function grantOnce(
   { signal, timeoutMs, metadata }: RequestOptions = {},
   chooseId = () => randomId(client.random),
 ): Promise<Lease> {
-  const beganAtMs = client.clock.now()
+  const running = getRunningClock(client.clock)
+  const beganAtMs = running.now()
   let id = chooseId()
   let outcomeUnknown = false
   for (let tries = 1; ; tries++) {
-    const leftMs = timeoutMs && timeoutMs - (client.clock.now() - beganAtMs)
-    const options = { signal, timeoutMs: leftMs, metadata }
+    const leftMs = timeoutMs && timeoutMs - (running.now() - beganAtMs)
+    const options = {
+      signal,
+      timeoutMs: tries > 1 && leftMs !== undefined ? Math.max(1, leftMs) : leftMs,
+      metadata,
+    }
     try {
-      return await client.lease.grant(ttlSeconds, { id, ...options })
+      const lease = await client.lease.grant(ttlSeconds, { id, ...options })
+      const blockedMs = measureBlockedMs(client.clock, lease.grantedAtMs)
+      if (blockedMs < (lease.ttlSeconds * 1000) / 2 || tries === TRIES_MAX) return lease
+      // A blocked event loop has used up most of the TTL. The lease has no keys, and expires.
+      id = chooseId()
+      outcomeUnknown = false
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error
       const exists = error.code === 'lease-exists'

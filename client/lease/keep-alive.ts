@@ -409,8 +409,11 @@ class Renewal implements KeepAlive {
 
   /** When to report the lease as expired. */
   get #expiresAtMs(): number {
-    if (this.#listener.ignoresExpiry) return Number.POSITIVE_INFINITY
-    return this.aliveUntilMs ?? Number.POSITIVE_INFINITY
+    const { aliveUntilMs } = this
+    if (this.#listener.ignoresExpiry || aliveUntilMs === undefined) return Number.POSITIVE_INFINITY
+    if (!this.#listener.isPipeline) return aliveUntilMs
+    // The members check this lease themselves, so the responses to its writes may be read first.
+    return aliveUntilMs + measureBlockedMs(this.#clock, aliveUntilMs - this.#ttlMs!)
   }
 
   /** When to send the next request, or when the pending one times out. */

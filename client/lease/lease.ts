@@ -133,7 +133,7 @@ export class LeaseClient {
         reject(error)
       }
       const onAbort = () => fail(createAbortError(options.signal?.reason))
-      const timer = this.#connection.clock.after(timeoutMs, () =>
+      const timer = this.#connection.runningClock.after(timeoutMs, () =>
         fail(this.#connection.createTimeoutError()),
       )
       const renewal = this.#hub.add(leaseId, undefined, {

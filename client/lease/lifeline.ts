@@ -77,7 +77,7 @@ export class ClientLifeline {
   }
 
   #limit<T>(wait: Promise<T>): Promise<T> {
-    const timer = this.#connection.clock.after(RESPONSE_TIMEOUT_MS, () => this.close())
+    const timer = this.#connection.runningClock.after(RESPONSE_TIMEOUT_MS, () => this.close())
     return wait.finally(() => timer.cancel())
   }
 }

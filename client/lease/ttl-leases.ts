@@ -4,6 +4,7 @@
  */
 
 import { ConclaveError } from '../errors.js'
+import { getRunningClock } from '../host/blocked-time.js'
 import { randomId } from '../host/random.js'
 import { pickRequestOptions, TTL_SECONDS_MAX } from '../kv/request-checks.js'
 import type { RequestOptions } from '../options/request-options.js'
@@ -54,10 +55,11 @@ export class TtlLeases {
     write: (lease: bigint, request: RequestOptions) => Promise<T>,
   ): Promise<T> {
     const { clock, random } = this.#client
-    const startMs = clock.now()
+    const running = getRunningClock(clock)
+    const startMs = running.now()
     const createRequest = () => {
       const { timeoutMs } = options
-      const leftMs = timeoutMs && Math.max(1, timeoutMs - (clock.now() - startMs))
+      const leftMs = timeoutMs && Math.max(1, timeoutMs - (running.now() - startMs))
       return { ...pickRequestOptions(options), timeoutMs: leftMs }
     }
     for (let attempt = 1; ; attempt++) {

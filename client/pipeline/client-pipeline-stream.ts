@@ -120,8 +120,8 @@ export class ClientPipelineStream
     this.#listener = listener
     this.#sessionManager = new PipelineSessionManager({ ...session, connection, listener: this })
     this.#stream = new SharedStream(connection, Pipeline.open, {}, this)
-    this.#deadlineTimer = new DeadlineTimer(connection.clock, () => this.#checkDeadlines())
-    this.#responseTimeout = new ResponseTimeout(connection.clock)
+    this.#deadlineTimer = new DeadlineTimer(connection.runningClock, () => this.#checkDeadlines())
+    this.#responseTimeout = new ResponseTimeout(connection.runningClock)
     // Deferred, so that the response that revealed the replacement is delivered first.
     this.#removeResetListener = connection.store.onReset(() =>
       connection.clock.soon(() => this.#discardSession()),
@@ -262,6 +262,10 @@ export class ClientPipelineStream
   onSessionGranted(): void {
     this.#lastError = undefined
     this.#reopen()
+  }
+
+  onSessionRenewed(): void {
+    if (this.#queue.waitingCount > 0) this.#batcher?.scheduleFlush()
   }
 
   onSessionDelayed(error: ConclaveError): void {
@@ -427,7 +431,7 @@ export class ClientPipelineStream
 
   /** Checks the deadlines of calls and the response timeout. */
   #checkDeadlines(): void {
-    const nowMs = this.#connection.clock.now()
+    const nowMs = this.#connection.runningClock.now()
     this.#checkedAtMs = nowMs
     const dueMs = this.#queue.expire(nowMs, this.lastError)
     if (this.#isResponseExpected && nowMs >= this.#responseTimeout.expiresAtMs) {

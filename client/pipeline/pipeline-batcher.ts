@@ -119,9 +119,12 @@ export class PipelineBatcher {
 
   /** Sends as many queued calls as the window allows. */
   flush(): void {
-    const { queue, window, session, onSessionNeeded } = this.#options
+    const { connection, queue, window, session, onSessionNeeded } = this.#options
     if (this.#isEnded) return
-    const numbering = () => session?.nextSequence() ?? 0
+    // After a block, new writes wait for a renewal. On an expired lease, they would end as unknown.
+    const aliveUntilMs = session?.keepAlive?.aliveUntilMs ?? Number.POSITIVE_INFINITY
+    const isUsable = session !== undefined && connection.clock.now() < aliveUntilMs
+    const numbering = () => (isUsable ? session.nextSequence() : 0)
     while (!this.#isFull && !this.#isPaused) {
       const batch = queue.take(window, numbering)
       if (batch.length === 0) break

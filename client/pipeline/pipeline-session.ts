@@ -38,6 +38,8 @@ export class PipelineSession {
   answeredSequence = 0
   /** Sequence number of the last write whose response has been acknowledged. */
   acknowledgedSequence = 0
+  /** Renews its lease. */
+  keepAlive: KeepAlive | undefined
   /** Sequence number of the last write that has been sent. */
   #lastSequence = 0
 
@@ -66,6 +68,8 @@ export interface PipelineSessionListener {
   onSessionEnded(): void
   /** Called when a session has been granted. */
   onSessionGranted(): void
+  /** Called when its lease has been renewed. */
+  onSessionRenewed(): void
   /**
    * Called when an attempt to grant a session or to revoke the lost one has failed, and will be
    * retried.
@@ -99,7 +103,6 @@ export interface PipelineSessionManagerOptions {
 export class PipelineSessionManager {
   readonly #options: PipelineSessionManagerOptions
   #current: PipelineSession | undefined
-  #keepAlive: KeepAlive | undefined
   #isAcquiring = false
   /** Grant with an unknown outcome, to be retried. */
   #uncertainGrant: { readonly id: bigint; readonly atMs: number } | undefined
@@ -137,8 +140,7 @@ export class PipelineSessionManager {
   discard(session: PipelineSession, isSettled: boolean): void {
     if (session !== this.#current) return
     this.#current = undefined
-    this.#keepAlive?.close()
-    this.#keepAlive = undefined
+    session.keepAlive?.close()
     if (!isSettled) this.#sessionToRevoke = session.id
     this.#options.listener.onSessionLost(session)
   }
@@ -152,7 +154,7 @@ export class PipelineSessionManager {
     const session = this.#current
     this.#isClosed = true
     this.#current = undefined
-    this.#keepAlive?.close()
+    session?.keepAlive?.close()
     if (channel === undefined) return
     const close = () => channel.close()
     if (session === undefined) close()
@@ -247,8 +249,9 @@ export class PipelineSessionManager {
     if (this.#isClosed) return
     const session = new PipelineSession(lease.id)
     this.#current = session
-    this.#keepAlive = this.#options.keepAlive(lease, {
+    session.keepAlive = this.#options.keepAlive(lease, {
       isPipeline: true,
+      onRenewed: () => this.#options.listener.onSessionRenewed(),
       // The lease may still exist, since servers remove an expired lease only once its revocation
       // has been replicated. That matters only if a write is still without a response.
       onLost: () => {

@@ -80,7 +80,7 @@ export class PipelinedCalls implements Calls, PipelineStreamListener {
         bytes: this.#encode(kind, request),
         intent,
         deadlineMs:
-          this.#connection.clock.now() + (options.timeoutMs ?? this.#connection.timeoutMs),
+          this.#connection.runningClock.now() + (options.timeoutMs ?? this.#connection.timeoutMs),
         options,
         resolve,
         reject,
@@ -145,7 +145,7 @@ export class PipelinedCalls implements Calls, PipelineStreamListener {
   #sendUnary(call: PendingCall): void {
     if (call.isSettled) return
     const { kind, bytes, intent, deadlineMs, options } = call
-    const timeoutMs = Math.max(1, deadlineMs - this.#connection.clock.now())
+    const timeoutMs = Math.max(1, deadlineMs - this.#connection.runningClock.now())
     const request = kind.decode(bytes) as Init<unknown>
     const result = this.#connection.call(kind.method, request, intent, { ...options, timeoutMs })
     call.settleWith(result as Promise<never>)
@@ -185,7 +185,7 @@ export class PipelinedCalls implements Calls, PipelineStreamListener {
         else reject(ConclaveError.from(error))
       }
       const onAbort = () => finish(createAbortError(signal?.reason))
-      const timer = this.#connection.clock.after(timeoutMs, () =>
+      const timer = this.#connection.runningClock.after(timeoutMs, () =>
         finish(this.#stream.lastError ?? deadlineExceeded()),
       )
       this.#readyWaiters.add(finish)

@@ -82,7 +82,7 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
     this.#connection = connection
     const options = requireLeader ? REQUIRE_LEADER : {}
     this.#stream = new SharedStream(connection, Watch.watch, options, this)
-    this.#silence = new SilenceCheck(connection.clock, {
+    this.#silence = new SilenceCheck(connection.runningClock, {
       probe: () => this.#probe(),
       restart: (reason) => this.#stream.restart(reason),
     })

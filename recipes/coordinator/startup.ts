@@ -4,7 +4,7 @@ import { type Client, ConclaveError } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
 import { isTransient } from '../core/errors.js'
 import { runOperation } from '../core/waiting/operation.js'
-import { waitAtMost } from '../core/waiting/time-limit.js'
+import { waitForCluster } from '../core/waiting/time-limit.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 
 /** How long a start waits for the cluster before the program goes on, in milliseconds. */
@@ -45,7 +45,7 @@ export class Startup {
       this.#isLate = false
     })
     this.#pending.set(settled, label)
-    if (!this.#isLate && (await waitAtMost(this.#client, settled, START_WAIT_MS))) return
+    if (!this.#isLate && (await waitForCluster(this.#client, settled, START_WAIT_MS))) return
     if (!this.#isLate)
       this.#client.log.warn(
         `${label} is not in effect yet: ${this.#describeOutage()} It takes effect once the cluster responds.`,

@@ -6,7 +6,14 @@
  */
 
 import { ConclaveError, type Keyspace, type Reconnected, type Timer } from '../../client/index.js'
-import { messageOf, readProperty, type TypedEvents, toError } from '../../client/internal.js'
+import {
+  getRunningClock,
+  measureBlockedMs,
+  messageOf,
+  readProperty,
+  type TypedEvents,
+  toError,
+} from '../../client/internal.js'
 import { isTransient } from './errors.js'
 import { formatFailure, recordFailure } from './failure-record.js'
 
@@ -112,8 +119,13 @@ export class FailureReporter {
     const connection = getConnectionReporter(this.#client)
     if (!isTransient(error)) this.#isLogged = this.#log(error) || this.#isLogged
     else if (connection !== this) connection.reportFailure(error, this.#failedSinceMs)
-    else if (this.#client.clock.now() - this.#failedSinceMs >= LOG_DELAY_MS)
-      this.#isLogged = this.#log(error) || this.#isLogged
+    else if (this.#failingMs >= LOG_DELAY_MS) this.#isLogged = this.#log(error) || this.#isLogged
+  }
+
+  /** For how long the work has failed while the event loop ran, in milliseconds. */
+  get #failingMs(): number {
+    const { clock } = this.#client
+    return clock.now() - this.#failedSinceMs - measureBlockedMs(clock, this.#failedSinceMs)
   }
 
   /**
@@ -123,7 +135,9 @@ export class FailureReporter {
   reportDisconnect(error: Error): void {
     const { clock } = this.#client
     const sinceMs = clock.now()
-    this.#timer ??= clock.after(LOG_DELAY_MS, () => this.reportFailure(error, sinceMs))
+    this.#timer ??= getRunningClock(clock).after(LOG_DELAY_MS, () =>
+      this.reportFailure(error, sinceMs),
+    )
   }
 
   /** Reports that the work succeeded. Does nothing if it had not failed. */

@@ -28,11 +28,10 @@ export function formatGrpcTimeout(timeoutMs = Number.POSITIVE_INFINITY): string 
 export function cancelOnTimeoutOrAbort(
   cancel: (error: RpcError) => void,
   { signal, timeoutMs }: CallOptions,
+  clock = nodeClock,
 ): () => void {
   const timer =
-    timeoutMs === undefined
-      ? undefined
-      : nodeClock.after(timeoutMs, () => cancel(deadlineExceeded()))
+    timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => cancel(deadlineExceeded()))
   const onAbort = () => cancel(cancelled())
   signal?.addEventListener('abort', onAbort, { once: true })
   return () => {

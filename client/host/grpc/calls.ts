@@ -15,6 +15,7 @@ import { RpcError, Status } from '../../wire/status.js'
 import { cancelOnTimeoutOrAbort, formatGrpcTimeout } from '../calls/call-limits.js'
 import type { TlsMismatch } from '../tls/mismatch.js'
 import type { CallOptions } from '../transport.js'
+import { runningClock } from './clocks.js'
 import { GrpcStream, toBuffer } from './stream.js'
 
 /** A grpc-js call, one level below its Client class. */
@@ -79,7 +80,11 @@ export class GrpcClientCall<Response> implements CancellableCall, InterceptingLi
     this.#method = method as Method<unknown, Response>
     this.#target = target
     this.#openCalls.add(this)
-    this.#stopWatching = cancelOnTimeoutOrAbort((error) => this.cancel(error), options)
+    this.#stopWatching = cancelOnTimeoutOrAbort(
+      (error) => this.cancel(error),
+      options,
+      runningClock,
+    )
     this.#call.start(toGrpcMetadata(options), this)
     this.#call.sendMessageWithContext({}, toBuffer(bytes))
     this.#call.halfClose()
@@ -163,7 +168,11 @@ export class GrpcClientStream<In, Out>
     this.#tlsMismatch = tlsMismatch
     this.#target = target
     open.add(this)
-    this.#stopWatching = cancelOnTimeoutOrAbort((error) => this.cancel(error), options)
+    this.#stopWatching = cancelOnTimeoutOrAbort(
+      (error) => this.cancel(error),
+      options,
+      runningClock,
+    )
     call.start(toGrpcMetadata(options), this)
     // If no read is pending, grpc-js buffers an unlimited number of messages.
     this.readAhead()
@@ -332,8 +341,14 @@ function createDecodeError(error: unknown): RpcError {
 /** Shared by all calls without metadata, since grpc-js copies it. */
 const NO_METADATA = new GrpcMetadata()
 
+/**
+ * Added to the time limit that the server gets, in milliseconds. The client cancels a call itself,
+ * and a blocked event loop may interrupt it while it sends a request.
+ */
+const SERVER_EXTRA_MS = 60_000
+
 function toGrpcMetadata({ metadata, timeoutMs }: CallOptions): GrpcMetadata {
-  const timeout = formatGrpcTimeout(timeoutMs)
+  const timeout = formatGrpcTimeout(timeoutMs && timeoutMs + SERVER_EXTRA_MS)
   if (metadata === undefined && timeout === undefined) return NO_METADATA
   const copy = new GrpcMetadata()
   if (timeout !== undefined) copy.set('grpc-timeout', timeout)

@@ -15,8 +15,8 @@ import { connectTls, createTlsTarget, type TlsTarget } from '../tls/connect.js'
 import type { TlsOptions } from '../transport.js'
 import { ConnectingSockets } from './connecting-sockets.js'
 
-/** Called with each socket that has connected. */
-type OnSocket = (socket: Socket) => void
+/** Called with each socket that has connected and, with TLS, has been verified. */
+type OnSocket = (socket: Socket, secured?: TLSSocket) => void
 
 /** Credentials for a channel without TLS. */
 export class PlainCredentials extends ChannelCredentials {
@@ -98,7 +98,6 @@ export class TlsCredentials extends ChannelCredentials {
     return {
       connect: (socket) => {
         if (isDestroyed) return Promise.reject(new Error('the channel is closed'))
-        this.#onSocket(socket)
         return this.#handshake(socket, handshakes)
       },
       async waitForReady() {
@@ -120,6 +119,7 @@ export class TlsCredentials extends ChannelCredentials {
     return new Promise((resolve, reject) => {
       const secured = connectTls(socket, this.#target, () => {
         handshakes.delete(secured)
+        this.#onSocket(socket, secured)
         resolve({ socket: secured, secure: true })
       })
       handshakes.add(secured)

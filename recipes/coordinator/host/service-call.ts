@@ -1,7 +1,7 @@
 /** Chooses the instances for one call to `Coordinator.fetch`, and decides what may be repeated. */
 
 import { type Clock, ConclaveError } from '../../../client/index.js'
-import { readProperty, sleep } from '../../../client/internal.js'
+import { getRunningClock, readProperty, sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import {
   type AttemptFailure,
@@ -62,7 +62,8 @@ export class ServiceCall {
   /** Tries the instances of a service until one responds. */
   async send(name: string, attempt: SendAttempt): Promise<void> {
     const { signal } = this.request
-    const endMs = this.#clock.now() + this.#waitMs
+    const clock = getRunningClock(this.#clock)
+    const endMs = clock.now() + this.#waitMs
     let tried: Instance[] = []
     let [repeats, moves] = [0, 0]
     let cause: unknown
@@ -76,7 +77,7 @@ export class ServiceCall {
       })
       if (target === undefined) {
         if (silence !== undefined) throw silence
-        if (this.#clock.now() >= endMs) throw this.#createUnavailableError(name, cause)
+        if (clock.now() >= endMs) throw this.#createUnavailableError(name, cause)
         await sleep(this.#clock, RETRY_MS, signal)
         tried = []
         continue

@@ -1,9 +1,9 @@
 /** Tracks requests that have not received a response, to explain why a wait timed out. */
 
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
-import { LinkedList } from '../../../client/internal.js'
+import { getRunningClock, LinkedList } from '../../../client/internal.js'
 
-/** Start times of requests without a response, on the monotonic clock of their client. */
+/** Start times of requests without a response, on the running clock of their client. */
 const startTimes = new WeakMap<Keyspace, LinkedList<number>>()
 
 /** Records the start of a request. Returns a function to call when it settles. */
@@ -13,7 +13,7 @@ export function trackRequest(client: Keyspace): () => void {
     times = new LinkedList()
     startTimes.set(client, times)
   }
-  const link = times.add(client.clock.now())
+  const link = times.add(getRunningClock(client.clock).now())
   return () => link.remove()
 }
 
@@ -24,7 +24,7 @@ export function trackRequest(client: Keyspace): () => void {
  */
 export function findOutage(client: Keyspace, minMs: number): Error | undefined {
   if (client.connectionError !== undefined) return client.connectionError
-  const latestMs = client.clock.now() - minMs
+  const latestMs = getRunningClock(client.clock).now() - minMs
   const oldestMs = startTimes.get(client)?.first
   if (oldestMs === undefined || oldestMs > latestMs) return undefined
   return new ConclaveError(

@@ -1,7 +1,7 @@
 /** The time limit for `close()` and `release()` if the cluster does not respond. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { waitAtMost } from '../waiting/time-limit.js'
+import { waitForCluster } from '../waiting/time-limit.js'
 
 /** Maximum time that one step of closing waits for a response, in milliseconds. */
 export const CLOSE_TIMEOUT_MS = 3_000
@@ -19,5 +19,5 @@ export function waitWithCloseTimeout(
   cleanup: Promise<unknown>,
   from?: AbortSignal,
 ): Promise<boolean> {
-  return waitAtMost(client, cleanup, CLOSE_TIMEOUT_MS, from)
+  return waitForCluster(client, cleanup, CLOSE_TIMEOUT_MS, from)
 }

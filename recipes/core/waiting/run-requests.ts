@@ -1,15 +1,16 @@
 /** The time limit of calls that wait only for the cluster. */
 
 import type { Keyspace } from '../../../client/index.js'
+import { getRunningClock } from '../../../client/internal.js'
 import { type OperationInfo, runOperation } from './operation.js'
 import type { WaitContext, WaitOptions } from './wait-context.js'
 
-/** When each client last got a response to such a call, on its monotonic clock. */
+/** When each client last got a response to such a call, on its running clock. */
 const respondedAtMs = new WeakMap<Keyspace, number>()
 
 /** Records that the cluster has responded to a request, which extends the default time limit. */
 export function noteResponse(client: Keyspace): void {
-  respondedAtMs.set(client, client.clock.now())
+  respondedAtMs.set(client, getRunningClock(client.clock).now())
 }
 
 /** Returns the time of the last {@link noteResponse}. */
@@ -44,7 +45,7 @@ export function startTimeLimit(
   { timeoutMs }: WaitOptions,
   defaultMs = client.timeoutMs ?? Number.POSITIVE_INFINITY,
 ): () => number {
-  const { clock } = client
+  const clock = getRunningClock(client.clock)
   const calledAtMs = clock.now()
   if (timeoutMs !== undefined) return () => calledAtMs + timeoutMs - clock.now()
   return () =>

@@ -1,6 +1,7 @@
 /** Limits the wait for work that cannot be aborted. The work continues in the background. */
 
 import type { Keyspace, Timer } from '../../../client/index.js'
+import { getRunningClock } from '../../../client/internal.js'
 import { onAbort } from '../retry/abort.js'
 
 /** Starts a time limit: an abort, or a function that adds a listener and returns its removal. */
@@ -13,7 +14,7 @@ type Start = AbortSignal | ((listener: () => void) => () => void)
  * @param from Default: the limit starts now.
  */
 export function withTimeLimit<T>(
-  { clock }: Keyspace,
+  { clock }: Pick<Keyspace, 'clock'>,
   promise: Promise<T>,
   timeoutMs: number,
   onTimeout: () => T | Promise<T>,
@@ -36,7 +37,17 @@ export function withTimeLimit<T>(
 }
 
 /** Like {@link withTimeLimit}, but returns whether the work has finished in time. */
-export function waitAtMost(client: Keyspace, work: Promise<unknown>, ms: number, from?: Start) {
+export function waitAtMost(
+  client: Pick<Keyspace, 'clock'>,
+  work: Promise<unknown>,
+  ms: number,
+  from?: Start,
+) {
   const finished = work.then(() => true)
   return withTimeLimit(client, finished, ms, () => false, from)
+}
+
+/** Like {@link waitAtMost}, but time in which the event loop is blocked does not count. */
+export function waitForCluster(client: Keyspace, work: Promise<unknown>, ms: number, from?: Start) {
+  return waitAtMost({ clock: getRunningClock(client.clock) }, work, ms, from)
 }

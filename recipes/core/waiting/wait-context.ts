@@ -1,10 +1,11 @@
 /** Ends a wait when it is aborted or times out, its session is lost, or its client is closed. */
 
-import { ConclaveError, type Keyspace, type Timer } from '../../../client/index.js'
+import { type Clock, ConclaveError, type Keyspace, type Timer } from '../../../client/index.js'
 import {
   checkOptionNames,
   checkPositive,
   checkSignal,
+  getRunningClock,
   type Known,
   LinkedList,
   readProperty,
@@ -36,7 +37,8 @@ export interface WaitOptions {
   /**
    * Maximum time to wait, in milliseconds. Fails with `deadline-exceeded`, whose `timeoutReason` is
    * `busy` or `unavailable`. Default: no limit for calls that wait for others, such as `acquire`;
-   * the client's `timeoutMs` for calls that do not, such as `tryAcquire`.
+   * the client's `timeoutMs` for calls that do not, such as `tryAcquire`. A blocked event loop
+   * extends the limit, so that the client can read what has arrived.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -74,6 +76,7 @@ export class WaitContext {
   readonly client: Keyspace
   /** Undefined if the wait does not depend on a session. */
   readonly #session: Session | undefined
+  readonly #clock: Clock
   readonly #label: string
   readonly #startedAtMs: number
   readonly #outer: WaitContext | undefined
@@ -97,11 +100,12 @@ export class WaitContext {
     const { signal, timeoutMs } = options
     this.#session = 'onLost' in base ? base : undefined
     this.client = 'onLost' in base ? base.client : base
+    this.#clock = getRunningClock(this.client.clock)
     this.#label = label
     if (timeoutMs !== undefined) checkPositive(timeoutMs, 'timeoutMs')
     checkSignal(signal)
     this.#checkAlive()
-    this.#startedAtMs = this.client.clock.now()
+    this.#startedAtMs = this.#clock.now()
     this.#callerSignal = signal
     this.#timeoutMs = timeoutMs
     this.#outer = outer ?? (signal && contexts.get(signal))
@@ -123,7 +127,7 @@ export class WaitContext {
     if (this.#session !== undefined)
       this.#closers.push(this.#session.onLost((error) => this.end(error)))
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return
-    const timer: Timer = this.client.clock.after(timeoutMs, () => this.timeOut(timeoutMs))
+    const timer: Timer = this.#clock.after(timeoutMs, () => this.timeOut(timeoutMs))
     this.#closers.push(() => timer.cancel())
   }
 
@@ -201,7 +205,9 @@ export class WaitContext {
    */
   race<T>(promise: Promise<T>, graceMs: number): Promise<T> {
     const onTimeout = () => (this.#isClosed ? promise : Promise.reject(this.#endError))
-    return withTimeLimit(this.client, promise, graceMs, onTimeout, (start) => this.onEnd(start))
+    return withTimeLimit({ clock: this.#clock }, promise, graceMs, onTimeout, (start) =>
+      this.onEnd(start),
+    )
   }
 
   /**
@@ -214,7 +220,7 @@ export class WaitContext {
     const check = () => {
       const leftMs = getLeftMs()
       if (leftMs <= 0) this.timeOut(timeoutMs)
-      else if (Number.isFinite(leftMs)) timer = this.client.clock.after(leftMs, check)
+      else if (Number.isFinite(leftMs)) timer = this.#clock.after(leftMs, check)
     }
     this.#closers.push(() => timer?.cancel())
     check()
@@ -267,7 +273,7 @@ export class WaitContext {
   #createTimeoutError(text: string, reason?: unknown): ConclaveError {
     const wait = {
       message: `${text} waiting for ${this.#description}`,
-      elapsedMs: this.client.clock.now() - this.#startedAtMs,
+      elapsedMs: this.#clock.now() - this.#startedAtMs,
       obstacle: this.#getObstacle(),
       abortReason: reason,
     }

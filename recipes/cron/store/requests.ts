@@ -1,7 +1,7 @@
 /** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
-import { pickRequestOptions, sleep } from '../../../client/internal.js'
+import { getRunningClock, pickRequestOptions, sleep } from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { KeyedLock, type KeyedLockMode } from '../../core/waiting/keyed-lock.js'
 import { noteResponse, runRequests, startTimeLimit } from '../../core/waiting/run-requests.js'
@@ -28,7 +28,8 @@ export async function retryUnknownOutcome<T>(
   options: RequestOptions,
   write: (request: RequestOptions, isRetry: boolean) => Promise<T>,
 ): Promise<T> {
-  const { clock, timeoutMs = Number.POSITIVE_INFINITY } = client
+  const clock = getRunningClock(client.clock)
+  const { timeoutMs = Number.POSITIVE_INFINITY } = client
   const endMs = clock.now() + (options.timeoutMs ?? timeoutMs)
   let request = pickRequestOptions(options)
   let unknown: unknown

@@ -6,6 +6,7 @@
  * link drops the cancellation.
  */
 
+import { getRunningClock } from '../../../client/host/blocked-time.js'
 import { cancelled } from '../../../client/host/calls/failure.js'
 import type { Timer } from '../../../client/host/clock.js'
 import type { CallOptions } from '../../../client/host/transport.js'
@@ -33,7 +34,9 @@ abstract class SimClientCallBase implements ClientSideCall {
     this.#signal = signal
     signal?.addEventListener('abort', this.#onAbort, { once: true })
     if (timeoutMs !== undefined)
-      this.#timer = connection.client.clock.after(timeoutMs, () => this.stop(deadlineExceeded()))
+      this.#timer = getRunningClock(connection.client.clock).after(timeoutMs, () =>
+        this.stop(deadlineExceeded()),
+      )
     connection.addCall(this)
   }
 

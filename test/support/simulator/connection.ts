@@ -10,6 +10,7 @@
  * connection breaks, both sides notice it independently, and everything in flight is lost.
  */
 
+import { getRunningClock } from '../../../client/host/blocked-time.js'
 import type { CallContext } from '../../../client/host/calls/service.js'
 import type { Timer } from '../../../client/host/clock.js'
 import type { ChannelOptions } from '../../../client/host/transport.js'
@@ -217,7 +218,7 @@ export class SimConnection {
   #connect(): void {
     const { clock } = this.client
     const timeoutMs = this.#options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS
-    this.#connecting = clock.after(timeoutMs, () =>
+    this.#connecting = getRunningClock(clock).after(timeoutMs, () =>
       this.#fail(`no connection to ${this.address} within ${timeoutMs} ms`),
     )
     this.up.send(() => {
@@ -325,7 +326,7 @@ export class SimConnection {
     this.#ping = clock.after(keepAliveIntervalMs, () => {
       this.#ping = undefined
       if (!this.isOpen || this.calls.size === 0) return
-      const timeout = clock.after(keepAliveTimeoutMs, () => {
+      const timeout = getRunningClock(clock).after(keepAliveTimeoutMs, () => {
         this.network.counts.add('pingsUnanswered')
         this.giveUp()
       })
