@@ -77,7 +77,7 @@ export interface ConnectOptions {
   readonly tls?: TlsSettings | boolean
   /**
    * Time limit for a request, including retries, in milliseconds. May be `Infinity`. Default 5000.
-   * (`COMMAND_TIMEOUT`)
+   * Time in which the event loop is blocked does not count. (`COMMAND_TIMEOUT`)
    */
   readonly timeoutMs?: number
   /**
