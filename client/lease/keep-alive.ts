@@ -55,8 +55,6 @@ export interface KeepAlive extends AsyncDisposable {
    * first response, if the TTL is not known.
    */
   readonly aliveUntilMs: number | undefined
-  /** @internal Set while the renewal thread starts. Resolves within 2 s, and never rejects. */
-  readonly started?: Promise<void> | undefined
   /** Stops the renewal. The lease is not revoked. Idempotent. */
   close(): void
   /** Same as `close`, for `await using`. */
@@ -312,10 +310,6 @@ class Renewal implements KeepAlive {
     const ownMs = this.#confirmedSentAtMs + this.#ttlMs
     const times = this.#hub.threadLeases.getTimes(this)
     return times === undefined || times.isGone ? ownMs : Math.max(ownMs, times.threadAliveUntilMs)
-  }
-
-  get started(): Promise<void> | undefined {
-    return this.#listener.blockedMsMax ? this.#hub.threadLeases.started : undefined
   }
 
   /** Whether a request is pending. */

@@ -34,11 +34,6 @@ export class ThreadLeases {
     this.#connection = connection
   }
 
-  /** See {@link Renewer.started}. */
-  get started(): Promise<void> | undefined {
-    return this.#renewer?.started
-  }
-
   /** Returns the results of the thread; undefined if it does not renew the lease. */
   getTimes(owner: object): SharedLeaseTimes | undefined {
     return this.#entries.get(owner)?.times

@@ -26,7 +26,6 @@ async function hold(client: Client, key: string) {
   const lease = await client.lease.grant(TTL_SECONDS)
   const alive = client.lease.keepAlive(lease, { blockedMsMax: 60_000 })
   await client.kv.put(key, '', { lease })
-  await alive.started
   return () => alive.aliveUntilMs! > client.clock.now()
 }
 

@@ -14,7 +14,7 @@ const BUNDLED = `
 import { connect } from 'conclave'
 import { Session } from 'conclave/recipes'
 const client = connect({ timeoutMs: 60_000 })
-globalThis.sessions.push(Session.create(client, { ttlSeconds: 5, blockedMsMax: 60_000 }))`
+globalThis.sessions.push(Session.create(client, { ttlSeconds: 5, blockedMsMax: 60_000, releaseOn: 'expiry' }))`
 
 const PROGRAM = `
 const threads = []

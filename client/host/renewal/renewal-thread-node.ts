@@ -1,6 +1,7 @@
 /**
  * Starts the renewal thread, which all clients and all copies of the package share. It never keeps
- * the process alive, and ends after the last client has closed.
+ * the process alive, and ends after the last client has closed. Its start needs no turn of the event
+ * loop, so no caller waits for it.
  */
 
 import type { Worker } from 'node:worker_threads'
@@ -13,14 +14,12 @@ import { parseAddress } from '../grpc/address.js'
 import type { Log } from '../log.js'
 import { runInCleanContext } from '../runtime/clean-context.js'
 import { IS_NODE } from '../runtime/is-node.js'
-import { clearTimeout, setTimeout } from '../runtime/real-timers.js'
+import { clearTimeout, performance, setTimeout } from '../runtime/real-timers.js'
 import type { ClientTls } from '../tls/connect.js'
 import type { RenewalTarget, Renewer, ThreadLease } from './renewal-thread.js'
 import { THREAD_NAME, type ThreadCommand, type ThreadMessage } from './thread-messages.js'
 import { exportTls } from './thread-tls.js'
 
-/** Longest wait for the start of the thread, in milliseconds. */
-const START_TIMEOUT_MS = 2_000
 /** How long the thread waits for another client after the last one, in milliseconds. */
 const IDLE_MS = 1_000
 
@@ -48,7 +47,6 @@ export function openNodeRenewer(options: RenewerOptions): Renewer | undefined {
 
 /** Other copies of the package use the public members; see {@link THREAD_NAME}. */
 class Thread {
-  readonly started: Promise<unknown>
   hasEnded = false
   readonly #worker: Worker
   /** The logs of the open clients, by their numbers. */
@@ -70,7 +68,6 @@ class Thread {
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
     })
     this.#worker = worker
-    this.started = new Promise((resolve) => worker.once('message', resolve).once('exit', resolve))
     worker.on('error', (error) => this.#fail(messageOf(error)))
     worker.on('exit', (code) => this.#fail(`exit code ${code}`))
     worker.unref()
@@ -107,7 +104,6 @@ class Thread {
 }
 
 class NodeRenewer implements Renewer {
-  started: Promise<void> | undefined
   readonly #thread: Thread
   readonly #options: RenewerOptions
   readonly #client: number
@@ -116,18 +112,8 @@ class NodeRenewer implements Renewer {
     this.#thread = thread
     this.#options = options
     this.#client = thread.addClient(options.log)
-    this.#post({ type: 'open', loopMemory })
-    this.started = new Promise((resolve) => {
-      const finish = () => {
-        timer.cancel()
-        // The earlier messages have waited for the start, so their times were old.
-        this.#post({ type: 'time' })
-        this.started = undefined
-        resolve()
-      }
-      const timer = options.clock.after(START_TIMEOUT_MS, finish)
-      void thread.started.then(finish)
-    })
+    const { timeOrigin } = performance
+    this.#post({ type: 'open', loopMemory, timeOrigin, nowMs: options.clock.now() })
   }
 
   setTarget(target: RenewalTarget): void {
@@ -151,6 +137,6 @@ class NodeRenewer implements Renewer {
   }
 
   #post(command: ThreadCommand): void {
-    this.#thread.post({ ...command, client: this.#client, nowMs: this.#options.clock.now() })
+    this.#thread.post({ ...command, client: this.#client })
   }
 }

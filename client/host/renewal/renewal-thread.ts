@@ -23,8 +23,6 @@ export interface ThreadLease {
 
 /** The thread's work for one client. Calls take effect even if the loop blocks right afterwards. */
 export interface Renewer {
-  /** Set while the thread starts. Resolves when it runs or has failed, or after 2 s. */
-  readonly started?: Promise<void> | undefined
   setTarget(target: RenewalTarget): void
   /** Adds, replaces or, with undefined, removes the lease under a key that the client chooses. */
   setLease(key: number, lease: ThreadLease | undefined): void

@@ -6,29 +6,26 @@ import { createTlsTarget, type TlsTarget } from '../tls/connect.js'
 import { LeaseRenewer } from './lease-renewer.js'
 import { SharedLoopTimes } from './shared-times.js'
 import { ThreadConnection } from './thread-connection.js'
-import type { ThreadMessage } from './thread-messages.js'
+import type { LoopDescription, ThreadMessage } from './thread-messages.js'
 import { importTls, type ThreadTls } from './thread-tls.js'
 
 class ThreadClient {
   readonly #renewer: LeaseRenewer
   readonly #tlsTargets = new Map<string, TlsTarget>()
   #tls: ThreadTls | undefined
-  /**
-   * The loop's clock minus that of this thread, or less, since messages take time to arrive. So a
-   * renewal never counts as sent later than it was.
-   */
-  #offsetMs = Number.NEGATIVE_INFINITY
 
-  constructor(loopMemory: SharedArrayBuffer) {
+  constructor({ loopMemory, timeOrigin, nowMs }: LoopDescription) {
+    // Node's threads share one clock. If not, the offset is too small by the message's delay, so a
+    // renewal never counts as sent later than it was.
+    const offsetMs = timeOrigin === performance.timeOrigin ? 0 : nowMs - nodeClock.now()
     this.#renewer = new LeaseRenewer({
-      clock: { now: () => nodeClock.now() + this.#offsetMs, after: nodeClock.after },
+      clock: { now: () => nodeClock.now() + offsetMs, after: nodeClock.after },
       loop: new SharedLoopTimes(loopMemory),
       connect: (address) => new ThreadConnection(address, (host) => this.#getTlsTarget(host)),
     })
   }
 
   handle(message: ThreadMessage): void {
-    this.#offsetMs = Math.max(this.#offsetMs, message.nowMs - nodeClock.now())
     if (message.type === 'target') this.#renewer.setTarget(message.target)
     else if (message.type === 'lease') this.#renewer.setLease(message.key, message.lease)
     else if (message.type === 'close') this.#renewer.close()
@@ -48,8 +45,7 @@ class ThreadClient {
 const clients = new Map<number, ThreadClient>()
 
 parentPort!.on('message', (message: ThreadMessage) => {
-  if (message.type === 'open') clients.set(message.client, new ThreadClient(message.loopMemory))
+  if (message.type === 'open') clients.set(message.client, new ThreadClient(message))
   clients.get(message.client)?.handle(message)
   if (message.type === 'close') clients.delete(message.client)
 })
-parentPort!.postMessage('started')

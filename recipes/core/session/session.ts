@@ -126,9 +126,8 @@ export class Session implements AsyncDisposable {
     const lease = await grantLease(client, ttlSeconds, options, isTransferable)
     revokeAbandonedLeases(client)
     const session = new Session(client, lease, options)
-    const { binding, keepAlive } = session.#renewal
+    const { binding } = session.#renewal
     if (binding !== undefined) await waitForBinding(client, binding, options)
-    if (keepAlive.started !== undefined) await keepAlive.started
     return session
   }
 
@@ -166,9 +165,7 @@ export class Session implements AsyncDisposable {
     assertFree()
     checkSessionOptions(options, lease.ttlSeconds)
     reclaimLease(client, leaseId)
-    const session = new Session(client, lease, { ...options, ttlSeconds: lease.ttlSeconds })
-    await session.#renewal.keepAlive.started
-    return session
+    return new Session(client, lease, { ...options, ttlSeconds: lease.ttlSeconds })
   }
 
   /** Returns the fields for `JSON.stringify`. */
