@@ -10,6 +10,8 @@ const root = new AsyncResource(TYPE)
 for (const key of Object.getOwnPropertySymbols(root))
   if (key.description === 'kResourceStore' || key.description === 'context_frame')
     Reflect.set(root, key, undefined)
+// Otherwise `jest --detectOpenHandles` reports it. It still works as a scope.
+root.emitDestroy()
 
 const createScope = () => new AsyncResource(TYPE)
 
