@@ -14,6 +14,7 @@ import { benchLarge } from './large.js'
 import { benchOperations } from './operations.js'
 import { benchPeers } from './peers/bench.js'
 import { benchRecipes } from './recipes-bench.js'
+import { benchStalls } from './stalls/bench.js'
 import { benchUnary } from './unary.js'
 import { benchWatch } from './watch-bench.js'
 
@@ -25,6 +26,7 @@ const BENCHMARKS = {
   recipes: benchRecipes,
   peers: benchPeers,
   handover: benchHandover,
+  stalls: benchStalls,
   large: benchLarge,
   operations: benchOperations,
   failover: benchFailover,

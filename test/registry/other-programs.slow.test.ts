@@ -5,17 +5,15 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect } from '@jest/globals'
 import { request } from 'undici'
-import { applyEnvFile } from '../../cli/members/proc/env-file.js'
 import { silentLog } from '../../client/host/log.js'
 import { Coordinator } from '../../recipes/index.js'
 import { findFreePorts } from '../../server/host/network/free-port.js'
 import { cleanups } from '../support/cleanups.js'
 import { connectPatiently } from '../support/client/patient.js'
-import { initCluster } from '../support/cluster-folder.js'
-import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
+import { startSecuredCluster } from '../support/cluster-folder.js'
+import { waitFor } from '../support/processes/process-cluster.js'
 import { testWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
-import { runInProcess } from '../support/tools/own-command.js'
 import { createFolder, Program, startConclave } from './programs.js'
 
 const PAGE = readFileSync('docs/other-programs.md', 'utf8')
@@ -42,27 +40,12 @@ const server = createServer((_, response) => response.end(address)).listen(port,
 await new Coordinator({ service: 'billing' }).closeOnSignals().register({ server })`
 
 /** Starts a member with the certificates of `conclave init`, and the users of the page. */
-async function startSecuredCluster() {
-  const directory = await initCluster('--hosts=localhost', '--for=systemd')
-  const read = (name: string) => readFileSync(join(directory, 'admin', name))
-  const tls = { ca: read('ca.pem'), cert: read('cert.pem'), key: read('key.pem') }
-  const member = join(directory, 'members', 'localhost')
-  const files = [`--cert-file=${member}/cert.pem`, `--key-file=${member}/key.pem`]
-  const trust = ['--client-cert-auth', `--trusted-ca-file=${member}/ca.pem`]
-  const flags = ['--bcrypt-cost=4', '--initial-cluster-auth', ...files, ...trust]
-  const cluster = await ProcessCluster.start(1, { tls, flags })
+async function startStore() {
+  const lines = ['credentials billing', ...PAGE.match(/(?<=^conclave )credentials .*/gm)!]
+  const { cluster, tls, toVariables } = await startSecuredCluster(1, lines)
   cleanups.push(() => cluster.stop())
-  const { endpoints } = cluster
-  const client = connectPatiently({ endpoints, tls, log: silentLog })
+  const client = connectPatiently({ endpoints: cluster.endpoints, tls, log: silentLog })
   cleanups.push(() => client.close())
-  for (const line of ['credentials billing', ...PAGE.match(/(?<=^conclave )credentials .*/gm)!]) {
-    const args = [...line.split(' '), `--dir=${directory}`, `--endpoints=${endpoints}`]
-    expect(await runInProcess(args)).toMatchObject({ code: 0 })
-  }
-  const toVariables = (user: string): NodeJS.ProcessEnv => {
-    const text = readFileSync(join(directory, 'credentials', user, 'conclave.env'), 'utf8')
-    return { ...applyEnvFile(text, {}), CONCLAVE_ENDPOINTS: endpoints.join() }
-  }
   return { cluster, client, toVariables }
 }
 
@@ -138,7 +121,7 @@ testWithTools(
   { ...tools, Linux: process.platform === 'linux' },
   'three programs follow two instances through a kill, a deploy and restarts, with TLS and users',
   async () => {
-    const { cluster, client, toVariables } = await startSecuredCluster()
+    const { cluster, client, toVariables } = await startStore()
     const folder = createFolder()
     for (const [, key, value] of PAGE.matchAll(/^conclave put (\S+) '?(.*?)'?$/gm))
       await client.kv.put(key!, value!)

@@ -22,12 +22,19 @@ export interface PeerServer {
   stop(): Promise<void>
 }
 
+/** A server whose process can end, and start again with its data. */
+export interface RestartableServer extends PeerServer {
+  readonly pid: number | undefined
+  end(): Promise<void>
+  start(): Promise<void>
+}
+
 /**
  * Starts Redis. It syncs every write, so that it loses nothing that it has acknowledged.
  *
  * @throws UsageError if it is not installed.
  */
-export async function startRedis(): Promise<PeerServer> {
+export async function startRedis(): Promise<RestartableServer> {
   const program = findTool('redis-server', 'REDIS_BIN')
   if (program === undefined)
     throw new UsageError('redis-server is not on the PATH: install Redis, or set REDIS_BIN')
@@ -87,11 +94,35 @@ interface StartOptions {
   readonly user?: Pick<SpawnOptions, 'uid' | 'gid'>
 }
 
-async function start(program: string, cwd: string, options: StartOptions): Promise<PeerServer> {
+async function start(
+  program: string,
+  cwd: string,
+  options: StartOptions,
+): Promise<RestartableServer> {
   const host = '127.0.0.1'
   const port = (await findFreePorts(1))[0]!
+  const launch = () => startProcess(program, options.args(host, String(port)), cwd, options)
+  let running = await launch()
+  return {
+    host,
+    port,
+    get pid() {
+      return running.pid
+    },
+    end: () => running.end(),
+    async start() {
+      running = await launch()
+    },
+    async stop() {
+      await running.end()
+      rmSync(cwd, { recursive: true, force: true })
+    },
+  }
+}
+
+async function startProcess(program: string, args: string[], cwd: string, options: StartOptions) {
   const env = { ...process.env, LC_ALL: 'C' }
-  const child = spawn(program, options.args(host, String(port)), { cwd, env, ...options.user })
+  const child = spawn(program, args, { cwd, env, ...options.user })
   endWithParent(child)
   await once(child, 'spawn')
   const closed = once(child, 'close')
@@ -105,12 +136,10 @@ async function start(program: string, cwd: string, options: StartOptions): Promi
     return output.includes(options.readyText)
   })
   return {
-    host,
-    port,
-    async stop() {
+    pid: child.pid,
+    async end() {
       child.kill(options.stopSignal)
       await closed
-      rmSync(cwd, { recursive: true, force: true })
     },
   }
 }
