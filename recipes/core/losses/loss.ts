@@ -33,7 +33,7 @@ export interface LossExplanation {
 /** Explains each cause, given its duration as text and the kind of work. */
 export const LOSS_CAUSES = {
   blocked: (span) => ({
-    reason: `The event loop was blocked for ${span}.`,
+    reason: `The event loop was blocked for ${span}, or the process was paused.`,
     remedy: 'Raise blockedMsMax above that, or move the blocking code to a worker thread.',
   }),
   silent: (span, kind) => ({
@@ -59,7 +59,7 @@ export const LOSS_CAUSES = {
     remedy: "To outlast a broken connection, set releaseOn to 'exit' or 'expiry'.",
   }),
   closing: (span) => ({
-    reason: `Its callback was still running after ${span} of closing.`,
+    reason: `Its callback was still running ${span} after closing had aborted its signal.`,
     remedy: 'Make it return when its signal aborts, or raise closeTimeoutMs or drainMs.',
   }),
   timeout: (span, kind) => ({
@@ -67,6 +67,10 @@ export const LOSS_CAUSES = {
     remedy: `Make it return when its signal aborts, or raise ${
       kind === 'tick' ? "the job's timeoutMs" : 'handlerTimeoutMs'
     }.`,
+  }),
+  replaced: (span) => ({
+    reason: `A later run cancelled it, and its handler was still running after ${span}.`,
+    remedy: 'Make it return when its signal aborts, or choose another overlap.',
   }),
 } satisfies Record<string, (span: string, kind: string) => LossExplanation>
 

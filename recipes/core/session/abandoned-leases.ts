@@ -21,8 +21,8 @@ const MOVE_TIMEOUT_MS = 5_000
 interface AbandonedLease {
   /** End of its TTL, on the client's monotonic clock. */
   readonly endsAtMs: number
-  /** Promises that settle once keys that must outlive the lease have moved to another one. */
-  readonly moves: Promise<void>[]
+  /** Resolves once keys that must outlive the lease have moved to another one. */
+  moves?: Promise<void>
   /** While this goes on, the lease drains and is not revoked; see lease-drain.ts. */
   readonly renewal: LeaseRenewal | undefined
 }
@@ -39,7 +39,7 @@ export function abandonLease(
   const leases = abandonedLeases.get(client) ?? new Map<bigint, AbandonedLease>()
   abandonedLeases.set(client, leases)
   if (leases.size >= LEASES_MAX) reclaimLease(client, leases.keys().next().value!)
-  leases.set(id, { endsAtMs, moves: [], renewal })
+  leases.set(id, { endsAtMs, renewal })
 }
 
 /**
@@ -53,14 +53,15 @@ export function delayRevocation(client: Keyspace, id: bigint): () => void {
   const move = new Promise<void>((resolve) => {
     finish = resolve
   })
-  abandonedLeases.get(client)?.get(id)?.moves.push(move)
+  const lease = abandonedLeases.get(client)?.get(id)
+  if (lease !== undefined) lease.moves = lease.moves?.then(() => move) ?? move
   return finish
 }
 
 /** Waits for the moves that {@link delayRevocation} has announced. */
 export async function waitForMoves(client: Keyspace, id: bigint): Promise<void> {
-  const moves = abandonedLeases.get(client)?.get(id)?.moves ?? []
-  if (moves.length > 0) await waitAtMost(client, Promise.all(moves), MOVE_TIMEOUT_MS)
+  const moves = abandonedLeases.get(client)?.get(id)?.moves
+  if (moves !== undefined) await waitAtMost(client, moves, MOVE_TIMEOUT_MS)
 }
 
 /** Forgets an abandoned lease after it was revoked or a session has resumed it. */

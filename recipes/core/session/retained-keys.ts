@@ -85,7 +85,7 @@ export class Retention {
    * Starts the time that the callback has to stop. If it passes, reports the loss and calls
    * `onOverdue`, which hands the work over. Only the first call counts.
    */
-  limit(cause: 'timeout' | 'closing', onOverdue: () => void, stopMs = STOP_TIMEOUT_MS): void {
+  limit(cause: Loss['cause'], onOverdue: () => void, stopMs = STOP_TIMEOUT_MS): void {
     if (this.#timer !== undefined || this.#isOver) return
     this.markStopped()
     const { client, retained } = this.#session
@@ -98,7 +98,7 @@ export class Retention {
   }
 
   /** Reports, once, that the work goes on to others although its callback still runs. */
-  reportOverdue(cause: 'timeout' | 'closing'): void {
+  reportOverdue(cause: Loss['cause']): void {
     if (this.#isOver) return
     this.#isOver = true
     const { client, owner } = this.#session

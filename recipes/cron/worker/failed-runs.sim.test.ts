@@ -126,7 +126,10 @@ describe('without a listener', () => {
 
   test('a run that close() aborts is logged', async () => {
     await sim.settle((await startHangingRun()).close({ drainMs: 0 }))
-    expect(sim.logged).toEqual([expect.stringMatching(/'work' was aborted.*drainMs/)])
+    expect(sim.logged).toEqual([
+      expect.stringMatching(/lost a tick.*'work'.*still running/),
+      expect.stringMatching(/'work' was aborted.*drainMs/),
+    ])
   })
 
   test('a run whose node has crashed is logged by another node', async () => {

@@ -25,6 +25,9 @@ import type { TaskQueue } from './task-queue.js'
 /** Why a run is aborted. */
 type StopReason = Extract<RunOutcome, 'timeout' | 'cancelled' | 'aborted' | 'lost'>
 
+/** How a handler that outlasts its time to stop is reported. */
+const OVERDUE_CAUSES = { timeout: 'timeout', cancelled: 'replaced', aborted: 'closing' } as const
+
 /** What the runs of a node share. */
 export interface RunDependencies {
   readonly context: ClaimContext
@@ -105,7 +108,7 @@ export class Run {
   stop(reason: StopReason, error: Error): void {
     const isFirst = this.#stop === undefined
     if (reason !== 'lost')
-      this.#retention?.limit(reason === 'aborted' ? 'closing' : 'timeout', () =>
+      this.#retention?.limit(OVERDUE_CAUSES[reason], () =>
         this.#deps.calls.add(() => this.#endHandler()),
       )
     if (this.phase === 'ending' || this.phase === 'ended' || !(isFirst || reason === 'lost')) return

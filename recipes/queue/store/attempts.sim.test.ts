@@ -131,11 +131,12 @@ describe('an orderly close spends no attempt', () => {
     for (let deploy = 0; deploy < 3; deploy++) {
       const { queue } = sim.createUser(`v${deploy}`)
       queue.consume(() => queue.close({ drainMs: 100 }))
-      await sim.run(1_000)
+      await sim.run(6_000)
     }
     const cause = expect.stringMatching(/within drainMs \(100 ms\).*awaits close\(\)/)
     const repeated = expect.stringMatching(/^The item x .* 3 times/)
-    expect(sim.warnings).toEqual([cause, cause, cause, repeated])
+    const loss = expect.stringMatching(/lost an item.*'x'.*drainMs/)
+    expect(sim.warnings).toEqual([cause, loss, cause, loss, cause, repeated, loss])
   })
 
   test('of an item whose claim is in flight', async () => {

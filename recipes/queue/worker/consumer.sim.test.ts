@@ -188,7 +188,7 @@ describe('a consumer', () => {
       { handlerTimeoutMs: 1_000 },
     )
     await sim.enqueue(user, 'stuck', 'good')
-    await sim.until('the next item is done', () => done.length === 1, 3_000)
+    await sim.until('the next item is done', () => done.length === 1, 7_000)
     expect(signal!.aborted).toBe(true)
     expect(await sim.settle(user.queue.dead.list())).toMatchObject([
       { value: 'stuck', error: expect.stringMatching(/1000 ms/) },

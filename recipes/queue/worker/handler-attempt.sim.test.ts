@@ -48,7 +48,7 @@ test.each(['() => {}', 'item => {}', 'async(item)=>{}', 'async ({ id, value: mai
     const user = sim.createUser('a', { attemptsMax: 1 })
     user.queue.consume(handler, { handlerTimeoutMs: 1_000 })
     await sim.enqueue(user, 'x')
-    await sim.run(3_000)
+    await sim.run(7_000)
     const letters = await sim.settle(user.queue.dead.list())
     expect(letters).toMatchObject([{ error: expect.stringMatching(/1000 ms/) }])
   },

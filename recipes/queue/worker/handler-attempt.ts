@@ -36,6 +36,7 @@ export class HandlerAttempt<T> {
   /** Keeps the worker's key, and so the item, after a loss of the session. */
   readonly #retention: Retention
   #onStopped: (() => void) | undefined
+  #hasStarted = false
   #hasEnded = false
   readonly #controller: AbortController | undefined
   #end: (outcome: { readonly error: unknown } | undefined) => void = () => {}
@@ -85,6 +86,7 @@ export class HandlerAttempt<T> {
         })
         signal.throwIfAborted()
       }
+      this.#hasStarted = true
       this.result = await handler(item, signal)
       this.#end(undefined)
     } catch (error) {
@@ -113,10 +115,11 @@ export class HandlerAttempt<T> {
   }
 
   #abort(cause: 'timeout' | 'closing', error: ConclaveError, stopMs?: number): void {
-    this.stopped = new Promise((resolve) => {
-      this.#onStopped = resolve
-      this.#retention.limit(cause, resolve, stopMs)
-    })
+    if (this.#hasStarted)
+      this.stopped = new Promise((resolve) => {
+        this.#onStopped = resolve
+        this.#retention.limit(cause, resolve, stopMs)
+      })
     this.#end({ error })
     this.#controller?.abort(error)
   }
