@@ -299,3 +299,24 @@ describe.each(['handlerTimeoutMs', 'drainMs'])('after %s', (limit) => {
     expect(lateAck).toBe('not-held')
   })
 })
+
+test.each(['items', 'ticks'])('a request gets through between %s that compute', async (kind) => {
+  const { app, worker } = sim.createInstance('a')
+  const events: string[] = []
+  let computedMs = 0
+  worker.clock.now = () => sim.now + computedMs
+  worker.link.distanceMs = 2
+  const compute = () => {
+    events.push('handler')
+    computedMs += 400
+    void app.client.kv.get('k').then(() => events.push('response'))
+  }
+  const at = new Date(worker.clock.wall() + 2_000)
+  for (const name of ['a', 'b', 'c'])
+    await sim.settle<unknown>(
+      kind === 'items' ? app.queue('q').enqueue(name) : app.schedule(name, at, compute),
+    )
+  app.queue('q').consume(compute, { concurrency: 3 })
+  await sim.run(5_000)
+  expect(events).toEqual(Array(3).fill(['handler', 'response']).flat())
+})

@@ -32,10 +32,10 @@ export class TaskQueue {
     return this.#tasks.length > 0 && this.#pending < this.#getPendingMax()
   }
 
-  #schedule(busyMs = 0): void {
+  #schedule(): void {
     if (this.#isScheduled || !this.#canStart) return
     this.#isScheduled = true
-    takeBreak(this.#clock, busyMs, () => this.#runSlice())
+    this.#clock.soon(() => this.#runSlice())
   }
 
   #runSlice(): void {
@@ -47,10 +47,11 @@ export class TaskQueue {
         this.#pending++
         void result.then(this.#onSettled)
       }
-      if (slices.count()) break
+      if (!slices.count()) continue
+      takeBreak(this.#clock, this.#clock.now() - startMs, () => this.#runSlice())
+      return
     }
     this.#isScheduled = false
-    this.#schedule(this.#clock.now() - startMs)
   }
 
   readonly #onSettled = () => {

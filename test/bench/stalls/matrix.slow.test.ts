@@ -1,8 +1,8 @@
 /** The rows of `npm run bench -- stalls`, on three members with the certificates and roles of `init`. */
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
-import { freeze, takeDown, WorkerPair } from '../bench/stalls/matrix.js'
-import { type SecuredCluster, startSecuredCluster } from '../support/cluster-folder.js'
+import { type SecuredCluster, startSecuredCluster } from '../../support/cluster-folder.js'
+import { freeze, takeDown, WorkerPair } from './matrix.js'
 
 const TEST_MS = 240_000
 const ONCE = ['once', 'once', 'once', 'once']
@@ -13,7 +13,8 @@ let secured: SecuredCluster
 const pairs: WorkerPair[] = []
 
 beforeAll(async () => {
-  secured = await startSecuredCluster(3, ['credentials wiki'])
+  const queues = 'blocked,closing,killed,stopped,frozen,frozen-patient,down,down-patient'
+  secured = await startSecuredCluster(3, [`credentials wiki --queues=${queues}`])
 }, TEST_MS)
 afterEach(() => Promise.all(pairs.splice(0).map((pair) => pair.stop())))
 afterAll(() => secured.cluster.stop())
