@@ -283,6 +283,8 @@ describe('close()', () => {
     expect(await sim.time(app.close())).toBeLessThanOrEqual(4_000)
     expect(sim.logged.at(-1)).toMatch(new RegExp(`of the ${kind} '.*raise closeTimeoutMs`))
     // The record of the run stays until another instance marks it as lost.
-    expect((await heldKeys()).filter((key) => !key.includes('/open/'))).toEqual([])
+    expect((await heldKeys()).filter((key) => !key.includes('/open/'))).toEqual([
+      expect.stringMatching(/@losses.\w+\.closing/),
+    ])
   })
 })
