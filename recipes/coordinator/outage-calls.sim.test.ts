@@ -41,8 +41,9 @@ describe.each(['auto', 'off'] as const)('with the pipeline %s', (pipeline) => {
       for (const i of countTo(5)) published.push(topic.publish(i))
       if (step === 6) calls.push(queue.enqueueMany(countTo(40).map(() => ({ value: count++ }))))
       if (step > 8) for (const _ of countTo(2)) calls.push(queue.upsert(`id${count}`, count++))
-      if (step === cutAt && step > 0) await sim.run(30)
-      if (step === cutAt) sim.cut(worker)
+      // The first message goes alone, and the other four are sent when it has been stored.
+      if (step === cutAt && step > 0) void published.at(-5)!.then(() => sim.cut(worker))
+      else if (step === cutAt) sim.cut(worker)
       await sim.run(3_000)
     }
     sim.heal()
