@@ -106,3 +106,16 @@ test('close() waits for calls until the cluster is back', async () => {
   sim.heal()
   expect(await sim.settle(call)).toBe('stored')
 })
+
+test('writes that were sent together keep their order although the pipeline loses its session', async () => {
+  const worker = sim.worker('a', silentLog, 'auto')
+  const app = new Coordinator({ service: 'orders', client: worker.client, outageMsMax: 200_000 })
+  await sim.settle(app.topic('t').publish(0))
+  const published = countTo(20).map((i) => app.topic('t').publish(i))
+  await sim.settle(published[0]!.then(() => sim.cut(worker)))
+  await sim.run(100_000)
+  sim.heal()
+  const revisions = await sim.settle(Promise.all(published))
+  expect(revisions).toEqual([...revisions].sort((a, b) => a - b))
+  expect(await sim.settle(app.topic('t').length())).toBe(21)
+})
