@@ -49,6 +49,17 @@ test(
 )
 
 test(
+  'work stays with slow processes, and leaves dead ones',
+  async () => {
+    const { output, code } = await sim('--workload', 'stalls', '--seeds', '6', '--jobs', '1')
+    if (code !== 0) throw new Error(output)
+    for (const count of ['blockService', '(freeze|restart)Cluster', 'ignored an abort'])
+      expect(output).toMatch(new RegExp(`${count} +[1-9]`))
+  },
+  LIMIT_MS,
+)
+
+test(
   'a seed has the same event log in two processes',
   async () => {
     // Every tenth seed runs twice.

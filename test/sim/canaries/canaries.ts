@@ -8,6 +8,7 @@ import { PIPELINE_CANARIES } from './pipeline-canaries.js'
 import { QUEUE_CANARIES } from './queue-canaries.js'
 import { RAFT_CANARIES } from './raft-canaries.js'
 import { READ_CANARIES } from './read-canaries.js'
+import { STALL_CANARIES } from './stall-canaries.js'
 import { STATE_CANARIES } from './state-canaries.js'
 import { STORAGE_CANARIES } from './storage-canaries.js'
 import { WATCH_CANARIES } from './watch-canaries.js'
@@ -24,6 +25,7 @@ export const CANARIES: readonly Canary[] = [
   ...PIPELINE_CANARIES,
   ...AUTH_CANARIES,
   ...QUEUE_CANARIES,
+  ...STALL_CANARIES,
 ]
 
 /** @throws {Error} if no canary has this name. */

@@ -8,7 +8,7 @@
 
 import { drawBasePlan } from '../plans/draw-plan.js'
 import type { Plan } from '../plans/plan.js'
-import { drawQueuePlan } from '../queues/queue-plan.js'
+import { WORKLOAD_PLANS, type WorkloadName } from '../plans/workload-plans.js'
 import { applyFocus, type Focus } from './focus.js'
 
 /** Replaces a text in a compiled file. */
@@ -33,7 +33,7 @@ export interface Canary {
    */
   readonly focus?: Focus
   /** Set if the search needs the plans of `--workload`. */
-  readonly workload?: 'queue'
+  readonly workload?: WorkloadName
   /** Maximum number of seeds that a search for the bug tries. */
   readonly seedsMax: number
 }
@@ -44,7 +44,7 @@ export function createCanaryPlan(
   seed: number,
   workload = own,
 ): Plan {
-  if (workload) return drawQueuePlan(seed)
+  if (workload) return WORKLOAD_PLANS[workload](seed)
   const plan = drawBasePlan(seed)
   return focus === undefined ? plan : applyFocus(plan, focus)
 }

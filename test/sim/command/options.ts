@@ -13,9 +13,10 @@ import {
   UsageError,
   wholeNumber,
 } from '../../support/command-line.js'
+import { WORKLOAD_PLANS, type WorkloadName } from '../plans/workload-plans.js'
 
 /** The value of `--workload`. Undefined stands for the ordinary plans. */
-export type Workload = 'queue' | undefined
+export type Workload = WorkloadName | undefined
 
 /** A seed, or a file with a plan. */
 export type Subject =
@@ -94,6 +95,7 @@ export const USAGE = `npm run sim -- [options]
                          --seeds and --minutes limit the search for each bug
   --workload queue       with any of these: draw short plans in which services share a queue;
                          --canary all then inserts only the bugs of the queue
+  --workload stalls      the same for coordinators with slow callbacks and blocked event loops
 `
 
 const FLAGS = {
@@ -142,9 +144,9 @@ export function readOptions(argv: readonly string[]): Command {
     minutes: values.minutes === undefined ? undefined : positiveNumber('minutes', values.minutes),
   }
   const from = wholeNumber('from', values.from, 1)
-  const { workload } = values
-  if (workload !== undefined && workload !== 'queue')
-    throw new UsageError(`--workload must be queue, not "${workload}"`)
+  const workload = values.workload as Workload
+  if (workload !== undefined && !Object.hasOwn(WORKLOAD_PLANS, workload))
+    throw new UsageError(`--workload must be queue or stalls, not "${workload}"`)
   const withWorkload = (subject: Subject): Subject => {
     if (workload === undefined) return subject
     if ('seed' in subject) return { ...subject, workload }

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs'
 import { UsageError } from '../../support/command-line.js'
 import { drawBasePlan } from '../plans/draw-plan.js'
 import type { Plan } from '../plans/plan.js'
-import { drawQueuePlan } from '../queues/queue-plan.js'
+import { WORKLOAD_PLANS } from '../plans/workload-plans.js'
 import type { Job } from './job.js'
 import type { Subject } from './options.js'
 
@@ -24,7 +24,9 @@ export interface StoredPlan {
 /** Reads a file, or draws the plan of a workload. @throws UsageError if the file has no valid plan. */
 export function resolveSubject(subject: Subject): Job['subject'] {
   if ('file' in subject) return { plan: readPlan(subject.file) }
-  return subject.workload ? { plan: drawQueuePlan(subject.seed) } : { seed: subject.seed }
+  return subject.workload
+    ? { plan: WORKLOAD_PLANS[subject.workload](subject.seed) }
+    : { seed: subject.seed }
 }
 
 /** Reads a plain or stored plan. @throws UsageError if the file has no valid plan. */

@@ -45,6 +45,7 @@ export const REDUCTIONS: readonly Reduction[] = [
   { name: 'workloads', smaller: fewerWorkloads },
   { name: 'work', smaller: lessWork },
   { name: 'queue', smaller: smallerQueue },
+  { name: 'stalls', smaller: fewerStalls },
   { name: 'fault rates', smaller: rarerFaults },
   { name: 'time', smaller: shorter },
   { name: 'members', smaller: fewerMembers },
@@ -102,6 +103,16 @@ function smallerQueue({ queue, ...plan }: Plan): Plan[] {
     ...(queue.groupedShare > 0 ? [{ groupedShare: 0 }] : []),
     ...(queue.limits.length > 1 ? queue.limits.map((one) => ({ limits: [one] })) : []),
   ].map((changes) => ({ ...plan, queue: { ...queue, ...changes } }))
+}
+
+function fewerStalls({ stalls, ...plan }: Plan): Plan[] {
+  if (stalls === undefined) return []
+  return [
+    ...(stalls.kinds.length > 1 ? stalls.kinds.map((kind) => ({ kinds: [kind] })) : []),
+    ...(stalls.faults ? [{ faults: null }] : []),
+    ...(stalls.outages ? [{ outages: null }] : []),
+    ...downTo(stalls.services, 1).map((services) => ({ services })),
+  ].map((changes) => ({ ...plan, stalls: { ...stalls, ...changes } }))
 }
 
 function shorter(plan: Plan): Plan[] {

@@ -19,7 +19,13 @@ const EPISODE_MS_MAX = 60_000
 
 /** Settings and functions for an episode. */
 export interface EpisodeContext {
-  readonly kind: FaultKind | BeyondPromise | 'invalidCertificate' | 'queueService'
+  readonly kind:
+    | FaultKind
+    | BeyondPromise
+    | 'invalidCertificate'
+    | 'queueService'
+    | 'stallService'
+    | 'outage'
   readonly settings: FaultSettings
   /** Random source for this kind of fault. */
   readonly random: SeededRandom

@@ -7,6 +7,7 @@
 
 import type { QueueLimits } from '../../../recipes/index.js'
 import type { Tuning } from '../../../server/config/tuning.js'
+import type { WorkKind } from '../../support/checkers/hand-over-record.js'
 import type { Stutter } from '../../support/simulator/sim-clock.js'
 import type { WorkPlan } from '../../support/workloads/work-plan.js'
 import type { HangUpPlan } from '../faults/hang-ups.js'
@@ -82,6 +83,21 @@ export interface QueuePlan {
   readonly faults: FaultSettings
 }
 
+/** Services with slow callbacks. */
+export interface StallPlan {
+  /** Number of processes. Each one that ends has a successor. */
+  readonly services: number
+  /** The recipes for which all of them compete. */
+  readonly kinds: readonly WorkKind[]
+  readonly workMsMax: number
+  /** Probability that a service has `outageMsMax`. */
+  readonly tolerantShare: number
+  /** How often a service is blocked, paused, cut off, killed or closed, and for how long. */
+  readonly faults: FaultSettings | null
+  /** How often the cluster or its leader is frozen or restarted, and for how long. */
+  readonly outages: FaultSettings | null
+}
+
 /** Everything that determines a run. */
 export interface Plan {
   readonly seed: number
@@ -119,4 +135,6 @@ export interface Plan {
   readonly hangUps?: HangUpPlan
   /** Services that share a queue. Only the plans of `--workload queue` have them. */
   readonly queue?: QueuePlan
+  /** Services with slow callbacks. Only the plans of `--workload stalls` have them. */
+  readonly stalls?: StallPlan
 }

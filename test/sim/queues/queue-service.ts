@@ -10,11 +10,10 @@ import type {
 } from '../../support/checkers/queue-record.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
-import type { ClientProcess, Simulation } from '../../support/simulator/simulation.js'
-import type { Material } from '../../support/workloads/material.js'
+import type { ClientProcess } from '../../support/simulator/simulation.js'
 import { QUEUE_ATTEMPTS_MAX } from '../../support/workloads/queue.js'
-import type { WorkPlan } from '../../support/workloads/work-plan.js'
 import type { QueuePlan } from '../plans/plan.js'
+import type { ServiceEnvironment } from '../runs/services.js'
 
 /** Name of the queue. */
 export const SERVICE_QUEUE = 'jobs'
@@ -25,32 +24,19 @@ const VALUE_LENGTHS = [0, 0, 0, 0, 0, 510, 511, 900]
 const HANDLERS_MAX = 4
 const DELAY_MS_MAX = 1_000
 
-/** What all services share. */
-export interface ServiceEnvironment {
-  readonly simulation: Simulation
-  readonly plan: QueuePlan
-  readonly work: WorkPlan
-  readonly material: Material
-  readonly endpoints: readonly string[]
-  /** Creates a process with the latencies and clocks of the plan. */
-  createProcess(name: string): ClientProcess
-  /** Ends new calls. The consumers go on. */
-  readonly signal: AbortSignal
-}
-
 /** One process. */
 export class QueueService {
   readonly process: ClientProcess
   /** The calls that have not settled. */
   readonly calls = new Set<string>()
-  readonly #environment: ServiceEnvironment
+  readonly #environment: ServiceEnvironment<QueuePlan>
   readonly #random: SeededRandom
   readonly #client: Client
   readonly #queue: Queue<string, string, string>
   readonly #consumer: Consumer<string>
   #count = 0
 
-  constructor(name: string, environment: ServiceEnvironment) {
+  constructor(name: string, environment: ServiceEnvironment<QueuePlan>) {
     const { simulation, work, endpoints, material } = environment
     const random = simulation.fork(`service ${name}`)
     this.#environment = environment

@@ -8,10 +8,12 @@ import { sleep } from '../../../client/internal.js'
 import { Queue } from '../../../recipes/index.js'
 import { getKeyValues } from '../../../recipes/queue/store/responses.js'
 import type { Violation } from '../../support/checkers/operation.js'
-import type { EpisodeContext } from '../faults/episodes.js'
+import type { EpisodeContext, Episodes } from '../faults/episodes.js'
 import { directionsBetween } from '../faults/link-cuts.js'
+import type { QueuePlan } from '../plans/plan.js'
 import type { Fleet } from '../runs/fleet.js'
-import { QueueService, SERVICE_QUEUE, type ServiceEnvironment } from './queue-service.js'
+import type { ServiceEnvironment, Services } from '../runs/services.js'
+import { QueueService, SERVICE_QUEUE } from './queue-service.js'
 
 const FAULTS = { kill: 3, pause: 3, cut: 3, close: 2 }
 /** Time without faults in which an item must end or a call must settle, in milliseconds. */
@@ -23,22 +25,28 @@ const RESTART_MS = 500
 const ITEM_FOLDERS = ['v2', 'at', 'value', 'active', 'waiting', 'status/group']
 
 /** The services of a run. */
-export class QueueServices {
+export class QueueServices implements Services {
   /** Number of faults by kind and role, such as `killDispatcher`. */
   readonly counts: Record<string, number> = {}
   readonly #fleet: Fleet
-  readonly #environment: ServiceEnvironment
+  readonly #environment: ServiceEnvironment<QueuePlan>
   readonly #running = new Set<QueueService>()
   #startCount = 0
 
-  constructor(fleet: Fleet, environment: ServiceEnvironment) {
+  constructor(fleet: Fleet, environment: ServiceEnvironment<QueuePlan>) {
     this.#fleet = fleet
     this.#environment = environment
     for (let i = 0; i < environment.plan.services; i++) this.#start()
   }
 
+  beginFaults(episodes: Episodes): void {
+    episodes.begin('queueService', this.#environment.plan.faults, (context) =>
+      this.#injectFault(context),
+    )
+  }
+
   /** Injects and undoes one fault. */
-  async injectFault(context: EpisodeContext): Promise<void> {
+  async #injectFault(context: EpisodeContext): Promise<void> {
     const { random } = context
     const dispatcher = await this.#findDispatcher()
     if (!context.isActive || this.#running.size === 0) return

@@ -126,8 +126,8 @@ export class LivenessCheck {
     )
     await this.#waitForWatchers()
     const boundMs = this.#leaseBoundMs(Math.max(leases, this.#leaseCount))
-    // The services of a queue still renew their leases.
-    if (!this.#plan.queue) await this.#waitForLeaseEnd(boundMs)
+    // The services of a workload still renew their leases.
+    if (!this.#plan.queue && !this.#plan.stalls) await this.#waitForLeaseEnd(boundMs)
     return { fromMs, toMs: simulation.clock.now(), boundMs, graceMs: LEASE_GRACE_MS_MAX }
   }
 

@@ -36,6 +36,8 @@ export const MATERIAL_KINDS = [
   'item results',
   'dispatcher terms',
   'cron runs',
+  'slow callbacks',
+  'callbacks that ignored an abort',
   'rate limiters used',
   'names checked for leftover keys',
   'handler calls checked for attempts',
@@ -109,6 +111,10 @@ export function countMaterial(
     'items cancelled': queues.cancels.filter(({ isCancelled }) => isCancelled).length,
     'item results': queues.results.length,
     'cron runs': material.cronCalls.length,
+    'slow callbacks': material.handOvers.callbacks.length,
+    'callbacks that ignored an abort': material.handOvers.callbacks.filter(
+      ({ abortedMs, endedMs }) => endedMs > abortedMs,
+    ).length,
     'rate limiters used': applications.permits.size,
     'names checked for leftover keys': applications.finishedNames.length,
     'handler calls checked for attempts': applications.hadTrouble

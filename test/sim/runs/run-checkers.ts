@@ -13,6 +13,7 @@ import type { CommittedEntry } from '../../support/checkers/committed.js'
 import { checkCron } from '../../support/checkers/cron-rules.js'
 import { checkCronTimes, findMoveMs, readCronPuts } from '../../support/checkers/cron-times.js'
 import { checkGroups } from '../../support/checkers/group-rules.js'
+import { checkHandOvers } from '../../support/checkers/hand-over-rules.js'
 import { type CalmPeriod, checkLeases } from '../../support/checkers/lease-rules.js'
 import { checkRegisterSample } from '../../support/checkers/linearizability/register-sample.js'
 import { checkLocks } from '../../support/checkers/lock-rules.js'
@@ -111,6 +112,13 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
         requestOf: (call) => findMoveMs(call, cronPuts),
       }),
     () => checkCronTimes(material.cronCalls, cronPuts),
+    () =>
+      checkHandOvers(material.handOvers, {
+        events: storeHistory.events,
+        committed,
+        applied: replayed.applied,
+        electionTimeoutMs: evidence.plan.member.electionTimeoutMs,
+      }),
     () => checkApplications(material.applications, storeHistory.events),
   ]
   const dispatcherTerms = storeHistory.events.filter(

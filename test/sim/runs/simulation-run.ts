@@ -28,6 +28,7 @@ import { setLatencies } from '../faults/set-latencies.js'
 import { listClientEndpoints } from '../plans/client-endpoints.js'
 import type { Plan } from '../plans/plan.js'
 import { QueueServices } from '../queues/queue-services.js'
+import { StallServices } from '../stalls/stall-services.js'
 import { ROOT_CREDENTIALS } from '../users/auth-plan.js'
 import { enableAuth, runUsers } from '../users/users.js'
 import { FirstViolation } from './first-violation.js'
@@ -37,6 +38,7 @@ import { LivenessCheck, LivenessError } from './liveness.js'
 import { countMaterial, countSessionMaterial } from './material-counts.js'
 import { type CheckResult, runCheckers } from './run-checkers.js'
 import type { SimulationOptions, SimulationResult } from './run-types.js'
+import type { Services } from './services.js'
 import { SpaceReclaimer } from './space-reclaimer.js'
 import { countExpiredLeases, countMembershipChanges, findLongestOutage } from './tally.js'
 
@@ -68,7 +70,7 @@ export class SimulationRun {
   #liveness: LivenessCheck | undefined
   #longestUnavailableMs = 0
   #checked: CheckResult | undefined
-  #services: QueueServices | undefined
+  #services: Services | undefined
 
   constructor(plan: Plan, options: SimulationOptions) {
     this.#plan = plan
@@ -127,11 +129,7 @@ export class SimulationRun {
     this.#episodes = startFaults(this.#fleet, this.#plan, (error) =>
       this.#firstViolation.reportCrash(error),
     )
-    const { queue } = this.#plan
-    if (queue)
-      this.#episodes.begin('queueService', queue.faults, (context) =>
-        this.#services?.injectFault(context),
-      )
+    this.#services?.beginFaults(this.#episodes)
     await this.#runFor(this.#plan.safetyMs)
     this.#defragmenter.stop()
     this.#longestUnavailableMs = findLongestOutage(
@@ -206,17 +204,17 @@ export class SimulationRun {
       },
     }
     this.#workloads = startWorkloads(workloadEnvironment, this.#plan.work)
-    const { auth, hangUps, queue, work } = this.#plan
-    if (queue)
-      this.#services = new QueueServices(this.#fleet, {
-        simulation,
-        plan: queue,
-        work,
-        material: this.#workloads.material,
-        endpoints: reach,
-        createProcess,
-        signal: this.#stoppingUsers.signal,
-      })
+    const { auth, hangUps, queue, stalls, work } = this.#plan
+    const shared = {
+      simulation,
+      work,
+      material: this.#workloads.material,
+      endpoints: reach,
+      createProcess,
+      signal: this.#stoppingUsers.signal,
+    }
+    if (queue) this.#services = new QueueServices(this.#fleet, { ...shared, plan: queue })
+    else if (stalls) this.#services = new StallServices(this.#fleet, { ...shared, plan: stalls })
     if (hangUps)
       runHangUps(hangUps, {
         simulation,

@@ -6,6 +6,7 @@ import type { ClientWatchRecord } from '../checkers/client-watch.js'
 import type { CronCall } from '../checkers/cron-rules.js'
 import type { DoubleBarrierRecord } from '../checkers/double-barrier-record.js'
 import type { GroupMemberRecord, GroupObserverRecord } from '../checkers/group-record.js'
+import { HandOverMaterial } from '../checkers/hand-over-record.js'
 import type { LeaseRecord } from '../checkers/lease-record.js'
 import type {
   ElectionObservation,
@@ -63,6 +64,7 @@ export class Material {
   readonly groups = { stays: [] as GroupMemberRecord[], views: [] as GroupObserverRecord[] }
   /** Calls to cron handlers. */
   readonly cronCalls: CronCall[] = []
+  readonly handOvers = new HandOverMaterial()
   readonly applications = new ApplicationMaterial()
   /** Successful calls and watch events of users with few permissions. */
   readonly accesses: AccessRecord[] = []

@@ -1,0 +1,10 @@
+/** The values of `--workload`. */
+
+import { drawQueuePlan } from '../queues/queue-plan.js'
+import { drawStallPlan } from '../stalls/stall-plan.js'
+
+/** For each workload, the function that draws its plan from a seed. */
+export const WORKLOAD_PLANS = { queue: drawQueuePlan, stalls: drawStallPlan }
+
+/** A value of `--workload`. */
+export type WorkloadName = keyof typeof WORKLOAD_PLANS

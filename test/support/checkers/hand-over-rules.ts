@@ -1,0 +1,208 @@
+/**
+ * Checks that work stays with a process that is only slow, and leaves one that is dead. Work is
+ * *freed* when the log deletes a key of its callback's guard.
+ *
+ * - *H1*: work is not freed while its callback runs, and no other callback starts it before that.
+ *   Excused are the last second of `close()`, a handler that has had its time to stop, and a lease
+ *   that has expired because its process was paused, cut off, or blocked beyond `blockedMsMax`;
+ * - *H2*: work is freed about a TTL after its process has stopped renewing, and soon after its
+ *   callback has ended or has had its time to stop. Outages of the cluster do not count;
+ * - *H3*: the work of a callback that returns after its signal has aborted does not count as done;
+ * - *H4*: no callback believes that it holds work that was freed, unless `outageMsMax` applies;
+ * - *H5*: no signal aborts because of a block within `blockedMsMax`, or an outage within
+ *   `outageMsMax`.
+ *
+ * All clocks must run at the same rate. The limits are the documented ones, not imported.
+ */
+
+import { EventType } from '../../../client/wire/generated/kv.js'
+import { latin1 } from '../model/history.js'
+import type { ModelEvent } from '../model/model.js'
+import type { CommittedEntry } from './committed.js'
+import {
+  type CallbackRecord,
+  type HandOverMaterial,
+  type HolderRecord,
+  type Period,
+  subtractPeriods,
+  touchesAny,
+} from './hand-over-record.js'
+import type { Violation } from './operation.js'
+
+/** Time that a handler has to stop after its time limit. */
+const STOP_MS = 5_000
+/** The end of the time limit of `close()`, in which it frees all work. */
+const CLOSING_MS = 1_000
+/** Time in which a client finds a cluster that is back, and for which the leader waits for it. */
+const RECONNECT_MS = 5_000
+/** Time for a few requests and the leader's check for expired leases. */
+const REQUESTS_MS = 1_500
+const ROUNDING_MS = 1
+const NEVER = Number.POSITIVE_INFINITY
+
+/** What the cluster did. */
+export interface HandOverLog {
+  readonly events: readonly ModelEvent[]
+  readonly committed: readonly CommittedEntry[]
+  /** The entry that created each revision. */
+  readonly applied: readonly CommittedEntry[]
+  readonly electionTimeoutMs: number
+}
+
+/** A callback, and when its work was freed. */
+interface Hold extends CallbackRecord {
+  readonly freedMs: number
+  readonly hasExpired: boolean
+}
+
+/** Checks all rules. @returns the violations. */
+export function checkHandOvers(material: HandOverMaterial, log: HandOverLog): Violation[] {
+  if (material.callbacks.length === 0) return []
+  const { outages } = material
+  const holds = material.callbacks.map((callback) => toHold(callback, log))
+  const outcomes = log.events.filter(isOutcome).map(({ kv }) => latin1(kv.value))
+  const rules: Record<string, (hold: Hold) => string | undefined> = {
+    H1: (hold) => findEarlyHandOver(hold, outages) ?? findOverlap(hold, holds),
+    H2: (hold) => findDeadHolder(hold, outages, log) ?? findLateRelease(hold, outages, log),
+    H3: ({ abortedMs, output }) =>
+      abortedMs < NEVER && outcomes.some((one) => one.includes(output))
+        ? 'counts as done although its signal had aborted'
+        : undefined,
+    H4: findFalseBelief,
+    H5: (hold) => findNeedlessAbort(hold, outages),
+  }
+  return Object.entries(rules).flatMap(([rule, find]) =>
+    holds.flatMap((hold) => {
+      const problem = find(hold)
+      return problem ? { rule: `hand-over ${rule}`, message: describe(hold, problem) } : []
+    }),
+  )
+}
+
+function toHold(callback: CallbackRecord, { events, applied }: HandOverLog): Hold {
+  const deletion = events.find(
+    ({ type, revision, kv }) =>
+      type === EventType.DELETE && revision > callback.token && callback.keys.includes(kv.key),
+  )
+  const entry = deletion && applied[deletion.revision]
+  const hasExpired = (entry?.command?.leaseRevoke?.leaderTerm ?? 0) > 0
+  return { ...callback, freedMs: entry?.atMs ?? NEVER, hasExpired }
+}
+
+/** Whether an event stores the result of an item or of `once`, or a successful tick. */
+function isOutcome({ kv: { key, value } }: ModelEvent): boolean {
+  return key.includes('/history/')
+    ? latin1(value).includes('"success"')
+    : /\/(once|result)\//.test(key)
+}
+
+/** Returns the periods in which a process cannot renew its leases, or is not meant to. */
+function listSilences({ pauses, cuts, blocks, blockedMsMax, exitedMs }: HolderRecord): Period[] {
+  const overlong = blocks.map(({ fromMs, toMs }) => ({ fromMs: fromMs + blockedMsMax, toMs }))
+  return [...pauses, ...cuts, ...overlong, { fromMs: exitedMs, toMs: NEVER }].filter(
+    ({ fromMs, toMs }) => fromMs < toMs,
+  )
+}
+
+function isTolerant({ holder, kind }: Hold): boolean {
+  return holder.toleratesOutages && ['item', 'tick', 'once'].includes(kind)
+}
+
+function findEarlyHandOver(hold: Hold, outages: readonly Period[]): string | undefined {
+  const { holder, freedMs, endedMs, timesOutMs } = hold
+  const closesMs = (holder.closing?.toMs ?? NEVER) - CLOSING_MS
+  const keptUntilMs = Math.min(endedMs, holder.exitedMs, closesMs, timesOutMs + STOP_MS)
+  if (freedMs + ROUNDING_MS >= keptUntilMs) return undefined
+  if (!hold.hasExpired) return 'was freed by a client while its callback ran'
+  // The last TTL in which the cluster was up.
+  let fromMs = freedMs - holder.ttlMs
+  for (const outage of outages.toReversed())
+    if (touchesAny([outage], fromMs, freedMs))
+      fromMs -= Math.min(outage.toMs, freedMs) - outage.fromMs
+  const silences = listSilences(holder)
+  const chances = subtractPeriods({ fromMs, toMs: freedMs }, [...silences, ...outages])
+  const hadTime = chances.some((one) => one.toMs - one.fromMs > RECONNECT_MS + REQUESTS_MS)
+  if (touchesAny(silences, fromMs, freedMs) && !hadTime) return undefined
+  return 'expired although its process could have renewed the lease'
+}
+
+function findOverlap(hold: Hold, holds: readonly Hold[]): string | undefined {
+  const { kind, name, limit, startedMs, freedMs } = hold
+  const running = holds.filter(
+    (one) =>
+      one.kind === kind &&
+      one.name === name &&
+      one.startedMs <= startedMs &&
+      Math.min(one.endedMs, one.freedMs) > startedMs,
+  )
+  if (running.length <= limit || freedMs <= startedMs) return undefined
+  return `is one of ${running.length} at a time, with the tokens ${running.map((one) => one.token)}`
+}
+
+function findDeadHolder(
+  hold: Hold,
+  outages: readonly Period[],
+  { committed, electionTimeoutMs }: HandOverLog,
+): string | undefined {
+  const { holder, startedMs, freedMs } = hold
+  for (const silence of listSilences(holder)) {
+    const toMs = Math.min(silence.toMs, freedMs, committed.at(-1)!.atMs)
+    // A new leader starts each TTL again, and adds an election timeout.
+    const term = committed.findLast(({ atMs }) => atMs <= toMs)?.term
+    const electedMs = committed.find((entry) => entry.term === term)?.atMs ?? 0
+    const fromMs = Math.max(silence.fromMs, startedMs, electedMs + electionTimeoutMs)
+    const parts = subtractPeriods({ fromMs, toMs }, outages)
+    const keptMs = parts.reduce((sum, one) => sum + one.toMs - one.fromMs, 0)
+    const graceMs = touchesAny(outages, fromMs - RECONNECT_MS, toMs) ? RECONNECT_MS : 0
+    if (keptMs > holder.ttlMs + graceMs + REQUESTS_MS)
+      return `stayed for ${Math.round(keptMs)} ms with a process that was not to renew it`
+  }
+  return undefined
+}
+
+function findLateRelease(
+  hold: Hold,
+  outages: readonly Period[],
+  { committed }: HandOverLog,
+): string | undefined {
+  const { holder, startedMs, endedMs, timesOutMs, abortedMs, freedMs } = hold
+  // The time to stop begins when the handler is told to.
+  const overdueMs = Math.max(timesOutMs, abortedMs) + STOP_MS
+  const fromMs = Math.min(endedMs, overdueMs)
+  const toMs = Math.min(freedMs, committed.at(-1)!.atMs)
+  const faults = [...listSilences(holder), ...holder.blocks, ...outages]
+  // A lost session whose last callback has ended may leave its lease to expire.
+  const recoveryMs = RECONNECT_MS + holder.ttlMs
+  const limitMs = REQUESTS_MS + (touchesAny(faults, startedMs - recoveryMs, toMs) ? recoveryMs : 0)
+  const late = subtractPeriods({ fromMs, toMs }, faults).find(
+    (one) => one.toMs - one.fromMs > limitMs,
+  )
+  return late && `was kept for ${Math.round(late.toMs - late.fromMs)} ms without need`
+}
+
+function findFalseBelief(hold: Hold): string | undefined {
+  const { holder, believedMs, abortedMs, endedMs, freedMs } = hold
+  if (isTolerant(hold)) return undefined
+  if (believedMs > freedMs) return `was believed to be held at ${Math.round(believedMs)} ms`
+  if (Math.min(abortedMs, endedMs, holder.exitedMs) <= freedMs) return undefined
+  return touchesAny([...holder.pauses, ...holder.blocks], freedMs)
+    ? undefined
+    : 'was freed before its signal aborted'
+}
+
+function findNeedlessAbort(hold: Hold, outages: readonly Period[]): string | undefined {
+  const { holder, startedMs, abortedMs, timesOutMs, freedMs } = hold
+  if (abortedMs + ROUNDING_MS >= Math.min(timesOutMs, freedMs, holder.closing?.fromMs ?? NEVER))
+    return undefined
+  const causes = [...listSilences(holder), ...(isTolerant(hold) ? [] : outages)]
+  return touchesAny(causes, startedMs - holder.ttlMs, abortedMs)
+    ? undefined
+    : 'was aborted without need'
+}
+
+function describe(hold: Hold, problem: string): string {
+  const times = (['started', 'aborted', 'ended', 'freed'] as const)
+    .filter((event) => hold[`${event}Ms`] < NEVER)
+    .map((event) => `${event} at ${Math.round(hold[`${event}Ms`])} ms`)
+  return `${hold.kind} ${hold.name} of ${hold.holder.name}, token ${hold.token}, ${problem}: ${times.join(', ')}`
+}
