@@ -14,7 +14,7 @@ const pairs: WorkerPair[] = []
 
 beforeAll(async () => {
   const queues = 'blocked,closing,killed,stopped,frozen,frozen-patient,down,down-patient'
-  secured = await startSecuredCluster(3, [`credentials wiki --queues=${queues}`])
+  secured = await startSecuredCluster(3, [`credentials wiki --queue=${queues}`])
 }, TEST_MS)
 afterEach(() => Promise.all(pairs.splice(0).map((pair) => pair.stop())))
 afterAll(() => secured.cluster.stop())
