@@ -1,5 +1,6 @@
 /** The four protobuf messages of the renewal thread, which cannot load the package protobufjs. */
 
+import { RpcError, Status } from '../../wire/status.js'
 import type { RenewalResponse } from './renewal-thread.js'
 
 const VARINT = 0
@@ -13,7 +14,7 @@ export function encodeRenewal(id: bigint): Buffer {
   return Buffer.from([(1 << 3) | VARINT, ...encodeVarint(id)])
 }
 
-/** Decodes a `LeaseKeepAliveResponse`. @throws {RangeError} if it is malformed. */
+/** Decodes a `LeaseKeepAliveResponse`. @throws if it is malformed. */
 export function decodeRenewal(message: Buffer): RenewalResponse {
   const { integers, bytes } = decodeFields(message)
   return {
@@ -28,7 +29,7 @@ export function encodeLogin(username: string, password: string): Buffer {
   return Buffer.from([...encodeText(1, username), ...encodeText(2, password)])
 }
 
-/** Returns the token of an `AuthenticateResponse`. @throws {RangeError} if it is malformed. */
+/** Returns the token of an `AuthenticateResponse`. @throws if it is malformed. */
 export function decodeToken(message: Buffer): string {
   return (decodeFields(message).bytes.get(2) ?? NO_BYTES).toString()
 }
@@ -53,7 +54,7 @@ function decodeFields(message: Buffer) {
       value |= BigInt(byte & 127) << shift
       if (byte < 128) return value
     }
-    throw new RangeError('a varint has more than 64 bits')
+    throw new RpcError(Status.INTERNAL, 'a varint has more than 64 bits')
   }
   while (offset < message.length) {
     const tag = Number(readVarint())
@@ -64,7 +65,7 @@ function decodeFields(message: Buffer) {
     }
     const length = type === LENGTH_DELIMITED ? Number(readVarint()) : FIXED_BYTES[type]
     if (length === undefined || offset + length > message.length)
-      throw new RangeError(`field ${field} is malformed`)
+      throw new RpcError(Status.INTERNAL, `field ${field} is malformed`)
     bytes.set(field, message.subarray(offset, offset + length))
     offset += length
   }
