@@ -7,6 +7,8 @@ import type { BlockListener, EventLoop } from './event-loop.js'
 const UNNOTICED_MS = 150
 /** A timer that is this late, in milliseconds, has met a block that was too short to notice. */
 const LATE_MS = 20
+/** The underlying clock shows larger numbers, and would round a shorter delay to none. */
+const DELAY_MS_MIN = 0.001
 /** Upper bound on the running time by which a timer is postponed, in milliseconds. */
 const POSTPONED_MS_MAX = 5_000
 
@@ -66,7 +68,7 @@ class RunningClock implements Clock {
   after(ms: number, run: () => void): Timer {
     const startMs = this.#clock.now()
     const blockedBeforeMs = this.#loop.measureTotalMs(startMs)
-    let timer = this.#clock.after(ms, () => {
+    let timer = this.#clock.after(ms > 0 ? Math.max(ms, DELAY_MS_MIN) : ms, () => {
       const nowMs = this.#clock.now()
       const blockedMs = this.#loop.measureTotalMs(nowMs) - blockedBeforeMs
       const lateMs = nowMs - startMs - ms
