@@ -108,7 +108,7 @@ describe('without a listener, an outage and its end are logged once each', () =>
     expect(lines).toEqual(OUTAGE)
   })
 
-  test.each(Object.entries(WORK))('%s, started before the outage', async (_name, start) => {
+  test.each(Object.entries(WORK))('%s, started before the outage', async (name, start) => {
     const { log, lines } = createLog()
     const worker = sim.worker('a', log)
     start(worker)
@@ -117,6 +117,8 @@ describe('without a listener, an outage and its end are logged once each', () =>
     await sim.run(45_000)
     sim.heal()
     await sim.run(60_000)
+    if (name === 'lock' || name === 'LeaderSelector')
+      expect(lines.shift()).toMatch(/^This process lost .*'a'. The cluster did not respond/)
     // A call that finished before the outage does not notice it.
     expect(lines.length === 0 ? OUTAGE : lines).toEqual(OUTAGE)
   })
