@@ -40,21 +40,22 @@ afterAll(() => {
   return cluster.stop()
 })
 
-/** Uses new names. Returns by how many bytes per name the heap has grown. */
-async function useNames(use: RecipeUse): Promise<number> {
-  const measure = async () => {
+/** Returns the size of the heap. What the last calls have left goes only with a later round trip. */
+async function measureHeap(): Promise<number> {
+  for (let trip = 0; trip < 2; trip++) {
     await client.kv.get('pending responses')
     collectGarbage()
-    return process.memoryUsage().heapUsed
   }
-  const before = await measure()
+  return process.memoryUsage().heapUsed
+}
+
+async function useNames(use: RecipeUse): Promise<void> {
   const last = serial + NAMES
   const work = async () => {
     while (serial < last)
       await use.once(client, Buffer.alloc(NAME_LENGTH, `${serial++}-`).toString())
   }
   await Promise.all(Array.from({ length: CONCURRENCY }, work))
-  return ((await measure()) - before) / NAMES
 }
 
 /** Returns the requests and the microseconds of processor time per caller. */
@@ -77,8 +78,13 @@ describe.each(Object.entries(USES))('%s', (recipe, use) => {
     async () => {
       // A leak grows in every round; compiled code and tables grow in some.
       let leastBytes = Number.POSITIVE_INFINITY
-      for (let round = 0; round < 8 && leastBytes >= BYTES_PER_NAME_MAX; round++)
-        leastBytes = Math.min(leastBytes, await useNames(use))
+      let bytes = await measureHeap()
+      for (let round = 0; round < 8 && leastBytes >= BYTES_PER_NAME_MAX; round++) {
+        const before = bytes
+        await useNames(use)
+        bytes = await measureHeap()
+        leastBytes = Math.min(leastBytes, (bytes - before) / NAMES)
+      }
       expect(leastBytes).toBeLessThan(BYTES_PER_NAME_MAX)
       const left = (await client.kv.getAll({ prefix: '' })).kvs
         .filter(({ keyString, lease }) => !(lease !== 0n && use.expiring?.test(keyString)))
