@@ -53,11 +53,11 @@ export class LockAcquirer {
     const groupId = JSON.stringify([this.#label, policy.variant, shareAs, text])
     return this.#runObserved(options, (localLock, callerWait, session) => {
       callerWait.setHolderReader((read) => policy.readHolder(read))
-      return waitInSharedPlace(session, groupId, callerWait, async (waiting) => {
+      return waitInSharedPlace(session, groupId, callerWait, async (waiting, reads) => {
         const shared = await localLock.acquire(waiting, shareAs)
         if (shared !== undefined) return shared as KeyOwnership
-        const held = await new LockAttempt(policy, localLock, waiting, this.#label, request).run()
-        return held!
+        const attempt = new LockAttempt(policy, localLock, waiting, this.#label, request)
+        return (await attempt.run(reads))!
       })
     }).catch(rethrowNamingOwnHold)
   }

@@ -10,6 +10,7 @@
  *    Either one transaction shows both, or it shows the key behind a single blocker, and one watch
  *    of the whole queue then shows that the blocker was deleted first (lock-queue.ts). Later keys
  *    are newer, so nothing can block the key again. No transaction creates two keys of one queue.
+ *    The transaction is sent after the call, also if the caller has taken over the place of another.
  * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
  *    session is lost before its lease can expire (lease-deadline.ts). A lost key may stay until
  *    its callback ends (lease-drain.ts). That delays the next holder, and never restores this one.
@@ -55,6 +56,14 @@ export interface AcquireRequest {
   readonly value: Uint8Array | string
   /** Requests with the same value share the lock. Undefined if the lock is not reentrant. */
   readonly shareAs?: string | undefined
+}
+
+/** For an attempt whose caller may change; see shared-places.ts. */
+export interface PlaceReads {
+  /** Called before the attempt reads its position. */
+  onRead(): void
+  /** Whether the present caller has called after the last read began. */
+  isOutdated(): boolean
 }
 
 /** Delay before a failed request is retried, in milliseconds. */
@@ -104,10 +113,11 @@ export class LockAttempt {
   }
 
   /** Returns undefined if the key is blocked and the caller does not want to wait. */
-  async run(): Promise<KeyOwnership | undefined> {
+  async run(reads?: PlaceReads): Promise<KeyOwnership | undefined> {
     let held: KeyOwnership | undefined
     const handOver = new HandOver(this.#waiting, this.#policy.queuePrefix)
     try {
+      reads?.onRead()
       let position = await this.#join()
       while (position?.blockers !== undefined) {
         const { watched, onlyKey } = position.blockers
@@ -119,7 +129,13 @@ export class LockAttempt {
           await waitForChange(this.#waiting, watched, position.revision)
           handOver.prepare()
         }
+        reads?.onRead()
         position = await this.#decide()
+      }
+      // Another program may have deleted the key before this caller came.
+      while (reads?.isOutdated()) {
+        reads.onRead()
+        await this.#decide()
       }
       this.#waiting.throwIfEnded()
       if (this.#token === undefined) return undefined

@@ -91,3 +91,19 @@ test('a caller does not get the place of a request for other permits', async () 
   await sim.settle(Promise.all([held.release(), large]))
   expect(await sim.settle(semaphore.participants())).toMatchObject([{ permits: 2 }])
 })
+
+test('a caller does not get a lock that its place had lost before the call', async () => {
+  const [near, far] = [sim.worker('near'), sim.worker('far')]
+  far.link.distanceMs = 500
+  const holder = await sim.settle(new Mutex(near.client, 'x').acquire())
+  const first = new AbortController()
+  new Mutex(far.client, 'x').acquire({ signal: first.signal }).catch(() => {})
+  await sim.run(3_000)
+  await sim.settle(holder.release())
+  await sim.settle(near.client.kv.delete((await sim.keys())[0]!))
+  await sim.settle(new Mutex(near.client, 'x').acquire())
+  const second = new Mutex(far.client, 'x').acquire({ timeoutMs: 3_000 })
+  await sim.run(10)
+  first.abort()
+  expect(await sim.failure(second)).toMatchObject({ reason: 'deleted' })
+})

@@ -6,7 +6,7 @@
 
 import type { SessionLease } from '../core/session/session-lease.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
-import type { KeyOwnership } from './lock-protocol.js'
+import type { KeyOwnership, PlaceReads } from './lock-protocol.js'
 
 /** A running attempt to get the lock. It has no time limit of its own. */
 interface Place {
@@ -14,9 +14,16 @@ interface Place {
   readonly outcome: Promise<KeyOwnership>
 }
 
+interface Caller {
+  /** Position among all calls of the group, from 1. */
+  readonly number: number
+  resolve(outcome: Promise<KeyOwnership>): void
+}
+
 /** Both lists are oldest first. Each caller waits for the place with the same index. */
 interface Group {
-  readonly callers: ((outcome: Promise<KeyOwnership>) => void)[]
+  callCount: number
+  readonly callers: Caller[]
   readonly places: Place[]
 }
 
@@ -33,18 +40,26 @@ export function waitInSharedPlace(
   session: SessionLease,
   groupId: string,
   callerWait: WaitContext,
-  attempt: (waiting: WaitContext) => Promise<KeyOwnership>,
+  attempt: (waiting: WaitContext, reads?: PlaceReads) => Promise<KeyOwnership>,
 ): Promise<KeyOwnership> {
   if (callerWait.hasEnded) return attempt(callerWait)
   const waiting = new WaitContext(session, {}, 'A place in a queue')
-  const place = { waiting, outcome: attempt(waiting) }
   const groups = groupsBySession.get(session) ?? new Map<string, Group>()
-  const group = groups.get(groupId) ?? { callers: [], places: [] }
+  const group = groups.get(groupId) ?? { callCount: 0, callers: [], places: [] }
   groupsBySession.set(session, groups.set(groupId, group))
   const { callers, places } = group
+  const number = ++group.callCount
+  let callsBeforeRead = number
+  const reads: PlaceReads = {
+    onRead: () => {
+      callsBeforeRead = group.callCount
+    },
+    isOutdated: () => (callers[places.indexOf(place)]?.number ?? 0) > callsBeforeRead,
+  }
+  const place: Place = { waiting, outcome: attempt(waiting, reads) }
   const assign = (callerIndex: number, placeIndex: number) => {
     const assigned = places.splice(placeIndex, 1)[0]!
-    callers.splice(callerIndex, 1)[0]!(assigned.outcome)
+    callers.splice(callerIndex, 1)[0]!.resolve(assigned.outcome)
     if (callers.length === 0) groups.delete(groupId)
     assigned.waiting.close()
     return assigned
@@ -54,7 +69,8 @@ export function waitInSharedPlace(
     if (index >= 0) assign(index, index)
   }
   place.outcome.then(onSettled, onSettled)
-  return new Promise((caller) => {
+  return new Promise((resolve) => {
+    const caller = { number, resolve }
     callers.push(caller)
     places.push(place)
     callerWait.setObstacle(() => places[callers.indexOf(caller)]?.waiting.obstacle)
