@@ -24,6 +24,7 @@ export const nodeLoop = new EventLoop((isObserved) => {
 export function shareLoopTimes(): SharedArrayBuffer {
   shared ??= new SharedLoopTimes()
   shared.write(nodeLoop)
+  nodeLoop.onProgress = () => shared?.write(nodeLoop)
   return shared.memory
 }
 

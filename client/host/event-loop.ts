@@ -12,6 +12,10 @@ export class EventLoop {
   blockedFromMs = Number.POSITIVE_INFINITY
   /** When the last block ended. */
   blockEndedAtMs = Number.NEGATIVE_INFINITY
+  /** When a callback of a recipe last ended during a block. */
+  progressAtMs = Number.NEGATIVE_INFINITY
+  /** Called when {@link progressAtMs} has changed. */
+  onProgress: (() => void) | undefined
   readonly #blocks: { readonly fromMs: number; readonly toMs: number }[] = []
   readonly #listeners = new Set<{ readonly call: BlockListener }>()
   readonly #setObserved: ((isObserved: boolean) => void) | undefined
@@ -31,6 +35,13 @@ export class EventLoop {
     this.#totalMs += nowMs - fromMs
     if (this.#blocks.push({ fromMs, toMs: nowMs }) > BLOCKS_MAX) this.#blocks.shift()
     for (const { call } of [...this.#listeners]) call(nowMs - fromMs)
+  }
+
+  /** Records that a callback has ended. Many may run in one turn, although none of them is stuck. */
+  recordProgress(nowMs: number): void {
+    if (nowMs <= this.blockedFromMs) return
+    this.progressAtMs = nowMs
+    this.onProgress?.()
   }
 
   /** Returns the duration of all blocks, including one that has not ended. */

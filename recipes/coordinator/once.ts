@@ -96,7 +96,9 @@ export class OnceCall {
           const start = () =>
             runHolding(lock, () => work({ signal, fencingToken, guard: () => lock.guard() }))
           const value = await handlers.run(label, () => (activity ? activity.run(start) : start()))
-          record = await this.#store(lock, encodeResult(lock, value))
+          const full = encodeResult(lock, value)
+          lock.retain().markReturned()
+          record = await this.#store(lock, full).finally(() => lock.stopRetaining())
         }
         return decodeResult(this.#key, record)
       } catch (error) {

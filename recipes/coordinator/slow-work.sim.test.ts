@@ -97,6 +97,26 @@ describe('a blocked event loop', () => {
   })
 })
 
+test('handlers that compute one after the other in one turn each get blockedMsMax', async () => {
+  const a = await startPair()
+  a.worker.clock.block()
+  for (const kind of ['item', 'lock', 'tick'] as const) {
+    await sim.run(40_000)
+    a.end(kind)
+  }
+  expect(a.listRepeated()).not.toContain('leader')
+  await sim.until('the end of the lease', () => a.listRepeated().includes('leader'), 72_000)
+})
+
+test('a pause within blockedMsMax is not blamed on that option', async () => {
+  const a = await startPair()
+  a.worker.clock.pause()
+  await sim.run(15_000)
+  a.worker.clock.resume()
+  await sim.run(1_000)
+  expect(sim.logged.join('\n')).toMatch(/first.*no thread could renew.*raise ttlSeconds/)
+})
+
 describe('after an outage', () => {
   test('each piece of work goes on when its own callback ends', async () => {
     const a = await startPair()
@@ -218,6 +238,25 @@ describe('outageMsMax', () => {
     expect(await sim.settle(a.other.queue('q').length())).toBe(0)
   })
 
+  test('the loss of a lock inside a handler spends no attempt', async () => {
+    const { app, sleep } = sim.createInstance('a', options)
+    const done: string[] = []
+    const work = (kind: string) => () =>
+      app.lock(kind, () => sleep(20_000)).then(() => done.push(kind))
+    const queue = app.queue('q', { attemptsMax: 1 })
+    queue.consume(work('item'))
+    await sim.settle(queue.enqueue(1))
+    await sim.settle(
+      app.schedule('x', new Date(app.client.clock.wall() + 1_000), work('tick'), {
+        recover: 'rerun',
+      }),
+    )
+    await sim.run(3_000)
+    await takeStoreDown(15_000)
+    await sim.run(10_000)
+    expect(done.sort()).toEqual(['item', 'tick'])
+  })
+
   test('signals abort after that time, and the work stays', async () => {
     const a = await startPair(options)
     await takeStoreDown(64_000, () => expect(a.listAborted()).toEqual(KINDS))
@@ -240,6 +279,8 @@ describe('outageMsMax', () => {
     expect([started, a.listRepeated()]).toEqual([[1], KINDS])
     sim.heal()
     await sim.until('all signals', () => a.listAborted().length === KINDS.length, 10_000)
+    await sim.run(1_000)
+    expect(sim.logged.join('\n')).toMatch(/first.*let its lease expire.*raise ttlSeconds/)
   })
 })
 
@@ -256,6 +297,20 @@ describe('closing', () => {
       await sim.run(4_000)
       expect(a.listRepeated()).toEqual(KINDS)
       expect(sim.logged.join('\n')).toMatch(/first.*closeTimeoutMs/)
+    },
+  )
+
+  test.each([0, 60_000])(
+    'reports finished work that it could not record; outageMsMax: %i',
+    async (outageMsMax) => {
+      const a = await startPair({ outageMsMax, closeTimeoutMs: 4_000 })
+      const closed = a.app.close()
+      await sim.run(500)
+      sim.cut(a.worker)
+      a.end(...KINDS)
+      await sim.settle(closed)
+      for (const noun of ['an item', 'a tick', 'the run'])
+        expect(sim.logged).toContainEqual(expect.stringMatching(`lost ${noun} .*stopped waiting`))
     },
   )
 

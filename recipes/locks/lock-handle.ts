@@ -82,9 +82,10 @@ export class LockHandle implements AsyncDisposable {
   }
 
   /** @internal */
-  retain(): void {
+  retain(): Retention {
     const { session, key, work } = this.#ownership
     this.#retention = new Retention(session, key, work)
+    return this.#retention
   }
 
   /** @internal */

@@ -50,6 +50,7 @@ async function lead(context: CliContext, name: string, proposal: string): Promis
     ttlSeconds: TTL_SECONDS_DEFAULT,
     signal: interrupted,
   })
+  session.isQuiet = true
   try {
     const leadership = await new Election(session, name).campaign(proposal, { signal: interrupted })
     context.print(printer.get(await read(context, leadership.key)))

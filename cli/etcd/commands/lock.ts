@@ -31,6 +31,7 @@ export const lock: Action<{ readonly ttl?: number }> = async (context, args, { t
     ttlSeconds: ttl > 0 ? ttl : TTL_SECONDS_DEFAULT,
     signal: interrupted,
   })
+  session.isQuiet = true
   try {
     const held = await new Mutex(session, name).acquire({ signal: interrupted })
     if (command.length > 0) return await runCommandWithLock(held, command)

@@ -25,7 +25,7 @@ async function block(
   const clock = new VirtualClock()
   const renewer = new LeaseRenewer({
     clock,
-    loop: { blockedFromMs: clock.now(), blockEndedAtMs: Number.NEGATIVE_INFINITY },
+    loop: { blockedFromMs: clock.now(), blockEndedAtMs: Number.NEGATIVE_INFINITY, progressAtMs: 0 },
     connect: (address) => ({
       async renew(ids, { token }, onResponse) {
         for (const id of ids)

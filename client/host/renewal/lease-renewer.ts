@@ -5,7 +5,7 @@
  *    cluster has acknowledged that renewal.
  * 2. It never moves once it has passed: only the client can tell whether the store was restored
  *    during an outage. The renewals go on, so that running work keeps its keys.
- * 3. No renewal starts after a block has lasted `blockedMsMax`.
+ * 3. No renewal starts after a block has lasted `blockedMsMax` without the end of a callback.
  */
 
 import { findEtcdErrorName, isTokenRefusal } from '../../wire/etcd-errors.js'
@@ -102,11 +102,12 @@ export class LeaseRenewer implements Renewer {
   /** Lists the leases that a block has kept from being renewed for this share of their TTL. */
   #listDue(share: number): Lease[] {
     const nowMs = this.#deps.clock.now()
-    const { blockedFromMs, blockEndedAtMs } = this.#deps.loop
+    const { blockedFromMs, blockEndedAtMs, progressAtMs } = this.#deps.loop
+    const stuckMs = nowMs - Math.max(blockedFromMs, progressAtMs)
     return [...this.#leases.values()].filter(({ ttlMs, blockedMsMax, times, answeredAtMs }) => {
       // A few turns between two blocks are not enough for the loop to renew a lease.
       const isBlocked = nowMs > blockedFromMs || nowMs - blockEndedAtMs < ttlMs / 6
-      if (!isBlocked || nowMs - blockedFromMs > blockedMsMax || times.isGone) return false
+      if (!isBlocked || stuckMs > blockedMsMax || times.isGone) return false
       return nowMs - Math.max(times.loopAliveUntilMs - ttlMs, answeredAtMs) >= share * ttlMs
     })
   }

@@ -7,6 +7,7 @@
 export interface LoopTimes {
   readonly blockedFromMs: number
   readonly blockEndedAtMs: number
+  readonly progressAtMs: number
 }
 
 /** Stands for an infinite time, in microseconds. */
@@ -42,7 +43,12 @@ export class SharedLoopTimes extends SharedTimes implements LoopTimes {
     return this.load(1)
   }
 
-  write({ blockedFromMs, blockEndedAtMs }: LoopTimes): void {
+  get progressAtMs(): number {
+    return this.load(2)
+  }
+
+  write({ blockedFromMs, blockEndedAtMs, progressAtMs }: LoopTimes): void {
+    this.store(2, progressAtMs)
     this.store(1, blockEndedAtMs)
     this.store(0, blockedFromMs)
   }

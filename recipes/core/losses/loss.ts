@@ -30,6 +30,9 @@ export interface LossExplanation {
   readonly remedy: string
 }
 
+/** Setting the TTL alone would stop the renewals during a block. */
+const LONGER_TTL = 'ttlSeconds, and set blockedMsMax with it'
+
 /** Explains each cause, given its duration as text and the kind of work. */
 export const LOSS_CAUSES = {
   blocked: (span) => ({
@@ -39,8 +42,20 @@ export const LOSS_CAUSES = {
   silent: (span, kind) => ({
     reason: `The cluster did not respond for ${span}.`,
     remedy: `Check the cluster and the network. To outlast such an outage, raise ${
-      ['item', 'tick', 'once'].includes(kind) ? "the Coordinator's outageMsMax" : 'ttlSeconds'
+      ['item', 'tick', 'once'].includes(kind) ? 'the outageMsMax of a Coordinator' : LONGER_TTL
     }.`,
+  }),
+  paused: (span) => ({
+    reason: `The event loop did not run for ${span}, and no thread could renew the lease: the whole process was paused, the cluster did not respond either, or the runtime allows no threads.`,
+    remedy: `To outlast that, raise ${LONGER_TTL}.`,
+  }),
+  'cut-off': (span) => ({
+    reason: `The cluster did not respond to this process for ${span}, and let its lease expire.`,
+    remedy: `Check the network. To outlast that, raise ${LONGER_TTL}.`,
+  }),
+  unanswered: (span) => ({
+    reason: `Its callback had ended, but closing stopped waiting for the cluster to confirm that, ${span} after the last renewal.`,
+    remedy: 'The work may run again. Check the cluster and the network, or raise closeTimeoutMs.',
   }),
   removed: () => ({
     reason: 'Its key was deleted, or its lease was revoked.',

@@ -41,6 +41,10 @@ export class LeaseDeadline {
     this.marginMs = options.marginMs
   }
 
+  get hasGrace(): boolean {
+    return this.#options.graceMs > 0
+  }
+
   get confirmedUntilMs(): number {
     return (this.#finalEndMs ?? this.#options.readLeaseEndMs()) - this.marginMs
   }

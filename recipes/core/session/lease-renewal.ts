@@ -1,5 +1,6 @@
 /** Renews the lease of a session, and knows when and why the session is lost. */
 
+import { setMaxListeners } from 'node:events'
 import {
   ConclaveError,
   type KeepAlive,
@@ -82,6 +83,8 @@ export class LeaseRenewal implements KeepAliveListener {
       if (blockedMs >= LOGGED_BLOCK_MS_MIN && this.deadline.isConfirmed)
         reportBlock(client, { blockedMs, blockedMsMax })
     })
+    // Every lost item adds a listener.
+    setMaxListeners(0, this.stopped)
     this.stopped.addEventListener('abort', () => {
       this.keepAlive.close()
       this.binding?.close()
@@ -123,23 +126,25 @@ export class LeaseRenewal implements KeepAliveListener {
   }
 
   /** Explains a loss that happens now. Undefined if the program has ended the session itself. */
-  findCause(reason: LossReason): Pick<Loss, 'cause' | 'durationMs'> | undefined {
+  findCause(reason: LossReason | 'unanswered'): Pick<Loss, 'cause' | 'durationMs'> | undefined {
     if (reason === 'closed' || reason === 'orphaned' || reason === 'client-closed') return undefined
-    if (reason !== 'expired' && reason !== 'deleted') return { cause: reason, durationMs: 0 }
     const { clock } = this.#client
-    if (clock.now() < this.deadline.confirmedUntilMs) return { cause: 'removed', durationMs: 0 }
     const silentMs = clock.now() - this.#renewedAtMs
+    if (reason === 'unanswered') return { cause: reason, durationMs: silentMs }
+    if (reason !== 'expired' && reason !== 'deleted') return { cause: reason, durationMs: 0 }
+    if (clock.now() < this.deadline.confirmedUntilMs) return { cause: 'removed', durationMs: 0 }
     const blockedMs = measureBlockedMs(clock, this.#renewedAtMs)
-    return blockedMs > silentMs / 2
-      ? { cause: 'blocked', durationMs: blockedMs }
-      : { cause: 'silent', durationMs: silentMs }
+    if (blockedMs > silentMs / 2)
+      return { cause: blockedMs > this.blockedMsMax ? 'blocked' : 'paused', durationMs: blockedMs }
+    // During the grace period, only a response can show a loss.
+    return { cause: clock.now() < this.deadline.atMs ? 'cut-off' : 'silent', durationMs: silentMs }
   }
 
   #createExpiredError(limitMs: number): ConclaveError {
     const { cause, durationMs } = this.findCause('expired')!
     return new ConclaveError(
       'lease-expired',
-      cause === 'blocked'
+      cause === 'blocked' || cause === 'paused'
         ? `The lease was not renewed: the event loop was blocked, or the process paused, for ${Math.round(durationMs / 1_000)} s.`
         : `No request to renew the lease got a response for ${Math.round(limitMs / 1_000)} s.`,
     )

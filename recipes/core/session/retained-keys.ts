@@ -63,8 +63,10 @@ export interface RetainingSession {
 /** Retains a key for one callback, from its creation until {@link end}. */
 export class Retention {
   readonly key: string
+  readonly work: Work
+  /** Whether the callback has returned in time, and only the cluster's response is missing. */
+  isWritingOutcome = false
   readonly #session: RetainingSession
-  readonly #work: Work
   #stoppedAtMs: number | undefined
   #timer: Timer | undefined
   #isOver = false
@@ -72,7 +74,7 @@ export class Retention {
   constructor(session: RetainingSession, key: string, work: Work) {
     this.key = key
     this.#session = session
-    this.#work = work
+    this.work = work
     session.retained?.add(this)
   }
 
@@ -104,11 +106,16 @@ export class Retention {
     const { client, owner } = this.#session
     const nowMs = client.clock.now()
     const durationMs = nowMs - (this.#stoppedAtMs ?? nowMs)
-    reportLoss(client, { ...this.#work, owner, cause, durationMs })
+    reportLoss(client, { ...this.work, owner, cause, durationMs })
   }
 
   /** Records that the callback has ended. The key stays retained, for the write of its outcome. */
   markReturned(): void {
+    const { clock } = this.#session.client
+    if (!this.#isOver) {
+      this.isWritingOutcome = true
+      clock.loop?.recordProgress(clock.now())
+    }
     this.#isOver = true
     this.#timer?.cancel()
   }

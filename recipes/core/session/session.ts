@@ -8,12 +8,13 @@ import {
   invalidArgument,
   type LeaseBinding,
   LinkedList,
+  readProperty,
   runInCleanContext,
   shareWithCopies,
   sleep,
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
-import { type LossReason, LostError } from '../errors.js'
+import { isTransient, type LossReason, LostError } from '../errors.js'
 import { reportLoss } from '../losses/loss-reports.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
@@ -80,6 +81,8 @@ export class Session implements AsyncDisposable {
   readonly done: Promise<LostError>
   /** @internal */
   readonly retained = new RetainedKeys()
+  /** @internal Set by a command that reports the loss itself, in the words of etcdctl. */
+  isQuiet = false
   #resolveDone: (error: LostError) => void = () => {}
   readonly #controller = new AbortController()
   readonly #renewal: LeaseRenewal
@@ -291,13 +294,28 @@ export class Session implements AsyncDisposable {
     while (this.alive && !this.isConfirmed) await this.#renewal.waitForRenewal()
   }
 
+  /**
+   * @internal Whether work has outlasted an outage by `outageMsMax`, and then failed for it, as with
+   * a lock that it had taken. Without the option, it would count as lost and not as failed.
+   */
+  isOutageFailure(thrown: unknown): boolean {
+    const { deadline } = this.#renewal
+    if (!deadline.hasGrace) return false
+    const isFromOutage = (error: unknown) =>
+      error instanceof LostError
+        ? error.reason === 'expired' || error.reason === 'disconnected'
+        : isTransient(error) && !deadline.isConfirmed
+    return isFromOutage(thrown) || isFromOutage(readProperty(thrown, 'cause'))
+  }
+
   /** @internal Aborts when this process stops renewing the lease, with the loss or after the drain. */
   get renewalEnded(): AbortSignal {
     return this.#renewal.stopped
   }
 
   /** @internal Reports lost work with its cause, unless the program has ended the session. */
-  reportLoss(work: Work, reason: LossReason): void {
+  reportLoss(work: Work, reason: LossReason | 'unanswered'): void {
+    if (this.isQuiet) return
     const cause = this.#lost ? this.#lossCause : this.#renewal.findCause(reason)
     if (cause !== undefined) reportLoss(this.client, { ...work, ...cause, owner: this.owner })
   }
@@ -305,6 +323,9 @@ export class Session implements AsyncDisposable {
   /** @internal Marks the session as lost. Its lease drains if callbacks still run. */
   lose(reason: LossReason, cause?: ConclaveError): void {
     if (this.#lost !== undefined) return
+    if (reason === 'closed')
+      for (const { work, isWritingOutcome } of this.retained.list())
+        if (isWritingOutcome) this.reportLoss(work, 'unanswered')
     this.#lost = new LostError(`The session ${this.id.toString(16)}`, reason, cause)
     this.#lossCause = this.#renewal.findCause(reason)
     this.#renewal.deadline.stop()

@@ -24,7 +24,7 @@ import { chooseActionWhileFull, chooseOverlapAction, getTickOverlap } from './ov
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
 
 /** How often a run may lose its node before the run is recorded as lost. */
-const LOSSES_MAX = 10
+export const LOSSES_MAX = 10
 
 const FOREVER = Number.POSITIVE_INFINITY
 

@@ -17,6 +17,7 @@ import { createPauseRecord } from '../store/pause-record.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import { createHistoryOps } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
+import { LOSSES_MAX } from './decide.js'
 import type { Run } from './run.js'
 
 /** Result of a run. */
@@ -36,7 +37,9 @@ export async function endRun(context: ClaimContext, run: Run, job: JobRecord): P
   const record = run.createRecord()
   if (record.outcome === 'lost') return { record }
   const key = context.keys.openRun(run.open, run.open.run)
-  const retry = createRetry(job, run.open, record, context.client.random.next())
+  const retry =
+    createRerun(job, run, record) ??
+    createRetry(job, run.open, record, context.client.random.next())
   const result = await commitEnd(context, run, () =>
     retry === undefined
       ? [op.delete(key), ...createFinalOps(context, job, record)]
@@ -89,6 +92,13 @@ async function commitEnd(
     await sleep(client.clock, computeBackoffMs(COMMIT_BACKOFF, retries), session.signal)
   }
   return 'lost'
+}
+
+/** Applies `recover: 'rerun'` to an attempt that an outage has made fail. */
+function createRerun({ recover }: JobRecord, run: Run, { endedMs }: RunRecord) {
+  const { attempt, losses } = run.open
+  if (recover !== 'rerun' || losses >= LOSSES_MAX || !run.isOutageFailure) return undefined
+  return { ...toWaitingRun(run.open), attempt: attempt + 1, losses: losses + 1, dueMs: endedMs }
 }
 
 /** Returns the record of the next attempt, if there is one. */

@@ -142,7 +142,7 @@ export class RunTracker {
     context.scheduleCycle()
     this.#deps.writes.add(async () => {
       const result = await (run.job ? endRun(context, run, run.job) : releaseRun(context, run))
-      run.phase = 'ended'
+      run.markEnded()
       this.unfinishedCount--
       if (!run.session.alive) this.#forget(run)
       context.touch(run.open.job)

@@ -64,6 +64,7 @@ export class Run {
   #stop: { readonly reason: StopReason; readonly error: Error } | undefined
   #thrown: { readonly value: unknown } | undefined
   #isLossReported = false
+  #hasHandlerEnded = false
   #startedMs = 0
   #endedMs = 0
 
@@ -134,6 +135,17 @@ export class Run {
     if (!this.session.isConfirmed || !isEndedByOthers) this.session.reportLoss(this.#work, reason)
   }
 
+  /** Called when the end has been written or given up. A lost handler may still be active. */
+  markEnded(): void {
+    this.phase = 'ended'
+    if (this.#hasHandlerEnded) this.#retention?.end()
+  }
+
+  /** See `Session.isOutageFailure`. */
+  get isOutageFailure(): boolean {
+    return this.#stop === undefined && this.session.isOutageFailure(this.#thrown?.value)
+  }
+
   /** Describes the attempt, once the handler has returned or was abandoned. */
   createRecord(): RunRecord {
     const { job, lane, run, scheduledMs, cause, attempt } = this.open
@@ -162,7 +174,9 @@ export class Run {
   /** The handler has returned, or its time to stop has passed. */
   #endHandler(thrown?: { readonly value: unknown }): void {
     this.#limitTimer?.cancel()
-    this.#retention?.end()
+    if (this.#isLost) this.#retention?.end()
+    else this.#retention?.markReturned()
+    this.#hasHandlerEnded = true
     this.#finish(thrown)
   }
 

@@ -323,7 +323,7 @@ export class Consumer<T> implements AsyncDisposable {
     for (const attempt of this.#attempts) attempt.interrupt(drainMs > 0 ? STOP_TIMEOUT_MS : 0)
     if (held.length > 0)
       log?.warn(
-        `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within drainMs (${drainMs} ms). Their items will run again. Raise drainMs, and check that no handler awaits close(), which waits for that handler.`,
+        `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within drainMs (${Math.round(drainMs)} ms). Their items will run again. Raise drainMs or the coordinator's closeTimeoutMs, and check that no handler awaits close(), which waits for that handler.`,
         { queue },
       )
     for (const { id, closeCount } of held)
@@ -442,18 +442,19 @@ export class Consumer<T> implements AsyncDisposable {
   }
 
   async #settle(
-    { delivery, result }: HandlerAttempt<T>,
+    attempt: HandlerAttempt<T>,
     failure: { readonly error: unknown } | undefined,
   ): Promise<void> {
-    const { item, claim } = delivery
+    const { item, claim } = attempt.delivery
     if (failure === undefined) {
-      await claim.ack(result, [], this.#hooks)
+      await claim.ack(attempt.result, [], this.#hooks)
       return claim.record.isCancelled ? undefined : this.#events.emit('acked', item)
     }
     if (claim.isInterrupted) return claim.release()
     const { error } = failure
     const reason = error === undefined ? 'The handler threw undefined.' : error
-    const dead = await item.nack({ reason })
+    const returning = attempt.stopped ? undefined : this.#claimer.returnAfterOutage(claim, error)
+    const dead = await (returning?.then(() => false) ?? item.nack({ reason }))
     if (claim.record.isCancelled) return
     this.#failures.reportSingleFailure(reason)
     this.#events.emit('failed', { item, error, dead })

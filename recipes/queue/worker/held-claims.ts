@@ -28,7 +28,7 @@ import type { Membership } from './membership.js'
 import type { RetryRule } from './retry-rule.js'
 
 /** Upper bound on the lost attempts of one item that are taken back. */
-const INTERRUPTIONS_MAX = 10
+export const INTERRUPTIONS_MAX = 10
 /** The same bound if the process was not running, since the handler may block the event loop. */
 const STALLS_MAX = 1
 /** A process that notices the end of its session this much later was not running, in milliseconds. */

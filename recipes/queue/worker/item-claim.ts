@@ -379,7 +379,8 @@ export class ItemClaim {
         if (isDone && count) this.#settler.counts[count]++
         this.#end(!isDone && count !== 'failed')
         if (isDone) return
-        membership.session.reportLoss(this.work, this.#lossReason)
+        const hasLeft = hasCode(membership.signal.reason, 'closed')
+        membership.session.reportLoss(this.work, hasLeft ? 'unanswered' : this.#lossReason)
         throw new LostError(this.#description, this.#lossReason)
       },
       (error: unknown) => {

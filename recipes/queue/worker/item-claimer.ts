@@ -33,7 +33,7 @@ import type { QueueKeys } from '../store/keys.js'
 import { toStoredItem } from '../store/stored-item.js'
 import { type BatcherHost, ClaimBatcher, type PlannedClaim } from './claim-batcher.js'
 import { type ClaimingConsumer, type Delivery, Demand } from './demand.js'
-import { HeldClaims } from './held-claims.js'
+import { HeldClaims, INTERRUPTIONS_MAX } from './held-claims.js'
 import { QueueItem } from './item.js'
 import { ItemClaim } from './item-claim.js'
 import { Membership } from './membership.js'
@@ -123,6 +123,19 @@ export class ItemClaimer<T> {
   /** Returns an item without counting the attempt, in the background. */
   release(claim: ItemClaim, delayMs = 0): void {
     this.#claims.settleInBackground(claim, () => claim.release(delayMs))
+  }
+
+  /**
+   * Returns an item whose handler has failed for an outage, without counting the attempt.
+   * Undefined if the failure counts.
+   */
+  returnAfterOutage(claim: ItemClaim, error: unknown): Promise<void> | undefined {
+    const { record, membership } = claim
+    const { interruptions = 0 } = record
+    if (interruptions >= INTERRUPTIONS_MAX || !membership.session.isOutageFailure(error)) return
+    return claim.release(this.#options.rule.getDelayMs(record), {
+      interruptions: interruptions + 1,
+    })
   }
 
   /**
