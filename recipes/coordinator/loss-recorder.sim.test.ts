@@ -48,8 +48,9 @@ test('a loss is logged at once, and stored for an hour when the cluster responds
   expect(await readFindings()).toMatchObject([
     {
       subject: 'orders',
-      detail:
-        "The cluster did not respond for 12.3 s. a lost an item of 'conclave/queues/q' ('upload-7') 45s ago.",
+      detail: expect.stringMatching(
+        /^The cluster did not respond for 4[2-7](\.\d)? s. a lost an item of 'conclave\/queues\/q' \('upload-7'\) 45s ago.$/,
+      ),
       remedy: expect.stringContaining('outageMsMax'),
     },
   ])

@@ -63,10 +63,19 @@ export class LossRecorder {
     this.#sending = undefined
   }
 
+  /** An outage goes on after the loss, until about now. */
+  #addWait(record: LossRecord): LossRecord {
+    if (record.cause !== 'silent') return record
+    const waitedMs = Math.max(0, this.#client.clock.wall() - record.atMs)
+    return { ...record, durationMs: record.durationMs + waitedMs }
+  }
+
   async #send(records: readonly [key: string, LossRecord][]): Promise<void> {
     try {
       const lease = await this.#leases.get(0)
-      const puts = records.map(([key, record]) => op.put(key, encodeLossRecord(record), { lease }))
+      const puts = records.map(([key, record]) =>
+        op.put(key, encodeLossRecord(this.#addWait(record)), { lease }),
+      )
       await this.#client
         .txn()
         .then(...puts)

@@ -296,7 +296,9 @@ describe('closing', () => {
       expect(await sim.time(closed)).toBeLessThan(1_100)
       await sim.run(4_000)
       expect(a.listRepeated()).toEqual(KINDS)
-      expect(sim.logged.join('\n')).toMatch(/first.*closeTimeoutMs/)
+      expect(sim.logged.filter((line) => line.includes("'first'"))).toEqual([
+        expect.stringMatching(isLost ? 'outageMsMax' : 'closeTimeoutMs'),
+      ])
     },
   )
 

@@ -96,3 +96,15 @@ test('after SIGKILL, its registration goes while its locks wait for their TTL', 
   await waitFor('the registration to go', async () => !(await has('/services/')))
   expect(await has('/locks/orders/z/')).toBe(true)
 })
+
+test('its last warnings are printed before it exits', async () => {
+  await using own = await startCluster({ size: 1, storage: 'memory' })
+  const body = `
+    const queue = new Coordinator({ service: 'mails', closeTimeoutMs: 2000 }).closeOnSignals().queue('q')
+    await queue.enqueueMany([{ value: 1 }, { value: 2 }], { timeoutMs: 50000 })
+    queue.consume(({ value }) => new Promise(() => value === 2 && console.log('up')), { concurrency: 2 })`
+  const { child, ended } = await start(body, own.endpoints.join())
+  child.kill('SIGTERM')
+  const { code, stderr } = await ended
+  expect([code, stderr]).toEqual([0, expect.stringContaining('The coordinator has closed, but')])
+})

@@ -41,9 +41,9 @@ export const LOSS_CAUSES = {
   }),
   silent: (span, kind) => ({
     reason: `The cluster did not respond for ${span}.`,
-    remedy: `Check the cluster and the network. To outlast such an outage, raise ${
-      ['item', 'tick', 'once'].includes(kind) ? 'the outageMsMax of a Coordinator' : LONGER_TTL
-    }.`,
+    remedy: ['item', 'tick', 'once'].includes(kind)
+      ? `If the cluster was down, raise the outageMsMax of a Coordinator. If only this process was cut off, raise ${LONGER_TTL}.`
+      : `Check the cluster and the network. To outlast such an outage, raise ${LONGER_TTL}.`,
   }),
   paused: (span) => ({
     reason: `The event loop did not run for ${span}, and no thread could renew the lease: the whole process was paused, the cluster did not respond either, or the runtime allows no threads.`,

@@ -70,6 +70,7 @@ export class Retention {
   #stoppedAtMs: number | undefined
   #timer: Timer | undefined
   #isOver = false
+  #isReported = false
 
   constructor(session: RetainingSession, key: string, work: Work) {
     this.key = key
@@ -81,6 +82,11 @@ export class Retention {
   /** Records that the callback's signal has aborted. */
   markStopped(): void {
     this.#stoppedAtMs ??= this.#session.client.clock.now()
+  }
+
+  /** Records that the session is lost. The recipe reports that, unless it had stopped the work before. */
+  markLost(): void {
+    this.#isReported = this.#timer === undefined
   }
 
   /**
@@ -103,6 +109,7 @@ export class Retention {
   reportOverdue(cause: Loss['cause']): void {
     if (this.#isOver) return
     this.#isOver = true
+    if (this.#isReported) return
     const { client, owner } = this.#session
     const nowMs = client.clock.now()
     const durationMs = nowMs - (this.#stoppedAtMs ?? nowMs)

@@ -346,12 +346,14 @@ export class Session implements AsyncDisposable {
     const { atMs, marginMs } = renewal.deadline
     const endsAtMs = Math.min(atMs, client.clock.now()) + marginMs
     if (retained.isEmpty) renewal.stop()
+    for (const retention of retained.list())
+      if (this.#lossCause === undefined) retention.markStopped()
+      else retention.markLost()
     // A restored backup may contain the lease and its keys. After a disconnection, the members may
     // have seen no hang-up.
     if (reason === 'expired' || reason === 'store-reset' || reason === 'disconnected')
       abandonLease(client, id, endsAtMs, renewal)
     if (renewal.stopped.aborted) return
-    for (const retention of retained.list()) retention.markStopped()
     const fromMs = reason === 'closed' ? client.clock.now() : endsAtMs
     const drain = new LeaseDrain(client, id, retained, fromMs)
     retained.onFreed = (key) => (retained.isEmpty ? renewal.stop() : drain.free(key))
