@@ -62,7 +62,7 @@ export function checkHandOvers(material: HandOverMaterial, log: HandOverLog): Vi
   const holds = material.callbacks.map((callback) => toHold(callback, log))
   const outcomes = log.events.filter(isOutcome).map(({ kv }) => latin1(kv.value))
   const rules: Record<string, (hold: Hold) => string | undefined> = {
-    H1: (hold) => findEarlyHandOver(hold, outages) ?? findOverlap(hold, holds),
+    H1: (hold) => findEarlyHandOver(hold, outages, log) ?? findOverlap(hold, holds),
     H2: (hold) => findDeadHolder(hold, outages, log) ?? findLateRelease(hold, outages, log),
     H3: ({ abortedMs, output }) =>
       abortedMs < NEVER && outcomes.some((one) => one.includes(output))
@@ -108,7 +108,17 @@ function isTolerant({ holder, kind }: Hold): boolean {
   return holder.toleratesOutages && ['item', 'tick', 'once'].includes(kind)
 }
 
-function findEarlyHandOver(hold: Hold, outages: readonly Period[]): string | undefined {
+/** Returns when the member that led at this time was elected. */
+function findElectionMs(committed: readonly CommittedEntry[], timeMs: number): number {
+  const term = committed.findLast(({ atMs }) => atMs <= timeMs)?.term
+  return committed.find((entry) => entry.term === term)?.atMs ?? 0
+}
+
+function findEarlyHandOver(
+  hold: Hold,
+  outages: readonly Period[],
+  { committed }: HandOverLog,
+): string | undefined {
   const { holder, freedMs, endedMs, timesOutMs } = hold
   const closesMs = (holder.closing?.toMs ?? NEVER) - CLOSING_MS
   const keptUntilMs = Math.min(endedMs, holder.exitedMs, closesMs, timesOutMs + STOP_MS)
@@ -119,6 +129,8 @@ function findEarlyHandOver(hold: Hold, outages: readonly Period[]): string | und
   for (const outage of outages.toReversed())
     if (touchesAny([outage], fromMs, freedMs))
       fromMs -= Math.min(outage.toMs, freedMs) - outage.fromMs
+  // A new leader starts each TTL again, so renewals before its election make no difference.
+  fromMs = Math.max(fromMs, findElectionMs(committed, freedMs))
   const silences = listSilences(holder)
   const chances = subtractPeriods({ fromMs, toMs: freedMs }, [...silences, ...outages])
   const hadTime = chances.some((one) => one.toMs - one.fromMs > RECONNECT_MS + REQUESTS_MS)
@@ -148,8 +160,7 @@ function findDeadHolder(
   for (const silence of listSilences(holder)) {
     const toMs = Math.min(silence.toMs, freedMs, committed.at(-1)!.atMs)
     // A new leader starts each TTL again, and adds an election timeout.
-    const term = committed.findLast(({ atMs }) => atMs <= toMs)?.term
-    const electedMs = committed.find((entry) => entry.term === term)?.atMs ?? 0
+    const electedMs = findElectionMs(committed, toMs)
     const fromMs = Math.max(silence.fromMs, startedMs, electedMs + electionTimeoutMs)
     const parts = subtractPeriods({ fromMs, toMs }, outages)
     const keptMs = parts.reduce((sum, one) => sum + one.toMs - one.fromMs, 0)
