@@ -316,6 +316,18 @@ describe('closing', () => {
     },
   )
 
+  test('frees a lock at once although it waits for a handler that holds nothing', async () => {
+    const { app, sleep } = sim.createInstance('a')
+    const queue = app.queue('q', { attemptsMax: 1 })
+    queue.consume(() => sleep(90_000), { handlerTimeoutMs: 100 })
+    await sim.settle(queue.enqueue(1))
+    app.lock('x', ({ signal }) => sleep(90_000, signal)).catch(() => {})
+    await sim.run(1_000)
+    void app.close()
+    const next = sim.createInstance('b').app.lock('x', { waitMs: 60_000 })
+    expect(await sim.time(next)).toBeLessThan(22_700)
+  })
+
   test('hands over each piece as its callback ends, and acknowledges no aborted item', async () => {
     const a = await startPair()
     const closed = a.app.close()

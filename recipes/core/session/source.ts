@@ -9,7 +9,7 @@ import {
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { FailureReporter } from '../failure-reporter.js'
-import { onAbort } from '../retry/abort.js'
+import { onAbort, waitForAbort } from '../retry/abort.js'
 import { BackOff } from '../retry/back-off.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { waitAtMost } from '../waiting/time-limit.js'
@@ -104,10 +104,16 @@ export class SessionSource implements AsyncDisposable {
     for (const { retained } of this.#renewed) retained.closesAtMs = closesAtMs
   }
 
-  /** @internal Aborts all signals as {@link close} does, but lets the lease drain until then. */
+  /** @internal Aborts all signals as {@link close} does, but revokes the lease only when it has drained. */
   abort(): void {
     this.#controller.abort()
-    this.#session?.lose('closed')
+    const session = this.current
+    if (session === undefined) return
+    session.lose('closed')
+    // A later `close()` reports a failure.
+    waitForAbort(session.renewalEnded)
+      .then(() => session.close())
+      .catch(() => {})
   }
 
   [Symbol.asyncDispose](): Promise<void> {
