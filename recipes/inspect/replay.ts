@@ -1,7 +1,7 @@
 /** Reads the past changes under a prefix. Only a watch can find keys that no longer exist. */
 
 import type { WatchEvent } from '../../client/index.js'
-import { sleep } from '../../client/internal.js'
+import { getRunningClock, sleep } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import { findFirstKept } from './kept-history.js'
 import type { Reader } from './reader.js'
@@ -36,7 +36,7 @@ export async function replay(
   const ended = new AbortController()
   const signal = AbortSignal.any([ended.signal, request.signal ?? ended.signal])
   const watcher = client.watch({ prefix }, { startRevision: from + 1, signal })
-  const timer = client.clock.after(REPLAY_MS_MAX, () => ended.abort())
+  const timer = getRunningClock(client.clock).after(REPLAY_MS_MAX, () => ended.abort())
   let batches = 0
   const askForProgress = async () => {
     await watcher.created
