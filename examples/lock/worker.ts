@@ -58,7 +58,8 @@ function write(token: number): Promise<boolean> {
 }
 
 function send(message: WorkerMessage): void {
-  process.send?.(message)
+  // The callback takes the error if the parent has just disconnected.
+  process.send?.(message, () => {})
 }
 
 function pause(): Promise<void> {

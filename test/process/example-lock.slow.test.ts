@@ -5,7 +5,9 @@ import { runProgram } from './run-program.js'
 
 test('the resource rejects a write from a worker that was paused and has lost its lock', async () => {
   const { stdout, stderr, code } = await runProgram('dist/examples/lock/main.js')
-  expect(stderr).toBe('')
+  expect(stderr).toMatch(
+    /^(.*This process lost the lock 'example\/printer'.*\n|\(Use `node .*\n)+$/,
+  )
   const [, late, token] = /(\w+) writes with token (\d+): rejected/.exec(stdout)!
   expect(stdout).toContain(`${late} holds the lock with token ${token} and writes`)
   expect(stdout).toContain(`${late} notices that its lock is lost`)
