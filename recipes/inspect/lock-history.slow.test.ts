@@ -63,6 +63,9 @@ subject('listTerms', (server) => {
       semaphore.acquire(),
       semaphore.acquire(),
     ])
+    // Like the watch of a holder, after which nothing has been written.
+    await using future = client.watch(toPath('other'), { startRevision: 1_000_000 })
+    await future.created
     const open = { toRevision: undefined }
     expect(await readAllTerms(client, toPath('rw'))).toMatchObject([
       { access: 'write', toRevision: expect.any(Number) },

@@ -35,7 +35,12 @@ export async function replay(
   const quietMs = (await reader.readTimes([to])).get(to) === undefined ? ETCD_QUIET_MS : QUIET_MS
   const ended = new AbortController()
   const signal = AbortSignal.any([ended.signal, request.signal ?? ended.signal])
-  const watcher = client.watch({ prefix }, { startRevision: from + 1, signal })
+  // A server reports no progress on a stream with a watch from a future revision, as recipes have.
+  // `requireLeader: false` selects the client's other stream.
+  const watcher = client.watch(
+    { prefix },
+    { startRevision: from + 1, signal, requireLeader: false },
+  )
   const timer = getRunningClock(client.clock).after(REPLAY_MS_MAX, () => ended.abort())
   let batches = 0
   const askForProgress = async () => {
