@@ -644,9 +644,9 @@ export class Coordinator implements AsyncDisposable {
     const endMs = this.client.clock.now() + timeoutMs
     await shutDown(this.client, parts, timeoutMs)
     await this.#losses.close(endMs - this.client.clock.now())
+    calls.end()
     // Node prints warnings in a later tick, and the process is about to exit.
     if (this.#isClosingOnSignal) await nextTurn(this.client.clock)
-    calls.end()
     this.#isClosed = true
     for (const listener of this.#closeListeners) listener()
     this.#servers.end()

@@ -108,3 +108,12 @@ test('its last warnings are printed before it exits', async () => {
   const { code, stderr } = await ended
   expect([code, stderr]).toEqual([0, expect.stringContaining('The coordinator has closed, but')])
 })
+
+test('the warning about a listener that hangs is printed before it exits', async () => {
+  const { child, ended } = await start(`
+    const other = new Coordinator({ service: 'mails', closeTimeoutMs: 2000 }).closeOnSignals()
+    other.lead('l', () => {}).on('elected', () => new Promise(() => console.log('up')))`)
+  child.kill('SIGTERM')
+  const { code, stderr } = await ended
+  expect([code, stderr]).toEqual([0, expect.stringContaining('stopped waiting for a listener')])
+})
