@@ -13,7 +13,7 @@ import type { Keyspace, Timer } from '../../../client/index.js'
 import type { Loss } from '../losses/loss.js'
 import { reportLoss } from '../losses/loss-reports.js'
 
-/** How long a callback has to return after it was told to stop, in milliseconds. */
+/** How long a callback has to return after its signal has aborted, in milliseconds. */
 export const STOP_TIMEOUT_MS = 5_000
 
 /** A piece of work, as reports name it. */

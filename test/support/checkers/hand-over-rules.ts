@@ -177,7 +177,7 @@ function findLateRelease(
   { committed }: HandOverLog,
 ): string | undefined {
   const { holder, startedMs, endedMs, timesOutMs, abortedMs, freedMs } = hold
-  // The time to stop begins when the handler is told to.
+  // The time to stop begins when the handler's signal aborts.
   const overdueMs = Math.max(timesOutMs, abortedMs) + STOP_MS
   const fromMs = Math.min(endedMs, overdueMs)
   const toMs = Math.min(freedMs, committed.at(-1)!.atMs)
