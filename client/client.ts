@@ -5,7 +5,6 @@ import { ClusterClient } from './admin/cluster.js'
 import { MaintenanceClient } from './admin/maintenance.js'
 import { BacklogCalls } from './backlog/backlog-calls.js'
 import { Cache, type CacheOptions } from './cache/cache.js'
-import type { Calls } from './calls/calls.js'
 import { ObservedCall, ObservedCalls } from './calls/observed-calls.js'
 import { ObservedStream } from './calls/observed-stream.js'
 import type { ClientMetrics } from './calls/telemetry.js'
@@ -81,7 +80,7 @@ export class Client implements Keyspace, AsyncDisposable {
   /** Sends many calls on one stream. Undefined with `pipeline: 'off'`. */
   readonly #pipeline: PipelinedCalls | undefined
   /** Carries all unary calls. */
-  readonly #calls: Calls
+  readonly #calls: BacklogCalls
   readonly #watch: WatchClient
   /** Parts of the client that its namespaces share. */
   readonly #namespaceDeps: NamespaceDependencies
@@ -137,6 +136,16 @@ export class Client implements Keyspace, AsyncDisposable {
   /** Time limit of calls that set none, in milliseconds. */
   get timeoutMs(): number {
     return this.#connection.timeoutMs
+  }
+
+  /** @internal See `Keyspace.hasUser`. */
+  get hasUser(): boolean {
+    return this.#connection.hasUser
+  }
+
+  /** @internal See `Keyspace.quotaBytes`. */
+  get quotaBytes(): number | undefined {
+    return this.#calls.quotaBytes
   }
 
   /** @internal Why no endpoint responds; see `Keyspace.connectionError`. */
@@ -331,17 +340,26 @@ export class Client implements Keyspace, AsyncDisposable {
 
   #createNamespaceDeps(): NamespaceDependencies {
     const connection = this.#connection
-    const { clock, random, timeoutMs } = connection
+    const { clock, random, timeoutMs, hasUser } = connection
     const lease = new LeaseClient(connection, this.#calls)
+    const guarantees = () => this.guarantees
     return {
       connection,
       calls: this.#calls,
       streams: { clock, timeoutMs, stream: (method, options) => this.stream(method, options) },
       lease,
-      ttlLeases: new TtlLeases({ clock, random, lease }),
+      ttlLeases: new TtlLeases({
+        clock,
+        random,
+        lease,
+        hasUser,
+        get guarantees() {
+          return guarantees()
+        },
+      }),
       feeds: createFeedSourceProvider(connection),
       namespaces: new WeakValues(),
-      guarantees: () => this.guarantees,
+      guarantees,
     }
   }
 }

@@ -19,6 +19,7 @@ import {
   resolveStatus,
 } from './wire/etcd-errors.js'
 import { RpcError, Status } from './wire/status.js'
+import { readUserRefusal } from './wire/user-limits.js'
 
 export type { ErrorCode } from './error-codes.js'
 
@@ -172,7 +173,8 @@ function fromRpcError(error: RpcError, intent: Intent): ConclaveError {
     known === 'answer-too-large' || (intent === 'write' && !isKnownNotApplied(error))
   const code = outcomeUnknown && OUTCOME_UNKNOWN_CODES.has(known) ? 'outcome-unknown' : known
   const text = error.details === '' ? '' : ` (${error.details})`
-  return new ConclaveError(code, ADVICE[code] + text, {
+  const message = readUserRefusal(error.details) ?? ADVICE[code] + text
+  return new ConclaveError(code, message, {
     cause: error,
     etcd: { status: error.code, text: error.details },
     outcomeUnknown,

@@ -46,7 +46,7 @@ export class EndpointProbe {
   /** Opens a lifeline, and compares the ends of its connection. Undefined without a response. */
   async findRoute(): Promise<'direct' | 'proxied' | 'unsupported' | undefined> {
     const lifeline = new ClientLifeline(this.#connection, this.#endpoint)
-    const welcome = await lifeline.receive()
+    const welcome = await lifeline.receive(this.#options.timeoutMs ?? this.#connection.timeoutMs)
     await lifeline.sayGoodbye()
     if (welcome === undefined) return lifeline.isUnsupported ? 'unsupported' : undefined
     return lifeline.compareEnds(welcome) === 'same' ? 'direct' : 'proxied'

@@ -3,7 +3,7 @@
 const SAMPLE = /^([a-zA-Z_:][\w:]*)(\{.*\})? (\S+)/gm
 const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g
 
-/** One line of the text. Label values keep their escapes. */
+/** One line of the text. */
 export interface Sample {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
@@ -17,10 +17,16 @@ export function parseSamples(text: string, names: readonly string[]): Sample[] {
     if (names.includes(name!))
       samples.push({
         name: name!,
-        labels: Object.fromEntries([...labels.matchAll(LABEL)].map(([, ...pair]) => pair)),
+        labels: Object.fromEntries(
+          [...labels.matchAll(LABEL)].map(([, key, text]) => [key, unescapeLabel(text!)]),
+        ),
         value: Number(value!.replace('Inf', 'Infinity')),
       })
   return samples
+}
+
+function unescapeLabel(text: string): string {
+  return text.replace(/\\(.)/g, (_, char: string) => (char === 'n' ? '\n' : char))
 }
 
 /** Returns the sum of each named metric over its labels. A metric without samples is left out. */

@@ -57,6 +57,11 @@ export class BacklogCalls implements Calls {
     this.#room = new BacklogRoom(calls, deps.clock, deps.random)
   }
 
+  /** See {@link BacklogRoom.quotaBytes}. */
+  get quotaBytes(): number | undefined {
+    return this.#room.quotaBytes
+  }
+
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: Init<Request>,

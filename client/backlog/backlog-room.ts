@@ -61,6 +61,8 @@ interface Usage {
 
 /** What one client knows about the room for backlogs. */
 export class BacklogRoom {
+  /** The database's quota in bytes; undefined before the first check, or if none is reported. */
+  quotaBytes: number | undefined
   readonly #calls: Calls
   readonly #clock: Clock
   readonly #random: Random
@@ -164,6 +166,7 @@ export class BacklogRoom {
     const status = await this.#calls
       .call(Maintenance.status, { asksAboutBacklogs: true }, 'read')
       .catch(ignoreRefusal)
+    this.quotaBytes = status && status.dbSizeQuota > 0 ? status.dbSizeQuota : undefined
     this.#needsChecks = status !== undefined && !status.limitsBacklogs && status.dbSizeQuota > 0
     return this.#needsChecks ? status : undefined
   }

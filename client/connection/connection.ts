@@ -131,6 +131,11 @@ export class Connection {
     this.registerClosable({ close: onBlocked(this.clock, ignoreBlock) })
   }
 
+  /** Whether there is a password, token or certificate that may name a user. */
+  get hasUser(): boolean {
+    return Boolean(this.tokens ?? this.fixedToken ?? this.#channelOptions.tls?.cert)
+  }
+
   get closed(): boolean {
     return this.#isClosed
   }
@@ -352,8 +357,12 @@ export class Connection {
     const metadata = this.createMetadata(options)
     return new Promise((resolve, reject) => {
       // A pending read moves to another endpoint if this one turns out to be unhealthy.
-      const leave = intent === 'read' ? (error: RpcError) => end(false, reject, error) : undefined
-      const outgoing = endpoint.beginCall(leave)
+      const leave = (error: RpcError) => {
+        // A read for this very endpoint cannot move, so it waits as long as its caller allows.
+        const waits = options.endpoint !== undefined && error.code === Status.DEADLINE_EXCEEDED
+        if (!waits) end(false, reject, error)
+      }
+      const outgoing = endpoint.beginCall(intent === 'read' ? leave : undefined)
       const end = <T>(hasResponse: boolean, settle: (value: T) => void, value: T) => {
         outgoing.end(hasResponse)
         settle(value)

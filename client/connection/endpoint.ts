@@ -44,6 +44,8 @@ export interface EndpointOptions {
  */
 interface CountedChannel {
   readonly channel: Channel
+  /** Until this time, its first connection may still be on its way. */
+  readonly connectsUntilMs: number
   openCalls: number
   /** Whether the channel has been replaced. It gets no new calls, and is closed after the last. */
   isRetired: boolean
@@ -235,9 +237,10 @@ export class Endpoint {
   }
 
   #openChannel(): CountedChannel {
-    const { transport, channel } = this.#options
+    const { transport, channel, clock } = this.#options
     this.#countedChannel ??= {
       channel: transport.connect(this.address, channel),
+      connectsUntilMs: clock.now() + (channel.connectTimeoutMs ?? 0),
       openCalls: 0,
       isRetired: false,
     }
@@ -285,7 +288,14 @@ export class Endpoint {
       return
     }
     this.recordFailure(error)
-    if (error.code === Status.DEADLINE_EXCEEDED && this.#countedChannel === counted)
+    // A new channel would start a slow handshake all over again.
+    const isConnecting =
+      !isSuspect && error.neverSent && this.#options.clock.now() < counted.connectsUntilMs
+    if (
+      error.code === Status.DEADLINE_EXCEEDED &&
+      this.#countedChannel === counted &&
+      !isConnecting
+    )
       this.#replaceChannel()
     for (const leave of [...this.#waitingReads]) leave(error)
     if (this.#pendingCalls > 0 && this.#timer === undefined)

@@ -9,6 +9,8 @@ import type { EventLoop } from './event-loop.js'
 export interface Timer {
   /** Cancels the timer. Has no effect after it has fired. */
   cancel(): void
+  /** @internal Lets the process exit before the timer fires. */
+  release?(): void
 }
 
 /** Clock of a process. Tests use virtual time. */
@@ -35,6 +37,16 @@ export interface Clock {
   release?(): void
   /** @internal The event loop that runs the timers. Undefined if blocks are not detected. */
   readonly loop?: EventLoop | undefined
+  /** @internal Set only by `conclave/testing`; see {@link getDelayClock}. */
+  readonly delays?: Clock | undefined
+}
+
+/**
+ * Returns the clock for waits that the application has asked for: delays, backoff and rates. It is
+ * `clock` itself, unless a test can skip these waits. Never use it for leases or time limits.
+ */
+export function getDelayClock(clock: Clock): Clock {
+  return clock.delays ?? clock
 }
 
 /** Resolves after `ms` milliseconds, or as soon as the signal is aborted. Never rejects. */

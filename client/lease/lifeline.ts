@@ -57,11 +57,11 @@ export class ClientLifeline {
   }
 
   /** Returns the next response; undefined if the stream ends first or the member is too slow. */
-  receive(): Promise<LifelineResponse | undefined> {
+  receive(timeoutMs: number = RESPONSE_TIMEOUT_MS): Promise<LifelineResponse | undefined> {
     const response = new Promise<LifelineResponse>((resolve) => {
       this.onResponse = resolve
     })
-    return this.#limit(Promise.race([response, this.ended.then(() => undefined)]))
+    return this.#limit(Promise.race([response, this.ended.then(() => undefined)]), timeoutMs)
   }
 
   /** Says goodbye and waits for the confirmation. Returns the same as {@link ended}. */
@@ -76,8 +76,8 @@ export class ClientLifeline {
     this.#channel.close()
   }
 
-  #limit<T>(wait: Promise<T>): Promise<T> {
-    const timer = this.#connection.runningClock.after(RESPONSE_TIMEOUT_MS, () => this.close())
+  #limit<T>(wait: Promise<T>, timeoutMs = RESPONSE_TIMEOUT_MS): Promise<T> {
+    const timer = this.#connection.runningClock.after(timeoutMs, () => this.close())
     return wait.finally(() => timer.cancel())
   }
 }

@@ -117,3 +117,18 @@ test('a write that is denied on a shared lease tries one lease of its own', asyn
   await expect(denied).rejects.toThrow('denied')
   expect(wasShared).toEqual([true, false])
 })
+
+test('after a revocation, allowed writes go on, and denied ones take no more leases', async () => {
+  const { choose, leases } = createChooser()
+  const forbidden = new Set<bigint>()
+  for (let i = 0; i < 70_000; i++) forbidden.add(await choose(`revoked/${i}`, 60_000))
+  const added = new Set<bigint>()
+  const put = (key: string) =>
+    leases.write(key, 60_000, {}, async (id) => {
+      if (!forbidden.has(id)) added.add(id)
+      if (forbidden.has(id) || key === 'revoked') throw new ConclaveError('permission-denied', 'no')
+    })
+  for (let i = 0; i < 100; i++)
+    await Promise.all([put(`a/${i}`), put(`b/${i}`), expect(put('revoked')).rejects.toThrow('no')])
+  expect(added.size).toBe(2)
+})

@@ -8,9 +8,9 @@ import { getRunningClock } from '../host/blocked-time.js'
 import { randomId } from '../host/random.js'
 import { pickRequestOptions, TTL_SECONDS_MAX } from '../kv/request-checks.js'
 import type { RequestOptions } from '../options/request-options.js'
-import type { Grantor } from './grant-once.js'
+import { toFixedLeaseId } from '../wire/fixed-lease.js'
 import type { Lease } from './granted-lease.js'
-import { LeasePool } from './lease-pool.js'
+import { LeasePool, type PoolClient } from './lease-pool.js'
 
 /** The leases that end at one time. */
 interface Deadline {
@@ -18,13 +18,18 @@ interface Deadline {
   readonly atMs: number
   readonly pool: LeasePool
   /** The leases that the pool has used, least recent first. */
-  readonly leases: Lease[]
+  leases: Lease[]
+  /**
+   * A lease without keys, on which denied writes are repeated: the user may only have lost the
+   * permission for another key on their lease. Writes that are denied again leave it for the next.
+   */
+  spare?: Lease | undefined
 }
 
 /** A step is one second, or at most this part of the TTL. */
 const STEP_SHARE = 1 / 16
-/** Upper bound on the leases of one deadline. With more keys, each lease gets more of them. */
-const LEASES_MAX = 64
+/** Number of keys from which a deadline gets no more leases. Each lease then gets more keys. */
+const DEADLINE_KEYS = 64_000
 /** The wall clock gains this much on the monotonic one only if the machine was suspended. */
 const SUSPENDED_MS = 100
 const ATTEMPTS_MAX = 3
@@ -33,11 +38,11 @@ const POOL_TERMS = { openMs: Number.POSITIVE_INFINITY, keepMs: 0 }
 
 /** The leases of one client. */
 export class TtlLeases {
-  readonly #client: Grantor
+  readonly #client: PoolClient
   readonly #deadlines = new Map<number, Deadline>()
   #wallOffsetMs = 0
 
-  constructor(client: Grantor) {
+  constructor(client: PoolClient) {
     this.#client = client
   }
 
@@ -62,30 +67,35 @@ export class TtlLeases {
       const leftMs = timeoutMs && Math.max(1, timeoutMs - (running.now() - startMs))
       return { ...pickRequestOptions(options), timeoutMs: leftMs }
     }
+    let denied: Lease | undefined
     for (let attempt = 1; ; attempt++) {
-      const { pool, leases, atMs } = this.#getDeadline(ttlMs)
+      const deadline = this.#getDeadline(ttlMs)
       const grantedAtMs = clock.now()
-      const ttlSeconds = Math.min(TTL_SECONDS_MAX, Math.ceil((atMs - grantedAtMs) / 1_000))
-      let lease = pool.find(key)
-      const isNew = lease === undefined && leases.length < LEASES_MAX
-      if (lease === undefined) {
-        leases.push(isNew ? { id: randomId(random), ttlSeconds, grantedAtMs } : leases.shift()!)
-        pool.use(leases.at(-1)!)
-        lease = pool.find(key)!
+      const leftSeconds = Math.ceil((deadline.atMs - grantedAtMs) / 1_000)
+      const ttlSeconds = Math.min(TTL_SECONDS_MAX, leftSeconds)
+      let isNew = false
+      const create = () => {
+        isNew = true
+        return { id: toFixedLeaseId(randomId(random)), ttlSeconds, grantedAtMs }
       }
+      const usesSpare = denied !== undefined && deadline.leases.includes(denied)
+      if (usesSpare) deadline.spare ??= create()
+      const lease: Lease = usesSpare ? deadline.spare! : chooseLease(deadline, key, create)
       const { id } = lease
       const grant = () => this.#client.lease.grant(ttlSeconds, { ...createRequest(), id })
       if (attempt > 1) await grant().catch(rethrowIfRefused)
       else if (isNew) grant().catch(() => {})
       try {
-        return await write(id, attempt === 1 ? pickRequestOptions(options) : createRequest())
+        const request = attempt === 1 ? pickRequestOptions(options) : createRequest()
+        const result = await write(id, request)
+        if (lease === deadline.spare) replaceLeases(deadline, lease)
+        return result
       } catch (error) {
         if (!(error instanceof ConclaveError) || attempt === ATTEMPTS_MAX) throw error
         if (error.code === 'lease-not-found') continue
-        // The user may have lost the permission for another key on the lease.
         if (error.code !== 'permission-denied' || error.outcomeUnknown) throw error
-        if (pool.hasOneKey(lease)) throw error
-        pool.reset(lease)
+        if (isNew || usesSpare) throw error
+        denied = lease
       }
     }
   }
@@ -107,6 +117,21 @@ export class TtlLeases {
     }
     return deadline
   }
+}
+
+function chooseLease({ pool, leases }: Deadline, key: string, create: () => Lease): Lease {
+  const lease = pool.find(key)
+  if (lease !== undefined) return lease
+  leases.push(leases.length * pool.keysMax < DEADLINE_KEYS ? create() : leases.shift()!)
+  pool.use(leases.at(-1)!)
+  return pool.find(key)!
+}
+
+/** Goes on with the spare lease alone, since any of the others may have a forbidden key. */
+function replaceLeases(deadline: Deadline, spare: Lease): void {
+  deadline.spare = undefined
+  deadline.leases = [spare]
+  deadline.pool.use(spare)
 }
 
 /** If the lease may exist, the write finds out. */

@@ -37,6 +37,10 @@ export interface Keyspace {
    * omit it.
    */
   readonly timeoutMs?: number
+  /** @internal The database's quota in bytes, if it has one. Known after a write to a backlog. */
+  readonly quotaBytes?: number | undefined
+  /** @internal Whether the client has a password, token or certificate that may name a user. */
+  readonly hasUser?: boolean
   /** @internal Why no endpoint responds; undefined if one does, or none has been tried. */
   readonly connectionError?: ConclaveError | undefined
   /**

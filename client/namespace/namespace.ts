@@ -30,7 +30,7 @@ import { NamespacedFeeds } from './watch.js'
 /** Parts of a client that its namespaces share. */
 export interface NamespaceDependencies {
   readonly connection: Connection
-  readonly calls: Calls
+  readonly calls: Calls & Pick<Keyspace, 'quotaBytes'>
   readonly streams: Streams
   readonly lease: LeaseClient
   readonly ttlLeases: TtlLeases
@@ -103,6 +103,16 @@ export class Namespace implements Keyspace {
   /** Time limit of calls that set none, in milliseconds. */
   get timeoutMs(): number {
     return this.#deps.connection.timeoutMs
+  }
+
+  /** @internal See `Keyspace.hasUser`. */
+  get hasUser(): boolean {
+    return this.#deps.connection.hasUser
+  }
+
+  /** @internal See `Keyspace.quotaBytes`. */
+  get quotaBytes(): number | undefined {
+    return this.#deps.calls.quotaBytes
   }
 
   /** @internal Why no endpoint responds; see `Keyspace.connectionError`. */

@@ -373,7 +373,10 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 2, name: 'version', type: 'string' },
   ],
   'etcdserverpb.DowngradeVersionTestRequest': [{ id: 1, name: 'ver', type: 'string' }],
-  'etcdserverpb.StatusRequest': [{ id: 1000, name: 'asks_about_backlogs', type: 'bool' }],
+  'etcdserverpb.StatusRequest': [
+    { id: 1000, name: 'asks_about_backlogs', type: 'bool' },
+    { id: 1100, name: 'asks_about_users', type: 'bool' },
+  ],
   'etcdserverpb.StatusResponse': [
     { id: 1, name: 'header', type: 'etcdserverpb.ResponseHeader' },
     { id: 2, name: 'version', type: 'string' },
@@ -389,6 +392,18 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { id: 12, name: 'dbSizeQuota', type: 'int64' },
     { id: 13, name: 'downgradeInfo', type: 'etcdserverpb.DowngradeInfo' },
     { id: 1000, name: 'limits_backlogs', type: 'bool' },
+    { id: 1100, name: 'isolates_users', type: 'bool' },
+    { id: 1101, name: 'user_usages', type: 'etcdserverpb.UserUsage', isRepeated: true },
+  ],
+  'etcdserverpb.UserUsage': [
+    { id: 1, name: 'users', type: 'string', isRepeated: true },
+    { id: 2, name: 'bytes', type: 'int64' },
+    { id: 3, name: 'keys', type: 'int64' },
+    { id: 4, name: 'leases', type: 'int64' },
+    { id: 5, name: 'bytes_max', type: 'int64' },
+    { id: 6, name: 'keys_max', type: 'int64' },
+    { id: 7, name: 'leases_max', type: 'int64' },
+    { id: 8, name: 'store_percent', type: 'int64' },
   ],
   'etcdserverpb.DowngradeInfo': [
     { id: 1, name: 'enabled', type: 'bool' },

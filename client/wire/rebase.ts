@@ -14,6 +14,8 @@ export interface Withdrawal {
   readonly atMs: number
   readonly msPerToken: number
   readonly burst: number
+  /** Whether the intended value is also right if the key has expired: the bucket was full. */
+  readonly orMissing?: true | undefined
 }
 
 /** A change that does not depend on the exact value before it. */

@@ -76,7 +76,10 @@ class Hold {
     // The client may have granted the lease through another member.
     if (id !== 0n && !this.#member.machine.lessor.has(id)) await this.#member.readBarrier()
     const { lessor, appliedIndex } = this.#member.machine
-    const isBound = lessor.has(id) && this.#leases.size < LIFELINE_LEASES_MAX
+    const isBound =
+      lessor.has(id) &&
+      this.#member.isolation.mayRevoke(this.#caller.username, id) &&
+      this.#leases.size < LIFELINE_LEASES_MAX
     if (isBound) this.#leases.set(id, { id, delayMs, appliedIndex })
     this.#respond({ lease: id, isBound })
   }

@@ -1,6 +1,6 @@
 /** The Maintenance service. */
 
-import type { ServiceTable } from '../../client/host/calls/service.js'
+import type { CallContext, ServiceTable } from '../../client/host/calls/service.js'
 import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import {
@@ -20,9 +20,10 @@ import { proposeCommand } from './propose-command.js'
 /** Creates the routes for the Maintenance service. */
 export function createMaintenanceService(member: Member): ServiceTable {
   return [
-    createCheckedUnaryRoute(member, Maintenance.status, ({ asksAboutBacklogs }) => ({
+    createCheckedUnaryRoute(member, Maintenance.status, async (request, context) => ({
       ...status(member),
-      limitsBacklogs: asksAboutBacklogs,
+      limitsBacklogs: request.asksAboutBacklogs,
+      ...(request.asksAboutUsers && (await describeUsers(member, context))),
     })),
     createCheckedUnaryRoute(member, Maintenance.alarm, (alarm, context) =>
       proposeCommand<AlarmResponse>(member, { alarm }, context),
@@ -62,6 +63,12 @@ function status(member: Member): Init<StatusResponse> {
     isLearner: member.isLearner,
     downgradeInfo: readDowngradeInfo(member),
   }
+}
+
+async function describeUsers(member: Member, context: CallContext): Promise<Init<StatusResponse>> {
+  const { username } = await member.authentication.identify(context)
+  member.assertReadable()
+  return { isolatesUsers: member.isolation.isOn, userUsages: member.isolation.listUsages(username) }
 }
 
 function alarmName(alarm: number): string {

@@ -77,7 +77,7 @@ function serve(member: Member, stream: Stream, context: CallContext, meter: Pipe
             new RpcError(Status.UNAVAILABLE, 'the user of the pipeline has changed'),
           )
         checkToken(member, stream, context)
-        return handleRequest(member, stream, pipeline, meter, request)
+        return handleRequest(member, stream, pipeline, meter, user, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
         return stream.fail(
@@ -122,6 +122,7 @@ function handleRequest(
   stream: Stream,
   pipeline: ServerPipelineStream,
   meter: PipelineMeter,
+  { username }: Caller,
   { hello, calls, acknowledged }: PipelineRequest,
 ): void {
   if (hello !== undefined) {
@@ -135,7 +136,8 @@ function handleRequest(
   const queuedCalls: QueuedCall[] = []
   meter.onMessage(calls)
   try {
-    for (const bytes of calls) queuedCalls.push(validatePipelineCall(member, bytes, meter))
+    for (const bytes of calls)
+      queuedCalls.push(validatePipelineCall(member, bytes, meter, username))
   } catch (error) {
     if (!(error instanceof InvalidMessage)) throw error
     stream.fail(

@@ -5,7 +5,8 @@ import type { Command } from '../../client/wire/generated/command.js'
 import type { ResponseHeader } from '../../client/wire/generated/rpc.js'
 import type { Credentials } from '../member/auth/authentication.js'
 import type { Member } from '../member/member.js'
-import { ANONYMOUS } from '../state/auth/authorize.js'
+import { ANONYMOUS, type Caller } from '../state/auth/authorize.js'
+import type { ClientCall } from '../state/auth/effects.js'
 import { identifyUser } from './authorize-read.js'
 
 /**
@@ -17,14 +18,21 @@ import { identifyUser } from './authorize-read.js'
  */
 export function proposeCommand<Response extends { header: ResponseHeader | undefined }>(
   member: Member,
-  command: Init<Command>,
+  command: Init<Command> & ClientCall,
   credentials: Credentials,
 ): Promise<Init<Response>> {
   // Without `await`: each garbage collection would copy the frames of all calls in progress.
   const applied = member.authentication.isEnabled
-    ? identifyUser(member, credentials).then((caller) => member.propose(command, caller))
+    ? identifyUser(member, credentials).then((caller) => proposeAsUser(member, command, caller))
     : member.propose(command, ANONYMOUS)
   return applied.then((response) => withHeader(member, response) as Init<Response>)
+}
+
+function proposeAsUser(member: Member, command: Init<Command> & ClientCall, caller: Caller) {
+  const onApplied = member.isolation.admit(caller.username, command)
+  const applied = member.propose(command, caller)
+  if (onApplied) applied.then(onApplied, onApplied)
+  return applied
 }
 
 function withHeader(member: Member, response: object): object {

@@ -11,6 +11,7 @@ import { validatePipelineCall } from './validate-pipeline-call.js'
 
 const member = {
   space: { assertRoomFor: () => {} },
+  isolation: { admit: () => undefined },
   historyUse: { recordRead: () => {} },
   machine: { checkedTxns: new CheckedTxns() },
   minTtlSeconds: 1,

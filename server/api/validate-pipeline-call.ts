@@ -11,6 +11,7 @@ import { EtcdStatus, etcdErrors } from '../../client/wire/etcd-errors.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import type { RequestOp, TxnRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
+import { callBoth } from '../member/isolation/write-meter.js'
 import { createQueuedCall, type QueuedCall } from '../member/pipeline/pipeline-call-queue.js'
 import type { CheckedTxns } from '../state/kv/checked-txns.js'
 import { isReadOnly, isSerializable } from '../state/kv/txn.js'
@@ -56,11 +57,12 @@ export function validatePipelineCall(
   member: PipelineValidationContext,
   bytes: Uint8Array,
   meter?: PipelineMeter,
+  username = '',
 ): QueuedCall {
   const call = decodeCall(bytes)
   meter?.onCall(call)
   return call.sequence > 0
-    ? toQueuedWrite(member, call, bytes)
+    ? toQueuedWrite(member, call, bytes, username)
     : toQueuedRead(member, call, bytes.length)
 }
 
@@ -95,13 +97,16 @@ function toQueuedWrite(
   member: PipelineValidationContext,
   call: PipelineCall,
   bytes: Uint8Array,
+  username: string,
 ): QueuedCall {
   const { sequence } = call
   const { length } = bytes
+  let onApplied: (() => void) | undefined
   try {
     if (length > member.config.maxRequestBytes) throw etcdErrors.requestTooLarge.error()
-    const onApplied = call.txn && validateRequest.txn(member, call.txn)
+    onApplied = call.txn && validateRequest.txn(member, call.txn)
     const data = call.txn ? bytes : checkWrite(member, call, bytes)
+    onApplied = callBoth(onApplied, member.isolation.admit(username, call))
     if (call.txn !== undefined) member.machine.checkedTxns.add(bytes, call)
     return createQueuedCall({
       sequence,
@@ -112,6 +117,7 @@ function toQueuedWrite(
     })
   } catch (error) {
     if (!(error instanceof RpcError)) throw error
+    onApplied?.()
     const refusal = { status: error.code, text: error.details }
     const data = encodeBytes(PipelineCall, { sequence, refusal })
     return createQueuedCall({ sequence, bytes: length, data })

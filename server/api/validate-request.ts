@@ -16,11 +16,12 @@ import {
   prepareLeaseGrant,
 } from '../state/kv/check.js'
 import { isReadOnly } from '../state/kv/txn.js'
+import type { CostlyRequest } from '../state/space/quota.js'
 
 /** The parts of a member that validation needs. */
 export type ValidationContext = Pick<
   Member,
-  'space' | 'backlogs' | 'minTtlSeconds' | 'historyUse'
+  'space' | 'backlogs' | 'isolation' | 'minTtlSeconds' | 'historyUse'
 > & {
   readonly config: Pick<Member['config'], 'maxTxnOps'>
 }
@@ -34,9 +35,9 @@ export const validateRequest = {
   },
 
   /** @throws emptyKey, valueProvided, leaseProvided, noSpace */
-  put({ space }: ValidationContext, request: PutRequest): void {
+  put(member: ValidationContext, request: PutRequest): void {
     checkPut(request)
-    space.assertRoomFor({ put: request })
+    assertRoomFor(member, { put: request })
   },
 
   /** @throws emptyKey */
@@ -48,14 +49,11 @@ export const validateRequest = {
    * @returns for a transaction that adds to a backlog, a function to call when it has been applied.
    * @throws the errors of `checkTxn`; for a write, noSpace and the errors of `BacklogLimit`
    */
-  txn(
-    { space, backlogs, config }: ValidationContext,
-    request: TxnRequest,
-  ): (() => void) | undefined {
-    checkTxn(request, config.maxTxnOps)
+  txn(member: ValidationContext, request: TxnRequest): (() => void) | undefined {
+    checkTxn(request, member.config.maxTxnOps)
     if (isReadOnly(request)) return undefined
-    if (request.backlogPrefix.length > 0) return backlogs.admit(request)
-    space.assertRoomFor({ txn: request })
+    if (request.backlogPrefix.length > 0) return member.backlogs.admit(request)
+    assertRoomFor(member, { txn: request })
     return undefined
   },
 
@@ -65,12 +63,17 @@ export const validateRequest = {
    * @throws leaseTTLTooLarge, noSpace
    */
   leaseGrant(
-    { space, minTtlSeconds }: ValidationContext,
+    member: ValidationContext,
     request: LeaseGrantRequest,
     newId: () => bigint,
   ): LeaseGrantRequest {
-    const leaseGrant = prepareLeaseGrant(request, minTtlSeconds, newId)
-    space.assertRoomFor({ leaseGrant })
+    const leaseGrant = prepareLeaseGrant(request, member.minTtlSeconds, newId)
+    assertRoomFor(member, { leaseGrant })
     return leaseGrant
   },
 } as const
+
+/** The write of a limited user must not raise the alarm, so isolation checks once it knows the user. */
+function assertRoomFor({ space, isolation }: ValidationContext, request: CostlyRequest): void {
+  if (!isolation.isOn) space.assertRoomFor(request)
+}

@@ -14,6 +14,7 @@ import type { Member } from '../member/member.js'
 import { readMark } from '../mvcc/store-meta.js'
 import { BackupFolder, type StoredBackup } from './backup-folder.js'
 import { BACKUP_STALL_MS_MAX, streamBackup } from './backup-stream.js'
+import { REVISIONS_PER_MS } from './restored-revision.js'
 
 /** Longest time between two looks at the folder, and so until a failed backup is retried. */
 const CHECK_INTERVAL_MS_MAX = 60_000
@@ -52,7 +53,8 @@ export class BackupSchedule {
       const { fromMs, toMs } = this.#findPeriod()
       try {
         const backups = await this.#list()
-        if (!backups.some(({ atMs }) => atMs >= fromMs && atMs < toMs)) await this.#takeBackup()
+        const current = backups.filter(({ atMs }) => atMs >= fromMs && atMs < toMs)
+        if (current.every((backup) => this.#isFromBeforeRestore(backup))) await this.#takeBackup()
         this.state.isFailing = false
       } catch (error) {
         if (member.isRunning) this.#reportFailure(messageOf(error))
@@ -67,6 +69,12 @@ export class BackupSchedule {
     const nowMs = this.#clock.wall()
     this.state.lastSuccessMs = backups.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0
     return backups
+  }
+
+  /** Only a restore raises the revision to a time after the backup, whose own is in whole seconds. */
+  #isFromBeforeRestore({ atMs, revision }: StoredBackup): boolean {
+    const laterRevision = (atMs + 1000) * REVISIONS_PER_MS
+    return revision < laterRevision && laterRevision <= this.#member.machine.store.revision
   }
 
   /** Returns the current period. Its bounds are whole seconds, like the times of backups. */
@@ -90,7 +98,12 @@ export class BackupSchedule {
     member.assertReadable()
     if (member.machine.alarms.get(AlarmType.CORRUPT).length > 0)
       throw new Error('the cluster has a CORRUPT alarm: replace the member that it names')
-    const backup = await this.#save()
+    const backup = await this.#save().catch(async (error: unknown) => {
+      const paths = await this.#folder.makeRoom(member.machine.store.revision)
+      if (paths.length === 0) throw error
+      member.log.warn('deleted old backups: the disk is too small for --backup-count', { paths })
+      return this.#save()
+    })
     this.state.lastSuccessMs = backup.atMs
     const tookMs = Math.round(this.#clock.now() - startedAtMs)
     member.log.info('saved a backup', { path: backup.path, tookMs })

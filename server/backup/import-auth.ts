@@ -41,7 +41,8 @@ export async function importAuth(source: BoltReader, target: BatchWriter): Promi
   }
 }
 
-async function readAuthState(source: BoltReader): Promise<AuthStateRecord> {
+/** Reads whether authentication is enabled, and its revision. @throws {SnapshotDamaged} */
+export async function readAuthState(source: BoltReader): Promise<AuthStateRecord> {
   const enabled = (await source.find('auth', 'authEnabled'))?.toString('hex') ?? '00'
   const revision = (await source.find('auth', 'authRevision')) ?? Buffer.alloc(8)
   const isValid =

@@ -219,6 +219,7 @@ const LOG_OPTIONS = {
 export const COMMAND_OPTIONS = {
   configFile: path('YAML file to read instead of all other flags and ETCD_ variables'),
   storage: choice(['disk', 'memory'], 'Store data on disk or in memory'),
+  idleAfterRemoval: bool(false, 'Wait for a signal instead of exiting once the member is removed'),
   ...DISCOVERY_OPTIONS,
   ...LOG_OPTIONS,
   featureGates: text('', 'Feature gates to turn on or off', { placeholder: 'name=bool,…' }),
@@ -237,6 +238,7 @@ export const OPTIONS = {
   /** Directory for the write-ahead log, for example on a faster disk. Default `''`: `dataDir`. */
   walDir: path('Directory for the write-ahead log, instead of the data directory'),
   storage: COMMAND_OPTIONS.storage,
+  idleAfterRemoval: COMMAND_OPTIONS.idleAfterRemoval,
   /**
    * URLs on which to accept clients. Default `http://localhost:2379`. If the list is empty, only
    * clients in the same process can connect.
@@ -296,6 +298,11 @@ export const OPTIONS = {
    * member already has data, or joins a cluster. Default false.
    */
   initialClusterAuth: bool(false, 'Create the cluster with authentication and the user root'),
+  /** Whether users other than root have limits, and own their leases. Default false. */
+  isolateUsers: bool(
+    false,
+    'Limit the bytes, keys and leases of each user, and protect its leases',
+  ),
   ...DISCOVERY_OPTIONS,
   /** Milliseconds between heartbeats. Default 100. */
   heartbeatIntervalMs: integer(100, 'Interval between heartbeats', { placeholder: 'ms', min: 1 }),

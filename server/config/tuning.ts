@@ -43,7 +43,7 @@ export interface Tuning {
   readonly watchQueueResponses: number
   /** Maximum number of expired leases that the leader revokes per check. */
   readonly leaseRevokesMax: number
-  /** Interval in milliseconds at which the remaining time of long leases is replicated. */
+  /** Longest interval in milliseconds at which the remaining time of a lease is replicated. */
   readonly leaseCheckpointIntervalMs: number
   /** Maximum total size in bytes of the proposals that are kept until they are applied. */
   readonly parkedBytesMax: number

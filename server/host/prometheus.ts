@@ -3,6 +3,7 @@
 import '../../client/host/bundled-require.js'
 import * as client from 'prom-client'
 import { gauge, type MetricFamily } from '../metrics/family.js'
+import { EventLoopLag } from './process/event-loop-lag.js'
 
 /** Media type of the text format. */
 export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
@@ -10,6 +11,7 @@ export const METRICS_CONTENT_TYPE: string = client.prometheusContentType
 // Members share these, because prom-client cannot stop its observers of the process. The global
 // registry stays free for a program that embeds the server.
 const processRegistry = new client.Registry()
+let eventLoopLag: EventLoopLag | undefined
 
 /** The registry of one member. */
 export class MetricsRegistry {
@@ -17,20 +19,14 @@ export class MetricsRegistry {
 
   constructor() {
     // Not on import, because a bundle may evaluate this file when the program starts.
-    if (processRegistry.getMetricsAsArray().length > 0) return
-    client.collectDefaultMetrics({ register: processRegistry })
+    if (eventLoopLag !== undefined) return
+    // prom-client cannot turn off its sampling of the event loop, only make it rare.
+    client.collectDefaultMetrics({ register: processRegistry, eventLoopMonitoringPrecision: 1e9 })
     // promtool rejects these gauges for their suffix. They are sums of the gauges without it.
     for (const kind of ['handles', 'requests', 'resources'])
       processRegistry.removeSingleMetric(`nodejs_active_${kind}_total`)
-    // prom-client resets its maximum at each scrape, even if the scraper has given up.
-    const name = 'nodejs_eventloop_lag_max_seconds'
-    const help = 'The longest event loop delay in the last minute.'
-    const readLagMs = monitorEventLoopLag()
-    processRegistry.removeSingleMetric(name)
-    processRegistry.registerMetric({
-      name,
-      get: () => gauge(name, help, readLagMs() / 1000),
-    } as never)
+    eventLoopLag = new EventLoopLag()
+    for (const { name } of collectLag(eventLoopLag)) processRegistry.removeSingleMetric(name)
   }
 
   /** Returns the given metrics and those of the process, in the text format. */
@@ -45,32 +41,35 @@ export class MetricsRegistry {
       copy('os_fd_used', 'process_open_fds'),
       copy('os_fd_limit', 'process_max_fds'),
     ]
+    const all = [...families, ...descriptors, ...collectLag(eventLoopLag!)]
     this.#registry.clear()
     // prom-client's histograms cannot take bucket counts, and its registry only calls `get`.
-    for (const family of [...families, ...descriptors].filter(({ values }) => values.length > 0))
+    for (const family of all.filter(({ values }) => values.length > 0))
       this.#registry.registerMetric({ name: family.name, get: () => family } as never)
     return `${await this.#registry.metrics()}\n${processText}`
   }
 }
 
-const SAMPLE_INTERVAL_MS = 20
-const BUCKET_MS = 10_000
-/** With the current one, a delay is reported for 60 to 70 s. */
-const BUCKET_COUNT = 7
-
-/** Returns a function that reads the longest delay of the event loop in the last minute, in ms. */
-function monitorEventLoopLag(): () => number {
-  const maxima = [0]
-  let sampledAtMs = performance.now()
-  let bucketEndMs = sampledAtMs + BUCKET_MS
-  setInterval(() => {
-    const nowMs = performance.now()
-    if (nowMs >= bucketEndMs) {
-      bucketEndMs = nowMs + BUCKET_MS
-      if (maxima.unshift(0) > BUCKET_COUNT) maxima.pop()
-    }
-    maxima[0] = Math.max(maxima[0]!, nowMs - sampledAtMs - SAMPLE_INTERVAL_MS)
-    sampledAtMs = nowMs
-  }, SAMPLE_INTERVAL_MS).unref()
-  return () => Math.max(...maxima)
+/** Describes the delays under prom-client's names, and resets all but the maximum. */
+function collectLag({ histogram, maxMs }: EventLoopLag): MetricFamily[] {
+  const describe = (name: string, subject: string, nanoseconds: number) =>
+    gauge(
+      `nodejs_eventloop_lag_${name}_seconds`,
+      `The ${subject} of the event loop delays since the previous scrape.`,
+      histogram.count === 0 ? 0 : nanoseconds / 1e9,
+    )
+  const families = [
+    describe('min', 'minimum', histogram.min),
+    describe('mean', 'mean', histogram.mean),
+    describe('stddev', 'standard deviation', histogram.stddev),
+    ...[50, 90, 99].map((p) => describe(`p${p}`, `${p}th percentile`, histogram.percentile(p))),
+    // The first scraper after a stall may have given up, so later ones must see it too.
+    gauge(
+      'nodejs_eventloop_lag_max_seconds',
+      'The longest event loop delay in the last minute.',
+      maxMs / 1000,
+    ),
+  ]
+  histogram.reset()
+  return families
 }

@@ -26,6 +26,7 @@ import type { TokenSettings } from './auth/token-settings.js'
 import type { BootResult } from './boot.js'
 import { EventLog } from './event-log.js'
 import { InFlightCalls } from './in-flight-calls.js'
+import { UserIsolation } from './isolation/user-isolation.js'
 import { LeaderAbsenceWarning } from './leader/leader-absence-warning.js'
 import { LeaderFailover } from './leader/leader-failover.js'
 import { LeaderTracker } from './leader/leader-tracker.js'
@@ -93,6 +94,8 @@ export class MemberComponents {
   readonly space: SpaceAlarm
   /** Refuses producers before the quota is reached. */
   readonly backlogs: BacklogLimit
+  /** Refuses the writes by which one user could stop the others. */
+  readonly isolation: UserIsolation
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly autoCompaction: AutoCompaction
@@ -259,6 +262,14 @@ export class MemberComponents {
       clock,
       machine: () => this.machine,
       state: booted.state,
+      spaceManager: this.spaceManager,
+    })
+    this.isolation = new UserIsolation({
+      isolateUsers: config.isolateUsers,
+      clock,
+      machine: () => this.machine,
+      usedBytes: () => booted.state.sizes.usedBytes,
+      space: this.space,
       spaceManager: this.spaceManager,
     })
     this.leaseCalls = new LeaseCalls({

@@ -27,6 +27,7 @@ import { type BootResult, boot } from './boot.js'
 import { MemberComponents, type MemberDependencies } from './components.js'
 import { runInitialCheck } from './corruption/initial-check.js'
 import type { InFlightCalls } from './in-flight-calls.js'
+import type { UserIsolation } from './isolation/user-isolation.js'
 import type { LeaseCalls } from './leader/lease-calls.js'
 import { Lifecycle } from './lifecycle.js'
 import type { Lifelines } from './lifelines.js'
@@ -71,6 +72,8 @@ export class Member {
   readonly space: SpaceAlarm
   /** Refuses producers before the quota is reached. */
   readonly backlogs: BacklogLimit
+  /** Refuses the writes by which one user could stop the others. */
+  readonly isolation: UserIsolation
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly pipelines: Pipelines
@@ -139,6 +142,7 @@ export class Member {
     this.leaseCalls = components.leaseCalls
     this.space = components.space
     this.backlogs = components.backlogs
+    this.isolation = components.isolation
     this.historyUse = components.historyUse
     this.pipelines = components.pipelines
     this.lifelines = components.lifelines

@@ -7,12 +7,13 @@ import { BTree } from './btree.js'
 interface Item {
   readonly key: string
   weight: number
+  readonly storedBytes: number
   readonly createdAt: number
   weightAt(): number
 }
 
 /** Past weights are tested in past-count.test.ts. */
-const NO_PAST = { createdAt: 0, weightAt: () => 0 }
+const NO_PAST = { storedBytes: 0, createdAt: 0, weightAt: () => 0 }
 
 class SortedArray {
   items: Item[] = []

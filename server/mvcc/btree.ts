@@ -18,6 +18,8 @@ export interface Weighed {
    * {@link BTree.recomputeWeights}.
    */
   readonly weight: number
+  /** 0 when the item is inserted or removed. When you change it, call {@link BTree.addBytes}. */
+  readonly storedBytes: number
   /** The item has no weight before this revision. */
   readonly createdAt: number
   /** The weight at a past revision: 0 before the item was inserted, and once it can be removed. */
@@ -33,6 +35,12 @@ export interface PastWeight {
   next: string | undefined
 }
 
+/** An item or a subtree. */
+type Summand = Pick<Weighed, 'weight' | 'storedBytes'>
+
+const readWeight = (part: Summand) => part.weight
+const readBytes = (part: Summand) => part.storedBytes
+
 /** Maximum number of items in a leaf, and of children in a branch. */
 const NODE_MAX = 64
 /** Nodes with fewer items or children are rebalanced, except for the root. */
@@ -42,6 +50,8 @@ const NODE_MIN = 20
 class Node<T extends Weighed> {
   /** Invariant: the total weight of all items in this subtree. */
   weight = 0
+  /** Invariant: the total bytes of all items in this subtree. */
+  storedBytes = 0
   /** Invariant: no weight in this subtree has changed after this revision. */
   changedAt = 0
   /** Invariant: no item in this subtree has a weight before this revision. */
@@ -122,6 +132,7 @@ export class BTree<T extends Weighed> {
     const right = split(root, true)
     this.#root = new Node<T>(false, [], [root, right.node], ['', right.key])
     this.#root.weight = root.weight + right.node.weight
+    this.#root.storedBytes = root.storedBytes + right.node.storedBytes
     this.#root.changedAt = revision
     this.#root.createdAt = Math.min(root.createdAt, right.node.createdAt)
   }
@@ -144,6 +155,12 @@ export class BTree<T extends Weighed> {
     this.#addToPath(difference, revision)
   }
 
+  /** Adds `difference` to the bytes of an existing item. */
+  addBytes(key: string, difference: number): void {
+    this.#findLeaf(key)
+    for (const node of this.#path) node.storedBytes += difference
+  }
+
   #addToPath(difference: number, revision: number): void {
     for (const node of this.#path) {
       node.weight += difference
@@ -160,22 +177,18 @@ export class BTree<T extends Weighed> {
 
   /** Total weight of the items in `[from, to)`. Without `to`, the interval is open-ended. */
   weightOf(from: string, to: string | undefined): number {
-    if (to !== undefined && to <= from) return 0
-    const upTo = to === undefined ? this.#root.weight : this.#weightBefore(to)
-    return upTo - this.#weightBefore(from)
+    return this.#sum(from, to, readWeight)
   }
 
-  /** Returns the first item at which the running total of the weights exceeds `weight`. */
-  atWeight(weight: number): T | undefined {
-    let left = weight
-    const isReached = (part: { readonly weight: number }) => {
-      if (part.weight > left) return true
-      left -= part.weight
-      return false
-    }
-    let node: Node<T> | undefined = this.#root
-    while (node?.isLeaf === false) node = node.children.find(isReached)
-    return node?.items.find(isReached)
+  /** Like {@link weightOf}, for the bytes. */
+  bytesOf(from: string, to: string | undefined): number {
+    return this.#sum(from, to, readBytes)
+  }
+
+  #sum(from: string, to: string | undefined, read: (part: Summand) => number): number {
+    if (to !== undefined && to <= from) return 0
+    const upTo = to === undefined ? read(this.#root) : this.#sumBefore(to, read)
+    return upTo - this.#sumBefore(from, read)
   }
 
   /**
@@ -247,16 +260,16 @@ export class BTree<T extends Weighed> {
     this.#path = []
   }
 
-  #weightBefore(key: string): number {
+  #sumBefore(key: string, read: (part: Summand) => number): number {
     let sum = 0
     let node = this.#root
     while (!node.isLeaf) {
       const index = childIndex(node.keys, key)
-      for (let i = 0; i < index; i++) sum += node.children[i]!.weight
+      for (let i = 0; i < index; i++) sum += read(node.children[i]!)
       node = node.children[index]!
     }
     const end = lowerBound(node.items, key)
-    for (let i = 0; i < end; i++) sum += node.items[i]!.weight
+    for (let i = 0; i < end; i++) sum += read(node.items[i]!)
     return sum
   }
 }
@@ -375,8 +388,12 @@ function split<T extends Weighed>(node: Node<T>, last: boolean): { node: Node<T>
 
 /** Sets the weight of `right`, which was split off from `left`, and subtracts it from `left`. */
 function splitWeight<T extends Weighed>(left: Node<T>, right: Node<T>): void {
-  for (const part of right.isLeaf ? right.items : right.children) right.weight += part.weight
+  for (const part of right.isLeaf ? right.items : right.children) {
+    right.weight += part.weight
+    right.storedBytes += part.storedBytes
+  }
   left.weight -= right.weight
+  left.storedBytes -= right.storedBytes
   left.pastRevision = -1
   right.changedAt = left.changedAt
   left.createdAt = findCreatedAt(left)
@@ -410,6 +427,7 @@ function rebalance<T extends Weighed>(parent: Node<T>, index: number): void {
   const left = parent.children[index]!
   const right = parent.children[index + 1]!
   left.weight += right.weight
+  left.storedBytes += right.storedBytes
   left.changedAt = Math.max(left.changedAt, right.changedAt)
   left.createdAt = Math.min(left.createdAt, right.createdAt)
   left.pastRevision = -1

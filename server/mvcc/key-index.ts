@@ -28,8 +28,12 @@ const RECORD_OVERHEAD_BYTES = 32
 const PAGE_BYTES = 4096
 /** Up to this many numbers, a list of versions is copied whenever a compaction shortens it. */
 const SHORT_LIST_LENGTH = 32
-/** Number of entries from which the size of an interval is estimated. */
-const SAMPLED_ENTRIES = 32
+
+/** Estimates the bytes that a record takes in the database. */
+export function estimateStoredBytes(recordBytes: number): number {
+  const bytes = recordBytes + RECORD_OVERHEAD_BYTES
+  return bytes > PAGE_BYTES / 2 ? Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES : bytes
+}
 
 /** A key with its versions, live or deleted. Only {@link KeyIndex} changes it. */
 export class KeyEntry implements Weighed, Revision {
@@ -108,6 +112,8 @@ export class KeyEntry implements Weighed, Revision {
 export class KeyIndex implements HeapData {
   /** Number of keys that lookups, scans and counts have visited, including deleted ones. */
   visitedKeys = 0
+  /** The puts so far, and their estimated size in the database. */
+  readonly written = { count: 0, bytes: 0 }
   readonly #recordHeapBytes: number
   #tree = new BTree<KeyEntry>()
   #heapBytes = 0
@@ -140,21 +146,19 @@ export class KeyIndex implements HeapData {
     return this.#oldPuts.bytes
   }
 
-  /** Counts the live keys of an interval, and estimates their part of {@link liveBytes}. */
+  /** Counts the live keys of an interval, and their part of {@link liveBytes}. */
   estimateLive(interval: Interval): { readonly count: number; readonly bytes: number } {
-    const count = this.countLive(interval)
-    const sampled = Math.min(count, SAMPLED_ENTRIES)
-    const first = this.#tree.weightOf('', interval.from)
-    let bytes = 0
-    for (let i = 0; i < sampled; i++)
-      bytes += this.#tree.atWeight(first + ((i + 0.5) * count) / sampled)!.storedBytes
-    return { count, bytes: count && (count * bytes) / sampled }
+    return {
+      count: this.countLive(interval),
+      bytes: this.#tree.bytesOf(interval.from, interval.to),
+    }
   }
 
   /** Sets the size of the record of a version that has just been added. */
   setRecordBytes(entry: KeyEntry, recordBytes: number): void {
-    const bytes = recordBytes + RECORD_OVERHEAD_BYTES
-    const stored = bytes > PAGE_BYTES / 2 ? Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES : bytes
+    const stored = estimateStoredBytes(recordBytes)
+    this.written.count++
+    this.written.bytes += stored
     this.#replaceStoredBytes(entry, stored)
   }
 
@@ -162,6 +166,7 @@ export class KeyIndex implements HeapData {
     if (entry.storedBytes > 0) this.#oldPuts.count++
     this.#oldPuts.bytes += entry.storedBytes
     this.#liveBytes += bytes - entry.storedBytes
+    this.#tree.addBytes(entry.key, bytes - entry.storedBytes)
     entry.storedBytes = bytes
   }
 

@@ -117,6 +117,17 @@ export class Store {
     return this.#state.reader.index.liveBytes
   }
 
+  /** Estimated size of the live keys on the heap, in bytes. */
+  get liveHeapBytes(): number {
+    const { heapBytes, historyHeapBytes } = this.#state.reader.index
+    return heapBytes - historyHeapBytes
+  }
+
+  /** The puts since the store was opened, and their estimated size in the database. */
+  get written(): { readonly count: number; readonly bytes: number } {
+    return this.#state.reader.index.written
+  }
+
   /** Estimated size of the versions that a compaction can remove. */
   get historyBytes(): number {
     return this.#state.reader.index.historyBytes

@@ -77,7 +77,7 @@ export interface StateMachineOptions extends ApplicationStateOptions {
   readonly heap?: Heap | undefined
   /** Heap bytes that the backend needs for each record. Default 0. */
   readonly recordHeapBytes?: number | undefined
-  /** Interval between checkpoints of long leases, in milliseconds. Default 5 minutes. */
+  /** Longest time between checkpoints of a lease, in milliseconds. Default 5 minutes. */
   readonly leaseCheckpointIntervalMs?: number
   /** Number of records that long scans of the store process in one slice. Default 1000. */
   readonly sliceRecords?: number

@@ -13,6 +13,7 @@ const ERRORS = {
   prevValueRequired: [201, 400, 'PrevValue is Required in POST form'],
   invalidTtl: [202, 400, 'The given TTL in POST form is not a number'],
   invalidIndex: [203, 400, 'The given index in POST form is not a number'],
+  refused: [110, 403, 'The user may not make this write'],
   invalidField: [209, 400, 'Invalid field'],
   invalidForm: [210, 400, 'Invalid POST form'],
   refreshWithValue: [211, 400, 'Value provided on refresh'],

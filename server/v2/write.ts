@@ -1,6 +1,8 @@
 /** Runs a v2 write: reads the path, plans one transaction, and repeats both after a conflict. */
 
 import { KV } from '../../client/wire/methods.js'
+import { RpcError } from '../../client/wire/status.js'
+import { readUserRefusal } from '../../client/wire/user-limits.js'
 import { WriteLeases } from './expiry.js'
 import { ROOT, type V2Event } from './layout.js'
 import { type PathScope, PathView, withPathScope } from './path-view.js'
@@ -38,6 +40,7 @@ export function writeNode(
           mayRepeat ||
           name === 'permissionDenied' ||
           name === 'requestTooLarge' ||
+          (error instanceof RpcError && readUserRefusal(error.details) !== undefined) ||
           error instanceof V2Error
         )
           leases.markUnused()

@@ -179,6 +179,44 @@ describe('the member keeps serving and keeps its backups, and later resumes them
   })
 })
 
+describe('on a volume that is too small for all backups, a member', () => {
+  /** Starts with three backups, on a volume with room for `count`. */
+  async function startWithRoomFor(count: number): Promise<MemberMachine> {
+    const machine = await startWithBackup({ backupCount: 24 })
+    while (listBackups(machine).length < 3) await waitForBackup(machine)
+    const listSizes = () => listFiles(machine).map((path) => machine.disk.contents(path).length)
+    const bytes = BACKUP_RESERVE_BYTES + count * listSizes().at(-1)!
+    const readFreeBytes = async () => listSizes().reduce((free, size) => free - size, bytes)
+    Object.assign(machine.databases, { readFreeBytes })
+    return machine
+  }
+
+  test('deletes only as many of the oldest as it must', async () => {
+    const machine = await startWithRoomFor(3.2)
+    const saved: string[] = []
+    for (let i = 0; i < 4; i++) saved.push(await waitForBackup(machine))
+    expect(listFiles(machine)).toEqual(saved.slice(1))
+  })
+
+  test('deletes none if only the last one would make enough room', async () => {
+    const machine = await startWithRoomFor(1.5)
+    const before = listFiles(machine)
+    await sim.run(3 * INTERVAL_MS + 1_000)
+    expect(listFiles(machine)).toEqual(before)
+  })
+
+  test('keeps the last intact one, even if a quota refuses every write', async () => {
+    const machine = await startWithRoomFor(100)
+    const [, intact, newest] = listBackups(machine)
+    await machine.disk.mount().remove(newest!)
+    await writeAll(machine.disk.mount(), newest!, Buffer.from('damaged'))
+    machine.disk.faults = (call) =>
+      isBackupCall(call) && call.operation === 'write' ? 'ENOSPC' : undefined
+    await sim.run(5 * INTERVAL_MS + 1_000)
+    expect(listFiles(machine)).toEqual([intact])
+  })
+})
+
 test('a member saves nothing without a majority, or during a CORRUPT alarm', async () => {
   sim = await ClusterSimulation.start(3, OPTIONS)
   const [machine, ...others] = sim.machines as [MemberMachine, ...MemberMachine[]]

@@ -14,20 +14,30 @@ const MODE = 0o600
 /** Chunks are joined up to this many bytes, because each write waits for another thread. */
 const WRITE_BYTES = 2 ** 20
 
+/** How the temporary file is created. */
+export interface TemporaryFile {
+  /** Its path, in the folder of the file. Default: a random one that ends in `.part`. */
+  readonly unfinished?: string
+  /** Default 0600. */
+  readonly mode?: number
+}
+
 /**
  * Replaces the file at `path`. If this fails, the previous file is unchanged.
  *
+ * @param chunks the contents, or a function that gets the temporary file and returns them.
  * @throws file system errors, and errors from `chunks`.
  */
 export async function writeFileAtomically(
   path: string,
-  chunks: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array> | ((file: FileHandle) => AsyncIterable<Uint8Array>),
+  { unfinished = `${path}.${randomUUID()}.part`, mode = MODE }: TemporaryFile = {},
 ): Promise<void> {
-  const unfinished = `${path}.${randomUUID()}.part`
-  const file = await open(unfinished, 'wx', MODE)
+  const file = await open(unfinished, 'wx', mode)
   try {
     try {
-      for await (const chunk of joinChunks(chunks)) await writeAll(file, chunk)
+      const source = typeof chunks === 'function' ? chunks(file) : chunks
+      for await (const chunk of joinChunks(source)) await writeAll(file, chunk)
       await syncFile(file)
     } finally {
       await file.close()

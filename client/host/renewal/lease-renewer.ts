@@ -154,9 +154,10 @@ export class LeaseRenewer implements Renewer {
       })
     } catch (error) {
       if (!(error instanceof RpcError && error.code === Status.PERMISSION_DENIED)) throw error
-      // A member ends the stream at a lease that the user may not renew. The next attempt skips it.
+      // A member ends the stream at a lease that the user may not renew. The next stream skips it.
       const [denied = []] = pending.values()
       for (const lease of denied) lease.answeredAtMs = sentAtMs
+      if (pending.size > 1) return this.#renew(connection)
     }
     return pending.size === 0
   }

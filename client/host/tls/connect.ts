@@ -26,7 +26,7 @@ export interface TlsTarget {
   /** Whether to accept any certificate. Default false. */
   readonly insecureSkipVerify?: boolean | undefined
   /** Further rules for a trusted certificate. Throws to refuse it. */
-  readonly check?: (certificate: VerifiedCertificate) => void
+  readonly check?: (certificate: VerifiedCertificate, socket: Socket) => void
   /** If set, a certificate without alternative names may have the host as its common name. */
   readonly onCommonName?: ((host: string) => void) | undefined
   /** Protocols to offer (ALPN). Default: HTTP/2 only. */
@@ -94,7 +94,7 @@ export function connectTls(socket: Socket, target: TlsTarget, onVerified?: () =>
 function verifyServer(socket: TLSSocket, context: TlsContext, target: TlsTarget): void {
   const { name, check, onCommonName } = target
   const certificate = verifyCertificate(socket, context, 'serverAuth', socket.authorized)
-  check?.(certificate)
+  check?.(certificate, socket)
   const { names } = certificate.chain[0]
   if (coversHost(names, name)) return
   if (onCommonName === undefined || !coversByCommonName(certificate, name))

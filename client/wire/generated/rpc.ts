@@ -3871,6 +3871,8 @@ export const DowngradeVersionTestRequest: Codec<DowngradeVersionTestRequest> = {
 export interface StatusRequest {
   /** Not in etcd. Requests `limits_backlogs`. */
   asksAboutBacklogs: boolean
+  /** Not in etcd. Requests `isolates_users` and `user_usages`. */
+  asksAboutUsers: boolean
 }
 /** Codec for `etcdserverpb.StatusRequest`. */
 export const StatusRequest: Codec<StatusRequest> = {
@@ -3878,10 +3880,12 @@ export const StatusRequest: Codec<StatusRequest> = {
   create(init: Init<StatusRequest> = {}): StatusRequest {
     return {
       asksAboutBacklogs: init.asksAboutBacklogs ?? false,
+      asksAboutUsers: init.asksAboutUsers ?? false,
     }
   },
   encode(message: Init<StatusRequest>, w: Writer = Writer.create()): Writer {
     if (message.asksAboutBacklogs) w.uint32(8000).bool(message.asksAboutBacklogs)
+    if (message.asksAboutUsers) w.uint32(8800).bool(message.asksAboutUsers)
     return w
   },
   decode(
@@ -3896,12 +3900,16 @@ export const StatusRequest: Codec<StatusRequest> = {
       if (end > reader.len) throw new InvalidMessage('the message is cut off')
       const message: StatusRequest = into ?? {
         asksAboutBacklogs: false,
+        asksAboutUsers: false,
       }
       while (reader.pos < end) {
         const tag = reader.tag()
         switch (tag) {
           case 8000:
             message.asksAboutBacklogs = reader.bool()
+            break
+          case 8800:
+            message.asksAboutUsers = reader.bool()
             break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
@@ -3933,6 +3941,10 @@ export interface StatusResponse {
   downgradeInfo: DowngradeInfo | undefined
   /** Not in etcd. Whether the member acts on `backlog_prefix` in transactions. */
   limitsBacklogs: boolean
+  /** Not in etcd. Whether the member applies the limits of users. */
+  isolatesUsers: boolean
+  /** Not in etcd. Root gets all; other users their own, and those whose keys they may read. */
+  userUsages: UserUsage[]
 }
 /** Codec for `etcdserverpb.StatusResponse`. */
 export const StatusResponse: Codec<StatusResponse> = {
@@ -3953,6 +3965,8 @@ export const StatusResponse: Codec<StatusResponse> = {
       dbSizeQuota: init.dbSizeQuota ?? 0,
       downgradeInfo: init.downgradeInfo && DowngradeInfo.create(init.downgradeInfo),
       limitsBacklogs: init.limitsBacklogs ?? false,
+      isolatesUsers: init.isolatesUsers ?? false,
+      userUsages: init.userUsages?.map((item) => UserUsage.create(item)) ?? [],
     }
   },
   encode(message: Init<StatusResponse>, w: Writer = Writer.create()): Writer {
@@ -3972,6 +3986,9 @@ export const StatusResponse: Codec<StatusResponse> = {
     if (message.downgradeInfo !== undefined)
       DowngradeInfo.encode(message.downgradeInfo, w.uint32(106).fork()).ldelim()
     if (message.limitsBacklogs) w.uint32(8000).bool(message.limitsBacklogs)
+    if (message.isolatesUsers) w.uint32(8800).bool(message.isolatesUsers)
+    if (message.userUsages)
+      for (const item of message.userUsages) UserUsage.encode(item, w.uint32(8810).fork()).ldelim()
     return w
   },
   decode(
@@ -3999,6 +4016,8 @@ export const StatusResponse: Codec<StatusResponse> = {
         dbSizeQuota: 0,
         downgradeInfo: undefined,
         limitsBacklogs: false,
+        isolatesUsers: false,
+        userUsages: [],
       }
       while (reader.pos < end) {
         const tag = reader.tag()
@@ -4050,6 +4069,12 @@ export const StatusResponse: Codec<StatusResponse> = {
           case 8000:
             message.limitsBacklogs = reader.bool()
             break
+          case 8800:
+            message.isolatesUsers = reader.bool()
+            break
+          case 8810:
+            message.userUsages.push(UserUsage.decode(reader, reader.size(), depth + 1))
+            break
           default:
             if (tag < 8) throw new InvalidMessage('field number 0')
             reader.skipType(tag & 7, 0, tag >>> 3)
@@ -4059,6 +4084,100 @@ export const StatusResponse: Codec<StatusResponse> = {
       return message
     } catch (error) {
       throw invalid('etcdserverpb.StatusResponse', error)
+    }
+  },
+}
+
+/** Not in etcd. The live keys that the same users may write, and the lowest limits of these users. */
+export interface UserUsage {
+  users: string[]
+  bytes: number
+  keys: number
+  /** 0 if there are several users. */
+  leases: number
+  bytesMax: number
+  keysMax: number
+  leasesMax: number
+  /** At 100, the store is too full for data of this size to grow, whatever the limits are. */
+  storePercent: number
+}
+/** Codec for `etcdserverpb.UserUsage`. */
+export const UserUsage: Codec<UserUsage> = {
+  name: 'etcdserverpb.UserUsage',
+  create(init: Init<UserUsage> = {}): UserUsage {
+    return {
+      users: init.users ? [...init.users] : [],
+      bytes: init.bytes ?? 0,
+      keys: init.keys ?? 0,
+      leases: init.leases ?? 0,
+      bytesMax: init.bytesMax ?? 0,
+      keysMax: init.keysMax ?? 0,
+      leasesMax: init.leasesMax ?? 0,
+      storePercent: init.storePercent ?? 0,
+    }
+  },
+  encode(message: Init<UserUsage>, w: Writer = Writer.create()): Writer {
+    if (message.users) for (const item of message.users) w.uint32(10).string(item)
+    if (message.bytes) writeNumber(w.uint32(16), message.bytes)
+    if (message.keys) writeNumber(w.uint32(24), message.keys)
+    if (message.leases) writeNumber(w.uint32(32), message.leases)
+    if (message.bytesMax) writeNumber(w.uint32(40), message.bytesMax)
+    if (message.keysMax) writeNumber(w.uint32(48), message.keysMax)
+    if (message.leasesMax) writeNumber(w.uint32(56), message.leasesMax)
+    if (message.storePercent) writeNumber(w.uint32(64), message.storePercent)
+    return w
+  },
+  decode(source: Reader | Uint8Array, length?: number, depth = 0, into?: UserUsage): UserUsage {
+    const reader = openReader(source, depth, 'etcdserverpb.UserUsage')
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length
+      if (end > reader.len) throw new InvalidMessage('the message is cut off')
+      const message: UserUsage = into ?? {
+        users: [],
+        bytes: 0,
+        keys: 0,
+        leases: 0,
+        bytesMax: 0,
+        keysMax: 0,
+        leasesMax: 0,
+        storePercent: 0,
+      }
+      while (reader.pos < end) {
+        const tag = reader.tag()
+        switch (tag) {
+          case 10:
+            message.users.push(readString(reader))
+            break
+          case 16:
+            message.bytes = readInt53(reader)
+            break
+          case 24:
+            message.keys = readInt53(reader)
+            break
+          case 32:
+            message.leases = readInt53(reader)
+            break
+          case 40:
+            message.bytesMax = readInt53(reader)
+            break
+          case 48:
+            message.keysMax = readInt53(reader)
+            break
+          case 56:
+            message.leasesMax = readInt53(reader)
+            break
+          case 64:
+            message.storePercent = readInt53(reader)
+            break
+          default:
+            if (tag < 8) throw new InvalidMessage('field number 0')
+            reader.skipType(tag & 7, 0, tag >>> 3)
+        }
+      }
+      if (reader.pos !== end) throw new InvalidMessage('a field runs past the end of its message')
+      return message
+    } catch (error) {
+      throw invalid('etcdserverpb.UserUsage', error)
     }
   },
 }

@@ -50,3 +50,19 @@ test('the young generation grows with much data, even if the process is not busy
     console.log(sizeMb())`
   expect(await run(script)).toBeGreaterThan(8)
 })
+
+test('after the start, an idle process checks its data once a second', async () => {
+  const script = `
+    const { mock } = await import('node:test')
+    const { getNodeHeap } = await import(${JSON.stringify(new URL('heap-node.js', MODULE).href)})
+    mock.timers.enable({ apis: ['setInterval'] })
+    mock.method(performance, 'eventLoopUtilization', () => ({ utilization: 0 }))
+    const advance = (ms) => { for (; ms > 0; ms -= 100) mock.timers.tick(100) }
+    limitYoungGeneration()
+    advance(3_000)
+    let checks = 0
+    getNodeHeap().data.add({ get heapBytes() { return ++checks } })
+    advance(10_000)
+    console.log(checks)`
+  expect(await run(script)).toBe(10)
+})

@@ -5,7 +5,8 @@ import { setFlagsFromString } from 'node:v8'
 import { readHeapDataBytes } from './heap-node.js'
 
 const CHECK_INTERVAL_MS = 1_000
-const DATA_CHECK_INTERVAL_MS = 200
+/** The size of the data is checked more often during the start, which loads it. */
+const START_CHECK_INTERVAL_MS = 200
 
 /** Heap bytes of about 20,000 keys. Loading many more is slow with little memory for new objects. */
 const MUCH_DATA_BYTES = 4 * 2 ** 20
@@ -21,28 +22,23 @@ const BUSY_UTILIZATION = 0.6
 export function limitYoungGeneration(): void {
   setFlagsFromString('--semi-space-growth-factor=1')
   const allowGrowth = () => {
+    clearInterval(startTimer)
     clearInterval(timer)
     setFlagsFromString('--semi-space-growth-factor=2')
   }
-  const timer = setInterval(() => {
+  const checkData = () => {
     if (readHeapDataBytes() >= MUCH_DATA_BYTES) allowGrowth()
-  }, DATA_CHECK_INTERVAL_MS).unref()
-  onceBusy(allowGrowth)
-}
-
-/** Calls `run` after the first interval in which the server is busy. */
-function onceBusy(run: () => void): void {
-  let previous: EventLoopUtilization | undefined
+  }
+  const startTimer = setInterval(checkData, START_CHECK_INTERVAL_MS).unref()
+  let current: EventLoopUtilization | undefined
   const timer = setInterval(() => {
-    const current = performance.eventLoopUtilization()
+    const previous = current
+    current = performance.eventLoopUtilization()
     // The first interval does not count: starting the server keeps the event loop busy.
-    const isReached =
-      previous !== undefined &&
-      performance.eventLoopUtilization(current, previous).utilization >= BUSY_UTILIZATION
-    previous = current
-    if (!isReached) return
-    clearInterval(timer)
-    run()
-  }, CHECK_INTERVAL_MS)
-  timer.unref()
+    if (previous === undefined) return
+    clearInterval(startTimer)
+    const { utilization } = performance.eventLoopUtilization(current, previous)
+    if (utilization >= BUSY_UTILIZATION) allowGrowth()
+    else checkData()
+  }, CHECK_INTERVAL_MS).unref()
 }

@@ -1,34 +1,94 @@
-/** Checks a trusted certificate against the allowed names and the revocation list. */
+/**
+ * Checks a trusted certificate against the allowed names and the revocation list, and closes its
+ * connection if it is revoked later.
+ */
 
+import type { Socket } from 'node:net'
+import type { Log } from '../../../client/host/log.js'
 import { cacheUntilChanged } from '../../../client/host/tls/file-cache.js'
 import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
-import { type Certificate, readSerial } from '../../../client/host/tls/x509/certificate.js'
-import { invalidDer, readChildren, readElement, Tag } from '../../../client/host/tls/x509/der.js'
+import type { Certificate } from '../../../client/host/tls/x509/certificate.js'
 import { coversHost } from '../../../client/host/tls/x509/names.js'
+import { RepeatedWarning } from '../log/repeated-warning.js'
 import type { TlsSideConfig } from './config.js'
 import { readTlsFile } from './files.js'
-import { parsePem } from './pem.js'
+import {
+  type CertificateId,
+  parseRevokedSerials,
+  RevocationList,
+  toCertificateId,
+} from './revocation-list.js'
+
+/** While connections are open, the file of the list is checked for changes at this interval. */
+const POLL_INTERVAL_MS = 1_000
+
+type Presented = VerifiedCertificate & { readonly id: CertificateId }
 
 /** The rules for the certificates of either clients or peers. */
 export class CertificateRules {
   readonly #config: TlsSideConfig
-  readonly #getRevokedSerials: (() => ReadonlySet<string>) | undefined
+  readonly #getList: (() => RevocationList) | undefined
+  readonly #connections = new Map<Socket, Presented>()
+  readonly #closings: RepeatedWarning
+  /** The list against which the open connections were last checked. */
+  #enforced: RevocationList | undefined
+  #poll: NodeJS.Timeout | undefined
 
   /** @throws {ConfigError} if the revocation list is invalid. */
-  constructor(config: TlsSideConfig) {
+  constructor(config: TlsSideConfig, log: Log) {
     const { crl } = config
     this.#config = config
-    this.#getRevokedSerials =
-      crl && cacheUntilChanged([crl], () => readTlsFile(crl, parseRevokedSerials))
-    this.#getRevokedSerials?.()
+    this.#closings = new RepeatedWarning(log, 'closed a connection whose certificate is revoked')
+    this.#getList =
+      crl &&
+      cacheUntilChanged([crl], () => new RevocationList(readTlsFile(crl, parseRevokedSerials)))
+    this.#getList?.()
   }
 
   /**
-   * Checks a certificate, and the intermediate certificates that came with it.
+   * Checks the certificate of a new connection, and the intermediate certificates that came with it.
    *
    * @throws {Error} if it is not allowed or is revoked, or the revocation list is unreadable.
    */
-  check({ chain, commonName = '', listSent }: VerifiedCertificate): void {
+  admit(certificate: VerifiedCertificate, socket?: Socket): void {
+    this.#checkNames(certificate)
+    const presented = { ...certificate, id: toCertificateId(certificate.chain[0]) }
+    const revoked = this.#getList && findRevoked(presented, this.#getList())
+    if (revoked !== undefined) throw new Error(`certificate serial ${revoked.serial} revoked`)
+    if (socket?.destroyed === false) this.#track(socket, presented)
+  }
+
+  /** Returns the certificate of each open connection. */
+  *listConnected(): Iterable<Certificate> {
+    for (const { chain } of this.#connections.values()) yield chain[0]
+  }
+
+  /**
+   * Closes the connections that the current list revokes, and returns that list. Returns undefined
+   * if there is no valid list, or if connections need no certificate.
+   */
+  enforceList(): RevocationList | undefined {
+    let list: RevocationList | undefined
+    try {
+      list = this.#getList?.()
+    } catch {
+      // A half-written file must not end all connections. New ones are refused, with the reason.
+    }
+    if (list !== undefined && list !== this.#enforced) this.#closeRevoked(list)
+    return this.#config.requiresCertificate ? list : undefined
+  }
+
+  #closeRevoked(list: RevocationList): void {
+    this.#enforced = list
+    for (const [socket, presented] of this.#connections) {
+      const revoked = socket.destroyed ? undefined : findRevoked(presented, list)
+      if (revoked === undefined) continue
+      this.#closings.report({ peer: socket.remoteAddress, serial: revoked.serial })
+      socket.destroy()
+    }
+  }
+
+  #checkNames({ chain, commonName = '' }: VerifiedCertificate): void {
     const { allowedCommonNames: names, allowedHosts: hosts } = this.#config
     const failure = 'client certificate authentication failed'
     if (names.length > 0 && !names.includes(commonName))
@@ -37,40 +97,31 @@ export class CertificateRules {
       )
     if (hosts.length > 0 && !hosts.some((host) => coversHost(chain[0].names, host)))
       throw new Error(`${failure}: the certificate is not valid for any of ${hosts.join(', ')}`)
-    const revoked = this.#getRevokedSerials?.()
-    const isRevoked = ({ serial }: Certificate) => revoked?.has(serial)
-    if (!chain.some(isRevoked)) return
-    // As in etcd, an authority that was not sent does not count: its serial may be that of a leaf.
-    const found = isRevoked(chain[0]) ? chain[0] : listSent().find(isRevoked)
-    if (found !== undefined) throw new Error(`certificate serial ${found.serial} revoked`)
+  }
+
+  #track(socket: Socket, presented: Presented): void {
+    if (this.#getList !== undefined && this.#connections.size === 0)
+      this.#poll = setInterval(() => this.enforceList(), POLL_INTERVAL_MS).unref()
+    this.#connections.set(socket, presented)
+    socket.once('close', () => {
+      this.#connections.delete(socket)
+      if (this.#connections.size === 0) clearInterval(this.#poll)
+    })
   }
 }
 
-/**
- * Returns the revoked serial numbers in one DER list or any number of PEM lists. Like etcd, checks
- * neither the signature nor the dates of a list (RFC 5280, section 5.1). A general ASN.1 parser
- * would block the event loop for too long on a large list.
- *
- * @throws {Error} if the file is incomplete or contains something else.
- */
-export function parseRevokedSerials(bytes: Buffer): Set<string> {
-  const blocks = parsePem(bytes).filter(({ label }) => label === 'X509 CRL')
+function findRevoked(
+  { id, chain, listSent }: Presented,
+  list: RevocationList,
+): Certificate | undefined {
+  if (list.revokes(id)) return chain[0]
+  const isListed = ({ serial }: Certificate) => list.serials.has(serial)
+  const listed = chain.find(isListed)
   try {
-    return new Set(blocks.length > 0 ? blocks.flatMap(({ der }) => readList(der)) : readList(bytes))
-  } catch (cause) {
-    throw new Error('the file is not a complete revocation list in PEM or DER format', { cause })
+    // As in etcd, an authority that was not sent does not count: its serial may be that of a leaf.
+    return listed && listSent().find(isListed)
+  } catch {
+    // One of the sent certificates is damaged.
+    return listed
   }
-}
-
-function readList(der: Buffer): string[] {
-  const list = readElement(der)
-  const fields = readChildren(readChildren(list)[0])
-  // The entries follow the dates of the list. A certificate has no dates at this level.
-  const dateIndex = fields.findIndex(
-    ({ tag }) => tag === Tag.UTC_TIME || tag === Tag.GENERALIZED_TIME,
-  )
-  if (dateIndex < 0 || list.end !== der.length) throw invalidDer()
-  const entries = fields.slice(dateIndex).find(({ tag }) => tag === Tag.SEQUENCE)
-  if (entries === undefined) return []
-  return readChildren(entries).map(({ start, end }) => readSerial(readElement(der, start, end)))
 }

@@ -44,7 +44,7 @@ export function listValidities(member: MemberConfig): [kind: string, Validity][]
  * hold expired authorities that are not in use.
  */
 export function readValidities({ cert = '', clientCa = '' }: CertificateTexts): {
-  own: Validity | undefined
+  own: Certificate | undefined
   authority: Validity | undefined
 } {
   const chain = [...parseAuthorities(cert).values()].flat()
@@ -63,6 +63,7 @@ export function readValidities({ cert = '', clientCa = '' }: CertificateTexts): 
   }
 }
 
-function sortByExpiry(certificates: readonly Certificate[]): Certificate[] {
+/** Returns the certificates in the order in which they expire. */
+export function sortByExpiry(certificates: readonly Certificate[]): Certificate[] {
   return [...certificates].sort((a, b) => a.notAfterMs - b.notAfterMs)
 }

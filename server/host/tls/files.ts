@@ -23,7 +23,8 @@ export interface KeyPair {
   readonly key: string
 }
 
-const FILE_BYTES_MAX = 1024 * 1024
+/** Upper bound on a file with certificates, a key or a revocation list, in bytes. */
+export const TLS_FILE_BYTES_MAX: number = 1024 * 1024
 
 /** Reads and parses a file of up to 1 MiB. @throws {ConfigError} that names the option and the file. */
 export function readTlsFile<T>({ option, path }: TlsFile, parse: (bytes: Buffer) => T): T {
@@ -31,7 +32,7 @@ export function readTlsFile<T>({ option, path }: TlsFile, parse: (bytes: Buffer)
     const stats = statSync(path, { throwIfNoEntry: false })
     if (stats === undefined) throw new Error('no such file or directory')
     if (!stats.isFile()) throw new Error('it is not a regular file')
-    if (stats.size > FILE_BYTES_MAX) throw new Error('the file is larger than 1 MiB')
+    if (stats.size > TLS_FILE_BYTES_MAX) throw new Error('the file is larger than 1 MiB')
     return parse(readFileSync(path))
   } catch (error) {
     throw new ConfigError(`\`${option}\`: cannot use ${path}: ${(error as Error).message}`, {

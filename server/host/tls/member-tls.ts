@@ -9,6 +9,7 @@ import type { Host } from '../host.js'
 import type { ListenTlsOptions } from '../network/listener.js'
 import { CertificateRules } from './certificate-rules.js'
 import type { TlsConfig, TlsSide } from './config.js'
+import { trackRules } from './connection-report.js'
 import { createTlsContext, type MemberTlsContext } from './context.js'
 import { trackCertificates } from './expiry.js'
 import { readKeyPair } from './files.js'
@@ -38,7 +39,8 @@ export async function loadMemberTls(
 ): Promise<MemberTls> {
   for (const warning of config.warnings) host.log.warn(warning)
   const { outgoingKeyPair, ca, isSelfSigned, requiresCertificate } = config.peer
-  const rules = new CertificateRules(config.peer)
+  const rules = new CertificateRules(config.peer, host.log)
+  trackRules(member, 'peer', rules)
   const getContext = await loadContext('peer', host, member, config)
   const getOutgoingContext = outgoingKeyPair
     ? createReloadingContext(outgoingKeyPair, ca, config.protocol, host.log)
@@ -52,7 +54,7 @@ export async function loadMemberTls(
       certificate: getContext,
       requireClientCertificate: requiresCertificate,
       async verifyClient(certificate, socket) {
-        rules.check(certificate)
+        rules.admit(certificate, socket)
         if (config.checksPeerAddress) await checkPeerAddress(certificate.chain[0], socket)
         return undefined
       },
@@ -61,7 +63,7 @@ export async function loadMemberTls(
       context: getOutgoingContext(),
       name,
       insecureSkipVerify: isSelfSigned,
-      check: (certificate) => rules.check(certificate),
+      check: (certificate, socket) => rules.admit(certificate, socket),
     }),
   }
 }
@@ -79,14 +81,15 @@ export async function loadClientTls(
   if (!listClientSideUrls(member).some(isTlsUrl)) return undefined
   const { outgoingKeyPair, requiresCertificate } = config.client
   if (outgoingKeyPair !== undefined) readKeyPair(outgoingKeyPair)
-  const rules = new CertificateRules(config.client)
+  const rules = new CertificateRules(config.client, host.log)
+  trackRules(member, 'client', rules)
   const getContext = await loadContext('client', host, member, config)
   trackCertificates(member, 'client', getContext)
   return {
     certificate: getContext,
     requireClientCertificate: requiresCertificate,
-    async verifyClient(certificate) {
-      rules.check(certificate)
+    async verifyClient(certificate, socket) {
+      rules.admit(certificate, socket)
       return config.isCommonNameUser ? certificate.commonName : undefined
     },
   }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { sleep } from '../../../client/host/clock.js'
 import type { MemberConfig } from '../../config/config.js'
 import type { Host } from '../../host/host.js'
+import { listClientValidities, listEnforced } from '../../host/tls/connection-report.js'
 import { listValidities } from '../../host/tls/expiry.js'
 import { gauge, type Labels, type MetricFamily } from '../../metrics/family.js'
 
@@ -33,6 +34,7 @@ export class MachineMetrics {
     await Promise.race([this.#reading, sleep(clock, DISK_WAIT_MS, ended.signal)])
     ended.abort()
     const certificates = listValidities(this.#config)
+    const clients = listClientValidities(this.#config)
     return [
       gauge('conclave_clock_seconds', 'Unix time by the wall clock.', clock.wall() / 1000),
       gauge('conclave_disk_free_bytes', 'Free space on the disk of a directory.', this.#freeBytes),
@@ -45,6 +47,24 @@ export class MachineMetrics {
         'conclave_certificate_lifetime_seconds',
         'Time from the start of a certificate to its expiry.',
         certificates.map(([kind, one]) => [{ kind }, (one.notAfterMs - one.notBeforeMs) / 1000]),
+      ),
+      gauge(
+        'conclave_client_certificate_expiry_timestamp_seconds',
+        'Unix time at which the certificate of a connected client expires.',
+        clients.map(([name, { notAfterMs }]) => [{ name }, notAfterMs / 1000]),
+      ),
+      gauge(
+        'conclave_client_certificate_lifetime_seconds',
+        "Time from the start of a connected client's certificate to its expiry.",
+        clients.map(([name, one]) => [{ name }, (one.notAfterMs - one.notBeforeMs) / 1000]),
+      ),
+      gauge(
+        'conclave_revoked_serials',
+        'Entries of the revocation list in effect.',
+        listEnforced(this.#config).map(([kind, { digest, serials }]) => [
+          { kind, digest },
+          serials.size,
+        ]),
       ),
     ]
   }

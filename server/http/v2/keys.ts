@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { cancelled } from '../../../client/host/calls/failure.js'
 import { RpcError } from '../../../client/wire/status.js'
+import { readUserRefusal } from '../../../client/wire/user-limits.js'
 import { escapeJsonLikeGo } from '../../config/go-values.js'
 import { formatEvent } from '../../v2/event-json.js'
 import { cleanPath, type V2Event } from '../../v2/layout.js'
@@ -156,6 +157,8 @@ function toV2Error(error: unknown): V2Error {
   if (error instanceof V2Error) return error
   if (!(error instanceof RpcError)) throw error
   if (isAuthFailure(error)) return new V2Error('unauthorized', 'Insufficient credentials')
+  const refusal = readUserRefusal(error.details)
+  if (refusal !== undefined) return new V2Error('refused', refusal)
   const isTooLarge = findFailureName(error) === 'requestTooLarge'
   return new V2Error(isTooLarge ? 'invalidForm' : 'internal', error.details)
 }

@@ -75,8 +75,11 @@ export class Rebaser {
     const chain = this.#getChain(decodeKey(put.key))
     const [current, intended] = [chain.last, view(put.value).toString()]
     if (current === undefined) {
-      if (txn.compare[0]!.modRevision === 0) this.#predict(chain, index, intended)
-      return false
+      const first = txn.compare[0]!
+      const hasExpired = change.orMissing === true && Boolean(first.modRevision)
+      if (hasExpired) first.modRevision = 0
+      if (first.modRevision === 0) this.#predict(chain, index, intended)
+      return hasExpired
     }
     const next = applyChange(change, current, intended)
     if (next === undefined) return false

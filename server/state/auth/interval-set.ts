@@ -4,10 +4,10 @@ import type { Interval } from '../../mvcc/interval.js'
 
 /** An immutable union of intervals. */
 export class IntervalSet {
-  readonly #intervals: readonly Interval[]
+  readonly intervals: readonly Interval[]
 
   constructor(intervals: readonly Interval[]) {
-    this.#intervals = mergeIntervals(intervals)
+    this.intervals = mergeIntervals(intervals)
   }
 
   /**
@@ -15,23 +15,27 @@ export class IntervalSet {
    * whether it contains both ends, as in etcd.
    */
   covers({ from, to }: Interval): boolean {
-    const found = this.#findLastStartingBy(from)
+    const found = findLastStartingBy(this.intervals, from)
     if (found === undefined) return false
     if (to !== undefined && found.from >= to) return false
     if (found.to === undefined) return true
     return to !== undefined && found.to >= to && found.to > from
   }
+}
 
-  #findLastStartingBy(key: string): Interval | undefined {
-    let low = 0
-    let high = this.#intervals.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#intervals[middle]!.from <= key) low = middle + 1
-      else high = middle
-    }
-    return this.#intervals[low - 1]
+/** Returns the last of the sorted intervals that starts at or before a key. */
+export function findLastStartingBy<T extends Interval>(
+  sorted: readonly T[],
+  key: string,
+): T | undefined {
+  let low = 0
+  let high = sorted.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle]!.from <= key) low = middle + 1
+    else high = middle
   }
+  return sorted[low - 1]
 }
 
 function mergeIntervals(intervals: readonly Interval[]): readonly Interval[] {

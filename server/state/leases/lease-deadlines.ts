@@ -6,6 +6,7 @@
  * expire up to one check interval late, but never early.
  */
 
+import { isFixedLeaseId } from '../../../client/wire/fixed-lease.js'
 import type { LeaseCheckpoint } from '../../../client/wire/generated/rpc.js'
 import { DeadlineHeap } from './deadline-heap.js'
 import type { Lease } from './lease.js'
@@ -13,6 +14,16 @@ import type { LeaseClock } from './lease-clock.js'
 
 /** Time in milliseconds after which the revocation of an expired lease is retried, as in etcd. */
 export const REVOKE_RETRY_MS = 3_000
+
+/** Time in milliseconds until the first checkpoint of a fixed lease. */
+const FIXED_CHECKPOINT_MS = 1_000
+/**
+ * The same for another lease that this leader has not renewed. Its holder may be cut off, so a
+ * checkpoint also leaves it this much time to reach the next leader.
+ */
+const IDLE_CHECKPOINT_MS = 30_000
+/** Later checkpoints follow after this share of the time for which the deadline has been running. */
+const CHECKPOINT_SHARE = 1 / 4
 
 /** The deadlines of all leases while this member leads. */
 export class LeaseDeadlines {
@@ -34,12 +45,16 @@ export class LeaseDeadlines {
 
   /**
    * Restarts all leases with the remaining TTL from their last checkpoint, or else their full TTL,
-   * plus `extendMs`.
+   * plus `extendMs`. The checkpoint of a fixed lease is not extended, or short terms would add more
+   * time than they use.
    */
   start(leases: ReadonlyMap<bigint, Lease>, extendMs: number): void {
     this.stop(leases)
     const now = this.#clock.now()
-    for (const lease of leases.values()) this.#setDeadline(lease, now, extendMs)
+    for (const lease of leases.values()) {
+      const isExact = lease.remainingSeconds > 0 && isFixedLeaseId(lease.id)
+      this.#setDeadline(lease, now, isExact ? 0 : extendMs)
+    }
   }
 
   /** Clears all deadlines. Called if this member is not the leader. */
@@ -51,6 +66,7 @@ export class LeaseDeadlines {
     for (const lease of leases.values()) {
       lease.deadlineMs = Number.POSITIVE_INFINITY
       lease.proposedCheckpoint = 0
+      lease.isRenewed = false
       lease.revoking = false
     }
   }
@@ -92,6 +108,7 @@ export class LeaseDeadlines {
   renew(lease: Lease): boolean {
     const now = this.#now()
     if (lease.revoking) return false
+    lease.isRenewed = true
     this.#setDeadline(lease, now, 0, lease.deadlineMs)
     return true
   }
@@ -124,8 +141,9 @@ export class LeaseDeadlines {
         continue
       }
       lease.proposedCheckpoint = ++this.#checkpointCount
+      const savedMs = Math.max(remainingMs, this.#getFirstCheckpointMs(lease))
       // A new leader may have extended the lease beyond its TTL. Checkpoints must not exceed it.
-      const seconds = Math.min(lease.ttlSeconds, Math.ceil(remainingMs / 1000))
+      const seconds = Math.min(lease.ttlSeconds, Math.ceil(savedMs / 1000))
       checkpoints.push({ ID: lease.id, remaining_TTL: seconds })
       this.#scheduleCheckpoint(lease, now)
     }
@@ -145,15 +163,28 @@ export class LeaseDeadlines {
   #setDeadline(lease: Lease, now: number, extendMs: number, earliestMs = 0): void {
     const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : lease.ttlSeconds
     lease.deadlineMs = Math.max(earliestMs, now + seconds * 1000 + extendMs)
+    lease.startedMs = now
     lease.renewal = ++this.#renewals
     this.#expiry.set(lease.expiry, lease.deadlineMs)
     this.#scheduleCheckpoint(lease, now)
   }
 
-  /** Schedules a checkpoint, but only if the lease has more than one interval left. */
+  /**
+   * Schedules a checkpoint, unless the lease expires first. Checkpoints start early, so that short
+   * terms count, and then become rarer. A renewed lease waits for the whole interval, because its
+   * next renewal would have to clear the checkpoint through the log.
+   */
   #scheduleCheckpoint(lease: Lease, now: number): void {
-    if (lease.deadlineMs - now > this.#checkpointIntervalMs)
-      this.#checkpoints.set(lease.checkpoint, now + this.#checkpointIntervalMs)
+    const earlyMs = lease.isRenewed
+      ? Number.POSITIVE_INFINITY
+      : Math.max(this.#getFirstCheckpointMs(lease), (now - lease.startedMs) * CHECKPOINT_SHARE)
+    const dueMs = now + Math.min(earlyMs, this.#checkpointIntervalMs)
+    if (dueMs < lease.deadlineMs) this.#checkpoints.set(lease.checkpoint, dueMs)
     else this.#checkpoints.remove(lease.checkpoint)
+  }
+
+  #getFirstCheckpointMs({ id }: Lease): number {
+    const ms = isFixedLeaseId(id) ? FIXED_CHECKPOINT_MS : IDLE_CHECKPOINT_MS
+    return Math.min(ms, this.#checkpointIntervalMs)
   }
 }

@@ -31,6 +31,10 @@ export interface Lease {
   writer: LeaseWriter | undefined
   /** Leader only: deadline in milliseconds on the `LeaseClock`; infinite on other members. */
   deadlineMs: number
+  /** Leader only: when this leader last set the deadline, on the `LeaseClock`. */
+  startedMs: number
+  /** Leader only: whether this leader has renewed the lease. */
+  isRenewed: boolean
   /** Leader only: counter that orders leases with equal deadlines by their last renewal. */
   renewal: number
   /** Leader only: number of the last proposed checkpoint; 0 once it has been cleared. */
@@ -60,6 +64,8 @@ export function newLease(
     keys: new Set<string>(),
     writer: undefined,
     deadlineMs: Number.POSITIVE_INFINITY,
+    startedMs: 0,
+    isRenewed: false,
     renewal: 0,
     proposedCheckpoint: 0,
     revoking: false,

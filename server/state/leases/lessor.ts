@@ -32,7 +32,7 @@ export interface LessorOptions {
   /** Clock for the leader's deadlines. It does not affect how log entries are applied. */
   readonly clock: Clock
   /**
-   * Interval between checkpoints of a long lease, in milliseconds. Default 5 minutes, as in etcd.
+   * Longest time between checkpoints of a lease, in milliseconds. Default 5 minutes, as in etcd.
    */
   readonly checkpointIntervalMs?: number
   /** Counts the leases. The key index counts their keys. */
@@ -51,7 +51,7 @@ export interface LeaseView {
 const TABLE = 'lease'
 
 /** Heap bytes of a lease without keys, on the leader. */
-const LEASE_HEAP_BYTES = 640
+export const LEASE_HEAP_BYTES = 672
 
 /** Maximum number of leases, and of keys on one lease. V8 cannot grow larger maps and sets. */
 const ENTRIES_MAX = 8_000_000
@@ -60,6 +60,7 @@ const ENTRIES_MAX = 8_000_000
 export class Lessor {
   readonly #backend: Backend
   readonly #leases = new Map<bigint, Lease>()
+  readonly #countsByUser = new Map<string, number>()
   readonly #clock: LeaseClock
   readonly #deadlines: LeaseDeadlines
   #leading = false
@@ -79,6 +80,7 @@ export class Lessor {
       options.heapQuota?.assertFits()
       const { ID, ttlSeconds, grantedIndex, username, remainingSeconds } = LeaseRecord.decode(bytes)
       this.#leases.set(ID, newLease(ID, ttlSeconds, grantedIndex, username, remainingSeconds))
+      this.#count(username, 1)
     }
     for (const { key, lease } of keys) this.attach(key, lease)
   }
@@ -118,6 +120,16 @@ export class Lessor {
   /** User who granted the lease; empty without authentication, or if the lease does not exist. */
   findGranter(id: bigint): string {
     return this.#leases.get(id)?.username ?? ''
+  }
+
+  /** Number of leases that a user has granted. */
+  countGranted(username: string): number {
+    return this.#countsByUser.get(username) ?? 0
+  }
+
+  /** Granted TTL in seconds. Undefined if the lease does not exist. */
+  findTtlSeconds(id: bigint): number | undefined {
+    return this.#leases.get(id)?.ttlSeconds
   }
 
   /**
@@ -177,6 +189,7 @@ export class Lessor {
     if (this.#leases.has(id)) throw etcdErrors.leaseExist.error()
     const lease = newLease(id, Math.max(1, ttlSeconds), index, username)
     this.#leases.set(id, lease)
+    this.#count(username, 1)
     this.#persist(lease)
     if (this.#leading) this.#deadlines.add(lease)
     return lease.ttlSeconds
@@ -189,6 +202,7 @@ export class Lessor {
     if (lease.keys.size > 0)
       throw new Error(`Cannot remove lease ${id}: it has ${lease.keys.size} keys`)
     this.#leases.delete(id)
+    this.#count(lease.username, -1)
     this.#largeLeases.delete(lease)
     this.#backend.delete(TABLE, idKey(id))
     this.#deadlines.remove(lease)
@@ -264,7 +278,7 @@ export class Lessor {
 
   /**
    * Whether a checkpoint with remaining TTL 0 must be applied before `renew` can promise the
-   * full TTL. Costs at most two log entries per lease and checkpoint interval.
+   * full TTL. Costs at most one log entry per lease and term or checkpoint interval.
    */
   mustClear(id: bigint): boolean {
     const lease = this.#leases.get(id)
@@ -345,6 +359,12 @@ export class Lessor {
       leases.sort((a, b) => a.deadlineMs - b.deadlineMs || a.renewal - b.renewal)
     } else leases.sort((a, b) => compareIds(a.id, b.id))
     return leases.map((lease) => lease.id)
+  }
+
+  #count(username: string, difference: number): void {
+    const count = this.countGranted(username) + difference
+    if (count > 0) this.#countsByUser.set(username, count)
+    else this.#countsByUser.delete(username)
   }
 
   #persist(lease: Lease): void {

@@ -85,6 +85,11 @@ export class Quota {
     return bytes === 0 || this.#fits(bytes)
   }
 
+  /** Whether the data takes less than this share of the limit. */
+  isBelow(share: number): boolean {
+    return this.#fits((1 - share) * this.bytesMax)
+  }
+
   /** Counts an applied request. */
   spend(request: CostlyRequest): void {
     this.#addedBytes += cost(request)

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { connect as connectTcp, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { connect as connectTls, TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { unary } from '../../../../client/host/calls/service.js'
 import { type Log, type LogFields, silentLog } from '../../../../client/host/log.js'
@@ -114,6 +114,21 @@ describeWithTools({ openssl }, 'a listener with TLS', () => {
     })
     await expect(put(url)).rejects.toThrow(/client certificate/)
     expect(await warnings.first()).toMatch(/TLS handshake failed.*did not return a certificate/)
+    await expect(put(url, untrusted)).rejects.toThrow()
+    expect(await put(url, client)).toBe(100_000)
+  })
+
+  test("verifies clients on a version of Node that lacks two of today's internals", async () => {
+    const { client, untrusted, ca, server } = certificates
+    const { url } = await listen({ tls: { certificate: { ...server, clientCa: ca.cert } } })
+    const { emit } = TLSSocket.prototype
+    const spy = jest.spyOn(TLSSocket.prototype, 'emit')
+    cleanups.push(() => spy.mockRestore())
+    spy.mockImplementation(function (this: TLSSocket, ...args) {
+      if (String(args[0]) === 'secure' && url.endsWith(`:${this.localPort}`))
+        Object.assign(this, { _releaseControl: undefined, ssl: undefined })
+      return emit.apply(this, args)
+    })
     await expect(put(url, untrusted)).rejects.toThrow()
     expect(await put(url, client)).toBe(100_000)
   })

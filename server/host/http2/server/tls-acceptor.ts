@@ -21,11 +21,15 @@ const REASONS_MAX = 100
 /** Called after a successful handshake and verification, with the TCP connection as well. */
 type OnSecure = (socket: TLSSocket, tcpSocket: Socket, commonName: string | undefined) => void
 
-/** The parts of a socket that Node's own TLS server uses, and that have no public equivalent. */
+/**
+ * The parts of a socket that Node's own TLS server uses, and that have no public equivalent. Any
+ * version of Node may drop them.
+ */
 interface ServerSocket extends TLSSocket {
-  readonly ssl: { verifyError(): Error | null }
-  /** Makes the socket emit the errors that occur after the handshake. */
-  _releaseControl(): void
+  /** Node's verdict. Without it, only the authorities that are configured or listed count. */
+  readonly ssl?: { verifyError?(): Error | null } | null
+  /** Makes the socket emit the errors that occur after the handshake, which closes it sooner. */
+  _releaseControl?(): void
 }
 
 /**
@@ -99,7 +103,7 @@ export class TlsAcceptor {
     try {
       await new Promise((resolve, reject) => {
         secured.once('secure', () => {
-          secured._releaseControl()
+          secured._releaseControl?.()
           secured.disableRenegotiation()
           resolve(undefined)
         })
@@ -110,7 +114,7 @@ export class TlsAcceptor {
         })
       })
       if (!this.#requiresCertificate) return { secured, commonName: undefined }
-      const isTrustedByNode = secured.ssl.verifyError() === null
+      const isTrustedByNode = secured.ssl?.verifyError?.() === null
       const certificate = verifyCertificate(secured, context, 'clientAuth', isTrustedByNode)
       return { secured, commonName: await this.#verifyClient?.(certificate, secured) }
     } catch (error) {
