@@ -9,7 +9,7 @@ import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import { SessionSource } from '../core/session/source.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
@@ -58,7 +58,7 @@ export class Barrier implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
-    const leased = withRelease(base, options, false)
+    const leased = chooseSessions(base, name, options, false)
     checkOptionNames(options, RELEASE_NAMES)
     const holder = options.releaseOn === undefined ? base : leased
     checkName(name)

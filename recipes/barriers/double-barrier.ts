@@ -6,7 +6,7 @@ import { LostError, NotHeldError } from '../core/errors.js'
 import { deleteKey } from '../core/session/own-key.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import { WAIT_NAMES, WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { DoubleBarrierAttempt, type EnteredRound } from './double-barrier-attempt.js'
@@ -62,7 +62,7 @@ export class DoubleBarrier {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, count: number, options: ReleaseOptions = {}) {
-    const sessionRunner = new SessionRunner(withRelease(base, options))
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, RELEASE_NAMES)
     checkInteger(count, 'count', 1, COUNT_MAX)
     this.#barrierKeys = new DoubleBarrierKeys(name, count)

@@ -10,6 +10,7 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import { checkFunction, checkOptionNames, encodeValue, type Known } from '../../client/internal.js'
+import { copyData } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { guardedPut } from '../core/commits/guarded-put.js'
@@ -54,6 +55,8 @@ const UPDATE_TRIES_MAX = 64
 export class Config<T> extends LastValidValue<T> {
   readonly key: string
   readonly #codec: ValueCodec<T>
+  /** The last key-value pair that was valid. */
+  readonly #valid: { kv?: KeyValue }
 
   static {
     trackMethods(Config.prototype, (one) => one.pending, ['set', 'update'])
@@ -71,15 +74,21 @@ export class Config<T> extends LastValidValue<T> {
     checkCodec(codec, ['encode', 'decode'])
     const fallback = 'default' in options ? (options.default as T) : undefined
     const absent = fallback === undefined ? undefined : { value: fallback, isDefault: true }
+    const valid: { kv?: KeyValue } = {}
     const read = (cache: Cache) => {
       const kv = cache.get(key)
-      if (kv !== undefined) return { value: kv.decode(codec), isDefault: false }
+      if (kv !== undefined) {
+        const value = kv.decode(codec)
+        valid.kv = kv
+        return { value, isDefault: false }
+      }
       if (absent !== undefined) return absent
       throw new ConclaveError('failed-precondition', `The key ${key} does not exist.`)
     }
     super(client, key, { from: key, to: `${key}\0` }, read, absent)
     this.key = key
     this.#codec = codec
+    this.#valid = valid
   }
 
   /**
@@ -102,7 +111,8 @@ export class Config<T> extends LastValidValue<T> {
    *
    * If `change` does not return, other updates continue after 1 s.
    *
-   * @param change returns the new value. May be called several times.
+   * @param change gets a copy that it may modify, and returns the new value. May be called several
+   *   times.
    * @returns the revision of the write.
    * @throws the error thrown by `change`.
    * @throws {ConclaveError} `conflict` after 64 attempts. Other errors are those of {@link set}.
@@ -126,10 +136,10 @@ export class Config<T> extends LastValidValue<T> {
       await lock.acquire(`config ${this.key}`, waiting)
       waiting.throwIfEnded()
       obstacle = 'the callback did not return'
-      // There must be no `await` between this line and `get()`, so that the revision belongs to the
+      // There must be no `await` between this line and the next, so that the revision belongs to the
       // value.
       const modRevision = this.storedKeys.get(this.key)?.modRevision ?? 0
-      const value = await waiting.race(Promise.resolve(change(this.get())), 0)
+      const value = await waiting.race(Promise.resolve(change(this.#copyValue())), 0)
       obstacle = undefined
       const request = { ...options, signal: waiting.signal }
       try {
@@ -159,6 +169,12 @@ export class Config<T> extends LastValidValue<T> {
         contention.end()
       }
     })
+  }
+
+  /** Decodes the value again, since only the codec can copy an instance of a class. */
+  #copyValue(): T {
+    const value = this.getOriginal()
+    return copyData(this.isDefault ? value : this.#valid.kv!.decode(this.#codec))
   }
 
   async #put(value: T, modRevision: number, options: RequestOptions): Promise<number> {

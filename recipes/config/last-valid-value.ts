@@ -10,6 +10,7 @@ import {
   type Reconnected,
 } from '../../client/index.js'
 import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
+import { getSharedCopy } from '../core/cached-values.js'
 import { isPromise } from '../core/checks/promises.js'
 import {
   createFailureReporter,
@@ -139,12 +140,17 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   }
 
   /**
-   * Returns the last valid value. Do not modify it.
+   * Returns the last valid value. Callers share the object, so do not modify it.
    *
    * @throws {ConclaveError} if there is none: `failed-precondition` (the key does not exist, or the
    *   configuration is not {@link ready}) or `invalid-value`; `closed`.
    */
   get(): T {
+    return getSharedCopy(this.getOriginal())
+  }
+
+  /** @internal Like {@link get}, for a value that no caller may see. */
+  protected getOriginal(): T {
     this.#assertOpen()
     if (this.#lastValid !== undefined) return this.#lastValid.value
     throw (
@@ -277,7 +283,11 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     if (isReopened && isDeepStrictEqual(this.#lastValid, previous)) return
     if (isFirst && previous === undefined) return
     if (isFirst && this.#lastValid.isDefault) return
-    this.#events.emit('change', { value, previous: previous?.value, revision })
+    this.#events.emit('change', {
+      value: getSharedCopy(value),
+      previous: getSharedCopy(previous?.value),
+      revision,
+    })
   }
 
   #markStale(error: ConclaveError): void {

@@ -103,10 +103,7 @@ export class UpgradeError extends ConclaveError {
   }
 }
 
-/**
- * A semaphore's stored limit differs from the expected one, or is lower than the number of permits
- * requested.
- */
+/** A semaphore has no limit, or one that is lower than the number of permits requested. */
 export class LimitError extends ConclaveError {
   override readonly name = 'LimitError'
   declare readonly code: 'limit'

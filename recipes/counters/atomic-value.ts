@@ -61,6 +61,20 @@ export interface NextValue {
   readonly also?: readonly Op[]
 }
 
+/**
+ * Returns the new value, or undefined to leave it unchanged. Undefined for a cached state leads to a
+ * read and another call; `stop` does not.
+ */
+type ComputeNext = (state: AtomicValueState) => NextValue | 'stop' | undefined
+
+/** Stands for the state of a key that has not been read. */
+const ASSUMED: AtomicValueState = {
+  kv: undefined,
+  modRevision: 0,
+  text: undefined,
+  receivedAtMs: Number.NEGATIVE_INFINITY,
+}
+
 const ATTEMPTS_MAX = 100
 const BACKOFF = { minMs: 2, maxMs: 200 }
 
@@ -101,6 +115,14 @@ export class AtomicValue {
     return this.#recordResponse(responses, previousState)
   }
 
+  /**
+   * Lets the first change start without a read. If the key exists, a relative change still applies,
+   * and any other one gets the value from its failed transaction.
+   */
+  assumeMissing(): void {
+    this.#lastState ??= ASSUMED
+  }
+
   /** Caches the result of `op.get(key)` in another request. */
   learn(results: readonly OpResult[]): AtomicValueState {
     return this.#recordResponse(results, this.#lastState)
@@ -109,14 +131,13 @@ export class AtomicValue {
   /**
    * Changes the value. After a relative change, `before` may be a state that `next` has not seen.
    *
-   * @param next returns the new value, or undefined to leave it unchanged. May be called several
-   *   times.
+   * @param next may be called several times.
    * @param waiting ends the attempts. Default: they end with the client's errors.
    * @throws {ConflictError} after too many conflicts.
    * @throws {ConclaveError} with `outcomeUnknown`, `unavailable`, ….
    */
   async update(
-    next: (state: AtomicValueState) => NextValue | undefined,
+    next: ComputeNext,
     waiting = new WaitContext(this.client, {}, this.#label),
   ): Promise<AtomicValueChange> {
     const access = FairAccess.of(this.client, this.#linePrefix)
@@ -127,7 +148,7 @@ export class AtomicValue {
       for (let attempt = 1; ; ) {
         waiting.throwIfEnded()
         const value = this.#computeNext(next, before, isFresh)
-        if (value === undefined && isFresh) return { before, after: before }
+        if (value === 'stop' || (value === undefined && isFresh)) return { before, after: before }
         isFresh = true
         if (value === undefined) {
           before = await read()
@@ -136,18 +157,21 @@ export class AtomicValue {
         const previousState = this.#lastState
         const needsMarker = this.#markerPrefix && this.client.guarantees.writes !== 'exactly-once'
         const isRelative = value.relative !== undefined && !needsMarker
+        const isGuess = before === ASSUMED
         const result = await access.commit(
           waiting,
-          { looks: access.mustLook(), isRelative },
+          { looks: access.mustLook(), isRelative, isGuess },
           (parts) => this.#commit(before, value, parts, !access.isContended, waiting),
         )
         if (result.succeeded) return this.#recordChange(before, value, result)
         if (attempt >= ATTEMPTS_MAX) throw new ConflictError(this.#label, attempt)
         before = this.#recordResponse(result.responses, previousState)
+        if (isGuess) continue
         const isSecond = attempt++ % 2 === 0
         if (!isSecond && !access.hasJustWaited) continue
         // A call that the new state refuses has nothing to wait for.
-        if (this.#computeNext(next, before, true) === undefined) return { before, after: before }
+        if (typeof this.#computeNext(next, before, true) !== 'object')
+          return { before, after: before }
         const results = await access.take(waiting, { reads: [op.get(this.key)], isRelative })
         if (results !== undefined) [before, isFresh] = [this.learn(results), false]
         else if (isSecond) before = await this.#backOff(attempt, waiting).then(read)
@@ -162,10 +186,10 @@ export class AtomicValue {
    * again.
    */
   #computeNext(
-    next: (state: AtomicValueState) => NextValue | undefined,
+    next: ComputeNext,
     before: AtomicValueState,
     isFresh: boolean,
-  ): NextValue | undefined {
+  ): ReturnType<ComputeNext> {
     try {
       return next(before)
     } catch (error) {

@@ -20,7 +20,7 @@ import { LostError } from '../core/errors.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import { withKeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import {
@@ -101,7 +101,7 @@ export class WorkerIds {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: WorkerIdOptions = {}) {
-    const sessionRunner = new SessionRunner(withRelease(base, options))
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, OPTION_NAMES)
     const { bits = BITS, quarantineMs = 0 } = options
     checkName(name)

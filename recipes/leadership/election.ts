@@ -1,6 +1,6 @@
 /** Leader election with fencing tokens. */
 
-import { type Compare, compare, op } from '../../client/index.js'
+import { type Compare, op } from '../../client/index.js'
 import { type Activity, checkBytes, checkOptionNames } from '../../client/internal.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
@@ -8,7 +8,7 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { LockAcquirer } from '../locks/lock-acquirer.js'
 import { KeyOwnership } from '../locks/lock-protocol.js'
@@ -46,7 +46,7 @@ export class Election extends ElectionObserver {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
-    const sessionRunner = new SessionRunner(withRelease(base, options))
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, RELEASE_NAMES)
     super(sessionRunner.client, name)
     this.#sessionRunner = sessionRunner
@@ -78,11 +78,11 @@ export class Election extends ElectionObserver {
 
   /**
    * After `Session.resume()`, returns the leadership that the previous process held, or undefined
-   * if it did not lead. 1 round trip.
+   * if it did not lead. If it waited, its key is deleted. Up to 4 round trips.
    */
   async resume(options: WaitOptions = {}): Promise<Leadership | undefined> {
-    const held = await this.#acquirer.resume(this.queue, options)
-    return held && new Leadership(held, this.name)
+    const resumed = await this.#acquirer.resume(this.queue, () => this.queue, options)
+    return resumed && new Leadership(resumed.held, this.name)
   }
 }
 
@@ -97,8 +97,6 @@ export class Leadership implements AsyncDisposable {
   readonly #ownership: KeyOwnership
   readonly #label: string
   #isReleased = false
-  /** Last known mod revision of the key. */
-  #modRevision: number
   /**
    * Settles when the last proclamation has finished. The next one waits for it, so that both stay
    * in order.
@@ -112,7 +110,6 @@ export class Leadership implements AsyncDisposable {
     this.#label = `The leadership of '${name}'`
     this.fencingToken = held.fencingToken
     this.key = held.key
-    this.#modRevision = held.fencingToken
   }
 
   /** @internal */
@@ -197,21 +194,24 @@ export class Leadership implements AsyncDisposable {
    * retried.
    */
   async #put(value: Uint8Array): Promise<boolean> {
-    const { client, id } = this.#ownership.session
+    const { fence, session } = this.#ownership
+    const { client, id } = session
     const { succeeded, responses, revision } = await client
       .txn()
-      .if(...this.guard(), compare(this.key).modRevision('=', this.#modRevision))
+      .if(...fence.createConditions())
       .then(op.put(this.key, value, { lease: id }))
       .else(op.get(this.key))
       .commit()
     if (succeeded) {
-      this.#modRevision = revision
+      fence.modRevision = revision
       return true
     }
     const result = responses[0]
     const kv = result?.type === 'get' ? result.kvs[0] : undefined
     if (kv?.createRevision !== this.fencingToken) throw this.#ownership.lose('deleted')
-    this.#modRevision = kv.modRevision
+    // After `orphan()`, the change may be that of the successor.
+    if (!session.alive) return true
+    fence.modRevision = kv.modRevision
     return Buffer.compare(kv.value, value) === 0
   }
 }

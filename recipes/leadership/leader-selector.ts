@@ -27,7 +27,7 @@ import {
 } from '../core/failure-reporter.js'
 import { exemptCaller } from '../core/pending/listener-context.js'
 import { PendingWork } from '../core/pending/pending-work.js'
-import { onAbort } from '../core/retry/abort.js'
+import { onAbort, waitForAbort } from '../core/retry/abort.js'
 import { findLentSessions } from '../core/session/lent-sessions.js'
 import { pickSessionOptions, SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
 import { Retention, STOP_TIMEOUT_MS } from '../core/session/retained-keys.js'
@@ -191,6 +191,12 @@ export class LeaderSelector implements AsyncDisposable {
   /** @internal Whether {@link close} has been called. */
   get isClosed(): boolean {
     return this.#closeController.signal.aborted
+  }
+
+  /** @internal Resolves when the selector is closed, and has left the election. */
+  async waitUntilClosed(): Promise<void> {
+    await waitForAbort(this.#closeController.signal)
+    await this.#running?.catch(() => {})
   }
 
   /** @internal Why the selector cannot campaign. */

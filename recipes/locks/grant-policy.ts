@@ -1,6 +1,7 @@
 /** The rule that decides when a queued key gets the lock. Each kind of lock has its own rule. */
 
-import type { Compare, Holder, Op, OpResult, RequestOptions } from '../../client/index.js'
+import type { Compare, Holder, KeyValue, Op, OpResult, RequestOptions } from '../../client/index.js'
+import type { KeyTraits } from '../core/session/key-fence.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { WatchTarget } from '../core/waiting/wait-for-change.js'
@@ -23,12 +24,24 @@ export interface GrantedKey {
   readonly signal: AbortSignal
 }
 
+/** The keys of a queue at one revision, oldest first. */
+export interface QueueListing {
+  readonly keys: readonly { readonly kv: KeyValue; readonly holds: boolean }[]
+  readonly revision: number
+}
+
+/** What `resume()` needs to know about the keys of a recipe. */
+export interface ResumableQueue {
+  /** The keys of a session start with `<one of these>/<lease id>`. */
+  readonly keyNames: readonly string[]
+  readKeys(options: RequestOptions): Promise<QueueListing>
+  getTraits?(key: string): KeyTraits | undefined
+}
+
 /** Decides whether a key is granted. A policy that keeps state must be created for each attempt. */
 export interface GrantPolicy {
   /** If set, a new key is granted whenever no key has this prefix. It must include the new key. */
   readonly queuePrefix?: string
-  /** Equal for policies of one lock that accept the same keys. Default: all of them do. */
-  readonly variant?: number | undefined
   /** Conditions for creating the key, in addition to the condition that it does not exist yet. */
   joinConditions?(): readonly Compare[]
   /**
@@ -37,11 +50,10 @@ export interface GrantPolicy {
    * @throws an error that `acquire` passes on to its caller.
    */
   handleRefusedJoin?(waiting: WaitContext): Promise<void>
-  /**
-   * Returns the read operations whose results {@link findBlockers} needs. `token` is the create
-   * revision of the key, or undefined if the same transaction creates the key.
-   */
-  createReadOps(token: number | undefined): readonly Op[]
+  /** Returns the operations of a join: `put`, and the reads that {@link findBlockers} needs. */
+  createJoinOps(put: Op): readonly Op[]
+  /** Returns these reads for an existing key with the create revision `token`. */
+  createReadOps(token: number): readonly Op[]
   /** Returns what blocks the key with the create revision `token`. Undefined if it is granted. */
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined
   /** Called once the key is held. */

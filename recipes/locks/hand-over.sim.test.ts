@@ -1,7 +1,8 @@
 /** The second waiter gets the lock from an event, but only if the event proves that it may. */
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { op } from '../../client/index.js'
+import { Txn } from '../../client/kv/txn.js'
 import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
 
 let sim: MutexSimulation
@@ -16,6 +17,22 @@ test('a contended mutex passes on once for each round trip', async () => {
   const startMs = sim.now
   await sim.settle(Promise.all([...all, ...all, ...all].map(({ mutex }) => mutex.using(() => {}))))
   expect((sim.now - startMs) / 24).toBeLessThan(130)
+})
+
+test('a contender receives only the keys in front of its own, and at most two', async () => {
+  const all = await sim.createContestants(4)
+  const keys = all.map(({ session }) => session.keyUnder('m'))
+  const received = []
+  for (const { mutex } of all) {
+    const commit = jest.spyOn(Txn.prototype, 'commit')
+    mutex.acquire().catch(() => {})
+    await sim.run(100)
+    const join = commit.mock.results[0]!.value as ReturnType<Txn['commit']>
+    commit.mockRestore()
+    const kvs = (await join).responses.flatMap((one) => (one.type === 'get' ? one.kvs : []))
+    received.push(kvs.map(({ keyString }) => keys.indexOf(keyString)))
+  }
+  expect(received).toEqual([[], [0], [1, 0], [2, 1]])
 })
 
 describe.each([

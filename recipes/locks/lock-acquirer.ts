@@ -1,6 +1,7 @@
 /** Acquires the keys that represent locks, permits and leaderships. */
 
-import type { Compare } from '../../client/index.js'
+import type { Compare, KeyValue } from '../../client/index.js'
+import { LostError } from '../core/errors.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import type { LocalLock } from '../core/session/local-lock.js'
 import type { Session } from '../core/session/session.js'
@@ -11,9 +12,9 @@ import {
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
 import { releaseLostEnclosing, rethrowNamingOwnHold } from './enclosing-locks.js'
-import type { GrantPolicy } from './grant-policy.js'
-import { type AcquireRequest, KeyOwnership, LockAttempt } from './lock-protocol.js'
-import type { LockQueue } from './lock-queue.js'
+import type { GrantPolicy, ResumableQueue } from './grant-policy.js'
+import { LeftKeys } from './left-keys.js'
+import { type AcquireRequest, type KeyOwnership, LockAttempt } from './lock-protocol.js'
 import { type LockSubject, observeAcquisition, observeHold } from './lock-telemetry.js'
 import { waitInSharedPlace } from './shared-places.js'
 
@@ -50,7 +51,7 @@ export class LockAcquirer {
   ): Promise<KeyOwnership> {
     const { value, shareAs } = request
     const text = typeof value === 'string' ? value : [Buffer.from(value).toString('base64')]
-    const groupId = JSON.stringify([this.#label, policy.variant, shareAs, text])
+    const groupId = JSON.stringify([this.#label, shareAs, text])
     return this.#runObserved(options, (localLock, callerWait, session) => {
       callerWait.setHolderReader((read) => policy.readHolder(read))
       return waitInSharedPlace(session, groupId, callerWait, async (waiting, reads) => {
@@ -91,23 +92,36 @@ export class LockAcquirer {
   }
 
   /**
-   * Returns the ownership of a key that an earlier process left on the lease, if that key is first
-   * in the queue.
+   * Returns the oldest granted key that an earlier process left on the lease. Deletes all of that
+   * process's keys in the queue that have not been granted.
+   *
+   * @param policyOf returns the grant policy of a key. Undefined if the caller wants another kind.
+   * @param shareAs see {@link AcquireRequest.shareAs}.
    */
-  resume(queue: LockQueue, options: WaitOptions): Promise<KeyOwnership | undefined> {
-    return this.#runWithLocalLock(this.#withClientTimeout(options), async (localLock, waiting) => {
-      await localLock.acquire(waiting)
-      let held: KeyOwnership | undefined
-      try {
-        const { kv } = await queue.readFirst({ signal: waiting.signal })
-        waiting.throwIfEnded()
-        if (kv?.keyString === localLock.key)
-          held = new KeyOwnership(localLock, this.#label, kv.createRevision)
+  resume(
+    queue: ResumableQueue,
+    policyOf: (kv: KeyValue) => GrantPolicy | undefined,
+    options: WaitOptions,
+    shareAs?: string,
+  ): Promise<{ readonly held: KeyOwnership; readonly kv: KeyValue } | undefined> {
+    const accepts = (kv: KeyValue) => policyOf(kv) !== undefined
+    return this.#runTracked(this.#withClientTimeout(options), async (session, waiting) => {
+      const left = new LeftKeys(session, queue)
+      for (const kv of (await left.dropWaiters(waiting)).filter(accepts)) {
+        const localLock = left.getLocalLock(kv.keyString)
+        if (localLock.isLocked) continue
+        await localLock.acquire(waiting)
+        const existing = { from: 'earlier-process', token: kv.createRevision, accepts } as const
+        const request = { value: kv.value, shareAs, existing }
+        const attempt = new LockAttempt(policyOf(kv)!, localLock, waiting, this.#label, request, [])
+        const held = await attempt.run().catch((error: unknown) => {
+          if (error instanceof LostError && error.reason === 'deleted') return undefined
+          throw error
+        })
         observeHold(held, this.#subject)
-        return held
-      } finally {
-        if (held === undefined) localLock.release()
+        if (held !== undefined) return { held, kv }
       }
+      return undefined
     })
   }
 
@@ -121,18 +135,21 @@ export class LockAcquirer {
   ): Promise<Held> {
     const { kind, name } = this.#subject
     if (kind === 'mutex' || kind === 'write') releaseLostEnclosing(name)
-    const acquire = () => this.#runWithLocalLock(options, run)
+    const acquire = () =>
+      this.#runTracked(options, (session, waiting) =>
+        run(this.#getLocalLock(session), waiting, session),
+      )
     return observeAcquisition(this.#sessionRunner.client, this.#subject, acquire)
   }
 
-  #runWithLocalLock<T>(
+  #runTracked<T>(
     options: WaitOptions,
-    run: (localLock: LocalLock, waiting: WaitContext, session: Session) => Promise<T>,
+    run: (session: Session, waiting: WaitContext) => Promise<T>,
   ): Promise<T> {
     let current: WaitContext | undefined
     const call = this.#sessionRunner.run(options, this.#label, (session, waiting) => {
       current = waiting
-      return run(this.#getLocalLock(session), waiting, session)
+      return run(session, waiting)
     })
     if (this.#subject.kind === 'election') return call
     return this.#pending.trackAcquisition(call, () => current?.obstacle !== undefined)

@@ -4,6 +4,8 @@
  * A contender creates a key on its session's lease. The key's create revision is its place in the
  * queue and its fencing token. A mutex is granted to the oldest key (lock-queue.ts).
  *
+ * `LockAttempt.run` makes every grant, also that of a resumed key and of each part of a multi-lock.
+ *
  * Invariants:
  *
  * 1. A caller gets the lock only if, at one revision, its key exists and no older key blocks it.
@@ -14,16 +16,16 @@
  * 2. A holder stops holding before its key is deleted: `release` changes the state first, and a
  *    session is lost before its lease can expire (lease-deadline.ts). A lost key may stay until
  *    its callback ends (lease-drain.ts). That delays the next holder, and never restores this one.
+ *    With `releaseOn`, a member also revokes the lease when the holder's process hangs up.
  * 3. A late or repeated request never affects a later holder: a join requires that the key is
- *    missing, a deletion names the create revision (own-key.ts), and no attempt adopts a key for
- *    which a deletion has been sent.
+ *    missing, a deletion fails once the key has been replaced or resumed (key-fence.ts), and no
+ *    join adopts a key for which a deletion has been sent.
  * 4. One attempt at a time uses a session's key: it has the local lock (local-lock.ts) from before
  *    the join until the deletion has succeeded or failed. It has one outcome, for one caller.
  *
  * By 1, a second holder needs the key of the first to be gone; by 2 to 4, the first no longer holds
  * the lock by then. Only the fencing token helps if a process pauses after it has checked its lock,
- * if another program deletes the key or revokes the lease, or if `resume` takes over a key whose
- * deletion by the earlier process is still on its way.
+ * or if another program deletes the key or revokes the lease.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -36,26 +38,40 @@ import {
   op,
   type Timer,
 } from '../../client/index.js'
-import { type Activity, sleep } from '../../client/internal.js'
+import { type Activity, sleep, toKey } from '../../client/internal.js'
 import { isTransient, type LossReason, LostError, NotHeldError } from '../core/errors.js'
 import { keepWatching } from '../core/retry/read-and-watch.js'
+import { retryUntilAborted } from '../core/retry/retry-until-settled.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
+import { KeyFence } from '../core/session/key-fence.js'
 import type { LocalLock } from '../core/session/local-lock.js'
-import { deleteKey, mayBeDeleted, readKey } from '../core/session/own-key.js'
+import { deleteKey, deleteLockKey, mayBeDeleted, readKey } from '../core/session/own-key.js'
 import type { Work } from '../core/session/retained-keys.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { waitForChange } from '../core/waiting/wait-for-change.js'
+import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { commitJoin, type JoinResult } from './commit-join.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
 import { HandOver } from './lock-queue.js'
 
-/** The key to create. */
+interface LeftKey {
+  readonly from: 'earlier-process'
+  readonly token: number
+  /** False once a late request has changed the kind of the key, as a downgrade does. */
+  readonly accepts: (kv: KeyValue) => boolean
+}
+
+/** The key that a caller asks for. */
 export interface AcquireRequest {
   readonly value: Uint8Array | string
   /** Requests with the same value share the lock. Undefined if the lock is not reentrant. */
   readonly shareAs?: string | undefined
+  /**
+   * Set if the key exists: an earlier process has left it, or this call's multi-lock has created it
+   * in an empty queue. `token` is its create revision.
+   */
+  readonly existing?: { readonly from: 'multi-lock'; readonly token: number } | LeftKey
 }
 
 /** For an attempt whose caller may change; see shared-places.ts. */
@@ -115,10 +131,12 @@ export class LockAttempt {
   /** Returns undefined if the key is blocked and the caller does not want to wait. */
   async run(reads?: PlaceReads): Promise<KeyOwnership | undefined> {
     let held: KeyOwnership | undefined
+    const { existing } = this.#request
+    const isResumed = existing?.from === 'earlier-process'
     const handOver = new HandOver(this.#waiting, this.#policy.queuePrefix)
     try {
       reads?.onRead()
-      let position = await this.#join()
+      let position = await this.#enter()
       while (position?.blockers !== undefined) {
         const { watched, onlyKey } = position.blockers
         if (this.#freeConditions && watched.length > 0) return undefined
@@ -137,12 +155,17 @@ export class LockAttempt {
         reads.onRead()
         await this.#decide()
       }
+      const modRevision = isResumed ? await this.#takeOver(existing) : undefined
       this.#waiting.throwIfEnded()
       if (this.#token === undefined) return undefined
-      held = new KeyOwnership(this.#localLock, this.#label, this.#token)
+      held = new KeyOwnership(this.#localLock, this.#label, this.#token, modRevision)
       const { shareAs } = this.#request
       if (shareAs !== undefined) this.#localLock.startSharing(held, shareAs)
       return held
+    } catch (error) {
+      // The key may be granted, so it stays for the next call to `resume()`.
+      if (isResumed) this.#token = undefined
+      throw error
     } finally {
       handOver.close()
       if (held === undefined) await this.#withdraw()
@@ -150,29 +173,24 @@ export class LockAttempt {
     }
   }
 
-  /**
-   * Returns the ownership of a key that an earlier process left on the lease. Deletes the key and
-   * returns undefined if it has not been granted yet.
-   */
-  async resume(token: number): Promise<KeyOwnership | undefined> {
-    let held: KeyOwnership | undefined
-    try {
-      this.#token = token
-      let { blockers } = await this.#decide()
-      while (blockers?.watched.length === 0) blockers = (await this.#decide()).blockers
-      // A granted key must not be deleted, even if the wait has ended.
-      if (blockers === undefined) this.#token = undefined
-      this.#waiting.throwIfEnded()
-      if (blockers === undefined) held = new KeyOwnership(this.#localLock, this.#label, token)
-      return held
-    } catch (error) {
-      this.#token = undefined
-      if (error instanceof LostError && error.reason === 'deleted') return undefined
-      throw error
-    } finally {
-      if (held === undefined) await this.#withdraw()
-      else this.#policy.onGranted?.(held)
-    }
+  /** Returns the first position of the key. Undefined if it has not been created. */
+  #enter(): Promise<QueuePosition | undefined> | QueuePosition {
+    const { existing } = this.#request
+    if (existing === undefined) return this.#join()
+    const { from, token } = existing
+    this.#token = token
+    return from === 'multi-lock' ? this.#toPosition([], token, token) : this.#decide()
+  }
+
+  /** Makes the late requests of the earlier process fail. Returns the revision of that write. */
+  async #takeOver({ token, accepts }: LeftKey): Promise<number> {
+    const { session, key, traits } = this.#localLock
+    const fence = new KeyFence(session, key, token, traits)
+    const exists = await retryWhileWaiting(this.#waiting, () =>
+      fence.takeOver(accepts, this.#waiting.signal),
+    )
+    if (!exists) throw new LostError(this.#label, 'deleted')
+    return fence.modRevision
   }
 
   /** Joins the queue. Returns undefined if it is not free and the caller does not want to wait. */
@@ -193,13 +211,14 @@ export class LockAttempt {
       const { succeeded, responses, revision } = result
       if (succeeded) {
         this.#token = revision
-        return this.#toPosition(responses.slice(1), revision, revision)
+        const reads = responses.filter(({ type }) => type === 'get')
+        return this.#toPosition(reads, revision, revision)
       }
       const existing = responses[0]?.type === 'get' ? responses[0].kvs[0] : undefined
       if (existing !== undefined) {
         if (hasFailed && this.#adopt(existing)) return this.#decide()
         // An earlier caller or process has left the key, and may have used its token.
-        await deleteKey(this.#session, this.#localLock.key, existing.createRevision)
+        await deleteLockKey(this.#localLock, existing.createRevision)
       } else if (this.#policy.handleRefusedJoin) await this.#policy.handleRefusedJoin(this.#waiting)
       else return void this.#localLock.contention.notifyObservers(true)
     }
@@ -207,16 +226,19 @@ export class LockAttempt {
 
   /** Creates the key and reads what is in front. Has no signal, so that its outcome is known. */
   #createKey(): Promise<JoinResult> {
-    const { key, session } = this.#localLock
+    const session = this.#session
     const policy = this.#policy
-    const conditions = [...(this.#freeConditions ?? []), ...(policy.joinConditions?.() ?? [])]
+    const key = toKey(this.#localLock.key)
     const put = op.put(key, this.#request.value, { lease: session.id })
-    const txn = session.client
-      .txn()
-      .if(compare(key).missing(), ...conditions)
-      .then(put, ...policy.createReadOps(undefined))
-      .else(op.get(key))
-    return commitJoin(session, policy, txn)
+    const conditions = [...(this.#freeConditions ?? []), ...(policy.joinConditions?.() ?? [])]
+    return commitJoin(session, policy, put, () =>
+      session.client
+        .txn()
+        .if(compare(key).missing(), ...conditions)
+        .then(...policy.createJoinOps(put))
+        .else(op.get(key))
+        .commit(),
+    )
   }
 
   /**
@@ -291,7 +313,7 @@ export class LockAttempt {
     this.#localLock.contention.setConfirmed(false)
     try {
       if (this.#token !== undefined && this.#session.alive)
-        await deleteKey(this.#session, this.#localLock.key, this.#token)
+        await deleteLockKey(this.#localLock, this.#token)
     } catch {
       // The caller gets the error that ended the attempt.
       this.#localLock.deleteKeyLater()
@@ -309,6 +331,8 @@ export class KeyOwnership {
   readonly key: string
   /** Create revision of the key. */
   readonly fencingToken: number
+  /** A holder that puts its key again records the revision here. */
+  readonly fence: KeyFence
   /** Reports the hold to telemetry. It ends with the ownership. */
   activity: Activity | undefined
   /** Names the key in the report of a loss. */
@@ -329,17 +353,29 @@ export class KeyOwnership {
   #watch: AbortController | undefined
   readonly #removeLossListener: () => void
 
-  /** @param label subject of error messages, such as "The lock 'a'". */
-  constructor(localLock: LocalLock, label: string, fencingToken: number) {
+  /**
+   * @param label subject of error messages, such as "The lock 'a'".
+   * @param modRevision revision at which the key was resumed, if it was.
+   */
+  constructor(
+    localLock: LocalLock,
+    label: string,
+    fencingToken: number,
+    modRevision = fencingToken,
+  ) {
     this.#localLock = localLock
     this.session = localLock.session
     this.key = localLock.key
     this.work = { kind: 'lock', name: this.key }
     this.#label = label
     this.fencingToken = fencingToken
+    this.fence = new KeyFence(this.session, this.key, fencingToken, localLock.traits)
+    this.fence.modRevision = modRevision
     localLock.contention.setConfirmed(true)
     this.#removeLossListener = this.session.onLost((error) => this.lose(error.reason, error))
-    this.#timer = this.session.client.clock.after(WATCH_AFTER_MS, () => void this.#watchKey())
+    // The late requests of an earlier process with version 0.3 or older still apply.
+    const watchAfterMs = this.session.isResumed ? 0 : WATCH_AFTER_MS
+    this.#timer = this.session.client.clock.after(watchAfterMs, () => void this.#watchKey())
   }
 
   /** Aborts when the ownership is lost. */
@@ -385,6 +421,7 @@ export class KeyOwnership {
       if (reason !== 'closed') this.activity?.fail(error)
       this.activity?.end(reason === 'closed' ? 'released' : 'lost')
       this.#abort(error)
+      if (reason === 'deleted' && this.#localLock.traits?.hasMarkers) this.#deleteMarkers()
       this.#localLock.release()
     }
     return error
@@ -413,7 +450,7 @@ export class KeyOwnership {
 
   async #delete(): Promise<void> {
     try {
-      const result = await deleteKey(this.session, this.key, this.fencingToken)
+      const result = await deleteKey(this.session, this.key, this.fencingToken, this.fence)
       // Once the session is lost, the server deletes the key itself.
       if (result === undefined || result.deleted || !result.sure || !this.session.alive) return
       const lost = new LostError(this.#label, 'deleted')
@@ -426,6 +463,11 @@ export class KeyOwnership {
     } finally {
       this.#localLock.release()
     }
+  }
+
+  #deleteMarkers(): void {
+    const { client, signal } = this.session
+    retryUntilAborted(client, signal, () => this.fence.refresh()).catch(() => {})
   }
 
   #abort(error: LostError): void {

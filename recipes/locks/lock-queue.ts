@@ -19,7 +19,7 @@ import { checkName } from '../core/checks/names.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { pauseAfterWatchError } from '../core/waiting/wait-for-change.js'
-import type { Blockers, GrantPolicy } from './grant-policy.js'
+import type { Blockers, GrantPolicy, QueueListing, ResumableQueue } from './grant-policy.js'
 import { describeKeyInFront, toHolder } from './key-descriptions.js'
 
 const FIRST_NAMES = { ...REQUEST_NAMES, revision: true } as const
@@ -31,7 +31,7 @@ const FIRST_NAMES = { ...REQUEST_NAMES, revision: true } as const
  * The key with the lowest create revision is granted. As with etcd, every key under `<name>/`
  * counts, so the names `a` and `a/b` are not independent.
  */
-export class LockQueue implements GrantPolicy {
+export class LockQueue implements GrantPolicy, ResumableQueue {
   readonly client: Keyspace
   readonly name: string
   /** Range of all keys in the queue. */
@@ -49,6 +49,10 @@ export class LockQueue implements GrantPolicy {
     return this.range.prefix
   }
 
+  get keyNames(): string[] {
+    return [this.name]
+  }
+
   /** Reads the granted key. */
   async readFirst(options: RequestOptions & { readonly revision?: number } = {}) {
     checkOptionNames(options, FIRST_NAMES)
@@ -64,9 +68,14 @@ export class LockQueue implements GrantPolicy {
 
   /** Reads all keys, oldest first. */
   async readAll(options: RequestOptions = {}): Promise<KeyValue[]> {
+    return (await this.readKeys(options)).keys.map(({ kv }) => kv)
+  }
+
+  async readKeys(options: RequestOptions): Promise<QueueListing> {
     checkOptionNames(options, REQUEST_NAMES)
     const oldest = { sort: 'createRevision', order: 'ascending' } as const
-    return (await this.client.kv.getAll(this.range, { ...options, ...oldest })).kvs
+    const { kvs, revision } = await this.client.kv.getAll(this.range, { ...options, ...oldest })
+    return { keys: kvs.map((kv, i) => ({ kv, holds: i === 0 })), revision }
   }
 
   /** Condition that the queue is empty. */
@@ -74,22 +83,23 @@ export class LockQueue implements GrantPolicy {
     return compare(this.range).missing()
   }
 
-  /**
-   * Returns the operation that reads the two keys in front of the one with the create revision
-   * `token`. Without a token, it also reads the key that the same transaction creates.
-   */
-  createReadOps(token: number | undefined): Op[] {
-    return [createNewestKeysOp(this.range, token === undefined ? 3 : 2, token)]
+  /** The read comes first, so that the response does not repeat the new key. */
+  createJoinOps(put: Op): Op[] {
+    return [...this.createReadOps(), put]
+  }
+
+  /** Reads the two keys in front of the one with the create revision `token`, or the last two. */
+  createReadOps(token?: number): Op[] {
+    return [createNewestKeysOp(this.range, 2, token)]
   }
 
   findBlockers([read]: readonly OpResult[], token: number): Blockers | undefined {
-    const kvs = read?.type === 'get' ? read.kvs : []
-    if (kvs.some(({ createRevision }) => createRevision > token))
+    const older = read?.type === 'get' ? read.kvs : []
+    if (older.some(({ createRevision }) => createRevision >= token))
       throw new ConclaveError(
         'internal',
-        'The server returned a key newer than the one it created.',
+        'The server returned a key that is not older than the one it created.',
       )
-    const older = kvs.filter(({ createRevision }) => createRevision < token)
     // Watching the second key in front lets a waiter read while the first one holds the lock.
     const before = older.at(-1)
     if (before === undefined) return undefined

@@ -8,7 +8,7 @@ import type { LocalLock } from '../core/session/local-lock.js'
 import { deleteLeftoverKey, readKey } from '../core/session/own-key.js'
 import type { Session } from '../core/session/session.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { KeyOwnership } from './lock-protocol.js'
+import { type KeyOwnership, LockAttempt } from './lock-protocol.js'
 import type { LockQueue } from './lock-queue.js'
 
 /** Delay before a failed transaction is retried, in milliseconds. */
@@ -57,17 +57,29 @@ export class MultiLockAttempt {
   async run(): Promise<KeyOwnership[] | undefined> {
     const localLocks = this.#mutexes.map(({ localLock }) => localLock)
     const pendingLocks = localLocks.map((localLock) => localLock.acquire(undefined))
-    let all: KeyOwnership[] | undefined
+    let token: number | undefined
     try {
       await Promise.all(pendingLocks)
-      const token = await this.#putAllKeys()
-      this.#waiting.throwIfEnded()
-      if (token !== undefined)
-        all = this.#mutexes.map(({ localLock, label }) => new KeyOwnership(localLock, label, token))
-      return all
+      token = await this.#putAllKeys()
     } finally {
-      if (all === undefined) await this.#withdraw()
+      if (token === undefined) await this.#withdraw()
     }
+    return token === undefined ? undefined : this.#grantAll(token)
+  }
+
+  /** Passes each key and its local lock to an attempt of its own. */
+  async #grantAll(token: number): Promise<KeyOwnership[]> {
+    const request = { value: this.#owner, existing: { from: 'multi-lock', token } } as const
+    const results = await Promise.allSettled(
+      this.#mutexes.map(({ queue, localLock, label }) =>
+        new LockAttempt(queue, localLock, this.#waiting, label, request).run(),
+      ),
+    )
+    const all = results.flatMap((one) => (one.status === 'fulfilled' ? [one.value!] : []))
+    const failure = results.find((one) => one.status === 'rejected')
+    if (failure === undefined) return all
+    await Promise.allSettled(all.map((held) => held.release()))
+    throw failure.reason
   }
 
   /** Returns the fencing token. Undefined if a mutex is not free. */
@@ -84,13 +96,12 @@ export class MultiLockAttempt {
           .then(...keys.map((key) => op.put(key, this.#owner, { lease: id })))
           .else(...keys.map((key) => op.get(key)))
           .commit()
-        if (succeeded) {
-          this.#mayHoldKeys = true
-          return revision
-        }
-        const own = responses.flatMap((one) => (one.type === 'get' ? one.kvs : []))
+        if (succeeded) return revision
+        const own = this.#mutexes.filter(
+          (_, i) => responses[i]?.type === 'get' && responses[i].kvs.length > 0,
+        )
         if (own.length === 0) return undefined
-        for (const { keyString } of own) await deleteLeftoverKey(this.#session, keyString)
+        for (const { localLock } of own) await deleteLeftoverKey(localLock)
       } catch (error) {
         await this.#afterFailure(error)
       } finally {
@@ -117,9 +128,7 @@ export class MultiLockAttempt {
   async #withdraw(): Promise<void> {
     try {
       if (this.#mayHoldKeys && this.#session.alive)
-        await Promise.all(
-          this.#mutexes.map(({ localLock }) => deleteLeftoverKey(this.#session, localLock.key)),
-        )
+        await Promise.all(this.#mutexes.map(({ localLock }) => deleteLeftoverKey(localLock)))
     } catch {
       // The caller gets the error that ended the attempt.
       for (const { localLock } of this.#mutexes) localLock.deleteKeyLater()

@@ -15,7 +15,7 @@ import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
 import { onAbort } from '../core/retry/abort.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { useHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
@@ -65,7 +65,7 @@ export class MultiLock {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, names: readonly string[], options: MultiLockOptions = {}) {
-    this.#base = withRelease(base, options)
+    this.#base = chooseSessions(base, names, options)
     const sessionRunner = new SessionRunner(this.#base)
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner } = options
@@ -263,5 +263,3 @@ function checkNames(names: readonly string[]): void {
         `names must not contain both '${sorted[i - 1]!.slice(0, -1)}' and '${name.slice(0, -1)}'.`,
       )
 }
-
-/** Whether a mutex is held. False as soon as the lease deadline has passed. */

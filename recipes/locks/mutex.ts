@@ -6,7 +6,7 @@ import { checkNotEmpty } from '../core/checks/names.js'
 import { checkHandler } from '../core/checks/values.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { toHolder } from './key-descriptions.js'
 import { LockAcquirer } from './lock-acquirer.js'
@@ -71,7 +71,7 @@ export class Mutex {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: MutexOptions = {}) {
-    const sessionRunner = new SessionRunner(withRelease(base, options))
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner, reentrant = false } = options
     checkNotEmpty(owner, 'owner')
@@ -143,11 +143,12 @@ export class Mutex {
 
   /**
    * After `Session.resume()`, returns the lock that the earlier process held. Undefined if it did
-   * not hold the lock. 1 round trip.
+   * not hold the lock; if it waited, its key is deleted. Up to 4 round trips.
    */
   async resume(options: WaitOptions = {}): Promise<Lock | undefined> {
-    const held = await this.#acquirer.resume(this.#queue, options)
-    return held && new Lock(held, this.owner)
+    const queue = this.#queue
+    const resumed = await this.#acquirer.resume(queue, () => queue, options, this.#shareAs)
+    return resumed && new Lock(resumed.held, this.owner)
   }
 
   /** Returns the holder and the waiters, in queue order. */
@@ -180,7 +181,7 @@ export async function lock(
   name: string,
   options: WaitOptions & ReleaseOptions = {},
 ): Promise<Lock> {
-  const mutex = new Mutex(withRelease(base, options), name)
+  const mutex = new Mutex(chooseSessions(base, name, options), name)
   checkOptionNames(options, { ...WAIT_NAMES, ...RELEASE_NAMES })
   const { releaseOn: _, releaseDelayMs: __, ...waitOptions } = options
   return mutex.acquire(waitOptions)

@@ -2,6 +2,7 @@
 
 import { compare, op } from '../../client/index.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { toMarkerRange } from '../core/session/key-fence.js'
 import { LockHandle } from './lock-handle.js'
 import type { KeyOwnership } from './lock-protocol.js'
 
@@ -35,14 +36,19 @@ export class WriteLock extends LockHandle {
 
 /** Marks a writer's key as a reader's key, by putting it a second time. Idempotent. */
 async function convertToReader(held: KeyOwnership, owner: string): Promise<void> {
-  const { client, id } = held.session
-  const { succeeded, responses } = await client
-    .txn()
-    .if(...held.guard(), compare(held.key).version('=', 1))
-    .then(op.put(held.key, owner, { lease: id }))
-    .else(op.get(held.key))
-    .commit()
-  if (succeeded) return
-  const [own] = responses
-  if (own.kvs[0]?.createRevision !== held.fencingToken) held.lose('deleted')
+  const { session, fence, key } = held
+  while (session.alive) {
+    const { succeeded, revision } = await session.client
+      .txn()
+      .if(...fence.createConditions(), compare(key).version('=', 1))
+      .then(op.put(key, owner, { lease: session.id }), op.delete(toMarkerRange(key)))
+      .commit()
+    if (succeeded) {
+      fence.modRevision = revision
+      return
+    }
+    const [kv] = await fence.refresh()
+    if (kv === undefined) held.lose('deleted')
+    if (kv?.version !== 1) return
+  }
 }

@@ -10,7 +10,8 @@ import {
   type OpResult,
   type RequestOptions,
 } from '../../client/index.js'
-import type { Blockers, GrantPolicy } from './grant-policy.js'
+import { findMarkedKey, type KeyTraits } from '../core/session/key-fence.js'
+import type { Blockers, GrantPolicy, QueueListing, ResumableQueue } from './grant-policy.js'
 import { describeKeyInFront } from './key-descriptions.js'
 import { createNewestKeysOp, LockQueue } from './lock-queue.js'
 
@@ -27,8 +28,11 @@ export type RWKind = 'read' | 'write'
  * A writer that downgrades its lock to a read lock puts its key a second time, which sets the key's
  * `version` to 2. Nothing was in front of that writer, so the readers that waited for it get the
  * lock at once. Writers still wait for the key.
+ *
+ * A resumed writer has a marker beside its key (key-fence.ts). To other clients, that is a waiting
+ * writer, which leaves with the release or the downgrade.
  */
-export class RWLockKeys implements GrantPolicy {
+export class RWLockKeys implements GrantPolicy, ResumableQueue {
   /** All keys. Tells a waiting writer which key blocks it. */
   readonly queue: LockQueue
   readonly #writerRange: { readonly prefix: string }
@@ -37,6 +41,26 @@ export class RWLockKeys implements GrantPolicy {
   constructor(client: Keyspace, name: string) {
     this.queue = new LockQueue(client, name)
     this.#writerRange = { prefix: `${this.queueNameFor('write')}/` }
+  }
+
+  get keyNames(): string[] {
+    return [this.queueNameFor('read'), this.queueNameFor('write')]
+  }
+
+  getTraits(key: string): KeyTraits | undefined {
+    return key.startsWith(this.#writerRange.prefix) ? { hasMarkers: true } : undefined
+  }
+
+  /** Lists a marker whose key another program has deleted as waiting, so that it is deleted too. */
+  async readKeys(options: RequestOptions): Promise<QueueListing> {
+    const { keys, revision } = await this.queue.readKeys(options)
+    const kvs = keys.map(({ kv }) => kv)
+    const isStray = ({ keyString }: KeyValue) => {
+      const marked = findMarkedKey(keyString)
+      return marked !== undefined && marked !== kvs[0]!.keyString
+    }
+    const strays = kvs.filter(isStray).map((kv) => ({ kv, holds: false }))
+    return { keys: [...this.markHolders(kvs), ...strays], revision }
   }
 
   /** Returns the common prefix of all keys of this kind, without the trailing `/`. */
@@ -51,7 +75,11 @@ export class RWLockKeys implements GrantPolicy {
     return compare(this.#writerRange).version('!=', 1)
   }
 
-  createReadOps(token: number | undefined): Op[] {
+  createJoinOps(put: Op): Op[] {
+    return [put, ...this.createReadOps()]
+  }
+
+  createReadOps(token?: number): Op[] {
     return [createNewestKeysOp(this.#writerRange, 1, token)]
   }
 
@@ -83,10 +111,11 @@ export class RWLockKeys implements GrantPolicy {
     return this.markHolders(await this.queue.readAll(options))
   }
 
-  /** Determines which of the oldest keys, in order, are granted. */
+  /** Determines which of the oldest keys, in order, are granted. Leaves out markers. */
   markHolders(kvs: readonly KeyValue[]): { kv: KeyValue; kind: RWKind; holds: boolean }[] {
     let writers = 0
-    return kvs.map((kv, i) => {
+    const contenders = kvs.filter(({ keyString }) => findMarkedKey(keyString) === undefined)
+    return contenders.map((kv, i) => {
       const kind = this.kindOf(kv)
       const holds = kind === 'read' ? writers === 0 : i === 0
       if (kind === 'write') writers++

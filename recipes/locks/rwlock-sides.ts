@@ -63,24 +63,13 @@ abstract class RWLockSide {
   }
 
   protected async resumeHeld(options: WaitOptions): Promise<KeyOwnership | undefined> {
-    const read = (signal: AbortSignal) => this.keys.queue.readAll({ signal })
-    const names = ['read', 'write'].map((kind) => `${this.keys.queue.name}/${kind}/`)
-    const policyOf = (kv: KeyValue) => {
-      const isOurs = names.some((prefix) => kv.keyString.startsWith(prefix))
-      return isOurs && this.keys.kindOf(kv) === this.#kind ? this.#policy : undefined
-    }
-    return this.sessionRunner.runWithClientTimeout(
-      options,
-      this.label,
-      async (session, waiting) => {
-        const slots = this.#slots(session)
-        return (await slots.resume(this.label, read, policyOf, waiting))?.held
-      },
-    )
+    const policyOf = (kv: KeyValue) =>
+      this.keys.kindOf(kv) === this.#kind ? this.#policy : undefined
+    return (await this.#acquirer.resume(this.keys, policyOf, options))?.held
   }
 
   #slots(session: Session): Slots {
-    return new Slots(session, this.keys.queueNameFor(this.#kind))
+    return new Slots(session, this.keys.queueNameFor(this.#kind), this.keys)
   }
 }
 
@@ -126,7 +115,7 @@ export class ReadSide extends RWLockSide {
 
   /**
    * After `Session.resume()`, returns a read lock that the earlier process held. Undefined if none
-   * are left. 2 round trips.
+   * are left. Deletes its waiting requests on both sides. About 4 round trips.
    *
    * Before any `acquire`, call this repeatedly until it returns undefined. Locks that are not
    * resumed stay held until the session ends.
@@ -185,7 +174,7 @@ export class WriteSide extends RWLockSide {
 
   /**
    * After `Session.resume()`, returns a write lock that the earlier process held. Undefined if none
-   * are left. 2 round trips.
+   * are left. Deletes its waiting requests on both sides. About 4 round trips.
    */
   async resume(options: WaitOptions = {}): Promise<WriteLock | undefined> {
     const held = await this.resumeHeld(options)

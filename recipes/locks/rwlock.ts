@@ -5,7 +5,7 @@ import { checkOptionNames, type Known, withToJson } from '../../client/internal.
 import { checkNotEmpty } from '../core/checks/names.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { Participant } from './mutex.js'
 import { type RWKind, RWLockKeys } from './rwlock-keys.js'
 import { ReadSide, WriteSide } from './rwlock-sides.js'
@@ -61,7 +61,7 @@ export class RWLock {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: RWLockOptions = {}) {
-    const sessionRunner = new SessionRunner(withRelease(base, options))
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner } = options
     checkNotEmpty(owner, 'owner')

@@ -12,10 +12,12 @@ import { withToJson } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { LimitError } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
+import type { KeyTraits } from '../core/session/key-fence.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
-import { SemaphoreLimit } from './semaphore-limit.js'
-import { decodeClaim, decodeLimit, LIMIT_MAX, sumPermits } from './semaphore-value.js'
+import type { QueueListing, ResumableQueue } from './grant-policy.js'
+import { chooseLimit, SemaphoreLimit, type StoredLimit } from './semaphore-limit.js'
+import { decodeClaim, LIMIT_MAX, sumPermits } from './semaphore-value.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */
 const CLAIMS_MAX = LIMIT_MAX + 1
@@ -24,14 +26,15 @@ const CLAIMS_MAX = LIMIT_MAX + 1
 export interface SemaphoreState {
   /** All claims, oldest first. */
   readonly claims: KeyValue[]
-  readonly limit: number | undefined
+  readonly limit: StoredLimit | undefined
+  readonly revision: number
 }
 
 /**
  * Reads the limit `<name>/limit` and the claims `<name>/permits/…`. A claim is the key
  * of a client that holds permits or waits for them.
  */
-export class SemaphoreKeys {
+export class SemaphoreKeys implements ResumableQueue {
   readonly client: Keyspace
   readonly name: string
   readonly limit: SemaphoreLimit
@@ -49,6 +52,21 @@ export class SemaphoreKeys {
     this.range = { prefix: `${this.claimsName}/` }
   }
 
+  get keyNames(): string[] {
+    return [this.claimsName]
+  }
+
+  /** A claim is put a second time to wake the waiter behind it. */
+  getTraits(): KeyTraits {
+    return { versionMax: 2 }
+  }
+
+  async readKeys(options: RequestOptions): Promise<QueueListing> {
+    const { claims, limit, revision } = await this.read(options)
+    const all = toPermitParticipants(claims, limit, LIMIT_MAX)
+    return { keys: claims.map((kv, i) => ({ kv, holds: all[i]!.state === 'holding' })), revision }
+  }
+
   /** Returns an operation that reads the oldest claims. */
   createOldestClaimsOp(limit: number): Op<GetOpResult> {
     return op.get(this.range, { sort: 'createRevision', order: 'ascending', limit })
@@ -56,48 +74,52 @@ export class SemaphoreKeys {
 
   /** Reads the limit and all claims. 1 round trip. */
   async read(options: RequestOptions): Promise<SemaphoreState> {
-    const { responses } = await this.client
+    const { responses, revision } = await this.client
       .txn()
-      .then(op.get(this.limit.key), this.createOldestClaimsOp(CLAIMS_MAX))
+      .then(op.get(this.limit.range), this.createOldestClaimsOp(CLAIMS_MAX))
       .commit(options)
     const [limits, claims] = responses
-    return { claims: claims?.kvs ?? [], limit: decodeLimit(limits?.kvs[0]) }
+    return { claims: claims?.kvs ?? [], limit: this.limit.decode(limits?.kvs ?? []), revision }
   }
 
   /**
    * Whether the permits are free. Concurrent callers on one client share one read, and those that
    * come first use up the free permits.
    *
-   * @param expected the expected limit, which is stored if the semaphore has none.
-   * @throws {LimitError} if a different limit is stored, or the limit is less than `permits`.
+   * @param option the caller's option `limit`.
+   * @throws {LimitError} if there is no limit, or it is less than `permits`.
    */
   async hasRoom(
     permits: number,
-    expected: number | undefined,
+    option: number | undefined,
     waiting: WaitContext,
   ): Promise<boolean> {
-    const caller = { keys: this, permits }
-    const read = () =>
-      retryWhileWaiting(waiting, () =>
-        waiting.race(roomReads.add(this.client, this.name, caller), 0),
-      )
-    let room = await read()
-    if (room.limit === undefined && expected !== undefined) {
-      await this.limit.store(expected, waiting)
-      room = await read()
-    }
-    const { limit, admitted } = room
-    if (limit !== (expected ?? limit)) throw new LimitError(this.name, { limit: expected! }, limit)
+    const caller = { keys: this, permits, option }
+    const { stored, admitted } = await retryWhileWaiting(waiting, () =>
+      waiting.race(roomReads.add(this.client, this.name, caller), 0),
+    )
+    // Otherwise, the first join of every admitted caller would be refused.
+    if (stored === undefined && option !== undefined) await this.limit.store(option, waiting)
+    const limit = chooseLimit(stored, option)
     if (limit === undefined || permits > limit) throw new LimitError(this.name, { permits }, limit)
     return admitted.has(caller)
   }
 }
 
-/** Describes the oldest claims, in order, and determines which of them are granted. */
-export function toPermitParticipants(claims: readonly KeyValue[], limit: number) {
+/**
+ * Describes the oldest claims, in order, and determines which of them are granted.
+ *
+ * @param fallback the limit of a claim that names none while none is stored.
+ */
+export function toPermitParticipants(
+  claims: readonly KeyValue[],
+  stored: StoredLimit | undefined,
+  fallback: number,
+) {
   let sum = 0
   return claims.map((kv) => {
-    const { owner, permits, granted } = decodeClaim(kv)
+    const { owner, permits, granted, limit: option } = decodeClaim(kv)
+    const limit = chooseLimit(stored, option) ?? fallback
     sum += permits
     return withToJson({
       state: sum <= limit || granted ? ('holding' as const) : ('waiting' as const),
@@ -110,16 +132,20 @@ export function toPermitParticipants(claims: readonly KeyValue[], limit: number)
   })
 }
 
-const roomReads = new CallMerger(
-  async (callers: readonly { readonly keys: SemaphoreKeys; readonly permits: number }[]) => {
-    const { claims, limit } = await callers[0]!.keys.read({})
-    let free = (limit ?? 0) - sumPermits(claims)
-    const admitted = new Set<object>()
-    for (const caller of callers) {
-      if (caller.permits > free) continue
-      free -= caller.permits
-      admitted.add(caller)
-    }
-    return { limit, admitted }
-  },
-)
+interface RoomRequest {
+  readonly keys: SemaphoreKeys
+  readonly permits: number
+  readonly option: number | undefined
+}
+
+const roomReads = new CallMerger(async (callers: readonly RoomRequest[]) => {
+  const { claims, limit } = await callers[0]!.keys.read({})
+  let taken = sumPermits(claims)
+  const admitted = new Set<object>()
+  for (const caller of callers) {
+    if (taken + caller.permits > (chooseLimit(limit, caller.option) ?? 0)) continue
+    taken += caller.permits
+    admitted.add(caller)
+  }
+  return { stored: limit, admitted }
+})

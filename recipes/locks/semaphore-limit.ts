@@ -1,16 +1,30 @@
 /**
- * Writes the key `<name>/limit` of a semaphore.
+ * The stored limit of a semaphore.
  *
- * A limit from the constructor's option expires when the semaphore has been idle for about an hour:
- * the next caller stores it again. It stays for good once `setLimit()` has changed it, or a client
- * without the option has relied on it.
+ *     <name>/limit          from `setLimit()`, or else the option of the first caller
+ *     <name>/limit-option   the option of a later caller; ignored if it is the older key
+ *
+ * A limit from `setLimit()` has no lease and no second key, and applies to all callers. Otherwise,
+ * each caller applies its own option, and one without the option applies the last one stored.
+ * Another option never replaces `<name>/limit`, since versions up to 0.3 fail if it is not theirs.
+ *
+ * An option expires after about an hour without use, unless a caller without one has relied on it.
  */
 
-import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
+import {
+  compare,
+  type Keyspace,
+  type KeyValue,
+  type Op,
+  op,
+  type Range,
+} from '../../client/index.js'
 import { LeasePool } from '../../client/internal.js'
+import { warnOfOptions } from '../core/checks/differing-options.js'
 import { ClientMap } from '../core/client-map.js'
-import { hasCode, LimitError } from '../core/errors.js'
+import { hasCode } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
+import { getLeaseGroup } from '../core/session/lease-groups.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import { decodeLimit } from './semaphore-value.js'
@@ -19,65 +33,120 @@ import { decodeLimit } from './semaphore-value.js'
 const KEEP_MS = 3_600_000
 /** How long after a client has first seen a lease it moves limits to a new one, in milliseconds. */
 const REFRESH_AFTER_MS = 600_000
-/** Upper bound on the leases whose age a client remembers. */
-const SEEN_LEASES_MAX = 1_000
+/** Minimum time between two writes of a client's option while versions disagree, in milliseconds. */
+const OPTION_INTERVAL_MS = 10_000
+/** Upper bound on the times that a client remembers in each map. */
+const TIMES_MAX = 1_000
 
 /** When each client first saw a limit on a lease, on its monotonic clock. */
-const seenLeases = new ClientMap<number>(SEEN_LEASES_MAX)
+const seenLeases = new ClientMap<number>(TIMES_MAX)
+/** When each client last wrote an option, on its monotonic clock. */
+const writtenOptions = new ClientMap<number>(TIMES_MAX)
 /** Concurrent callers share the first one's write. */
-const writes = new CallMerger(([write]: readonly (() => Promise<number | undefined>)[]) => write!())
+const writes = new CallMerger(([write]: readonly (() => Promise<void>)[]) => write!())
 
-/** The stored limit of one semaphore. */
+/** The two keys at one revision. */
+export interface StoredLimit {
+  /** The key `<name>/limit`. */
+  readonly kv: KeyValue
+  /** Its value, which versions up to 0.3 apply. */
+  readonly first: number
+  /** The limit of callers without the option. */
+  readonly latest: number
+  /** Revision at which `latest` was written. */
+  readonly latestRevision: number
+  /** Whether it replaces the options. */
+  readonly isFixed: boolean
+}
+
+/** Returns the limit that applies to a caller with this option. Undefined if there is none. */
+export function chooseLimit(stored: StoredLimit | undefined, option: number | undefined) {
+  return stored?.isFixed ? stored.first : (option ?? stored?.latest)
+}
+
+/** Reads and writes the limit of one semaphore. Values are in decimal digits. */
 export class SemaphoreLimit {
-  /** Its value is in decimal digits. */
   readonly key: string
+  /** Contains both keys. */
+  readonly range: Range
+  readonly #optionKey: string
   readonly #client: Keyspace
   readonly #name: string
 
   constructor(client: Keyspace, name: string) {
     this.key = `${name}/limit`
+    this.#optionKey = `${this.key}-option`
+    this.range = { from: this.key, to: `${this.#optionKey}\0` }
     this.#client = client
     this.#name = name
   }
 
-  /**
-   * Stores the limit if there is none. Idempotent.
-   *
-   * @throws {LimitError} if a different limit is stored.
-   */
-  async store(limit: number, waiting: WaitContext): Promise<void> {
-    const create = () => this.#put(0, limit, true)
-    const stored = await retryWhileWaiting(waiting, () =>
+  /** Decodes the keys in {@link range}. @throws {ConclaveError} `invalid-value`. */
+  decode([kv, option]: readonly KeyValue[]): StoredLimit | undefined {
+    if (kv?.keyString !== this.key) return undefined
+    const newest = option !== undefined && option.modRevision >= kv.modRevision ? option : kv
+    return {
+      kv,
+      first: decodeLimit(kv)!,
+      latest: decodeLimit(newest)!,
+      latestRevision: newest.modRevision,
+      isFixed: kv.lease === 0n && newest === kv,
+    }
+  }
+
+  /** Stores an option if there is no limit. Idempotent. */
+  async store(option: number, waiting: WaitContext): Promise<void> {
+    const create = () => this.#put(0, true, { [this.key]: option })
+    await retryWhileWaiting(waiting, () =>
       waiting.race(writes.add(this.#client, `store ${this.key}`, create), 0),
     )
-    if (stored !== limit) throw new LimitError(this.#name, { limit }, stored)
   }
 
-  /**
-   * Keeps a limit that a caller has just used from expiring, in the background.
-   *
-   * @param canStore whether the caller has the option, and could store the limit again.
-   */
-  keep(kv: KeyValue, canStore: boolean): void {
-    if (kv.lease === 0n || (canStore && this.#ageMs(kv.lease) < REFRESH_AFTER_MS)) return
-    const refresh = () => this.#put(kv.modRevision, decodeLimit(kv)!, canStore)
-    // The user may lack the permission. The next caller tries again.
-    writes.add(this.#client, `keep ${this.key}`, refresh).catch(() => {})
+  /** Records that a caller with this option has used the semaphore. Writes in the background. */
+  recordUse({ kv, first, latest, isFixed }: StoredLimit, option: number | undefined): void {
+    const hasLease = kv.lease !== 0n
+    const write = (expires: boolean, values: Record<string, number>) => {
+      const put = () => this.#put(kv.modRevision, expires, values)
+      // The user may lack the permission. A later caller tries again.
+      writes.add(this.#client, `keep ${this.key}`, put).catch(() => {})
+    }
+    if (option === undefined) {
+      if (hasLease) write(false, { [this.key]: first, [this.#optionKey]: latest })
+    } else if (isFixed) {
+      if (option !== first) this.#warnOfFixed(first, option)
+    } else if (option === first && hasLease && this.#ageMs(kv.lease) >= REFRESH_AFTER_MS)
+      write(true, { [this.key]: first })
+    else if (option !== latest && this.#mayWrite(option))
+      write(hasLease, { [this.#optionKey]: option })
   }
 
-  /** Puts the limit if the key has this mod revision. Returns the limit that is stored then. */
-  async #put(modRevision: number, limit: number, expires: boolean): Promise<number | undefined> {
-    const leases = LeasePool.keeping(this.#client, KEEP_MS)
+  #warnOfFixed(limit: number, option: number): void {
+    const message = `The semaphore '${this.#name}' applies its stored limit ${limit} instead of the option ${option}. Change the limit with setLimit(), or delete the key '${this.key}' to apply the option.`
+    warnOfOptions(this.#client, 'fixed limit', message)
+  }
+
+  #mayWrite(option: number): boolean {
+    const [client, id, nowMs] = [this.#client, `${option} ${this.key}`, this.#client.clock.now()]
+    const lastMs = writtenOptions.get(client, id) ?? Number.NEGATIVE_INFINITY
+    if (nowMs - lastMs < OPTION_INTERVAL_MS) return false
+    writtenOptions.set(client, id, nowMs)
+    return true
+  }
+
+  /** Puts values by key, if `<name>/limit` has this mod revision. */
+  async #put(modRevision: number, expires: boolean, values: Record<string, number>): Promise<void> {
+    const group = getLeaseGroup(this.#client, this.#name)
+    const leases = LeasePool.keeping(this.#client, group, KEEP_MS)
     for (let isRetry = false; ; isRetry = true) {
       const lease = expires ? await leases.get(this.key) : 0n
+      const puts: Op[] = Object.entries(values).map(([key, n]) => op.put(key, String(n), { lease }))
       try {
-        const outcome = await this.#client
+        await this.#client
           .txn()
           .if(compare(this.key).modRevision('=', modRevision))
-          .then(op.put(this.key, String(limit), { lease }))
-          .else(op.get(this.key))
+          .then(...puts)
           .commit()
-        return outcome.succeeded ? limit : decodeLimit(outcome.responses[0].kvs[0])
+        return
       } catch (error) {
         if (isRetry || !hasCode(error, 'lease-not-found')) throw error
         leases.reset()

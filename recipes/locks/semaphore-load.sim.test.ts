@@ -48,7 +48,12 @@ describe('the stored limit', () => {
       await sim.run(30 * MINUTE_MS)
       await use('busy', { limit: 2 })
     }
-    expect(await sim.keys()).toEqual(['busy/limit', 'relied-on/limit', 'set/limit'])
+    expect(await sim.keys()).toEqual([
+      'busy/limit',
+      'relied-on/limit',
+      'relied-on/limit-option',
+      'set/limit',
+    ])
     expect((await sim.settle(worker.client.kv.get('busy/limit')))!.createRevision).toBe(created)
   })
 

@@ -18,7 +18,8 @@ import type { Blockers, GrantedKey, GrantPolicy } from './grant-policy.js'
 import { describeKeyInFront, toHolder } from './key-descriptions.js'
 import { createNewestKeysOp, LockQueue } from './lock-queue.js'
 import type { SemaphoreKeys } from './semaphore-keys.js'
-import { decodeClaim, decodeLimit, sumPermits } from './semaphore-value.js'
+import { chooseLimit, type StoredLimit } from './semaphore-limit.js'
+import { decodeClaim, sumPermits } from './semaphore-value.js'
 import { findClaimsToPut, wakeFollowers } from './semaphore-wake.js'
 
 /** Number of claims to read while the limit is unknown. */
@@ -41,7 +42,9 @@ const ASSUMED_LIMIT = 100
  *
  * After the limit has been lowered, the granted claims can exceed it, so the sum of permits does
  * not show which claims were granted. Waiters behind a claim that is older than the last change of
- * the limit therefore watch the same keys as the first waiter.
+ * the limit therefore watch the same keys as the first waiter. So do waiters behind a claim with
+ * another limit, as during a deployment. The permits that are held never exceed the highest limit,
+ * since the newest holder has counted all others.
  *
  * The limit also bounds the number of claims that must be read, since each claim has at least one
  * permit.
@@ -50,22 +53,18 @@ export class SemaphorePolicy implements GrantPolicy {
   readonly #keys: SemaphoreKeys
   /** Number of permits in the claim. */
   readonly permits: number
-  /** Required limit. Undefined if any limit is accepted. */
-  readonly #expected: number | undefined
+  /** The caller's option `limit`. */
+  readonly #option: number | undefined
   /** Last known limit. */
   #limit: number
   /** The claims whose followers this one wakes once it is granted. */
   #claimsToPut: readonly KeyValue[] = []
 
-  constructor(keys: SemaphoreKeys, permits: number, expected: number | undefined) {
+  constructor(keys: SemaphoreKeys, permits: number, option: number | undefined) {
     this.#keys = keys
     this.permits = permits
-    this.#expected = expected
-    this.#limit = expected ?? ASSUMED_LIMIT
-  }
-
-  get variant(): number | undefined {
-    return this.#expected
+    this.#option = option
+    this.#limit = option ?? ASSUMED_LIMIT
   }
 
   onGranted(held: GrantedKey): void {
@@ -73,21 +72,25 @@ export class SemaphorePolicy implements GrantPolicy {
   }
 
   joinConditions(): Compare[] {
-    if (this.#expected === undefined) return []
-    return [compare(this.#keys.limit.key).value('=', String(this.#expected))]
+    if (this.#option === undefined) return []
+    return [compare(this.#keys.limit.key).exists()]
   }
 
-  /** Stores the limit if there is none. @throws {LimitError} if a different limit is stored. */
+  /** Stores the limit if there is none. */
   async handleRefusedJoin(waiting: WaitContext): Promise<void> {
-    await this.#keys.limit.store(this.#expected!, waiting)
+    await this.#keys.limit.store(this.#option!, waiting)
   }
 
-  createReadOps(token: number | undefined): Op[] {
+  createJoinOps(put: Op): Op[] {
+    return [put, ...this.createReadOps()]
+  }
+
+  createReadOps(token?: number): Op[] {
     // One more claim than can be granted, plus this one.
     const count = this.#limit + 2
     const own = token === undefined ? 2 : 1
     return [
-      op.get(this.#keys.limit.key),
+      op.get(this.#keys.limit.range),
       this.#keys.createOldestClaimsOp(count),
       createNewestKeysOp(this.#keys.range, own, token, false),
     ]
@@ -95,12 +98,12 @@ export class SemaphorePolicy implements GrantPolicy {
 
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined {
     const [limits, oldest, last] = results.map((result) => (result.type === 'get' ? result : null))
-    const limitKv = limits?.kvs[0]
     // The limit can expire during a long wait.
-    const limit = decodeLimit(limitKv) ?? this.#expected
+    const stored = this.#keys.limit.decode(limits?.kvs ?? [])
+    const limit = chooseLimit(stored, this.#option)
     if (limit === undefined || this.permits > limit)
       throw new LimitError(this.#keys.name, { permits: this.permits }, limit)
-    if (limitKv !== undefined) this.#keys.limit.keep(limitKv, this.#expected !== undefined)
+    if (stored !== undefined) this.#keys.limit.recordUse(stored, this.#option)
     const older = oldest!.kvs.filter(({ createRevision }) => createRevision < token)
     const isComplete = older.length < this.#limit + 2
     // With a higher limit, the read may lack older claims, or followers that fit.
@@ -109,12 +112,15 @@ export class SemaphorePolicy implements GrantPolicy {
     if (needsMore) return { watched: [], reason: 'the limit has changed' }
     const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
     if (taken + this.permits <= limit) {
-      this.#claimsToPut = findClaimsToPut(oldest!.kvs.slice(older.length), limit - taken)
+      const claims = oldest!.kvs.slice(older.length)
+      this.#claimsToPut = findClaimsToPut(claims, limit - taken)
+      // Older versions would take this claim for a waiting one, and watch only its key.
+      if (this.#claimsToPut.length === 0 && taken + this.permits > (stored?.first ?? limit))
+        this.#claimsToPut = claims.slice(0, 1)
       return undefined
     }
     const before = last!.kvs.find(({ createRevision }) => createRevision < token)!
-    const isGranted = taken <= limit || decodeClaim(before).granted === true
-    if (!isGranted && before.createRevision > (limitKv?.modRevision ?? Number.POSITIVE_INFINITY))
+    if (taken > limit && stored !== undefined && this.#willBePut(before, stored))
       return {
         watched: [{ keyOrRange: before.key, filters: [] }],
         reason: describeKeyInFront(before),
@@ -125,6 +131,16 @@ export class SemaphorePolicy implements GrantPolicy {
   async readHolder(options: RequestOptions): Promise<Holder | undefined> {
     const { kv } = await new LockQueue(this.#keys.client, this.#keys.claimsName).readFirst(options)
     return kv && withToJson(toHolder(kv, decodeClaim(kv).owner))
+  }
+
+  /** Whether a claim beyond this caller's limit is waiting, and is put again once it fits. */
+  #willBePut(claim: KeyValue, stored: StoredLimit): boolean {
+    const [changedAt, assumed] =
+      this.#option === undefined
+        ? [stored.latestRevision, stored.latest]
+        : [stored.kv.modRevision, stored.first]
+    if (claim.version > 1 || claim.createRevision <= changedAt) return false
+    return chooseLimit(stored, decodeClaim(claim).limit ?? assumed) === this.#limit
   }
 
   /**
@@ -138,7 +154,7 @@ export class SemaphorePolicy implements GrantPolicy {
     return {
       watched: [
         { keyOrRange: this.#keys.range, filters: ['no-put'], matters },
-        { keyOrRange: this.#keys.limit.key, filters: [] },
+        { keyOrRange: this.#keys.limit.range, filters: [] },
       ],
       reason: `not enough permits are free (limit ${this.#limit})`,
     }

@@ -13,26 +13,31 @@ export const LIMIT_MAX = 10_000
 export interface PermitClaim {
   readonly owner: string
   readonly permits: number
-  /** Whether the claim was granted after a wait. Written to wake the next waiter. */
+  /** The caller's option. Versions up to 0.3 do not write it. */
+  readonly limit?: number | undefined
+  /** Whether the claim was granted. Written only to wake the next waiter. */
   readonly granted?: true | undefined
 }
 
 /** Encodes a claim as JSON. */
-export function encodeClaim({ owner, permits, granted }: PermitClaim): string {
-  return JSON.stringify({ owner, permits, ...(granted && { granted }) })
+export function encodeClaim({ owner, permits, limit, granted }: PermitClaim): string {
+  return JSON.stringify({ owner, permits, limit, ...(granted && { granted }) })
 }
 
 /** Decodes a claim. An invalid value counts as one permit without an owner. */
 export function decodeClaim(kv: KeyValue): PermitClaim {
   try {
-    const { owner, permits, granted } = kv.json<Partial<PermitClaim>>()
-    const valid = Number.isInteger(permits) && permits! >= 1 && permits! <= LIMIT_MAX
-    if (valid && typeof owner === 'string')
-      return { owner, permits: permits!, ...(granted && { granted }) }
+    const { owner, permits, limit, granted } = kv.json<Partial<PermitClaim>>()
+    if (isCount(permits) && typeof owner === 'string')
+      return { owner, permits, ...(isCount(limit) && { limit }), ...(granted && { granted }) }
   } catch {
     // Not JSON.
   }
   return { owner: '', permits: 1 }
+}
+
+function isCount(value: number | undefined): value is number {
+  return Number.isInteger(value) && value! >= 1 && value! <= LIMIT_MAX
 }
 
 /** Decodes a stored limit. @throws {ConclaveError} `invalid-value`. */

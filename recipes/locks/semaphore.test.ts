@@ -6,14 +6,7 @@ import {
   type SessionHolder,
   SessionSimulation,
 } from '../../test/support/simulated-cluster/session-simulation.js'
-import {
-  LimitError,
-  LostError,
-  NotHeldError,
-  type Permit,
-  Semaphore,
-  type SemaphoreOptions,
-} from '../index.js'
+import { LostError, NotHeldError, type Permit, Semaphore, type SemaphoreOptions } from '../index.js'
 
 let sim: SessionSimulation
 
@@ -216,18 +209,47 @@ describe('one session', () => {
   })
 })
 
+/** Returns how many permits a process can hold at once. */
+async function countFree({ semaphore }: Pick<SemaphoreUser, 'semaphore'>): Promise<number> {
+  const permit = await sim.settle(semaphore.tryAcquire())
+  if (permit === undefined) return 0
+  const others = await countFree({ semaphore })
+  await sim.settle(permit.release())
+  return 1 + others
+}
+
 describe('the limit', () => {
-  test('is stored by the first client, and must be the same for all others', async () => {
-    const [a, b] = [await startProcess('a'), await startProcess('b', { limit: 3 })]
-    expect(await sim.settle(a.semaphore.limit())).toBeUndefined()
-    await sim.settle(a.semaphore.acquire())
-    expect(await sim.settle(b.semaphore.limit())).toBe(2)
-    for (const failing of [b.semaphore.acquire(), b.semaphore.tryAcquire()]) {
-      const error = await sim.failure(failing)
-      expect(error).toBeInstanceOf(LimitError)
-      expect(error).toMatchObject({ code: 'limit', stored: 2 })
-    }
-    expect(await claims()).toHaveLength(1)
+  test.each([
+    [2, 4, false],
+    [4, 2, false],
+    [2, 4, true],
+  ])(
+    'follows a deployment from %i to %i and back (read by others: %s)',
+    async (from, to, isRead) => {
+      const reader = await startProcess('reader', {})
+      for (const limit of [from, to, from]) {
+        const user = await startProcess(`v${sim.now}`, { limit })
+        expect(await countFree(user)).toBe(limit)
+        expect(await sim.settle(reader.semaphore.limit())).toBe(limit)
+        if (isRead) expect(await countFree(reader)).toBe(limit)
+        // Older versions fail if this key changes.
+        expect((await sim.settle(user.worker.client.kv.get('s/limit')))?.json()).toBe(from)
+      }
+      await sim.settle(reader.semaphore.setLimit(3))
+      expect(await countFree(await startProcess('last', { limit: to }))).toBe(3)
+    },
+  )
+
+  test.each([2, 4])('lets a waiter pass a holder with a higher one (%i stored)', async (limit) => {
+    await countFree(await startProcess('first', { limit }))
+    const [low, high] = [await startProcess('low'), await startProcess('high', { limit: 4 })]
+    const three = await sim.settle(high.semaphore.acquire({ permits: 3 }))
+    await sim.settle(high.semaphore.acquire())
+    const { acquired } = await queueRequest(low, 3)
+    const all = await sim.settle(low.semaphore.participants())
+    expect(all.map(({ state }) => state)).toEqual(['holding', 'holding', 'waiting'])
+    await sim.settle(three.release())
+    expect(await sim.isPending(acquired)).toBe(false)
   })
 
   test('can be omitted only if it has already been stored', async () => {
@@ -250,7 +272,7 @@ describe('the limit', () => {
     await sim.settle(all[0]!.semaphore.setLimit(3))
     await sim.settle(Promise.all(waits.slice(0, 2)))
     expect(await sim.isPending(waits[2]!)).toBe(true)
-    expect((await sim.failure(all[1]!.semaphore.acquire())).code).toBe('limit')
+    expect(await sim.settle(all[1]!.semaphore.limit())).toBe(3)
     const left = all[0]!.semaphore.acquire({ timeoutMs: 100 })
     expect((await sim.failure(left)).code).toBe('deadline-exceeded')
   })

@@ -2,24 +2,26 @@
 
 import type { KeyValue, RequestOptions } from '../../client/index.js'
 import { checkOptionNames, invalidArgument, type Known } from '../../client/internal.js'
+import { DifferingOptions } from '../core/checks/differing-options.js'
 import { checkNotEmpty } from '../core/checks/names.js'
 import { checkHandler } from '../core/checks/values.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
+import { REQUEST_NAMES } from '../core/session/options.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { type SessionBase, SessionRunner, withRelease } from '../core/session/session-runner.js'
+import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
 import type { Participant } from './mutex.js'
 import { Permit } from './permit.js'
 import { SemaphoreKeys, toPermitParticipants } from './semaphore-keys.js'
+import { chooseLimit } from './semaphore-limit.js'
 import { SemaphorePolicy } from './semaphore-policy.js'
 import {
   checkPermits,
   decodeClaim,
-  decodeLimit,
   encodeClaim,
   LIMIT_MAX,
   type PermitClaim,
@@ -29,8 +31,9 @@ import { Slots } from './slots.js'
 /** Options for a {@link Semaphore}. */
 export interface SemaphoreOptions extends ReleaseOptions {
   /**
-   * Total number of permits, from 1 to 10,000. The first client stores it; all others must pass the
-   * same number. It expires after an hour without use. Default: the stored limit, which then stays.
+   * Total number of permits, from 1 to 10,000. If processes pass different numbers, as during a
+   * deployment, each applies its own. A limit from `setLimit()` replaces it. Default: the number that
+   * another client has passed last, which then stays stored.
    */
   readonly limit?: number
   /** Name of the holder, shown to other contenders. Default: the session's owner. */
@@ -48,6 +51,11 @@ export interface PermitOptions extends WaitOptions {
 
 /** Names of the {@link PermitOptions}. */
 const PERMIT_NAMES: Known<keyof PermitOptions> = { permits: true, signal: true, timeoutMs: true }
+
+const limits = new DifferingOptions(
+  'semaphore',
+  'The calls share their permits, so the lower limit can be exceeded. Give each limit its own name.',
+)
 
 /** A client that holds permits or waits for them. */
 export interface PermitParticipant extends Participant {
@@ -71,7 +79,9 @@ export class Semaphore {
   readonly #keys: SemaphoreKeys
   readonly #label: string
   readonly #acquirer: LockAcquirer
-  #expected: number | undefined
+  /** The option `limit`, or this object's last value for {@link setLimit}. */
+  #option: number | undefined
+  #hasSetLimit = false
   readonly #pending: PendingWork
 
   static {
@@ -91,7 +101,7 @@ export class Semaphore {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: SemaphoreOptions = {}) {
-    const sessionRunner = new SessionRunner(withRelease(base, options))
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner, limit } = options
     checkNotEmpty(owner, 'owner')
@@ -99,7 +109,7 @@ export class Semaphore {
     this.#sessionRunner = sessionRunner
     this.name = name
     this.owner = owner
-    this.#expected = limit
+    this.#option = limit
     this.#keys = new SemaphoreKeys(sessionRunner.client, name)
     this.#label = `The semaphore '${name}'`
     this.#acquirer = new LockAcquirer(
@@ -126,13 +136,12 @@ export class Semaphore {
    *
    * @throws {ConclaveError} `invalid-argument` (more permits than the limit), `cancelled`,
    *   `deadline-exceeded`, `permission-denied`, ….
-   * @throws {LimitError} if the stored limit differs from the expected one, is missing, or is too
-   *   low.
+   * @throws {LimitError} if there is no limit, or the stored one is less than `permits`.
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
   async acquire(options: PermitOptions = {}): Promise<Permit> {
     const claim = this.#claim(options)
-    const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#expected)
+    const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#option)
     const held = await this.#acquirer.acquire(
       policy,
       { value: encodeClaim(claim) },
@@ -152,9 +161,9 @@ export class Semaphore {
       wait,
       this.#label,
       async (_session, waiting) => {
-        if (!(await this.#keys.hasRoom(claim.permits, this.#expected, waiting))) return undefined
+        if (!(await this.#keys.hasRoom(claim.permits, this.#option, waiting))) return undefined
         // If another client was quicker, the claim is deleted again.
-        const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#expected)
+        const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#option)
         const request = { value: encodeClaim(claim) }
         const rest = { signal: waiting.signal, timeoutMs: Number.POSITIVE_INFINITY }
         const held = await this.#acquirer.tryAcquire(policy, [], request, rest)
@@ -179,20 +188,18 @@ export class Semaphore {
 
   /**
    * After `Session.resume()`, returns permits that the earlier process held. Undefined if none are
-   * left. 2 round trips.
+   * left. Deletes its waiting requests. About 6 round trips.
    *
    * Before any `acquire`, call this repeatedly until it returns undefined. Permits that are not
    * resumed stay held until the session ends.
    */
   async resume(options: WaitOptions = {}): Promise<Permit | undefined> {
-    const readClaims = async (signal: AbortSignal) => (await this.#keys.read({ signal })).claims
-    const policyOf = (kv: KeyValue) =>
-      new SemaphorePolicy(this.#keys, decodeClaim(kv).permits, this.#expected)
-    const resumed = await this.#sessionRunner.runWithClientTimeout(
-      options,
-      this.#label,
-      (session, waiting) => this.#slots(session).resume(this.#label, readClaims, policyOf, waiting),
-    )
+    const policyOf = (kv: KeyValue) => {
+      // The permits were granted under the option of the earlier process.
+      const { permits, limit = this.#option } = decodeClaim(kv)
+      return new SemaphorePolicy(this.#keys, permits, limit)
+    }
+    const resumed = await this.#acquirer.resume(this.#keys, policyOf, options)
     if (resumed === undefined) return undefined
     const { owner, permits } = decodeClaim(resumed.kv)
     return new Permit(resumed.held, owner, permits)
@@ -203,19 +210,20 @@ export class Semaphore {
    * may be listed as waiting.
    */
   async participants(options: RequestOptions = {}): Promise<PermitParticipant[]> {
-    const { claims, limit = this.#expected ?? 0 } = await this.#keys.read(options)
-    return toPermitParticipants(claims, limit)
+    const { claims, limit } = await this.#keys.read(options)
+    return toPermitParticipants(claims, limit, this.#option ?? 0)
   }
 
-  /** Returns the stored limit. Undefined if there is none. */
+  /** Returns the limit that applies to this object. Undefined while none is stored. */
   async limit(options: RequestOptions = {}): Promise<number | undefined> {
-    return decodeLimit(
-      (await this.#sessionRunner.client.kv.get(this.#keys.limit.key, options)) ?? undefined,
-    )
+    const { client, limit } = this.#keys
+    checkOptionNames(options, REQUEST_NAMES)
+    const stored = limit.decode((await client.kv.getAll(limit.range, options)).kvs)
+    return stored && chooseLimit(stored, this.#option)
   }
 
   /**
-   * Changes the limit for all clients. It then stays until its key is deleted.
+   * Changes the limit for all clients, whatever their options. It stays until its key is deleted.
    *
    * A higher limit grants waiting requests at once. A lower one revokes nothing, but blocks new
    * grants until enough permits are released. Requests for more permits than the new limit fail.
@@ -226,22 +234,26 @@ export class Semaphore {
   async setLimit(limit: number, options: RequestOptions = {}): Promise<void> {
     checkPermits(limit, 'limit')
     await this.#sessionRunner.client.kv.put(this.#keys.limit.key, String(limit), options)
-    if (this.#expected !== undefined) this.#expected = limit
+    if (this.#option !== undefined) this.#option = limit
+    this.#hasSetLimit = true
   }
 
   #slots(session: Session): Slots {
-    return new Slots(session, this.#keys.claimsName)
+    return new Slots(session, this.#keys.claimsName, this.#keys)
   }
 
   #claim(options: PermitOptions): PermitClaim {
     checkOptionNames(options, PERMIT_NAMES)
     const { permits = 1 } = options
     checkPermits(permits, 'permits')
-    if (permits > (this.#expected ?? LIMIT_MAX))
+    if (permits > (this.#option ?? LIMIT_MAX))
       throw invalidArgument(
-        `permits must not exceed the limit of ${this.#expected}, but is ${permits}.`,
+        `permits must not exceed the limit of ${this.#option}, but is ${permits}.`,
       )
-    return { owner: this.owner, permits }
+    const limit = this.#option
+    if (limit !== undefined && !this.#hasSetLimit)
+      limits.record(this.#keys.client, this.name, `the limit ${limit}`)
+    return { owner: this.owner, permits, limit }
   }
 }
 

@@ -1,21 +1,13 @@
 /** Chooses keys for sessions that can have several places in the same queue. */
 
-import { ConclaveError, type KeyValue } from '../../client/index.js'
+import { ConclaveError } from '../../client/index.js'
+import type { KeyTraits } from '../core/session/key-fence.js'
 import type { LocalLock } from '../core/session/local-lock.js'
 import type { Session } from '../core/session/session.js'
-import type { WaitContext } from '../core/waiting/wait-context.js'
-import type { GrantPolicy } from './grant-policy.js'
-import type { KeyOwnership } from './lock-protocol.js'
-import { LockAttempt } from './lock-protocol.js'
+import type { ResumableQueue } from './grant-policy.js'
 
 /** Upper bound on the number of keys that a session can have under one name. */
 const SLOTS_MAX = 10_000
-
-/** An ownership that an earlier process left on the lease. */
-export interface ResumedOwnership {
-  readonly held: KeyOwnership
-  readonly kv: KeyValue
-}
 
 /**
  * Finds keys for the handles of a session: `<name>/<lease id>`, `<name>/<lease id>-1`, and so on.
@@ -26,10 +18,12 @@ export interface ResumedOwnership {
 export class Slots {
   readonly #session: Session
   readonly #first: string
+  readonly #traits: KeyTraits | undefined
 
-  constructor(session: Session, name: string) {
+  constructor(session: Session, name: string, queue: ResumableQueue) {
     this.#session = session
     this.#first = session.keyUnder(name)
+    this.#traits = queue.getTraits?.(this.#first)
   }
 
   /**
@@ -53,36 +47,12 @@ export class Slots {
     throw new ConclaveError('too-many-requests', text)
   }
 
-  /**
-   * Returns the oldest granted key that an earlier process left on the lease. Deletes older keys
-   * that have not been granted.
-   *
-   * @param label subject of error messages, such as "The lock 'a'".
-   * @param read reads the keys that may be on the lease, oldest first.
-   * @param policyOf returns the grant policy of a key. Undefined if the key is not part of this
-   *   queue.
-   */
-  async resume(
-    label: string,
-    read: (signal: AbortSignal) => Promise<KeyValue[]>,
-    policyOf: (kv: KeyValue) => GrantPolicy | undefined,
-    waiting: WaitContext,
-  ): Promise<ResumedOwnership | undefined> {
-    for (const kv of await read(waiting.signal)) {
-      waiting.throwIfEnded()
-      const policy = kv.lease === this.#session.id ? policyOf(kv) : undefined
-      const localLock = policy && this.#session.getLocalLock(kv.keyString)
-      if (policy === undefined || localLock === undefined || localLock.isLocked) continue
-      await localLock.acquire(waiting)
-      const attempt = new LockAttempt(policy, localLock, waiting, label, { value: '' })
-      const held = await attempt.resume(kv.createRevision)
-      if (held !== undefined) return { held, kv }
-    }
-    return undefined
-  }
-
   #getLocalLock(slot: number): LocalLock {
-    return this.#session.getLocalLock(slot === 0 ? this.#first : `${this.#first}-${slot}`)
+    const localLock = this.#session.getLocalLock(
+      slot === 0 ? this.#first : `${this.#first}-${slot}`,
+    )
+    localLock.traits = this.#traits
+    return localLock
   }
 
   #isUsed(slot: number): boolean {

@@ -2,6 +2,7 @@
 
 import type { KeyValue, ValueCodec } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
+import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import type { RecoveryEvents } from '../core/failure-reporter.js'
 import type { AbsenceReason } from './key-reconciler.js'
@@ -35,7 +36,7 @@ export class GroupMember<T> {
    */
   get payload(): T {
     this.#read ??= { payload: this.#kv.decode(this.#codec) }
-    return this.#read.payload
+    return getSharedCopy(this.#read.payload)
   }
 
   /** @internal The encoded payload. */

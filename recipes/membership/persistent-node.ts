@@ -20,6 +20,7 @@ import {
   runInCleanContext,
   TypedEvents,
 } from '../../client/internal.js'
+import { copyData, getSharedCopy } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../core/errors.js'
@@ -124,7 +125,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     )
     this.#codec = codec
     this.#bytes = this.#encode(value)
-    this.#value = value
+    this.#value = copyData(value)
     this.#isPersistent = mode === 'persistent'
     this.#takeOver = takeOver ?? (() => this.#isPersistent)
     this.#ownsSessions = ownsSessions
@@ -134,7 +135,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 
   /** The desired value. */
   get value(): T {
-    return this.#value
+    return getSharedCopy(this.#value)
   }
 
   /** Whether this process holds the key. False as soon as the lease deadline has passed. */
@@ -240,7 +241,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     checkOptionNames(options, WAIT_NAMES)
     if (this.#state === 'closed') throw createClosedError()
     this.#bytes = this.#encode(value)
-    this.#value = value
+    this.#value = copyData(value)
     this.#updateCount++
     this.#reconciler?.wake()
     if (this.#state === 'started') await this.ready(withClientTimeout(this.client, options))

@@ -5,11 +5,17 @@
  * that its key is missing and that the floor, the revision up to which messages have been dropped,
  * has not passed a revision from before the request. This makes it safe to retry a request: if the
  * first one was applied, the second one finds either the key or a higher floor.
+ *
+ * The calls of a client go in rounds (write-line.ts). Within a round, the first request for a message
+ * also requires that the previous message exists, and a retry waits for all earlier calls. So no
+ * message overtakes another, whichever request fails or is delayed.
  */
 
 import { type Compare, ConclaveError, compare, op } from '../../client/index.js'
 import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
+import { DifferingOptions } from '../core/checks/differing-options.js'
+import { ClientMap } from '../core/client-map.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { explainNoRoom, isNoRoom, markBacklog } from '../core/no-room.js'
 import { findTurn } from '../core/outage/write-line.js'
@@ -36,11 +42,40 @@ const RETRY_MS = 50
  * round trip. The next request then has no condition on the floor, and cannot be retried.
  */
 const PASSES_MAX = 2
+/** Upper bound on the pending calls of one client for one topic. */
+const PENDING_CALLS_MAX = 100_000
+
+/** The pending calls of one client for one topic. */
+interface PendingCalls {
+  count: number
+  /** How many of them are in a round. */
+  sentCount: number
+  /** The newest key among those. */
+  lastKey: string
+  /** Serves all calls with its retention, so that they share the floor and the cleanups. */
+  readonly publisher: Publisher
+}
+
+const pendingCalls = new ClientMap<PendingCalls>()
+
+const retentions = new DifferingOptions(
+  'topic',
+  'The shorter one drops the messages of both. Pass the same retention everywhere.',
+)
+
+interface Message {
+  readonly key: string
+  readonly value: Uint8Array | string
+  /** The message that must exist first. Undefined once all earlier calls have ended. */
+  previousKey: string | undefined
+}
 
 /** Publishes the messages of one {@link Topic} object. */
 export class Publisher {
   readonly #store: TopicStore
   readonly #cleaner: Cleaner
+  /** Describes the retention. */
+  readonly #retention: string
   #floor: Floor | undefined
   /** Revision of the store in the last response. */
   #revision = 0
@@ -51,17 +86,49 @@ export class Publisher {
   ) {
     this.#store = store
     this.#cleaner = new Cleaner(store, count, ageMs)
+    this.#retention = `the retention { count: ${count}, ageMs: ${ageMs} }`
   }
 
   /**
    * Publishes a message and returns its revision.
    *
+   * @param turn resolves when the call's round starts.
    * @throws {ConclaveError} with `outcomeUnknown` if the message may have been published.
    */
-  async publish(value: Uint8Array | string, waiting: WaitContext): Promise<number> {
+  async publish(
+    value: Uint8Array | string,
+    waiting: WaitContext,
+    turn: Promise<void>,
+  ): Promise<number> {
+    const { client, name } = this.#store
+    const calls =
+      pendingCalls.get(client, name) ??
+      pendingCalls.set(client, name, { count: 0, sentCount: 0, lastKey: '', publisher: this })
+    if (calls.count >= PENDING_CALLS_MAX) {
+      const text = `${PENDING_CALLS_MAX} messages for the topic '${name}' have not been published yet. Await publish() before you add more.`
+      throw new ConclaveError('too-many-requests', text)
+    }
+    retentions.record(client, name, this.#retention)
+    calls.count++
+    let message: Message | undefined
+    try {
+      await turn
+      waiting.throwIfEnded()
+      const previousKey = calls.sentCount++ > 0 ? calls.lastKey : undefined
+      calls.lastKey = this.#store.createMessageKey()
+      message = { key: calls.lastKey, value, previousKey }
+      const publisher = calls.publisher.#retention === this.#retention ? calls.publisher : this
+      return await publisher.#publishWithRoom(message, waiting)
+    } finally {
+      if (message !== undefined) calls.sentCount--
+      if (--calls.count === 0) pendingCalls.delete(client, name)
+    }
+  }
+
+  async #publishWithRoom(message: Message, waiting: WaitContext): Promise<number> {
     for (let isRetry = false; ; isRetry = true) {
       try {
-        return await this.#publishOnce(value, waiting)
+        return await this.#publishOnce(message, waiting)
       } catch (error) {
         if (!isRetry && isNoRoom(error) && (await this.#dropForRoom(waiting))) continue
         const what = `more messages in the topic '${this.#store.name}'`
@@ -77,8 +144,7 @@ export class Publisher {
     return this.#floor?.revision !== before
   }
 
-  async #publishOnce(value: Uint8Array | string, waiting: WaitContext): Promise<number> {
-    const key = this.#store.createMessageKey()
+  async #publishOnce(message: Message, waiting: WaitContext): Promise<number> {
     const { client } = this.#store
     // Whether a request has an unknown outcome. Retries then use the same condition, so that at
     // most one of them can be applied.
@@ -94,7 +160,7 @@ export class Publisher {
           revisionBefore = this.#revision
           conditions = passes < PASSES_MAX ? [this.#store.isFloorAtMost(revisionBefore, floor)] : []
         } else if (conditions.length === 0) throw new MessageDroppedError()
-        const result = await this.#tryPublish(key, value, conditions, waiting).catch(
+        const result = await this.#tryPublish(message, conditions, waiting).catch(
           (error: unknown) => {
             if (isOutcomeUnknown(error)) isInDoubt = true
             waiting.throwIfEnded()
@@ -105,8 +171,8 @@ export class Publisher {
           if (this.#cleaner.recordMessage(result)) await this.#clean(false, waiting)
           return result
         }
-        // The condition on the floor failed, so earlier requests with the same one can no longer
-        // be applied. If messages from around that time were dropped, this one may have been among
+        // A retry fails only for its condition on the floor, so earlier requests can no longer be
+        // applied. If messages from around that time were dropped, this one may have been among
         // them.
         if (result.revision > revisionBefore) {
           if (isInDoubt) throw new MessageDroppedError()
@@ -117,21 +183,22 @@ export class Publisher {
         const isFinal = waiting.hasEnded || client.closed || error instanceof MessageDroppedError
         if (isFinal || !isTransient(error)) throw toPublishError(error, isInDoubt)
         await sleep(client.clock, applyJitter(RETRY_MS, 'centered', client.random), waiting.signal)
-        await findTurn(waiting)?.waitUntilFirst()
       }
+      await findTurn(waiting)?.waitUntilFirst()
+      message.previousKey = undefined
     }
   }
 
   /** Returns the revision of the message if it was published, or else the current floor. */
   async #tryPublish(
-    key: string,
-    value: Uint8Array | string,
+    { key, value, previousKey }: Message,
     conditions: readonly Compare[],
     waiting: WaitContext,
   ): Promise<number | Floor> {
     const { client, floorKey } = this.#store
+    const order = previousKey === undefined ? [] : [compare(previousKey).exists()]
     const result = await markBacklog(client.txn(), this.#store.messages.prefix)
-      .if(...conditions, compare(key).missing())
+      .if(...conditions, ...order, compare(key).missing())
       .then(op.put(key, value))
       .else(op.get(key), op.get(floorKey))
       .commit({ signal: waiting.signal })

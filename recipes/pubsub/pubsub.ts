@@ -26,8 +26,8 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
-import { findLentBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
-import { countLeading, type LinedWrite } from '../core/outage/write-line.js'
+import { findLentBuffer, getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
+import type { LinedWrite } from '../core/outage/write-line.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
@@ -91,7 +91,7 @@ export class Topic<Out, In = Out> {
   readonly #store: TopicStore
   readonly #codec: ValueCodec<Out, In>
   readonly #publisher: Publisher
-  readonly #buffer: OutageBuffer | undefined
+  readonly #buffer: OutageBuffer
   readonly #pending: PendingWork
 
   static {
@@ -121,12 +121,13 @@ export class Topic<Out, In = Out> {
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#publisher = new Publisher(this.#store, { count, ageMs })
-    this.#buffer = findLentBuffer(options)
+    this.#buffer = findLentBuffer(options) ?? getClientBuffer(client)
     this.#pending = new PendingWork(client, name)
   }
 
   /**
-   * Publishes a message, exactly once even if requests are retried.
+   * Publishes a message, exactly once even if requests are retried. The messages of one client are
+   * published in the order of its calls, except one that fails with `outcome-unknown`.
    *
    * If old messages cannot be dropped, for example without permission, the call succeeds and logs a
    * warning. The next one tries again.
@@ -135,8 +136,8 @@ export class Topic<Out, In = Out> {
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
    *   `no-space`: the topic needs as much of the store's quota as is still free;
    *   `outcome-unknown`: the cluster did not respond in time, and the message may have been
-   *   published; `too-many-requests`: too many calls wait for the cluster, with a coordinator's
-   *   `outageMsMax`; `cancelled`, `permission-denied`, ….
+   *   published; `too-many-requests`: too many calls wait for the cluster;
+   *   `cancelled`, `permission-denied`, ….
    */
   async publish(value: In, options: WaitOptions = {}): Promise<number> {
     const encoded = encodeValue(this.#codec, value)
@@ -146,15 +147,10 @@ export class Topic<Out, In = Out> {
       throw new ConclaveError('request-too-large', text)
     }
     const info = { label: `the publish request to the topic '${this.name}'` }
-    if (this.#buffer !== undefined) {
-      checkOptionNames(options, WAIT_NAMES)
-      const write = { ...info, bytes, line: this.name, data: this.#publisher, countRound }
-      return this.#buffer.run(write, options, (waiting, turn) =>
-        turn.then(() => this.#publisher.publish(encoded, waiting)),
-      )
-    }
-    return runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
-      this.#publisher.publish(encoded, waiting),
+    checkOptionNames(options, WAIT_NAMES)
+    const write = { ...info, bytes, line: this.name, data: undefined, countRound }
+    return this.#buffer.run(write, options, (waiting, turn) =>
+      this.#publisher.publish(encoded, waiting, turn),
     )
   }
 
@@ -221,10 +217,8 @@ export class Topic<Out, In = Out> {
 }
 
 /** Each message has its own request, so only the pipeline keeps several in order. */
-function countRound(writes: readonly LinedWrite<Publisher>[]): number {
-  const { data, waiting } = writes[0]!
-  if (waiting.client.guarantees.order !== 'as issued') return 1
-  return countLeading(writes, (one) => one.data === data)
+function countRound(writes: readonly LinedWrite<undefined>[]): number {
+  return writes[0]!.waiting.client.guarantees.order === 'as issued' ? writes.length : 1
 }
 
 /**

@@ -9,6 +9,8 @@ import type { WaitContext } from '../core/waiting/wait-context.js'
 export const MARK_PREFIX = 'stm-marks'
 /** Upper bound on the time that a slow body can claim for its turn, in milliseconds. */
 const HOLD_MS_MAX = 10_000
+/** Without this bound, each attempt that an outage has slowed would leave a lease for hours. */
+const KEEP_MS_MAX = 500_000
 
 /** Other users of the prefix must not learn the key. */
 const toSegment = (key: string) => `${createHash('sha256').update(key).digest('hex').slice(0, 16)}/`
@@ -71,7 +73,7 @@ export class Contention {
     if (access !== this.#joined) this.end()
     this.#joined = access
     const holdMs = Math.min(HOLD_MS_MAX, 2 * attemptMs)
-    return (await access.take(this.#waiting, { holdMs })) !== undefined
+    return (await access.take(this.#waiting, { holdMs, keepMsMax: KEEP_MS_MAX })) !== undefined
   }
 
   /** Leaves the line. */

@@ -56,6 +56,9 @@ describe.each(['conclave', 'etcd'] as const)('on %s', (server) => {
     await sim.settle(increment(far!, work))
     expect(attempts).toBeLessThanOrEqual(4)
     await stop()
+    // Its turn leaves no lease that stays for hours.
+    const { lessor } = (await sim.members.leader()).member!.machine
+    expect([...lessor.records()].filter(({ ttlSeconds }) => ttlSeconds > 660)).toEqual([])
   })
 
   test('each addition gets its own value, also while the leader is killed', async () => {

@@ -18,6 +18,7 @@ import {
 import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { ClientMap } from '../client-map.js'
 import { hasCode } from '../errors.js'
+import { getLeaseGroup, toFolder } from '../session/lease-groups.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { EXACT, GRACE_MS, Line, type TurnRequest } from './line.js'
 
@@ -26,6 +27,14 @@ export interface FairnessParts {
   /** None, or that the line is empty, and for a relative change also that it has only such changes. */
   readonly conditions: readonly Compare[]
   readonly writes: readonly Op[]
+}
+
+interface CommitTerms {
+  /** The result of {@link FairAccess.mustLook}. */
+  readonly looks: boolean
+  readonly isRelative?: boolean
+  /** Whether the client has not read the value. A failure then shows no competitor. */
+  readonly isGuess?: boolean
 }
 
 /** For a transaction that does not take part. */
@@ -105,14 +114,10 @@ export class FairAccess {
     return this.#holders.has(caller)
   }
 
-  /**
-   * Sends a transaction that makes way for the line, or that ends the caller's turn.
-   *
-   * @param looks the result of {@link mustLook}.
-   */
+  /** Sends a transaction that makes way for the line, or that ends the caller's turn. */
   async commit<Result extends { readonly succeeded: boolean }>(
     caller: WaitContext,
-    { looks, isRelative }: { readonly looks: boolean; readonly isRelative?: boolean },
+    { looks, isRelative, isGuess }: CommitTerms,
     send: (parts: FairnessParts) => Promise<Result>,
   ): Promise<Result> {
     const starts = !looks || this.isHeldBy(caller) ? [] : isRelative ? ['', EXACT] : ['']
@@ -129,7 +134,7 @@ export class FairAccess {
       deniedAtMs.set(this.#client, this.#root, this.#client.clock.now())
     }
     if (result.succeeded) this.end(caller, writes.length > 0)
-    else this.#lostAtMs = this.#client.clock.now()
+    else if (!isGuess) this.#lostAtMs = this.#client.clock.now()
     return result
   }
 
@@ -196,7 +201,11 @@ export class FairAccess {
   }
 
   get #line(): Line {
-    this.#ownLine ??= new Line(this.#client, this.#getPrefix())
+    this.#ownLine ??= new Line(
+      this.#client,
+      this.#getPrefix(),
+      getLeaseGroup(this.#client, toFolder(this.#root)),
+    )
     return this.#ownLine
   }
 

@@ -23,6 +23,8 @@ import { waitForChange } from '../waiting/wait-for-change.js'
 export interface TurnRequest {
   /** How long the turn is expected to take, in milliseconds. Default: 0. */
   readonly holdMs?: number
+  /** Upper bound on {@link getKeepMs}. A client whose key expires joins again. Default: none. */
+  readonly keepMsMax?: number
   /** Reads to make in the request that finds that the turn has come. */
   readonly reads?: readonly Op[]
   /** Tells from their results how long the first client still has to wait, in milliseconds. */
@@ -55,11 +57,13 @@ export class Line {
   /** Whether another client was in front when this one last joined. */
   hadOthers = false
   readonly #client: Keyspace
+  readonly #leaseGroup: string
   /** The key that was last seen first in line, and the end of its turn. It outlasts a wait that ends. */
   #first: { readonly place: number; readonly untilMs: number } | undefined
 
-  constructor(client: Keyspace, prefix: string) {
+  constructor(client: Keyspace, prefix: string, leaseGroup: string) {
     this.#client = client
+    this.#leaseGroup = leaseGroup
     this.prefix = prefix
   }
 
@@ -100,11 +104,13 @@ export class Line {
    *
    * @param place create revision of the client's key. Without it, the client joins.
    */
-  async #read({ holdMs = 0, reads = [], isRelative }: TurnRequest, place: number | undefined) {
+  async #read(request: TurnRequest, place: number | undefined) {
+    const { holdMs = 0, keepMsMax = Number.POSITIVE_INFINITY, reads = [], isRelative } = request
     const [client, range] = [this.#client, { prefix: this.prefix }]
     if (!ids.has(client)) ids.set(client, randomId(client.random).toString(36))
     const key = `${this.prefix}${isRelative ? 'relative-' : EXACT}${ids.get(client)}`
-    const leases = LeasePool.keeping(client, getKeepMs(holdMs))
+    const keepMs = Math.min(keepMsMax, getKeepMs(holdMs))
+    const leases = LeasePool.keeping(client, this.#leaseGroup, keepMs)
     const txn = client.txn()
     if (place !== undefined) txn.if(compare(key).createRevision('=', place))
     else txn.if(compare(key).missing())

@@ -13,7 +13,7 @@ export interface ConditionalWrite {
   /** Prefix of all keys that the condition reads and that the write changes. */
   readonly prefix: string
   readonly condition: Compare
-  /** A second condition, on keys that no merged write changes. */
+  /** A second condition, on keys that no other merged write changes. */
   readonly guard?: Compare | undefined
   readonly write: Op
 }

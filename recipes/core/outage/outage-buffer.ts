@@ -1,4 +1,4 @@
-/** Lets the calls to `enqueue` and `publish` of a coordinator wait for the cluster, for `outageMsMax`. */
+/** Keeps calls to `enqueue` and `publish` in order while they wait for the cluster. */
 
 import type { Keyspace } from '../../../client/index.js'
 import type { OperationInfo } from '../waiting/operation.js'
@@ -19,13 +19,14 @@ export interface BufferedWrite<Data> extends OperationInfo {
 /** The time limit, the order and the bound of such calls. */
 export class OutageBuffer {
   readonly #client: Keyspace
-  readonly #timeoutMs: number
+  readonly #timeoutMs: number | undefined
   readonly #limit: WaitingLimit
   readonly #lines = new Map<string, unknown>()
 
-  constructor(client: Keyspace, outageMsMax: number) {
+  /** @param outageMsMax a coordinator's option. Default: the client's `timeoutMs`. */
+  constructor(client: Keyspace, outageMsMax?: number) {
     this.#client = client
-    this.#timeoutMs = Math.max(outageMsMax, client.timeoutMs ?? 0)
+    this.#timeoutMs = outageMsMax && Math.max(outageMsMax, client.timeoutMs ?? 0)
     this.#limit = new WaitingLimit(client)
   }
 
@@ -62,6 +63,14 @@ export class OutageBuffer {
       lines.set(name, new WriteLine(this.#client.clock, countRound, () => lines.delete(name)))
     return lines.get(name) as WriteLine<Data>
   }
+}
+
+const clientBuffers = new WeakMap<Keyspace, OutageBuffer>()
+
+/** Returns the buffer that the topics of a client share unless a coordinator has lent them one. */
+export function getClientBuffer(client: Keyspace): OutageBuffer {
+  if (!clientBuffers.has(client)) clientBuffers.set(client, new OutageBuffer(client))
+  return clientBuffers.get(client)!
 }
 
 const LENT_BUFFER = Symbol('outage buffer')

@@ -13,7 +13,7 @@ const MEBIBYTES_MAX = 64
 const CHECK_INTERVAL_MS = 250
 const SILENT_CHECKS_MIN = 8
 
-/** The pending writes of one coordinator. */
+/** The pending writes of one coordinator or client. */
 export class WaitingLimit {
   readonly #client: Keyspace
   readonly #bytesByCall = new Map<WaitContext, number>()

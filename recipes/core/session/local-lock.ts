@@ -3,6 +3,7 @@
 import { ConclaveError } from '../../../client/index.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { KeyContention } from './key-contention.js'
+import type { KeyTraits } from './key-fence.js'
 import type { SessionLease } from './session-lease.js'
 import { StrayKeys } from './stray-keys.js'
 
@@ -35,6 +36,8 @@ export class LocalLock {
   readonly session: SessionLease
   readonly key: string
   readonly contention = new KeyContention()
+  /** Set by the recipe that uses the key. */
+  traits: KeyTraits | undefined
   readonly #onUnused: () => void
   readonly #queue: QueuedCaller[] = []
   #isLocked = false

@@ -33,6 +33,9 @@ export interface SessionOptions extends RequestOptions, ReleaseOptions {
 /** Key of a coordinator's `outageMsMax` in the options of a session. Locks must not use such a session. */
 export const OUTAGE_MS_MAX = Symbol('outageMsMax')
 
+/** Marks the options of a source's session. Its id changes, so programs do not store it to resume it. */
+export const IS_FROM_SOURCE = Symbol('from a source')
+
 /** Names of the {@link RequestOptions}. */
 export const REQUEST_NAMES: Known<keyof RequestOptions> = {
   signal: true,

@@ -9,6 +9,7 @@ import {
   type WaitOptions,
   withClientTimeout,
 } from '../waiting/wait-context.js'
+import { DEFAULT_GROUP, getLeaseGroup } from './lease-groups.js'
 import { pickReleaseOptions, type ReleaseOptions, rejectReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
 import { getSharedSource } from './shared-sources.js'
@@ -21,7 +22,7 @@ import { SessionSource } from './source.js'
  * - A `SessionSource`: after a loss, the object uses the next session.
  * - A client or a namespace: the same, with a session source that all recipes created with this
  *   client share. Its sessions have a TTL of 10 s, and are closed with the client or after a minute
- *   without use.
+ *   without use. If the client has a user, only names in the same folder share a source.
  */
 export type SessionBase = Session | SessionSource | Keyspace
 
@@ -144,13 +145,16 @@ export function checkSessionBase(base: SessionBase): void {
 }
 
 /**
- * Applies a recipe's release options to its first argument. Without them, returns that argument.
+ * Returns the sessions for a recipe: its first argument, or for a client, the source that is shared
+ * for these names and release options.
  *
+ * @param names the recipe's name or names, which it has yet to check.
  * @param closesWhenIdle false for a recipe that holds keys without a local lock.
  * @throws {ConclaveError} `invalid-argument`, also if `base` is a session or a session source.
  */
-export function withRelease(
+export function chooseSessions(
   base: SessionBase,
+  names: string | readonly string[],
   options: ReleaseOptions,
   closesWhenIdle = true,
 ): SessionBase {
@@ -165,10 +169,18 @@ export function withRelease(
     )
   // The recipe reports options that are not an object.
   const release = pickReleaseOptions(options ?? {})
-  if (Object.keys(release).length === 0) return base
   if (base instanceof SessionSource || isSession(base)) {
-    rejectReleaseOptions(release)
+    if (Object.keys(release).length > 0) rejectReleaseOptions(release)
     return base
   }
-  return getSharedSource(base, release, closesWhenIdle)
+  return getSharedSource(base, release, closesWhenIdle, getCommonGroup(base, names))
+}
+
+/** Names in several groups use the lease of none of them. */
+function getCommonGroup(client: Keyspace, names: unknown): string {
+  const toGroup = (name: unknown) =>
+    typeof name === 'string' ? getLeaseGroup(client, name) : DEFAULT_GROUP
+  if (!Array.isArray(names)) return toGroup(names)
+  const first = toGroup(names[0])
+  return names.every((name) => toGroup(name) === first) ? first : DEFAULT_GROUP
 }

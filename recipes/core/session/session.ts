@@ -19,6 +19,7 @@ import { reportLoss } from '../losses/loss-reports.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
 import { CLOSE_TIMEOUT_MS } from './closing.js'
+import { assertNoNotice, grantNotice, revokeNotice } from './closing-notice.js'
 import { type ActiveLease, assertTransferable, grantLease, renewLease } from './lease.js'
 import { LeaseDrain } from './lease-drain.js'
 import { LeaseRenewal } from './lease-renewal.js'
@@ -27,6 +28,7 @@ import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
+  IS_FROM_SOURCE,
   SESSION_NAMES,
   type SessionOptions,
 } from './options.js'
@@ -87,6 +89,9 @@ export class Session implements AsyncDisposable {
   readonly #controller = new AbortController()
   readonly #renewal: LeaseRenewal
   readonly #keySuffix: string
+  /** Whether the program may have stored the id for a successor. */
+  readonly #mayBeResumed: boolean
+  #hasUsedLocks = false
   readonly #lossListeners = new LinkedList<(error: LostError) => void>()
   readonly #localLocks = new Map<string, LocalLock>()
   #lost: LostError | undefined
@@ -103,6 +108,7 @@ export class Session implements AsyncDisposable {
     this.#keySuffix = `/${lease.id.toString(16)}`
     this.ttlSeconds = lease.ttlSeconds
     this.isResumed = lease.isResumed
+    this.#mayBeResumed = !isBound(options) && !(IS_FROM_SOURCE in options)
     this.owner = options.owner ?? generateOwner(client)
     this.done = new Promise((resolve) => {
       this.#resolveDone = resolve
@@ -135,11 +141,11 @@ export class Session implements AsyncDisposable {
   }
 
   /**
-   * Continues the lease of an earlier process that crashed or called {@link orphan}. 1 round trip.
-   * That process must no longer be running. Call `resume()` on each recipe to get back what it
-   * held.
+   * Continues the lease of an earlier process that crashed or called {@link orphan}. 2 round trips.
+   * That process must no longer be running. Call `resume()` on each recipe that it held or
+   * waited for.
    *
-   * @throws {LostError} if the lease has expired.
+   * @throws {LostError} if the lease has expired, or the earlier process had begun to revoke it.
    * @throws {ConclaveError} `failed-precondition`: a session of this client already renews it, or
    *   the lease's session was created with `releaseOn`.
    */
@@ -164,6 +170,7 @@ export class Session implements AsyncDisposable {
       throw new ConclaveError('failed-precondition', text)
     }
     assertFree()
+    await assertNoNotice(client, leaseId, options)
     const lease = await renewLease(client, leaseId, options)
     assertFree()
     checkSessionOptions(options, lease.ttlSeconds)
@@ -253,6 +260,7 @@ export class Session implements AsyncDisposable {
     if (localLock === undefined) {
       localLock = new LocalLock(this, key, () => this.#localLocks.delete(key))
       this.#localLocks.set(key, localLock)
+      this.#hasUsedLocks = true
     }
     return localLock
   }
@@ -375,18 +383,21 @@ export class Session implements AsyncDisposable {
     const { clock } = this.client
     const untilMs = clock.now() + CLOSE_TIMEOUT_MS
     const shouldStop = () => clock.now() >= untilMs
+    const limit = () => ({ timeoutMs: Math.max(1, untilMs - clock.now()) })
+    const needsNotice = this.#mayBeResumed && (this.#hasUsedLocks || this.isResumed)
     let isRevoked = false
     try {
       await retryUntilSettled(this.client, shouldStop, async () => {
-        const timeoutMs = Math.max(1, untilMs - clock.now())
-        await this.client.lease.revoke(this.id, { timeoutMs })
+        if (needsNotice) await grantNotice(this.client, this, limit())
+        await this.client.lease.revoke(this.id, limit())
         isRevoked = true
       })
-      if (!isRevoked) abandonLease(this.client, this.id, clock.now())
+      if (!isRevoked) return abandonLease(this.client, this.id, clock.now())
     } catch (error) {
       const { code } = error as ConclaveError
       if (code !== 'lease-not-found' && code !== 'closed') throw error
     }
+    if (needsNotice) await revokeNotice(this.client, this.id, limit())
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { Keyspace } from '../../../client/index.js'
 import { ClientMap } from '../client-map.js'
+import { DEFAULT_GROUP } from './lease-groups.js'
 import type { ReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
 import { SessionSource } from './source.js'
@@ -11,7 +12,7 @@ const IDLE_CHECK_INTERVAL_MS = 60_000
 
 const NO_OPTIONS: ReleaseOptions = {}
 
-/** The sources of each client, by their options. */
+/** The sources of each client, by their options and lease group. */
 const sharedSources = new ClientMap<SessionSource>()
 
 /**
@@ -41,15 +42,19 @@ class IdleClosingSource extends SessionSource {
   }
 }
 
-/** Returns the source that all recipes with this client and these options share. */
+/** Returns the source that all recipes with this client, these options and this lease group share. */
 export function getSharedSource(
   client: Keyspace,
   release = NO_OPTIONS,
   closesWhenIdle = true,
+  group = DEFAULT_GROUP,
 ): SessionSource {
-  const key = release === NO_OPTIONS ? '' : JSON.stringify([release, closesWhenIdle])
+  const isPlain = closesWhenIdle && Object.keys(release).length === 0
+  const key = isPlain ? group : JSON.stringify([release, closesWhenIdle, group])
+  const known = sharedSources.get(client, key)
+  if (known !== undefined) return known
   const Source = closesWhenIdle ? IdleClosingSource : SessionSource
-  return (
-    sharedSources.get(client, key) ?? sharedSources.set(client, key, new Source(client, release))
-  )
+  // The owner names the process, so it is the same in all groups.
+  const owner = group !== DEFAULT_GROUP && { owner: getSharedSource(client).owner }
+  return sharedSources.set(client, key, new Source(client, { ...release, ...owner }))
 }

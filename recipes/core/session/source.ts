@@ -17,6 +17,7 @@ import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
+  IS_FROM_SOURCE,
   SESSION_NAMES,
   type SessionOptions,
 } from './options.js'
@@ -120,10 +121,14 @@ export class SessionSource implements AsyncDisposable {
     return this.close()
   }
 
+  /** @internal Called with each new session. */
+  onCreated?(session: Session): void
+
   async #createSession(): Promise<Session> {
     const { signal } = this.#controller
     const { owner } = this
-    const create = () => Session.create(this.client, { ...this.#options, owner, signal })
+    const options = { ...this.#options, owner, signal, [IS_FROM_SOURCE]: true }
+    const create = () => Session.create(this.client, options)
     await this.#backOff.wait(0)
     const session = await retryUntilSettled(
       this.client,
@@ -138,6 +143,7 @@ export class SessionSource implements AsyncDisposable {
     session.retained.closesAtMs = this.#closesAtMs
     this.#renewed.add(session)
     onAbort(session.renewalEnded, () => this.#renewed.delete(session))
+    this.onCreated?.(session)
     return session
   }
 

@@ -2,16 +2,13 @@
 
 import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { keepWatching } from '../retry/read-and-watch.js'
-import { deleteLeftoverKey, readKey } from './own-key.js'
-import type { SessionLease } from './session-lease.js'
+import { deleteLeftoverKey, type OwnKey, readKey } from './own-key.js'
 
 /** Delay before a failed deletion of a stray key is retried, in milliseconds. */
 const SWEEP_RETRY_DELAY_MS = 1_000
 
 /** The `LocalLock` of the key. No caller uses the key while it is being deleted. */
-interface KeyLock {
-  readonly session: SessionLease
-  readonly key: string
+interface KeyLock extends OwnKey {
   acquire(waiting: undefined): Promise<unknown>
   release(): void
 }
@@ -69,7 +66,7 @@ export class StrayKeys {
     }
     this.#isSweeping = false
     try {
-      await deleteLeftoverKey(this.#lock.session, this.#lock.key)
+      await deleteLeftoverKey(this.#lock)
       return true
     } catch {
       this.#isSweeping = true

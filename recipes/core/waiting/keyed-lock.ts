@@ -110,3 +110,23 @@ export async function withKeyedLock<T>(
     lock.release()
   }
 }
+
+/**
+ * Calls `run` with a shared lock on each of these names that has callers now. Other names cost no
+ * lock, so their later callers do not wait.
+ */
+export function withBusyLocks<T>(
+  waiting: WaitContext,
+  names: readonly string[],
+  run: () => Promise<T>,
+): Promise<T> {
+  const busy = names.filter((name) => lines.get(waiting.client, name))
+  if (busy.length === 0) return run()
+  const locks = busy.map(() => new KeyedLock(waiting.client, 'shared'))
+  // Joining all lines at once rules out a deadlock.
+  return Promise.all(locks.map((lock, i) => lock.acquire(busy[i]!, waiting)))
+    .then(run)
+    .finally(() => {
+      for (const lock of locks) lock.release()
+    })
+}
