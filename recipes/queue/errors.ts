@@ -1,7 +1,12 @@
 /** The errors of queues. */
 
 import { ConclaveError } from '../../client/index.js'
-import { checkOptionNames, readProperty, recognizeCopies } from '../../client/internal.js'
+import {
+  checkOptionNames,
+  describeValue,
+  readProperty,
+  recognizeCopies,
+} from '../../client/internal.js'
 import { type Failure, formatFailure } from '../core/failure-record.js'
 import { explainNoRoom } from '../core/no-room.js'
 
@@ -59,6 +64,22 @@ export class ItemFailedError extends ConclaveError {
   }
 }
 recognizeCopies({ ItemFailedError, QueueFullError, UnrecoverableError })
+
+/** A call would move an unfinished item into another group. Users see a plain `ConclaveError`. */
+export class GroupConflictError extends ConclaveError {
+  readonly id: string
+
+  constructor(queue: string, id: string, group: string, isCancelled: boolean) {
+    const remedy = isCancelled
+      ? 'It is cancelled, but its handler still runs. Try again when that has ended, or use another id.'
+      : 'Remove it first.'
+    super(
+      'invalid-argument',
+      `The item ${id} in the queue '${queue}' is not in the group ${describeValue(group)}, and cannot move there. ${remedy}`,
+    )
+    this.id = id
+  }
+}
 
 /** Whether this is an {@link UnrecoverableError}, possibly from another copy of the package. */
 export function isUnrecoverable(thrown: unknown): boolean {

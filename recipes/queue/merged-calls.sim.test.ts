@@ -37,7 +37,7 @@ async function countTxns(run: () => Promise<unknown>): Promise<number> {
 /** Enqueues x, y and z in one transaction. `timeOut` ends only the call for x. */
 function enqueueWithEarlyTimeout(toOptions: (value: string) => ItemOptions) {
   const { client } = user.worker
-  const target = { client, keys: new QueueKeys('q'), markers: getMarkerLeases(client, 300) }
+  const target = { client, keys: new QueueKeys('q'), markers: getMarkerLeases(client, 'q', 300) }
   const enqueue = (value: string, waiting = new WaitContext(client, {}, value)) =>
     insertItems(
       target,

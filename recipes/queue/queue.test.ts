@@ -379,7 +379,7 @@ describe('input validation', () => {
     { id: 'x'.repeat(257) },
     { priority: 0.5 },
     { priority: 1_001 },
-    { delayMs: -1 },
+    { delayMs: Number.NEGATIVE_INFINITY },
     { delayMs: Number.NaN },
     { delayMs: 101 * 366 * 24 * 3_600_000 },
     { timeoutMs: 0 },

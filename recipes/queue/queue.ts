@@ -35,6 +35,7 @@ import {
   DEFAULT_TTL_SECONDS,
   pickSessionOptions,
 } from '../core/session/options.js'
+import { withBusyLocks } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { startTimeLimit } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
@@ -47,7 +48,7 @@ import { type ItemReport, inspectQueue, type QueueReport, readItem } from './man
 import { ItemChanger } from './manage/item-changer.js'
 import { ItemEditor } from './manage/item-editor.js'
 import { METRIC_REQUEST, traceEnqueue } from './manage/queue-telemetry.js'
-import { waitForResult } from './manage/results.js'
+import { checkRerun, type ItemEnd, readResult, waitForEnd } from './manage/results.js'
 import { storeLimits } from './manage/set-limits.js'
 import {
   CLAIM_NAMES,
@@ -189,11 +190,12 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     const target = {
       client,
       keys: this.#keys,
-      markers: getMarkerLeases(client, dedupSeconds || DEDUP_SECONDS),
+      keep,
+      markers: getMarkerLeases(client, name, dedupSeconds || DEDUP_SECONDS),
     }
     this.#producer = new Producer(target, lengthMax, findLentBuffer(options))
     this.#changer = new ItemChanger(target)
-    this.#editor = new ItemEditor(this.#changer, keep)
+    this.#editor = new ItemEditor(this.#changer)
     this.#pending = new PendingWork(client, name)
     this.dead = new DeadLetters(this.#changer, this.#codec, this.#pending)
   }
@@ -219,19 +221,25 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    */
   async enqueue(value: In, options: ItemOptions & EnqueueOptions = {}): Promise<string> {
     checkOptionNames(options, ENQUEUE_ITEM_NAMES)
+    const item = createNewItem(this.client, this.#defaults, value, options)
+    return (await this.#enqueueOne(item, options))[0]!.id
+  }
+
+  #enqueueOne(item: NewItem, options: EnqueueOptions): Promise<Enqueued[]> {
     const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
     this.#beginUse()
-    const item = createNewItem(this.client, this.#defaults, value, options)
     const send = () => this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
-    return (await this.#trackEnqueue(traceEnqueue(this.name, [item], send), waitsForRoom))[0]!.id
+    return this.#trackEnqueue(traceEnqueue(this.name, [item], send), waitsForRoom)
   }
 
   /**
-   * Enqueues an item, and waits for its {@link result}. If its `id` is in use, it waits for that item.
+   * Enqueues an item, and waits for its {@link result}. If its `id` is in use, it gets the result of
+   * that item. If that item has ended and was not asked for a result, the new one runs.
    *
    * @param options `timeoutMs` and `signal` end only the wait: the item still runs. Default: no limit.
-   * @throws the errors of {@link enqueue} and of {@link result}.
+   * @throws {ConclaveError} `already-exists`: the id is a duplicate whose result has expired; and
+   *   the errors of {@link enqueue} and of {@link result}.
    */
   async run(
     value: In,
@@ -240,8 +248,15 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     checkOptionNames(options, ENQUEUE_ITEM_NAMES)
     const { signal, timeoutMs } = options
     const getLeftMs = startTimeLimit(this.client, options)
-    const id = await this.enqueue(value, { ...options, keepResult: true })
-    return this.result(id, { signal, timeoutMs: timeoutMs && Math.max(1, Math.ceil(getLeftMs())) })
+    const limit = () => ({ signal, timeoutMs: timeoutMs && Math.max(1, Math.ceil(getLeftMs())) })
+    const item = createNewItem(this.client, this.#defaults, value, { ...options, keepResult: true })
+    for (let enqueuing = this.#enqueueOne(item, options); ; ) {
+      const { id, duplicate } = (await enqueuing)[0]!
+      const end = await this.#waitForEnd(id, limit())
+      if (end.outcome || !duplicate) return readResult(this.#keys, end) as Result
+      checkRerun(this.#keys, end.found)
+      enqueuing = this.#enqueueOne({ ...item, ended: end.found }, { ...options, ...limit() })
+    }
   }
 
   /**
@@ -257,13 +272,18 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   async result(id: string, options: WaitOptions = {}): Promise<Result> {
     checkSegment(id, 'id')
     checkOptionNames(options, WAIT_NAMES)
+    return readResult(this.#keys, await this.#waitForEnd(id, options, true)) as Result
+  }
+
+  /** @param afterChanges whether to wait first for this client's pending changes to the id. */
+  #waitForEnd(id: string, options: WaitOptions, afterChanges = false): Promise<ItemEnd> {
     this.#beginUse()
     const info = { label: `the result of the item ${id} in the queue '${this.name}'` }
     return runOperation(this.client, info, options, (waiting) => {
       this.#resultWaits.add(waiting)
-      return (waitForResult(this.#changer, id, waiting) as Promise<Result>).finally(() =>
-        this.#resultWaits.delete(waiting),
-      )
+      return withBusyLocks(waiting, afterChanges ? [this.#keys.in('at', id)] : [], async () => {})
+        .then(() => waitForEnd(this.#changer, id, waiting))
+        .finally(() => this.#resultWaits.delete(waiting))
     })
   }
 
@@ -366,7 +386,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
 
   /**
    * Removes a waiting item, or aborts the signal of its handler, in whichever process that runs. The
-   * item then ends when the handler does, and is not retried. Throws the same errors as {@link remove}.
+   * item then ends when the handler does, and is not retried. Its id is free at once: a new item with
+   * it waits for that handler. Throws the same errors as {@link remove}.
    *
    * @returns false if there is no such item, or it has ended.
    */
@@ -406,16 +427,18 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
 
   /**
    * Enqueues an item, or replaces the one with this id, which then starts again with no attempts.
-   * It also replaces a dead letter, and ignores `dedupSeconds`. If a consumer has claimed the item,
-   * its handler continues, and the new value is delivered afterwards. With `delayMs`, this debounces.
+   * It ignores `dedupSeconds`. A dead letter is requeued with the new value, even at `lengthMax`. If a
+   * consumer has claimed the item, its handler continues, and the new value is delivered afterwards.
+   * With `delayMs`, this debounces.
    *
    * After a handler that has started, the new value is delivered even if that handler fails.
    * Consumers then measure the delay on their wall clocks.
    *
-   * Replacing takes 3 round trips, and enqueuing 3 or 4, so a later call can overtake this one.
+   * It takes 2 or 3 round trips, so a later call can overtake this one. Clients that compete for an
+   * id take turns, which takes up to 8.
    *
-   * @param options `priority` and `delayMs` default to 0, as in {@link enqueue}. An item that
-   *   exists stays in its group.
+   * @param options `priority` and `delayMs` default to 0, as in {@link enqueue}. Without `group`, an
+   *   item keeps its group and its `whenDead`. Only a dead letter can move to another group.
    * @throws the same errors as {@link enqueue}.
    */
   async upsert(
@@ -435,7 +458,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   /**
    * Sets the delay of a ready or delayed item. Throws the same errors as {@link remove}.
    *
-   * @param delayMs counted from now, in milliseconds, up to 100 years. 0 makes the item ready.
+   * @param delayMs counted from now, in milliseconds, up to 100 years. 0 or less means now.
    * @returns false if there is no such item, or a consumer has claimed it.
    */
   async changeDelay(id: string, delayMs: number, options: WaitOptions = {}): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** The cost of a queue grows no faster than its work, and nothing remains of finished queues. */
 
-import { setFlagsFromString } from 'node:v8'
+import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
@@ -99,7 +99,10 @@ test('queues that come and go leave no heap, and only keys that expire', async (
       await consume(queue, 1)
     })
     collect()
-    return process.memoryUsage().heapUsed
+    // Optimized code adds about 1.5 MB meanwhile, and V8 drops unused bytecode at any time.
+    const code = getHeapCodeStatistics()
+    const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size
+    return process.memoryUsage().heapUsed - codeBytes
   }
   const before = await useQueues('warm', 500)
   expect((await useQueues('more', 2_000)) - before).toBeLessThan(2_000 * 1_000)

@@ -6,8 +6,9 @@
  */
 
 import type { Compare, Timer } from '../../../client/index.js'
-import { computeBackoffMs } from '../../../client/internal.js'
+import { computeBackoffMs, getDelayClock } from '../../../client/internal.js'
 import { onAbort } from '../../core/retry/abort.js'
+import type { KeepOptions } from '../store/keep.js'
 import type { ItemRecord } from '../store/records.js'
 import type { StoredItem } from '../store/stored-item.js'
 import type { DispatcherContext } from './context.js'
@@ -45,6 +46,7 @@ export interface LocalWorker {
   offer(item: StoredItem, conditions: readonly Compare[]): void
   /** Returns the delay for an item whose worker has crashed, in milliseconds. */
   getBackoffMs(record: ItemRecord): number
+  readonly keep: KeepOptions | undefined
 }
 
 /** Assigns the items of one dispatcher. */
@@ -89,7 +91,7 @@ export class Assigner {
     const next = this.#ready.peek()
     if (typeof next === 'object' && !this.#isLimited) this.#offerAhead(available, next)
     this.#recallUnused(room > 0 && next !== 'unknown')
-    if (allowed <= 0) this.#wakeAt(this.#rate.nextFreeMs)
+    if (allowed <= 0) this.#wakeAt(this.#context.client.clock.now() + this.#rate.nextFreeInMs)
     return Math.min(room, allowed)
   }
 
@@ -201,7 +203,7 @@ export class Assigner {
     const { clock } = this.#context.client
     this.#timer?.cancel()
     this.#timerAtMs = atMs
-    this.#timer = clock.after(Math.max(1, Math.ceil(atMs - clock.now())), () => {
+    this.#timer = getDelayClock(clock).after(Math.max(1, Math.ceil(atMs - clock.now())), () => {
       this.#timerAtMs = Number.POSITIVE_INFINITY
       this.#context.onChange()
     })

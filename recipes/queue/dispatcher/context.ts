@@ -10,6 +10,7 @@ import {
   type OpResult,
   type Timer,
 } from '../../../client/index.js'
+import { getDelayClock } from '../../../client/internal.js'
 import { onAbort } from '../../core/retry/abort.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
@@ -18,6 +19,7 @@ import type { QueueKeys } from '../store/keys.js'
 import { parseLimits, type QueueLimits } from '../store/limits.js'
 import { hasSucceeded } from '../store/responses.js'
 import { isUnchanged } from '../store/stored-item.js'
+import { getWindowSizes, type WindowSizes } from './window-sizes.js'
 
 /** Items that one transaction moves. Each needs a nested transaction. */
 export const MOVES_PER_TXN = 64
@@ -38,6 +40,7 @@ export class DispatcherContext {
   /** Holds until the next election. */
   readonly guard: Compare
   readonly signal: AbortSignal
+  readonly sizes: WindowSizes
   limits: QueueLimits = {}
   limitsRevision = 0
   /** Hold until the next election, while the limits are unchanged. */
@@ -53,6 +56,7 @@ export class DispatcherContext {
     this.session = session
     this.keys = keys
     this.role = role
+    this.sizes = getWindowSizes(session.client)
     this.guard = compare(role.key).modRevision('=', role.modRevision)
     this.signal = this.#controller.signal
     setMaxListeners(0, this.signal)
@@ -102,7 +106,10 @@ export class DispatcherContext {
         if (this.signal.aborted) return
         if (waitMs !== undefined && waitMs <= 0) isRequested = true
         else if (waitMs !== undefined)
-          timer = this.client.clock.after(Math.min(Math.ceil(waitMs), TIMER_MS_MAX), request)
+          timer = getDelayClock(this.client.clock).after(
+            Math.min(Math.ceil(waitMs), TIMER_MS_MAX),
+            request,
+          )
         this.onChange()
       }
       isRunning = false

@@ -6,6 +6,7 @@
  */
 
 import { op } from '../../../client/index.js'
+import { getDelayClock } from '../../../client/internal.js'
 import { compareDueTimes, type TimedItem, toTimedItem } from '../store/delays.js'
 import { createReturnOps } from '../store/moves.js'
 import { NUMBER_DIGITS } from '../store/positions.js'
@@ -15,11 +16,10 @@ import { KeyWindow } from './key-window.js'
 import { KeyedItems } from './keyed-items.js'
 
 /**
- * Bounds on the delays that are measured on the monotonic clock. That needs each item in memory, so
+ * Bound on the delays that are measured on the monotonic clock. That needs each item in memory, so
  * it is kept for the delays in which a difference between wall clocks matters most.
  */
 const SHORT_DELAY_MS_MAX = 600_000
-const SHORT_ITEMS_MAX = 10_000
 
 /** The delayed items that are due next. */
 export class DelayedItems {
@@ -54,7 +54,8 @@ export class DelayedItems {
   add(item: StoredItem): void {
     this.delete(item.key, item.modRevision)
     const isShort =
-      item.record.delayMs! <= SHORT_DELAY_MS_MAX && this.#short.sorted.size < SHORT_ITEMS_MAX
+      item.record.delayMs! <= SHORT_DELAY_MS_MAX &&
+      this.#short.sorted.size < this.#context.sizes.shortDelaysMax
     ;(isShort ? this.#short : this.#window).add(toTimedItem(this.#context.client, item, true))
   }
 
@@ -75,7 +76,7 @@ export class DelayedItems {
 
   async #moveDueItems(): Promise<number | undefined> {
     const { client, keys } = this.#context
-    const nowMs = client.clock.now()
+    const nowMs = getDelayClock(client.clock).now()
     const due: TimedItem[] = []
     let next = this.#peek()
     this.#hasStarted ||= next !== 'unknown'

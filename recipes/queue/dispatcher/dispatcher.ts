@@ -9,7 +9,7 @@
  * claims while it is replaced.
  */
 
-import { type KeyValue, op, type WatchEvent } from '../../../client/index.js'
+import { compare, type KeyValue, op, type WatchEvent } from '../../../client/index.js'
 import { toRangeAfter } from '../store/key-batches.js'
 import { getEnding } from '../store/keys.js'
 import { parseWorkerReport } from '../store/messages.js'
@@ -29,6 +29,9 @@ import { ReadyItems } from './ready-items.js'
 import { Retention } from './retention.js'
 import { shareSpareItems } from './spare-items.js'
 
+/** Time limit of each request that delays the worker's leaving. */
+const LAST_REQUEST = { timeoutMs: 1_000 } as const
+
 /** Connects the parts of a dispatcher, for one election. */
 export class Dispatcher {
   readonly context: DispatcherContext
@@ -38,6 +41,7 @@ export class Dispatcher {
   readonly #importer: Importer
   readonly #shareSpareItems: () => void
   readonly #offers: Offers
+  readonly #rate: RateLog
   readonly #assigner: Assigner
   readonly #orphans: Task
   readonly #retentions: readonly Retention[]
@@ -45,6 +49,7 @@ export class Dispatcher {
 
   private constructor(context: DispatcherContext, local: LocalWorker, rate: RateLog) {
     this.context = context
+    this.#rate = rate
     this.#delayed = new DelayedItems(context)
     this.#groups = new GroupScheduler(context)
     this.#importer = new Importer(context)
@@ -55,7 +60,7 @@ export class Dispatcher {
     this.#shareSpareItems = shareSpareItems(context, this.#ready, this.#importer.cache)
     this.#offers = new Offers(context, this.#ready, rate)
     this.#assigner = new Assigner(context, local, this.#ready, this.#offers, rate)
-    this.#orphans = context.createTask(() => returnOrphans(context, local.getBackoffMs))
+    this.#orphans = context.createTask(() => returnOrphans(context, local.keep, local.getBackoffMs))
     this.#retentions = [new Retention(context, 'done'), new Retention(context, 'dead')]
     context.onChange = () => this.assign()
   }
@@ -80,9 +85,11 @@ export class Dispatcher {
     } = await context.retry(() => txn.commit())
     context.revision = revision
     context.setLimits(getFirstKeyValue(limits))
-    const dispatcher = new Dispatcher(context, local, new RateLog(context, getFirstKeyValue(rate)))
+    const log = new RateLog(context)
+    await log.load(getFirstKeyValue(rate), getKeyValues(workers))
+    const dispatcher = new Dispatcher(context, local, log)
     for (const kv of getKeyValues(workers)) dispatcher.#onWorker(kv)
-    context.run(dispatcher.#open(isNewcomer ? () => 0 : local.getBackoffMs))
+    context.run(dispatcher.#open(local, isNewcomer))
     return dispatcher
   }
 
@@ -106,7 +113,40 @@ export class Dispatcher {
     for (const item of items) this.#ready.add(item)
   }
 
-  async #open(getBackoffMs: LocalWorker['getBackoffMs']): Promise<void> {
+  /**
+   * Stores the exact rate log. Call it when the context has ended, before giving up the role. If it
+   * fails, the successor counts more claims than there were. Never rejects.
+   */
+  async storeRateLog(): Promise<void> {
+    const { client, keys, role } = this.context
+    if (!this.#rate.needsLastWrite) return
+    const offers = this.#offers.listOpen()
+    let { guard } = this.context
+    try {
+      if (offers.length > 0) {
+        // Writing the role's key stops an offer that is still on its way.
+        const rewrite = op.put(role.key, '', { ignoreValue: true, ignoreLease: true })
+        const { succeeded, responses, revision } = await client
+          .txn()
+          .if(guard)
+          .then(op.get(keys.all('status/worker')), op.delete(keys.all('offer')), rewrite)
+          .commit(LAST_REQUEST)
+        if (!succeeded) return
+        guard = compare(role.key).modRevision('=', revision)
+        this.#rate.addEnded(offers, getKeyValues(responses[0]))
+      }
+      await this.#rate.startTimer()
+      await client
+        .txn()
+        .if(guard)
+        .then(...this.#rate.createWriteOps(() => []))
+        .commit(LAST_REQUEST)
+    } catch {
+      // The stored log is still an upper bound.
+    }
+  }
+
+  async #open({ keep, getBackoffMs }: LocalWorker, isNewcomer: boolean): Promise<void> {
     const { context } = this
     const { client, keys, revision, signal } = context
     const waiting = {
@@ -122,7 +162,8 @@ export class Dispatcher {
     this.#ready.peek()
     this.#delayed.update()
     this.#groups.request([])
-    await Promise.all([returnOrphans(context, getBackoffMs), this.#importer.start()])
+    const returning = returnOrphans(context, keep, isNewcomer ? () => 0 : getBackoffMs)
+    await Promise.all([returning, this.#importer.start()])
     this.#isOpen = true
     this.assign()
   }
@@ -168,5 +209,6 @@ export class Dispatcher {
     for (const [ending, revision] of Object.entries(removed))
       for (const items of [this.#ready, this.#delayed])
         items.delete(this.context.keys.name + ending, revision)
+    for (const retention of this.#retentions) retention.request()
   }
 }

@@ -7,6 +7,7 @@ import {
   type QueueUser,
 } from '../../../test/support/simulated-cluster/queue-simulation.js'
 import { type Queue, UnrecoverableError } from '../../index.js'
+import { shrinkWindows } from './window-sizes.js'
 
 let sim: QueueSimulation
 let producer: QueueUser
@@ -57,7 +58,7 @@ test('groups take turns with each other, and with the items that have none', asy
   )
   await sim.until('ten have started', () => values.length >= 10)
   expect(values.slice(0, 10).join(' ')).toBe(
-    'plain0 large0 plain1 small0 plain2 large1 plain3 small1 plain4 large2',
+    'large0 plain0 small0 plain1 large1 plain2 small1 plain3 large2 plain4',
   )
 })
 
@@ -139,4 +140,20 @@ test.each([
   expect((await sim.failure(queue.enqueue('x', options as never))).message).toMatch(
     /group|whenDead/,
   )
+})
+
+test('groups from before the first consumer start oldest first, and only urgent ones overtake', async () => {
+  const waiting = Array.from({ length: 600 }, (_, i) => `${i}`)
+  await sim.settle(producer.queue.enqueueMany(waiting.map((value) => ({ value, group: value }))))
+  const { worker, queue } = sim.createUser('consumer')
+  shrinkWindows(worker.client, 40)
+  worker.link.distanceMs = 5
+  const values: string[] = []
+  queue.consume(({ value }) => values.push(value), { concurrency: 50 })
+  await sim.until('the first has started', () => values.length > 0)
+  await sim.fill(producer, 1, { group: 'late' }, 'late')
+  await sim.fill(producer, 1, { group: 'urgent', priority: 1 }, 'urgent')
+  await sim.until('all have started', () => values.length === 602)
+  expect(values.filter((value) => value !== 'urgent0')).toEqual([...waiting, 'late0'])
+  expect(values.indexOf('urgent0')).toBeLessThan(300)
 })

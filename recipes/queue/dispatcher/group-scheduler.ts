@@ -15,8 +15,6 @@
 import { compare, type Op, type OpResult, op } from '../../../client/index.js'
 import { hasCode } from '../../core/errors.js'
 import { withRemainingDelay } from '../store/delays.js'
-import { toRangeAfter } from '../store/key-batches.js'
-import { getEnding } from '../store/keys.js'
 import { chooseKey, createPutOps, getActiveKey } from '../store/moves.js'
 import { createPosition, createStem, hashName, NUMBER_DIGITS, toHex } from '../store/positions.js'
 import {
@@ -28,32 +26,36 @@ import {
 } from '../store/responses.js'
 import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
 import type { DispatcherContext, Task } from './context.js'
+import { GroupList } from './group-list.js'
 
 const GROUPS_PER_TXN = 64
+/** Room in a transaction for groups from the watch, besides the listed ones. */
+const CHANGED_GROUPS_MIN = 16
 /** Upper bound on the items that one move takes from a group. */
 const ACTIVATIONS_MAX = 8
-/** Upper bound on the remembered groups. Others are found by listing `status/group/`. */
-const GROUPS_MAX = 2_000
-const PAGE_KEYS = 500
 /** A server counts all keys in the range of a read, so reads of long groups span this many revisions. */
 const SPAN = 256
-const LONG_GROUP_ITEMS = 2_000
+
+/** The items of a group that are to be activated, and the last operation of that transaction. */
+interface Activation {
+  readonly hash: string
+  readonly items: readonly StoredItem[]
+  readonly last: Op
+}
 
 /** Serves the groups that have changed. */
 export class GroupScheduler {
   readonly #context: DispatcherContext
   readonly #task: Task
-  /** Hashes of groups, from the watch and from the list. */
+  /** Hashes of the groups that the watch has reported. */
   readonly #changed = new Set<string>()
-  #listed: string[] = []
-  /** Where the list continues, and whether it must then start again. */
-  #listAfter: string | undefined
-  #needsList = true
+  readonly #list: GroupList
   /** For long groups, the revision of the last item that was activated. */
   readonly #longGroups = new Map<string, number>()
 
   constructor(context: DispatcherContext) {
     this.#context = context
+    this.#list = new GroupList(context)
     this.#task = context.createTask(() => this.#serve())
   }
 
@@ -64,32 +66,20 @@ export class GroupScheduler {
   }
 
   #add(hash: string): void {
-    if (this.#changed.size < GROUPS_MAX) this.#changed.add(hash)
-    else this.#needsList = true
-  }
-
-  async #list(): Promise<void> {
-    const { client, keys } = this.#context
-    if (this.#listAfter === undefined) this.#needsList = false
-    const range = toRangeAfter(keys.all('status/group'), this.#listAfter)
-    const { kvs, more } = await this.#context.retry(() =>
-      client.kv.getAll(range, { limit: PAGE_KEYS }),
-    )
-    this.#listed = kvs.map(({ keyString }) => getEnding(keyString))
-    this.#listAfter = more ? kvs.at(-1)!.keyString : undefined
+    if (this.#changed.size < this.#context.sizes.groupsMax) this.#changed.add(hash)
+    else this.#list.needsPass = true
   }
 
   async #serve(): Promise<number | undefined> {
-    if (this.#listed.length === 0 && (this.#needsList || this.#listAfter)) await this.#list()
-    const batch = new Set(
-      this.#listed.splice(0, GROUPS_PER_TXN - Math.min(this.#changed.size, GROUPS_PER_TXN / 2)),
-    )
+    const list = this.#list
+    const batch = new Set(await list.take(GROUPS_PER_TXN))
+    const listedCount = batch.size
     for (const hash of this.#changed) {
-      if (batch.size === GROUPS_PER_TXN) break
+      if (batch.size >= Math.max(GROUPS_PER_TXN, listedCount + CHANGED_GROUPS_MIN)) break
       this.#changed.delete(hash)
       batch.add(hash)
     }
-    if (batch.size === 0) return this.#needsList ? 0 : undefined
+    if (batch.size === 0) return list.needsPass ? 0 : undefined
     const context = this.#context
     const {
       limits: { groupConcurrency = 1 },
@@ -102,10 +92,10 @@ export class GroupScheduler {
     const plans = await Promise.all(
       reads.map((read, i) => this.#plan(hashes[i]!, read, groupConcurrency)),
     )
-    const activations = plans.flatMap((plan) => plan ?? [])
+    const activations = this.#withoutOvertaking(plans, listedCount)
     // Groups that advance together are served in the order of their items.
     const order = activations.flatMap(({ items }) => items).sort(compareAges)
-    const toOp = ({ items, last }: (typeof activations)[number]) =>
+    const toOp = ({ items, last }: Activation) =>
       op.txn({
         compare: [hasLimits, ...items.map(isUnchanged)],
         success: [
@@ -118,6 +108,21 @@ export class GroupScheduler {
     for (const [i, { result }] of (await context.commit(activations.map(toOp))).entries())
       if (!hasSucceeded(result)) this.#add(activations[i]!.hash)
     return 0
+  }
+
+  /** While the list has more groups, leaves those from the watch to it, unless they are more urgent. */
+  #withoutOvertaking(
+    plans: readonly (Activation | undefined)[],
+    listedCount: number,
+  ): Activation[] {
+    const getPriority = (plan?: Activation) => plan?.items[0]?.record.priority ?? Infinity
+    const lowest = Math.min(...plans.slice(0, listedCount).map(getPriority))
+    return plans.flatMap((plan, i) => {
+      if (plan === undefined) return []
+      if (i < listedCount || !this.#list.hasMore || getPriority(plan) > lowest) return plan
+      this.#list.needsPass = true
+      return []
+    })
   }
 
   #createRead(hash: string, concurrency: number): Op {
@@ -135,13 +140,13 @@ export class GroupScheduler {
     })
   }
 
-  /** Returns the items to activate, and the operation that completes the group's transaction. */
+  /** Returns undefined if the group needs no write, or must be read again. */
   async #plan(
     hash: string,
     { result, revision }: { result: OpResult; revision: number },
     concurrency: number,
-  ) {
-    const { keys } = this.#context
+  ): Promise<Activation | undefined> {
+    const { keys, sizes } = this.#context
     const [status, active, page] = getNested(result)
     const changed = getFirstKeyValue(status)
     if (changed === undefined) return undefined
@@ -160,7 +165,7 @@ export class GroupScheduler {
         if (!hasCode(error, 'compacted')) throw error
         return void this.#add(hash)
       }
-      if (wasLong || (count > LONG_GROUP_ITEMS && this.#longGroups.size < GROUPS_MAX))
+      if (wasLong || (count > sizes.longGroupItems && this.#longGroups.size < sizes.groupsMax))
         this.#longGroups.set(hash, items.at(-1)!.revision)
     }
     items = items.sort(compareAges).slice(0, room)

@@ -2,26 +2,34 @@
  * Imports items from the "legacy" keys of versions 0.1 and 0.2, where today's workers cannot claim.
  *
  * While legacy consumers run, it imports only due items for which today's workers have room, so
- * that both versions have work. Otherwise it imports all, the most urgent first.
+ * that both versions have work. It does the same while legacy producers fill a queue with
+ * `lengthMax`, because these count only their own keys. Otherwise it imports all, the most urgent
+ * first.
  *
  * An import deletes the legacy item and writes the new one in one transaction, on the condition
  * that the item is unchanged and unclaimed. So the two versions never both get an item.
  */
 
-import { compare, type Op, op, type WatchEvent } from '../../../client/index.js'
+import { type KeyValue, type Op, op, type WatchEvent } from '../../../client/index.js'
+import { getDelayClock } from '../../../client/internal.js'
 import type { SortedList } from '../../core/sorted-list.js'
 import { type LegacyItemCache, LegacyQueue } from '../legacy/legacy-queue.js'
 import { createReplacementOps, guardLocated } from '../lookup/changes.js'
 import { createKeyReader, type Located, locateItems } from '../lookup/locate.js'
 import { createDelay, type TimedItem } from '../store/delays.js'
-import { createReturnOps } from '../store/moves.js'
-import { createPosition, createStem, hashName } from '../store/positions.js'
+import { toInlineValue } from '../store/item-value.js'
 import type { ItemRecord } from '../store/records.js'
+import { getFirstKeyValue } from '../store/responses.js'
 import { compareItems, type StoredItem } from '../store/stored-item.js'
 import { watchAll } from '../store/watch-all.js'
 import { type DispatcherContext, MOVES_PER_TXN, type Task } from './context.js'
 
 const PAGE_KEYS = 2_000
+/**
+ * Upper bound on a value that an import moves into its record, which makes claims cheaper, in bytes.
+ * A full queue has no room for more copies of larger ones.
+ */
+const COPIED_BYTES_MAX = 64
 
 /** Imports in the background, for as long as its dispatcher runs. */
 export class Importer {
@@ -33,6 +41,7 @@ export class Importer {
   /** The most urgent ready item of the batch that is being imported. */
   #firstInFlight: StoredItem | undefined
   #workerRoom = 0
+  #hasSeenTail = false
 
   constructor(context: DispatcherContext) {
     this.#context = context
@@ -73,33 +82,46 @@ export class Importer {
 
   /** Returns the time until the next batch, in milliseconds; undefined to wait for a change. */
   async #importBatch(): Promise<number | undefined> {
-    const { ready, delayed, hasConsumers } = this.cache
-    const nowMs = this.#context.client.clock.now()
-    const countMax = hasConsumers ? Math.min(MOVES_PER_TXN, this.#workerRoom) : MOVES_PER_TXN
-    if (countMax <= 0) return undefined
+    const { ready, delayed, hasConsumers, hasProducers } = this.cache
+    const isOnDemand = hasConsumers || (hasProducers && (await this.#hasLengthMax()))
+    const nowMs = getDelayClock(this.#context.client.clock).now()
+    for (const item of takeFirst(delayed, PAGE_KEYS, nowMs)) ready.add(item)
+    const countMax = isOnDemand ? Math.min(MOVES_PER_TXN, this.#workerRoom) : MOVES_PER_TXN
     const batch = takeFirst(ready, countMax)
     this.#firstInFlight = batch[0]
-    batch.push(...takeFirst(delayed, countMax - batch.length, hasConsumers ? nowMs : undefined))
+    if (!isOnDemand) batch.push(...takeFirst(delayed, countMax - batch.length))
     if (batch.length === 0) return delayed.first && delayed.first.dueAtMs - nowMs
-    const moved = await this.#context.move(batch.map((item) => this.#createImport(item)))
+    // During a read, idle legacy consumers would claim all of the items.
+    const values = hasConsumers ? undefined : await this.#readSmallValues(batch)
+    const moved = await this.#context.move(
+      batch.map((item) => this.#createImport(item, values?.get(item))),
+    )
     let failed = batch.filter((_, i) => !moved[i])
     while (failed.length > 0) failed = await this.#resolveConflicts(failed)
     this.#firstInFlight = undefined
     return 0
   }
 
+  async #hasLengthMax(): Promise<boolean> {
+    const { client, keys } = this.#context
+    this.#hasSeenTail ||=
+      (await this.#context.retry(() => client.kv.get(keys.one('tail')))) !== null
+    return this.#hasSeenTail
+  }
+
+  /** Reads the values that move into records. A later change of one also changes its item. */
+  async #readSmallValues(items: readonly TimedItem[]) {
+    const context = this.#context
+    const small = items.filter(({ record }) => record.bytes <= COPIED_BYTES_MAX)
+    const reads = await context.commit(small.map(({ id }) => op.get(context.keys.in('value', id))))
+    return new Map(small.map((item, i) => [item, getFirstKeyValue(reads[i]!.result)]))
+  }
+
   /** Moves an item, unless today's keys have its id. */
-  #createImport(item: TimedItem): Op {
-    const { keys } = this.#context
-    const { id, revision, record } = item
-    // A position from the revision of its enqueue keeps the item in front of younger ones.
-    const position = createPosition(record.priority, createStem(revision - 1, hashName(id)), 0)
-    const isIdFree = (['at', 'v2/ready', 'v2/held'] as const).map((folder) =>
-      compare(keys.in(folder, id)).missing(),
-    )
-    return op.txn({
-      compare: [...this.#legacy.guardUnclaimed(item), ...isIdFree],
-      success: createReturnOps(keys, { ...item, position }, this.#toRecord(item)),
+  #createImport(item: TimedItem, value?: KeyValue): Op {
+    return this.#legacy.createImportOp(item, {
+      ...this.#toRecord(item),
+      ...(value && toInlineValue(value.value)),
     })
   }
 
@@ -137,7 +159,10 @@ export class Importer {
   /** Returns the record for today's keys, with what is left of the delay. */
   #toRecord({ id, record, dueAtMs }: TimedItem): ItemRecord {
     const { client } = this.#context
-    const delay = createDelay(client, Math.max(0, Math.ceil(dueAtMs - client.clock.now())))
+    const delay = createDelay(
+      client,
+      Math.max(0, Math.ceil(dueAtMs - getDelayClock(client.clock).now())),
+    )
     return { ...record, ...delay, id, rejectedBy: undefined }
   }
 }

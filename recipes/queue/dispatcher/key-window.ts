@@ -14,11 +14,6 @@ import { parseItem, type StoredItem } from '../store/stored-item.js'
 import type { DispatcherContext, Task } from './context.js'
 import { KeyedItems } from './keyed-items.js'
 
-const PAGE_KEYS = 500
-/** Size from which the window drops its second half, unless it needs that to sort the first. */
-const ITEMS_MAX = 4_000
-/** A server counts all keys in the range of a read, so reads of longer folders get an end. */
-const COUNTED_KEYS_MAX = 5_000
 /** Sorts after all keys. */
 const END = '~'
 
@@ -44,20 +39,22 @@ export class KeyWindow<Item extends StoredItem> {
   #cursor = ''
   /** Width of the next read; undefined for all that is left. */
   #span: bigint | undefined
-  #sizeMax = ITEMS_MAX
+  #sizeMax: number
   /** During a read: the items that have arrived beyond the cursor. */
   #arrived: Item[] | undefined
 
   constructor(context: DispatcherContext, rules: WindowRules<Item>) {
     this.#context = context
     this.#rules = rules
+    this.#sizeMax = context.sizes.itemsMax
     this.#items = new KeyedItems(rules.compare)
     this.#task = context.createTask(() => this.#read())
   }
 
   /** Returns the first item, or `unknown` until more keys have been read. */
   peek(): Item | 'unknown' | undefined {
-    if (this.#arrived === undefined && !this.#isCertain(PAGE_KEYS / 2)) this.#task.request()
+    if (this.#arrived === undefined && !this.#isCertain(this.#context.sizes.pageKeys / 2))
+      this.#task.request()
     return this.#isCertain(0) ? this.#items.sorted.first : 'unknown'
   }
 
@@ -90,7 +87,8 @@ export class KeyWindow<Item extends StoredItem> {
   }
 
   async #read(): Promise<undefined> {
-    if (this.#isCertain(PAGE_KEYS / 2)) return
+    const { pageKeys, itemsMax, countedKeysMax } = this.#context.sizes
+    if (this.#isCertain(pageKeys / 2)) return
     const { client, keys, revision, session } = this.#context
     const {
       range: { prefix },
@@ -102,7 +100,7 @@ export class KeyWindow<Item extends StoredItem> {
     const range = { from: prefix + this.#cursor, to: prefix + to }
     const arrived: Item[] = []
     this.#arrived = arrived
-    const options = { ...limitToSession(session), limit: PAGE_KEYS }
+    const options = { ...limitToSession(session), limit: pageKeys }
     const { kvs, more, count } = await this.#context.retry(() => client.kv.getAll(range, options))
     for (const kv of kvs) {
       // The watch reports what is newer.
@@ -112,13 +110,13 @@ export class KeyWindow<Item extends StoredItem> {
     }
     const [first, last] = [kvs[0], kvs.at(-1)].map((kv) => kv?.keyString.slice(prefix.length))
     this.#cursor = more ? `${last}\0` : to
-    if (kvs.length === 0 || (to === END && count <= COUNTED_KEYS_MAX)) this.#span = undefined
+    if (kvs.length === 0 || (to === END && count <= countedKeysMax)) this.#span = undefined
     else
       this.#span =
         2n * (more ? this.#toNumber(last!) - this.#toNumber(first!) + 16n : (this.#span ?? 0n))
     this.#sizeMax = Math.max(
-      ITEMS_MAX,
-      this.#isCertain(4 * PAGE_KEYS) ? 0 : 2 * this.#items.sorted.size,
+      itemsMax,
+      this.#isCertain(4 * pageKeys) ? 0 : 2 * this.#items.sorted.size,
     )
     this.#arrived = undefined
     for (const item of arrived) this.add(item)

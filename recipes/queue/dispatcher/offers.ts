@@ -11,7 +11,7 @@ import { encodeOffer, parseWorkerReport, type WorkerReport } from '../store/mess
 import { SequencedKey } from '../store/sequenced-key.js'
 import type { StoredItem } from '../store/stored-item.js'
 import type { DispatcherContext, Task } from './context.js'
-import type { RateLog } from './rate-log.js'
+import { countClaims, type OpenOffer, type RateLog } from './rate-log.js'
 import type { ReadyItems } from './ready-items.js'
 
 /** A recall takes two operations, and servers allow 128. */
@@ -63,8 +63,6 @@ export class Offers {
   readonly #task: Task
   /** The workers whose key is to be written or deleted. */
   readonly #pending = new Set<KnownWorker>()
-  /** Whether the stored rate log counts items as on offer. */
-  #hasStoredOffers = false
   /** Share of the usual size of a transaction. Halved if the server has lower limits. */
   #txnShare = 1
 
@@ -86,13 +84,14 @@ export class Offers {
   onReport(id: string, report: WorkerReport, revision: number): void {
     const worker = this.workers.get(id) ?? new KnownWorker(id)
     this.workers.set(id, worker)
-    if (revision <= worker.reportRevision) return
+    if (revision <= worker.reportRevision || this.#context.signal.aborted) return
+    const { claimed = 0 } = worker.report
     worker.report = report
     worker.reportRevision = revision
     const count =
       report.term === this.#context.role.modRevision ? (report.used ?? 0) - worker.used : 0
     if (count <= 0) return
-    this.#rate.add(this.#shift(worker, count).length)
+    this.#rate.add(countClaims([id, this.#shift(worker, count).length, claimed], report))
     worker.progressMs = this.#context.client.clock.now()
     worker.patience = Math.max(1, 0.9 * worker.patience)
   }
@@ -125,13 +124,20 @@ export class Offers {
       if (worker.offered.length > 0) this.recall(worker, 'outdated')
   }
 
+  /** Describes the offers that have items. */
+  listOpen(): OpenOffer[] {
+    return [...this.workers.values()]
+      .filter(({ offered }) => offered.length > 0)
+      .map(({ id, offered, report }) => [id, offered.length, report.claimed ?? 0])
+  }
+
   /** Writes what has changed. */
   flush(): void {
     if (this.#needsWrite) this.#task.request()
   }
 
   get #needsWrite(): boolean {
-    return this.#pending.size > 0 || (this.#hasStoredOffers && this.count === 0)
+    return this.#pending.size > 0 || (this.#rate.isStoreOutdated && this.count === 0)
   }
 
   #shift(worker: KnownWorker, countMax: number): StoredItem[] {
@@ -166,8 +172,7 @@ export class Offers {
 
   #planWrite() {
     const { client, keys, role, limitsRevision } = this.#context
-    const writes = this.#rate.createWriteOps(this.count)
-    this.#hasStoredOffers = writes.length > 0 && this.count > 0
+    const writes = this.#rate.createWriteOps(() => this.listOpen())
     const served: KnownWorker[] = []
     let itemsLeft = Math.ceil(this.#txnShare * ITEMS_PER_TXN)
     for (const worker of this.#pending) {

@@ -7,7 +7,10 @@
  */
 
 import { type Keyspace, type Op, op } from '../../../client/index.js'
+import { endCancelledItem } from '../lookup/cancelled-items.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
+import { limitToSession } from '../store/guarded.js'
+import type { KeepOptions } from '../store/keep.js'
 import { toBatches, toRangeAfter } from '../store/key-batches.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createReturnOps } from '../store/moves.js'
@@ -16,7 +19,7 @@ import { getCount, getKeyValues } from '../store/responses.js'
 import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
 import { type DispatcherContext, MOVES_PER_TXN } from './context.js'
 
-/** Creates the operations that return an item whose worker has lost it. */
+/** Creates the operations that return an item whose worker has lost it, and that is not cancelled. */
 export function createOrphanOps(
   client: Keyspace,
   keys: QueueKeys,
@@ -24,16 +27,16 @@ export function createOrphanOps(
   getDelayMs: (record: ItemRecord) => number,
 ): Op[] {
   const { record } = item
-  const returned =
-    record.isReplaced || record.isCancelled
-      ? withRemainingDelay(client, record)
-      : { ...record, ...createDelay(client, getDelayMs(record)) }
+  const returned = record.isReplaced
+    ? withRemainingDelay(client, record)
+    : { ...record, ...createDelay(client, getDelayMs(record)) }
   return createReturnOps(keys, item, returned)
 }
 
-/** Returns all such items. @param getDelayMs the backoff for an item. */
+/** Returns all such items, and ends the cancelled ones. @param getDelayMs the backoff for an item. */
 export async function returnOrphans(
   context: DispatcherContext,
+  keep: KeepOptions | undefined,
   getDelayMs: (record: ItemRecord) => number,
 ): Promise<undefined> {
   const { client, keys } = context
@@ -43,6 +46,10 @@ export async function returnOrphans(
       compare: [isUnchanged(item)],
       success: createOrphanOps(client, keys, item, getDelayMs),
     })
+  const end = (item: StoredItem) =>
+    context.retry(() =>
+      endCancelledItem({ client, keys, keep }, item, limitToSession(context.session)),
+    )
   for (let after: string | undefined; ; ) {
     const reads = [
       op.get(toRangeAfter(keys.all('v2/held'), after), { limit: 1_000 }),
@@ -63,8 +70,11 @@ export async function returnOrphans(
       .flatMap((kv) => parseItem(keys, kv) ?? [])
       .filter((item) => (joinedAt.get(getWorkerKey(item)) ?? Infinity) >= item.createRevision)
     let hasChanged = false
-    for (const batch of toBatches(orphans, MOVES_PER_TXN))
-      if ((await context.move(batch.map(toMove))).includes(false)) hasChanged = true
+    for (const batch of toBatches(orphans, MOVES_PER_TXN)) {
+      const moved = await context.move(batch.filter((one) => !one.record.isCancelled).map(toMove))
+      const ended = await Promise.all(batch.filter((one) => one.record.isCancelled).map(end))
+      hasChanged ||= [...moved, ...ended].includes(false)
+    }
     if (hasChanged) continue
     if (kvs.length === getCount(held)) return
     after = kvs.at(-1)!.keyString

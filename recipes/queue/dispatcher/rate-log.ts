@@ -3,63 +3,133 @@
  *
  * An item counts from its offer until one interval after the dispatcher has heard of its claim, so
  * no interval has more claims than the limit. Each offer also stores the log, for a successor.
+ *
+ * The successor must know how old that log is. For a long interval it compares wall clocks. Their
+ * difference could exceed a short interval, so then it reads a timer (lease-timer.ts), or the
+ * monotonic clock if it runs in the same process.
  */
 
-import { type KeyValue, type Op, op } from '../../../client/index.js'
-import { encodeRecord, parseRecord } from '../store/records.js'
+import { type Clock, type Keyspace, type KeyValue, type Op, op } from '../../../client/index.js'
+import { getDelayClock } from '../../../client/internal.js'
+import { getEnding } from '../store/keys.js'
+import { parseWorkerReport, type WorkerReport } from '../store/messages.js'
+import { createNonce, encodeRecord, parseRecord } from '../store/records.js'
 import type { DispatcherContext } from './context.js'
+import { readTimer, startTimer, TIMER_MS_MAX } from './lease-timer.js'
 
 /**
  * Claims that are closer than this share of the interval have one entry. That keeps the log at
  * about 50 entries for any limit, and makes a claim count up to 2% too long.
  */
 const ENTRY_SHARE = 0.02
-/** Up to this interval, a successor assumes that no time has passed, and so needs no wall clock. */
-const SHORT_INTERVAL_MS = 2_000
+
+/** The number of items on offer to a worker, and `claimed` of its last known report. */
+export type OpenOffer = readonly [worker: string, count: number, claimed: number]
 
 interface RateRecord {
   readonly wallMs: number
+  /** The writer's monotonic clock, and its time. */
+  readonly clock?: { readonly id: string; readonly nowMs: number }
+  /** The sum of `offers`, for version 0.3, which knows none of the optional fields. */
   readonly offered: number
+  readonly offers?: readonly OpenOffer[]
   readonly claims: readonly (readonly [ageMs: number, count: number])[]
+  /** Started after the last claim. The ages include `passedMs` of its time. */
+  readonly timer?: { readonly id: string; readonly passedMs: number } | undefined
+}
+
+/** Returns an upper bound on the items of an offer that were claimed up to a later report. */
+export function countClaims(
+  [, count, claimed]: OpenOffer,
+  report: WorkerReport | undefined,
+): number {
+  return Math.min(count, (report?.claimed ?? Number.POSITIVE_INFINITY) - claimed)
+}
+
+const clockIds = new WeakMap<Clock, string>()
+
+function getClockId(client: Keyspace): string {
+  if (!clockIds.has(client.clock)) clockIds.set(client.clock, createNonce(client))
+  return clockIds.get(client.clock)!
 }
 
 /** The log of one dispatcher. */
 export class RateLog {
+  /** Whether a successor would count more, or for longer, than this log does. */
+  isStoreOutdated = false
   readonly #context: DispatcherContext
   /** Oldest first, on the monotonic clock. */
   readonly #entries: { readonly firstMs: number; lastMs: number; count: number }[] = []
+  #hasWritten = false
+  #timer: { readonly id: string; readonly startMs: number } | undefined
 
-  constructor(context: DispatcherContext, kv: KeyValue | undefined) {
+  constructor(context: DispatcherContext) {
     this.#context = context
-    const stored = parseRecord<RateRecord>(kv, ['wallMs', 'offered'])
-    if (stored === undefined) return
-    const { clock } = context.client
-    const passedMs =
-      this.#intervalMs > SHORT_INTERVAL_MS ? Math.max(0, clock.wall() - stored.wallMs) : 0
-    for (const [ageMs, count] of stored.claims) this.add(count, clock.now() - passedMs - ageMs)
-    this.add(stored.offered)
   }
 
-  /** When the oldest claim stops counting, on the monotonic clock. */
-  get nextFreeMs(): number {
-    return (this.#entries[0]?.lastMs ?? Number.POSITIVE_INFINITY) + this.#intervalMs
+  /** Continues the stored log. @param workers their keys, read after all offers have ended. */
+  async load(kv: KeyValue | undefined, workers: readonly KeyValue[]): Promise<void> {
+    const stored = parseRecord<RateRecord>(kv, ['wallMs', 'offered'])
+    if (stored === undefined) return
+    const { client } = this.#context
+    const { wallMs, clock, claims, offered, offers, timer } = stored
+    let passedMs = 0
+    if (this.#intervalMs > TIMER_MS_MAX) passedMs = Math.max(0, client.clock.wall() - wallMs)
+    else if (clock?.id === getClockId(client)) passedMs = this.#nowMs - clock.nowMs
+    else if (timer) passedMs = Math.max(0, (await readTimer(client, timer.id)) - timer.passedMs)
+    const storedMs = this.#nowMs - passedMs
+    for (const [ageMs, count] of claims) this.add(count, storedMs - ageMs)
+    this.#timer = timer && { id: timer.id, startMs: storedMs - timer.passedMs }
+    if (offers) this.addEnded(offers, workers)
+    else this.add(offered)
+    this.isStoreOutdated = (await this.startTimer()) || offered > 0
+  }
+
+  /** Adds the claims of offers that have ended. @param workers their keys, read since then. */
+  addEnded(offers: readonly OpenOffer[], workers: readonly KeyValue[]): void {
+    const byId = new Map(workers.map((kv) => [getEnding(kv.keyString), kv]))
+    for (const offer of offers) this.add(countClaims(offer, parseWorkerReport(byId.get(offer[0]))))
+  }
+
+  /** Starts a timer if a successor would need one, and returns whether it has. Add no claim meanwhile. */
+  async startTimer(): Promise<boolean> {
+    const { client } = this.#context
+    if (this.#timer || this.#intervalMs > TIMER_MS_MAX || this.#entries.length === 0) return false
+    const startMs = this.#nowMs
+    const id = await startTimer(client)
+    if (id !== undefined) this.#timer = { id, startMs }
+    return id !== undefined
+  }
+
+  /**
+   * Whether to store the log when the dispatcher leaves. An unchanged log that relies on wall clocks
+   * stays as it is, or each visit would add their difference again.
+   */
+  get needsLastWrite(): boolean {
+    return (
+      this.#intervalMs > 0 &&
+      (this.#hasWritten || this.isStoreOutdated || this.#intervalMs <= TIMER_MS_MAX)
+    )
+  }
+
+  /** Time until the oldest claim stops counting, in milliseconds. */
+  get nextFreeInMs(): number {
+    return (this.#entries[0]?.lastMs ?? Number.POSITIVE_INFINITY) + this.#intervalMs - this.#nowMs
   }
 
   /** Returns how many items may be on offer now. */
   countFree(): number {
-    const {
-      client,
-      limits: { rate },
-    } = this.#context
-    while (this.nextFreeMs <= client.clock.now()) this.#entries.shift()
+    const { rate } = this.#context.limits
+    while (this.nextFreeInMs <= 0) this.#entries.shift()
     return this.#entries.reduce(
       (free, { count }) => free - count,
       rate?.limit ?? Number.POSITIVE_INFINITY,
     )
   }
 
-  add(count: number, atMs = this.#context.client.clock.now()): void {
+  add(count: number, atMs = this.#nowMs): void {
     if (count === 0 || this.#intervalMs === 0) return
+    this.#timer = undefined
     const last = this.#entries.at(-1)
     if (last && atMs - last.firstMs < ENTRY_SHARE * this.#intervalMs) {
       last.count += count
@@ -67,20 +137,44 @@ export class RateLog {
     } else this.#entries.push({ firstMs: atMs, lastMs: atMs, count })
   }
 
-  /** Returns the operations that store the log, with the number of items on offer. */
-  createWriteOps(offered: number): Op[] {
+  /** Returns the operations that store the log, with the items on offer. */
+  createWriteOps(listOffers: () => readonly OpenOffer[]): Op[] {
     const {
       client: { clock },
       keys,
       hasLimits,
     } = this.#context
+    this.isStoreOutdated = false
     if (this.#intervalMs === 0) return []
+    this.#hasWritten = true
+    const offers = listOffers()
+    const offered = offers.reduce((sum, [, count]) => sum + count, 0)
+    // The offers count until the log is stored without them.
+    this.isStoreOutdated = offered > 0
     const claims = this.#entries.map(({ lastMs, count }) => [
-      Math.floor(clock.now() - lastMs),
+      Math.floor(this.#nowMs - lastMs),
       count,
     ])
-    const put = op.put(keys.one('rate'), encodeRecord({ wallMs: clock.wall(), offered, claims }))
+    const timer = this.#timer && {
+      id: this.#timer.id,
+      passedMs: Math.ceil(this.#nowMs - this.#timer.startMs),
+    }
+    const put = op.put(
+      keys.one('rate'),
+      encodeRecord({
+        wallMs: clock.wall(),
+        clock: { id: getClockId(this.#context.client), nowMs: this.#nowMs },
+        offered,
+        offers,
+        claims,
+        timer,
+      }),
+    )
     return [op.txn({ compare: [hasLimits], success: [put] })]
+  }
+
+  get #nowMs(): number {
+    return getDelayClock(this.#context.client.clock).now()
   }
 
   get #intervalMs(): number {

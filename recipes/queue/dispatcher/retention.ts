@@ -30,7 +30,7 @@ export class Retention {
   readonly #context: DispatcherContext
   readonly #folder: 'done' | 'dead'
   readonly #task: Task
-  #rule: KeepRule = {}
+  #rule: KeepRule | undefined
   /** When to look for expired keys, on the monotonic clock. */
   #expiryAtMs = 0
 
@@ -44,9 +44,16 @@ export class Retention {
   onReport({ keep }: WorkerReport): void {
     const rule = keep?.[this.#folder]
     if (rule === undefined) return
+    this.#rule = rule
+    this.request()
+  }
+
+  /** Applies the rule soon, if there is one. A cancellation ends an item without a report. */
+  request(): void {
+    const rule = this.#rule
+    if (rule === undefined) return
     if (rule.ageMs !== undefined)
       this.#expiryAtMs = Math.min(this.#expiryAtMs, this.#context.client.clock.now() + rule.ageMs)
-    this.#rule = rule
     this.#task.request()
   }
 
@@ -56,7 +63,7 @@ export class Retention {
     const {
       count: countMax = this.#folder === 'done' ? KEPT_COUNT_MAX : unlimited,
       ageMs = unlimited,
-    } = this.#rule
+    } = this.#rule!
     const count = await this.#context.retry(() => client.kv.count(keys.all(this.#folder)))
     if (count > 1.1 * countMax || (ageMs < unlimited && client.clock.now() >= this.#expiryAtMs)) {
       const leftMs = await this.#trim(countMax, ageMs)

@@ -1,5 +1,5 @@
 /**
- * The lease on which a client has one role, dispatcher or deputy, in any number of queues.
+ * The lease on which a client has one role, dispatcher or deputy, in the queues of a lease group.
  *
  * It is renewed so often that a second without a renewal shows a process that has stopped, or whose
  * event loop is blocked. Renewals write nothing, so an idle queue adds no history.
@@ -55,7 +55,7 @@ export class RoleLease {
     if (this.#users.delete(user) && this.#users.size === 0) await this.discard()
   }
 
-  /** Ends the lease, and with it this role in all queues. Never rejects. */
+  /** Ends the lease, and with it this role in all its queues. Never rejects. */
   async discard(): Promise<void> {
     const current = this.#current
     this.#current = undefined

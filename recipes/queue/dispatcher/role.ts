@@ -18,10 +18,12 @@ import {
   op,
 } from '../../../client/index.js'
 import { applyJitter, sleep } from '../../../client/internal.js'
+import { ClientMap } from '../../core/client-map.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { onAbort, waitForAbort } from '../../core/retry/abort.js'
 import { BackOff } from '../../core/retry/back-off.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
+import { getQueueLeaseGroup } from '../../core/session/lease-groups.js'
 import type { Session } from '../../core/session/session.js'
 import { limitToSession } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
@@ -53,12 +55,12 @@ export interface Candidate extends LocalWorker {
 
 type RoleKey = 'control/dispatcher' | 'control/deputy'
 
-/** What all queues of a client share. */
+/** What a client's queues in one lease group share. */
 interface SharedLeases extends Readonly<Record<RoleKey, RoleLease>> {
   readonly others: StaleLeases
 }
 
-const sharedLeases = new WeakMap<Keyspace, SharedLeases>()
+const sharedLeases = new ClientMap<SharedLeases>()
 
 /** The part of one worker in the election. */
 export class Role {
@@ -82,12 +84,13 @@ export class Role {
     this.#worker = worker
     this.#client = worker.session.client
     this.#keys = keys
-    this.#leases = sharedLeases.get(this.#client) ?? {
+    const group = getQueueLeaseGroup(this.#client, keys.name)
+    this.#leases = sharedLeases.get(this.#client, group) ?? {
       'control/dispatcher': new RoleLease(this.#client, DISPATCHER_TTL_SECONDS),
       'control/deputy': new RoleLease(this.#client, DEPUTY_TTL_SECONDS),
       others: new StaleLeases(this.#client),
     }
-    sharedLeases.set(this.#client, this.#leases)
+    sharedLeases.set(this.#client, group, this.#leases)
     onAbort(worker.signal, () => {
       this.#context?.end()
       this.#change.abort()

@@ -13,7 +13,7 @@ const CHECK_TIMEOUT_MS = 1_000
 const STALL_MS = 300
 const GRACE_MS = 1_000
 
-/** Checks the leases of dispatchers. All queues of a client share the requests. */
+/** Checks the leases of dispatchers. All queues of a lease group share the requests. */
 export class StaleLeases {
   readonly #client: Keyspace
   readonly #checks = new Map<bigint, Promise<boolean>>()

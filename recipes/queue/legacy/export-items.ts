@@ -10,7 +10,7 @@ import {
 } from '../../../client/index.js'
 import { SortedList } from '../../core/sorted-list.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
-import type { WaitOptions } from '../../core/waiting/wait-context.js'
+import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
 import { hasInlineValue } from '../store/item-value.js'
@@ -23,9 +23,15 @@ import {
   type ItemRecord,
   parseDeadRecord,
 } from '../store/records.js'
-import { getCount } from '../store/responses.js'
+import { getCount, hasSucceeded } from '../store/responses.js'
 import { compareAges, isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
-import { createLegacyPutOps, createValueDeletion, LegacyKeys } from './layout.js'
+import {
+  createImportOp,
+  createLegacyPutOps,
+  createValueDeletion,
+  LegacyKeys,
+  parseLegacyItem,
+} from './layout.js'
 
 /** Legacy consumers list their queue, and cannot start on many more items. */
 const LEGACY_ITEMS_MAX = 450_000
@@ -44,16 +50,18 @@ export interface RollbackReport {
 /**
  * Moves the chosen items, which lose their groups.
  *
+ * @param sortsAll whether younger items in the legacy keys move behind them. Legacy consumers sort
+ *   by the creation of keys, so these items go to today's keys and back.
  * @throws {ConclaveError} `failed-precondition`: a consumer of this version runs; `too-many-keys`.
  */
 export function exportItems(
   client: Keyspace,
   keys: QueueKeys,
   isChosen: ItemFilter,
-  options: WaitOptions,
+  { sortsAll = false },
 ): Promise<RollbackReport> {
   const info = { label: `the rollback of the queue '${keys.name}'` }
-  return runRequests(client, info, options, async (waiting) => {
+  return runRequests(client, info, {}, async (waiting) => {
     const commit = async (ops: readonly Op[]) => {
       const txn = client
         .txn()
@@ -71,17 +79,26 @@ export function exportItems(
       const text = `The queue '${keys.name}' has ${before + legacy} items; version 0.2 supports ${LEGACY_ITEMS_MAX}. Let consumers work off the rest first.`
       throw new ConclaveError('too-many-keys', text)
     }
-    // The active item of a group has a later revision than those behind it.
-    const isBehind = ({ folder }: StoredItem) => Number(folder === 'group')
-    const items = new SortedList<StoredItem>(
-      (a, b) => isBehind(a) - isBehind(b) || compareAges(a, b),
-    )
-    await changeAll(client, keys.all('v2'), waiting, async (kvs) => {
-      for (const item of kvs.flatMap((kv) => parseItem(keys, kv) ?? []))
-        if (isChosen(item.record)) items.add(item)
-      return 0
-    })
-    for (const batch of toBatches(items.toArray(), BATCH_ITEMS))
+    const items = await listChosen(client, keys, isChosen, waiting)
+    const oldest = items.reduce((min, { revision }) => Math.min(min, revision), Infinity)
+    const importYounger = async (kvs: readonly KeyValue[]) => {
+      const ops = kvs
+        .flatMap((kv) => parseLegacyItem(kv) ?? [])
+        .filter(
+          ({ revision, record }) => revision > oldest && !record.wasExported && isChosen(record),
+        )
+        .map((item) => createImportOp(keys, item, withRemainingDelay(client, item.record)))
+      let count = 0
+      for (const batch of toBatches(ops, BATCH_ITEMS))
+        count += (await commit(batch)).filter(hasSucceeded).length
+      return count
+    }
+    const isMixed = sortsAll && items.length > 0 && legacy > 0
+    const importedCount = isMixed
+      ? await changeAll(client, new LegacyKeys(keys).items, waiting, importYounger)
+      : 0
+    const all = isMixed ? await listChosen(client, keys, isChosen, waiting) : items
+    for (const batch of toBatches(all, BATCH_ITEMS))
       await commit(batch.map((item, place) => createExportOp(client, keys, item, place)))
     await changeAll(client, keys.all('dead'), waiting, async (kvs) => {
       const ops = kvs.flatMap((kv) => {
@@ -93,8 +110,26 @@ export function exportItems(
     })
     const left = getCount((await commit(counts))[0])
     if (before > 0 && left === 0) await commit([createGroupCleanUp(keys)])
-    return { moved: Math.max(0, before - left), left }
+    return { moved: Math.max(0, before + importedCount - left), left }
   })
+}
+
+/** Returns the chosen items in today's keys, in the order in which they are to be written. */
+async function listChosen(
+  client: Keyspace,
+  keys: QueueKeys,
+  isChosen: ItemFilter,
+  waiting: WaitContext,
+): Promise<StoredItem[]> {
+  // The active item of a group has a later revision than those behind it.
+  const isBehind = ({ folder }: StoredItem) => Number(folder === 'group')
+  const items = new SortedList<StoredItem>((a, b) => isBehind(a) - isBehind(b) || compareAges(a, b))
+  await changeAll(client, keys.all('v2'), waiting, async (kvs) => {
+    for (const item of kvs.flatMap((kv) => parseItem(keys, kv) ?? []))
+      if (isChosen(item.record)) items.add(item)
+    return 0
+  })
+  return items.toArray()
 }
 
 /** Moves one item, if it is unchanged. @param place order within the transaction. */
@@ -124,7 +159,7 @@ export function createExportOp(
   // If a legacy producer has written the id again, that item replaces this one.
   const put = op.txn({
     compare: [compare(new LegacyKeys(keys).item(id)).missing()],
-    success: createLegacyPutOps(keys, id, { ...rest, place }),
+    success: createLegacyPutOps(keys, id, { ...rest, place, wasExported: true }),
   })
   return op.txn({
     compare: [isUnchanged(item)],

@@ -4,11 +4,12 @@
  */
 
 import type { Keyspace, KeyValue } from '../../../client/index.js'
+import { getDelayClock } from '../../../client/internal.js'
 import { SortedList } from '../../core/sorted-list.js'
 import { compareDueTimes, type TimedItem, toTimedItem } from '../store/delays.js'
 import { getEnding } from '../store/keys.js'
 import { compareItems } from '../store/stored-item.js'
-import { type LegacyKeys, parseLegacyHolder, parseLegacyItem } from './layout.js'
+import { hasLegacyProducer, type LegacyKeys, parseLegacyHolder, parseLegacyItem } from './layout.js'
 
 /** The legacy items and consumers of one queue. */
 export class LegacyItemCache {
@@ -22,6 +23,7 @@ export class LegacyItemCache {
   readonly #client: Keyspace
   readonly #keys: LegacyKeys
   readonly #itemsById = new Map<string, TimedItem>()
+  readonly #idsOfLegacyProducers = new Set<string>()
   readonly #claimedIds = new Set<string>()
   readonly #slotsByConsumer = new Map<string, number>()
 
@@ -32,6 +34,11 @@ export class LegacyItemCache {
 
   get hasItems(): boolean {
     return this.#itemsById.size > 0
+  }
+
+  /** Whether version 0.1 or 0.2 has enqueued one of the items. */
+  get hasProducers(): boolean {
+    return this.#idsOfLegacyProducers.size > 0
   }
 
   get hasConsumers(): boolean {
@@ -61,9 +68,10 @@ export class LegacyItemCache {
       const item = parseLegacyItem(kv)
       if (item) this.#itemsById.set(id, toTimedItem(client, item, type === 'put'))
       else this.#itemsById.delete(id)
+      this.#idsOfLegacyProducers[item && hasLegacyProducer(item.record) ? 'add' : 'delete'](id)
     }
     const item = this.#itemsById.get(id)
     if (item !== undefined && !this.#claimedIds.has(id))
-      (item.dueAtMs > client.clock.now() ? this.delayed : this.ready).add(item)
+      (item.dueAtMs > getDelayClock(client.clock).now() ? this.delayed : this.ready).add(item)
   }
 }

@@ -8,11 +8,13 @@
  * Dead letters, markers, the tail and the pause are the same in all versions.
  */
 
-import { compare, type KeyValue, type Op, op } from '../../../client/index.js'
-import { readInlineValue } from '../store/item-value.js'
+import { type Compare, compare, type KeyValue, type Op, op } from '../../../client/index.js'
+import { hasInlineValue, readInlineValue } from '../store/item-value.js'
 import { getEnding, type Prefix, type QueueKeys } from '../store/keys.js'
+import { createReturnOps } from '../store/moves.js'
+import { createPosition, createStem, findStem, hashName, toHex } from '../store/positions.js'
 import { encodeRecord, type ItemRecord, parseItemRecord, parseRecord } from '../store/records.js'
-import type { StoredItem } from '../store/stored-item.js'
+import { isUnchanged, type StoredItem } from '../store/stored-item.js'
 
 /** Names the legacy keys of one queue. */
 export class LegacyKeys {
@@ -100,4 +102,33 @@ export function createValueDeletion(keys: QueueKeys, { id, folder }: StoredItem)
 /** Whether a legacy consumer can do all that the item asks for. */
 export function suitsLegacyConsumer({ group, terms }: Pick<ItemRecord, 'group' | 'terms'>) {
   return group === undefined && !terms?.keepsResult
+}
+
+/** Whether version 0.1 or 0.2 has enqueued an item. These do not note the time. */
+export function hasLegacyProducer({ atMs }: ItemRecord): boolean {
+  return atMs === undefined
+}
+
+/** Returns the conditions that a legacy item is unchanged, and not claimed. */
+export function guardUnclaimed(keys: QueueKeys, item: StoredItem): Compare[] {
+  return [isUnchanged(item), compare(new LegacyKeys(keys).claim(item.id)).missing()]
+}
+
+/** Moves such an item into today's keys with a new record, unless these have its id. */
+export function createImportOp(keys: QueueKeys, item: StoredItem, record: ItemRecord): Op {
+  const { id, revision } = item
+  // A floor below the revision of its enqueue keeps the item in front of younger ones.
+  const isPosition = (findStem(id) ?? '~') < toHex(revision)
+  const position = isPosition
+    ? id
+    : createPosition(record.priority, createStem(revision - 1, hashName(id)), 0)
+  const success = createReturnOps(keys, { ...item, position }, { ...record, id: undefined })
+  if (hasInlineValue(record)) success.push(op.delete(keys.in('value', id)))
+  const isIdFree = (['at', 'v2/ready', 'v2/held'] as const).map((folder) =>
+    compare(keys.in(folder, id)).missing(),
+  )
+  return op.txn({
+    compare: [...guardUnclaimed(keys, item), ...isIdFree],
+    success,
+  })
 }

@@ -30,8 +30,10 @@ import {
 } from './export-items.js'
 import { LegacyItemCache } from './item-cache.js'
 import {
+  createImportOp,
   createLegacyPutOps,
   createValueDeletion,
+  guardUnclaimed,
   LEGACY_KEY,
   LegacyKeys,
   parseLegacyHolder,
@@ -103,6 +105,13 @@ export class LegacyQueue {
     }
   }
 
+  /** Returns the ready items among the first keys of the range `all`. */
+  findReady(client: Keyspace, kvs: readonly KeyValue[]): StoredItem[] {
+    const cache = this.createCache(client)
+    for (const kv of kvs) cache.apply(kv, 'listed')
+    return cache.ready.toArray()
+  }
+
   /** Creates an empty cache of the items. */
   createCache(client: Keyspace): LegacyItemCache {
     return new LegacyItemCache(client, this.#legacy)
@@ -115,7 +124,12 @@ export class LegacyQueue {
 
   /** Returns the conditions that an item is unchanged, and not claimed. */
   guardUnclaimed(item: StoredItem): Compare[] {
-    return [isUnchanged(item), compare(this.#legacy.claim(item.id)).missing()]
+    return guardUnclaimed(this.#keys, item)
+  }
+
+  /** Moves such an item into today's keys with a new record, unless these have its id. */
+  createImportOp(item: StoredItem, record: ItemRecord): Op {
+    return createImportOp(this.#keys, item, record)
   }
 
   /** Returns the condition that the claim on an id is as it was read, or still missing. */
@@ -141,13 +155,13 @@ export class LegacyQueue {
    */
   createRequeueOps(
     id: string,
-    letter: DeadRecord,
+    letter: DeadRecord | undefined,
     record: ItemRecord,
     otherwise: readonly Op[],
   ): Op[] | undefined {
     const puts = this.createPutOps(id, record)
-    if (letter.layout === undefined) return puts
     if (!suitsLegacyConsumer(record)) return undefined
+    if (letter?.layout === undefined) return puts
     const hasNoConsumer = compare(this.#legacy.consumers).missing()
     return [op.txn({ compare: [hasNoConsumer], success: otherwise, failure: puts })]
   }
@@ -199,6 +213,6 @@ export class LegacyQueue {
    * @throws {ConclaveError} `failed-precondition`: one of today's consumers runs; `too-many-keys`.
    */
   rollBack(client: Keyspace, isChosen: ItemFilter): Promise<RollbackReport> {
-    return exportItems(client, this.#keys, isChosen, {})
+    return exportItems(client, this.#keys, isChosen, { sortsAll: true })
   }
 }

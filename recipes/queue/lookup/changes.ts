@@ -1,10 +1,19 @@
 /** The conditions and operations that change an item, whether in today's keys or the legacy keys. */
 
-import { type Compare, compare, type Op, op } from '../../../client/index.js'
+import {
+  type Compare,
+  compare,
+  type Keyspace,
+  type Lease,
+  type Op,
+  op,
+} from '../../../client/index.js'
+import { GroupConflictError } from '../errors.js'
 import { LegacyQueue } from '../legacy/legacy-queue.js'
 import { type EncodedValue, hasInlineValue } from '../store/item-value.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createRecordDeletions, createReturnOps } from '../store/moves.js'
+import { createOutcomeOps } from '../store/outcomes.js'
 import { encodeRecord, type ItemRecord } from '../store/records.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
 import type { Located } from './locate.js'
@@ -41,16 +50,54 @@ export function createRewriteOps(keys: QueueKeys, found: Located, record: ItemRe
  */
 export function createReplacementOps(keys: QueueKeys, found: Located, fresh: ItemRecord): Op[] {
   const [item, { holder }] = [found.item!, found]
-  const { id, position, revision, place, group, worker, sinceMs, terms } = item.record
+  const { id, position, revision, place, group, worker, sinceMs, terms, isCancelled, firstOrder } =
+    item.record
+  const cancelledToken = isCancelled ? item.createRevision : item.record.cancelledToken
   const ops = createRewriteOps(keys, found, {
     ...fresh,
-    ...{ id, position, revision, place, group, worker, sinceMs },
-    ...(worker !== undefined && { isReplaced: true }),
+    ...{ id, position, revision, place, group, worker, sinceMs, firstOrder },
+    ...(worker !== undefined && { isReplaced: true, cancelledToken }),
     ...(terms?.keepsResult && { terms: { ...fresh.terms, keepsResult: true } }),
   })
+  if (isCancelled) ops.push(op.delete(keys.in('cancelled', item.id)))
   return item.folder === 'legacy' && holder
     ? [...ops, new LegacyQueue(keys).createReplacedNotice(item, holder)]
     : ops
+}
+
+/**
+ * The action `overwrite` of call-table.ts.
+ *
+ * @param lease for the outcome of a cancelled item, which calls to `result` are waiting for.
+ * @throws {GroupConflictError} if the new item names another group.
+ */
+export function createOverwriteOps(
+  client: Keyspace,
+  keys: QueueKeys,
+  found: Located,
+  { record, large }: { readonly record: ItemRecord } & Pick<EncodedValue, 'large'>,
+  lease: Lease | undefined,
+): Op[] {
+  const item = found.item!
+  const { group, terms, isCancelled = false } = item.record
+  if (record.group !== undefined && record.group !== group)
+    throw new GroupConflictError(keys.name, item.id, record.group, isCancelled)
+  const targets = { lease: isCancelled && terms?.keepsResult ? lease : undefined, kept: undefined }
+  return [
+    ...createReplacementOps(keys, found, inheritGroup(record, item.record)),
+    ...createValueOps(keys, item, { fields: record, large }),
+    ...createOutcomeOps(client, keys, item, { state: 'cancelled' }, targets),
+  ]
+}
+
+/** Gives a new item that names no group the `group` and `whenDead` of the one that it follows. */
+export function inheritGroup(
+  fresh: ItemRecord,
+  { group, terms }: Pick<ItemRecord, 'group' | 'terms'> = {},
+): ItemRecord {
+  if (fresh.group !== undefined || group === undefined) return fresh
+  const holdsGroup = fresh.terms?.holdsGroup ?? terms?.holdsGroup
+  return { ...fresh, group, terms: { ...fresh.terms, holdsGroup } }
 }
 
 /** Stores the new value of an item, unless its record does. */

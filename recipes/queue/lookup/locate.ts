@@ -9,7 +9,9 @@ import {
 } from '../../../client/index.js'
 import { hasCode } from '../../core/errors.js'
 import { LegacyQueue } from '../legacy/legacy-queue.js'
+import { INLINE_BYTES_MAX, toInlineValue } from '../store/item-value.js'
 import type { Prefix, QueueKeys } from '../store/keys.js'
+import type { InlineValue } from '../store/records.js'
 import { getFirstKeyValue, getNested } from '../store/responses.js'
 import { parseItem, type StoredItem } from '../store/stored-item.js'
 
@@ -23,6 +25,8 @@ export interface Located {
   readonly dead: KeyValue | undefined
   readonly pointer: KeyValue | undefined
   readonly seen: KeyValue | undefined
+  /** The value of a legacy item, if today's keys would have it in the record. */
+  readonly legacyValue?: InlineValue | undefined
   /** The keys that the caller has asked for. */
   readonly more: readonly (KeyValue | undefined)[]
 }
@@ -68,9 +72,11 @@ export async function locateItems(
     ...listMore(id),
   ])
   // A claimed item names the key of its worker, and a pointer the key of its waiting item.
-  const listNamed = ([held, , pointer]: Row) => {
+  const listNamed = ([held, , pointer, , , legacyItem]: Row) => {
     if (held) return [keys.in('status/worker', `${parseItem(keys, held)?.record.worker}`)]
-    return pointer ? [keys.name + pointer.text()] : []
+    if (pointer) return [keys.name + pointer.text()]
+    const item = legacy.parseItem(legacyItem)
+    return item && item.record.bytes <= INLINE_BYTES_MAX ? [keys.in('value', item.id)] : []
   }
   for (;;) {
     const { rows, revision } = await reader.read(lists)
@@ -79,7 +85,8 @@ export async function locateItems(
       const found = { id: ids[i]!, revision, dead, pointer, seen, more }
       const item = parseItem(keys, held ?? (pointer ? named : ready))
       if (item?.id === found.id) return { ...found, item, holder: held && named }
-      return { ...found, item: legacy.parseItem(legacyItem), holder: legacyClaim }
+      const legacyValue = named && !held && !pointer ? toInlineValue(named.value) : undefined
+      return { ...found, item: legacy.parseItem(legacyItem), holder: legacyClaim, legacyValue }
     }
     try {
       return (await reader.readAt(rows.map(listNamed), revision)).map(locate)

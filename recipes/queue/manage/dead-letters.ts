@@ -12,19 +12,22 @@ import { checkInternalCall } from '../../core/checks/values.js'
 import type { Failure } from '../../core/failure-record.js'
 import type { PendingWork } from '../../core/pending/pending-work.js'
 import { trackMethods } from '../../core/pending/track-methods.js'
+import { compareStrings, SortedList } from '../../core/sorted-list.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
-import { WAIT_NAMES, type WaitOptions } from '../../core/waiting/wait-context.js'
-import { LegacyQueue } from '../legacy/legacy-queue.js'
-import type { Located } from '../lookup/locate.js'
+import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../../core/waiting/wait-context.js'
+import { findAction } from '../lookup/call-table.js'
 import { type Decoder, tryDecodeItemValue } from '../store/item-value.js'
-import { changeAll, toRangeAfter } from '../store/key-batches.js'
+import { BATCH_KEYS, changeAll, toBatches, toRangeAfter } from '../store/key-batches.js'
 import { getEnding, type QueueKeys } from '../store/keys.js'
-import { chooseKey, createAddOps, createPutOps, getActiveKey } from '../store/moves.js'
-import { createOutcomeDeletions } from '../store/outcomes.js'
-import { createPosition, createStem, hashName, toHex } from '../store/positions.js'
-import { type DeadRecord, parseDeadRecord } from '../store/records.js'
+import {
+  type DeadRecord,
+  getLetterOrder,
+  type ItemOrder,
+  parseDeadRecord,
+} from '../store/records.js'
 import { getFirstKeyValue } from '../store/responses.js'
-import { type Change, ItemChanger, type ItemWrites } from './item-changer.js'
+import { createDeletion, createRequeue } from './item-actions.js'
+import { type Change, ItemChanger } from './item-changer.js'
 
 /**
  * An item whose last attempt failed.
@@ -75,48 +78,11 @@ const LIMIT_MAX = 1_000
 /** Values per request; each may be up to 1 MiB. */
 const VALUES_AT_ONCE = 16
 
-/** Deletes a dead letter and its value, and lets its group go on. */
-export function createDeadRemoval(keys: QueueKeys, { id, dead }: Located): ItemWrites {
-  const { group, terms } = parseDeadRecord(dead) ?? {}
-  const ops = [op.delete(keys.in('dead', id)), op.delete(keys.in('value', id))]
-  if (group === undefined || !terms?.holdsGroup) return { ops }
-  return { ops: [...ops, op.delete(getActiveKey(keys, group, id))], departure: group }
-}
+const requeue: Change = (found, context) =>
+  findAction('dead.requeue', found) && createRequeue(found, context)
 
-function createRequeue(
-  keys: QueueKeys,
-  { id, dead, revision }: Located,
-  place: number,
-  atMs: number,
-): ItemWrites | undefined {
-  const letter = parseDeadRecord(dead)
-  if (letter === undefined) return undefined
-  const { priority, bytes, error, group, terms } = letter
-  const record = { id, priority, place, attempts: 0, bytes, atMs, error, group, terms }
-  // Like those of an enqueue, the positions of one transaction are in the order of their places.
-  const position = createPosition(
-    priority,
-    createStem(revision, toHex(place, 2) + hashName(id)),
-    place,
-  )
-  // Without the tail, producers with `lengthMax` count the items again.
-  const ops = [
-    op.delete(keys.in('dead', id)),
-    op.delete(keys.one('tail')),
-    ...createOutcomeDeletions(keys, id),
-  ]
-  if (terms?.holdsGroup)
-    return {
-      ops: [
-        ...ops,
-        ...createPutOps(keys, chooseKey(keys, position, record), { id, position }, record),
-      ],
-    }
-  const added = createAddOps(keys, { id, position }, record)
-  const routed = new LegacyQueue(keys).createRequeueOps(id, letter, record, added)
-  if (routed !== undefined) return { ops: [...ops, ...routed] }
-  return { ops: [...ops, ...added], arrival: group }
-}
+const purge: Change = (found, context) =>
+  findAction('dead.purge', found) && createDeletion(found, context)
 
 /** Converts a record, which may be in another format, to a dead letter. */
 export function toDeadLetter<T>(
@@ -202,33 +168,38 @@ export class DeadLetters<T> {
    * @throws {ConclaveError} `invalid-argument`, `cancelled`, `deadline-exceeded`, ….
    */
   requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
-    return this.#removeOne(id, options, this.#requeue)
+    return this.#removeOne(id, options, requeue)
   }
 
   /**
-   * Requeues all current dead letters in the order of their ids, 100 at a time. After a failure,
-   * some of them may have been requeued. Otherwise the same as {@link requeue}.
+   * Requeues all current dead letters in the order of their items, 100 at a time. After a failure,
+   * the first of them may have been requeued. Otherwise the same as {@link requeue}.
    *
    * @returns their number.
    */
   requeueAll(options: WaitOptions = {}): Promise<number> {
-    return this.#removeAll(options, this.#requeue)
+    return this.#removeAll(options, async (waiting) => {
+      let count = 0
+      for (const ids of toBatches(await this.#listInOrder(waiting), BATCH_KEYS))
+        count += await this.#changer.change(ids, waiting, requeue)
+      return count
+    })
   }
 
-  /** Deletes a dead letter and its value. Returns false if there is none. */
+  /** Deletes a dead letter and its value, and frees its id. Returns false if there is none. */
   purge(id: string, options: WaitOptions = {}): Promise<boolean> {
-    return this.#removeOne(id, options, this.#purge)
+    return this.#removeOne(id, options, purge)
   }
 
   /** Deletes all current dead letters and their values, 100 at a time. Returns their number. */
   purgeAll(options: WaitOptions = {}): Promise<number> {
-    return this.#removeAll(options, this.#purge)
+    return this.#removeAll(options, (waiting) =>
+      changeAll(this.#client, this.#keys.all('dead'), waiting, (kvs) => {
+        const ids = kvs.map((kv) => getEnding(kv.keyString))
+        return this.#changer.change(ids, waiting, purge)
+      }),
+    )
   }
-
-  readonly #requeue: Change = (found, { place }) =>
-    createRequeue(this.#keys, found, place, this.#client.clock.wall())
-
-  readonly #purge: Change = (found) => found.dead && createDeadRemoval(this.#keys, found)
 
   async #removeOne(id: string, options: WaitOptions, removal: Change): Promise<boolean> {
     checkOptionNames(options, WAIT_NAMES)
@@ -236,18 +207,22 @@ export class DeadLetters<T> {
     return this.#changer.changeOne(id, options, removal)
   }
 
-  async #removeAll(options: WaitOptions, removal: Change): Promise<number> {
+  async #removeAll(options: WaitOptions, run: (waiting: WaitContext) => Promise<number>) {
     checkOptionNames(options, WAIT_NAMES)
     const info = { label: `the removal of the dead letters in the queue '${this.#keys.name}'` }
-    return runRequests(this.#client, info, options, (waiting) =>
-      changeAll(this.#client, this.#keys.all('dead'), waiting, (kvs) =>
-        this.#changer.change(
-          kvs.map((kv) => getEnding(kv.keyString)),
-          waiting,
-          removal,
-        ),
-      ),
+    return runRequests(this.#client, info, options, run)
+  }
+
+  /** Lists the ids of all letters, in the order of their items. Their keys are ordered by id. */
+  async #listInOrder(waiting: WaitContext): Promise<string[]> {
+    const letters = new SortedList<readonly [...ItemOrder, id: string]>(
+      (a, b) => a[0] - b[0] || a[1] - b[1] || compareStrings(a[2], b[2]),
     )
+    await changeAll(this.#client, this.#keys.all('dead'), waiting, async (kvs) => {
+      for (const kv of kvs) letters.add([...getLetterOrder(kv), getEnding(kv.keyString)])
+      return 0
+    })
+    return letters.toArray().map(([, , id]) => id)
   }
 
   async #readValues(ids: readonly string[], request: RequestOptions): Promise<(T | undefined)[]> {

@@ -99,7 +99,7 @@ export async function inspectQueue(
           inflight.push(
             withToJson({ id, ...holder, priority: record.priority, attempt: record.attempts }),
           )
-        else
+        else if (!record.isCancelled)
           (isDelayed(client, record) ? delayed : item.folder === 'group' ? grouped : ready).add(
             item,
           )
@@ -135,6 +135,7 @@ export async function readItem<T>(
   if (item !== undefined) {
     const { record } = item
     const waiting = { ...toWaitingItem(id, record), value: decode(record) }
+    if (holder === undefined && record.isCancelled) return { ...waiting, state: 'cancelled' }
     if (holder === undefined)
       return { ...waiting, state: isDelayed(client, record) ? 'delayed' : 'ready' }
     const fields = toValueFields('progress', parseRecord<JsonValue>(progress, []))

@@ -6,46 +6,40 @@
  * full, it does without, so that items can still be removed.
  */
 
-import { type Keyspace, type Lease, type Op, op } from '../../../client/index.js'
+import { type Keyspace, op } from '../../../client/index.js'
 import type { LeasePool } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
+import { type FairnessParts, NO_PARTS } from '../../core/fairness/fair-access.js'
 import { isNoRoom, markBacklog } from '../../core/no-room.js'
 import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
+import { locateForChange } from '../lookup/cancelled-items.js'
 import { guardLocated } from '../lookup/changes.js'
-import { createKeyReader, type Located, locateItems } from '../lookup/locate.js'
+import type { Located } from '../lookup/locate.js'
 import { createDoubtError, retryRequest } from '../store/guarded.js'
+import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 import { createGroupArrivals, createGroupDepartures } from '../store/moves.js'
 import { getResultLeases } from '../store/outcomes.js'
-import { createNonce, encodeRecord } from '../store/records.js'
+import { createNonce, encodeRecord, parseDeadRecord } from '../store/records.js'
 import { hasSucceeded } from '../store/responses.js'
-
-/** What a change can use. */
-export interface ChangeContext {
-  /** For markers; undefined if the database is full. */
-  readonly lease: Lease | undefined
-  /** For the result of an item that asks for one. */
-  readonly resultLease: Lease | undefined
-  /** Order among the changes of one transaction. */
-  readonly place: number
-}
-
-/** The writes for one item. */
-export interface ItemWrites {
-  readonly ops: readonly Op[]
-  /** The group that gets a waiting item, and the one that loses an active item. */
-  readonly arrival?: string | undefined
-  readonly departure?: string | undefined
-}
+import type { ChangeContext, ItemWrites } from './item-actions.js'
+import { ItemTurn } from './item-turn.js'
 
 /** Returns the writes that change an item, or undefined to leave it as it is. */
 export type Change = (found: Located, context: ChangeContext) => ItemWrites | undefined
 
-const DRY_RUN: ChangeContext = { lease: undefined, resultLease: undefined, place: 0 }
+/** Options for {@link ItemChanger.change}. */
+interface ChangeOptions {
+  /** Size of the new value. Only one that is larger than the old needs room. Default: 0. */
+  readonly valueBytes?: number
+  /** Only for a single id. Default: a change that loses to another is retried at once. */
+  readonly turn?: ItemTurn
+}
+
 /** An item needs a nested transaction, and two more for its group. Servers allow 128 operations. */
 const TXN_OPS_MAX = 104
 
@@ -53,9 +47,11 @@ const TXN_OPS_MAX = 104
 export class ItemChanger {
   readonly client: Keyspace
   readonly keys: QueueKeys
+  readonly keep: KeepOptions | undefined
   readonly #markers: LeasePool
 
-  constructor({ client, keys, markers }: InsertTarget) {
+  constructor({ client, keys, keep, markers }: InsertTarget) {
+    this.keep = keep
     this.client = client
     this.keys = keys
     this.#markers = markers
@@ -80,34 +76,30 @@ export class ItemChanger {
     change: Change,
     valueBytes = 0,
   ): Promise<boolean> {
-    return (
-      (await this.runInOrder(id, options, (waiting) =>
-        this.change([id], waiting, change, valueBytes),
-      )) > 0
-    )
+    const count = await this.runInOrder(id, options, (waiting) => {
+      const turn = new ItemTurn(waiting, this.keys, id)
+      return this.change([id], waiting, change, { valueBytes, turn }).finally(() => turn.end())
+    })
+    return count > 0
   }
 
-  /**
-   * Changes up to 100 items, each on its own. Returns how many it has changed.
-   *
-   * @param valueBytes size of the new value. Only one that is larger than the old needs room.
-   */
+  /** Changes up to 100 items, each on its own. Returns how many it has changed. */
   async change(
     ids: readonly string[],
     waiting: WaitContext,
     change: Change,
-    valueBytes = 0,
+    { valueBytes = 0, turn }: ChangeOptions = {},
   ): Promise<number> {
     const [{ client, keys }, { signal }] = [this, waiting]
     const nonce = createNonce(client)
-    const results = getResultLeases(client)
+    const results = getResultLeases(client, keys)
+    const dryRun = { client, keys, lease: undefined, resultLease: undefined, place: 0 }
     let [pending, count, inDoubt, isFull] = [ids, 0, false, false]
     const changePending = async () => {
-      const all = await locateItems(createKeyReader(client, { signal }), keys, pending, (id) => [
-        keys.receipt(id, nonce),
-      ])
+      const listReceipt = (id: string) => [keys.receipt(id, nonce)]
+      const all = await locateForChange(this, pending, listReceipt, { signal })
       const unchanged = all.filter(({ more: [receipt] }) => receipt === undefined)
-      const found = unchanged.filter((one) => change(one, DRY_RUN) !== undefined)
+      const found = unchanged.filter((one) => change(one, dryRun) !== undefined)
       count += all.length - unchanged.length
       pending = found.map(({ id }) => id)
       if (pending.length === 0) return
@@ -117,15 +109,22 @@ export class ItemChanger {
       const resultLease = found.some(({ item }) => item?.record.terms?.keepsResult)
         ? await getLease(results)
         : undefined
-      const { txn, sentCount } = this.#createTxn(found, change, nonce, { lease, resultLease })
-      if (found.some(({ item }) => item && valueBytes > item.record.bytes))
-        markBacklog(txn, keys.backlog)
+      const context = { ...dryRun, lease, resultLease }
+      const send = (parts: FairnessParts) => commit(found, context, parts)
+      await (turn ? turn.commit(send) : send(NO_PARTS))
+    }
+    const grows = ({ item, dead }: Located) =>
+      valueBytes > ((item?.record ?? parseDeadRecord(dead))?.bytes ?? 0)
+    const commit = async (found: Located[], context: ChangeContext, parts: FairnessParts) => {
+      const { txn, sentCount } = this.#createTxn(found, change, nonce, context, parts)
+      if (found.some(grows)) markBacklog(txn, keys.backlog)
       const { responses } = await txn.commit({ signal }).catch((error: unknown) => {
         inDoubt ||= isOutcomeUnknown(error) && !hasCode(error, 'no-space')
         throw error
       })
       pending = pending.filter((_, i) => i >= sentCount || !hasSucceeded(responses[i]))
       count += found.length - pending.length
+      return { succeeded: pending.length === 0 }
     }
     const recover = (error: unknown) => {
       if (hasCode(error, 'lease-not-found'))
@@ -135,7 +134,10 @@ export class ItemChanger {
       else throw error
     }
     try {
-      while (pending.length > 0) await retryRequest(waiting, changePending).catch(recover)
+      while (pending.length > 0) {
+        if (turn) await turn.beginAttempt()
+        await retryRequest(waiting, changePending).catch(recover)
+      }
       return count
     } catch (error) {
       throw inDoubt ? createDoubtError('The change may have been applied', error) : error
@@ -147,18 +149,20 @@ export class ItemChanger {
     found: readonly Located[],
     change: Change,
     nonce: string,
-    leases: Omit<ChangeContext, 'place'>,
+    context: ChangeContext,
+    { conditions, writes }: FairnessParts,
   ) {
-    const [{ keys }, { lease }] = [this, leases]
+    const { keys, lease } = context
     const txn = this.client.txn()
     const [arrivals, departures] = [new Set<string | undefined>(), new Set<string | undefined>()]
     const outdated: Record<string, number> = {}
     let place = 0
     for (; place < found.length && place + arrivals.size + departures.size < TXN_OPS_MAX; place++) {
       const one = found[place]!
-      const { ops, arrival, departure } = change(one, { ...leases, place })!
+      const { ops, arrival, departure } = change(one, { ...context, place })!
       const receipts = lease ? [op.put(keys.receipt(one.id, nonce), '', { lease })] : []
-      txn.then(op.txn({ compare: guardLocated(keys, one), success: [...ops, ...receipts] }))
+      const compare = [...guardLocated(keys, one), ...conditions]
+      txn.then(op.txn({ compare, success: [...ops, ...receipts, ...writes] }))
       arrivals.add(arrival)
       departures.add(departure)
       // Either this change moves or rewrites the item, or another has.
@@ -172,7 +176,7 @@ export class ItemChanger {
         [...departures].filter((group) => !arrivals.has(group)),
       ),
     )
-    if (lease && Object.keys(outdated).length > 0)
+    if (lease && found.some(({ item, holder }) => item && !holder))
       txn.then(op.put(keys.one('status/removed'), encodeRecord(outdated), { lease }))
     return { txn, sentCount: place }
   }

@@ -1,99 +1,69 @@
-/** Changes, cancels and removes items by their ids. */
+/** Changes, cancels and removes items by their ids, as ../lookup/call-table.ts says. */
 
-import { type KeyValue, type Lease, type Op, op } from '../../../client/index.js'
-import { describeValue, invalidArgument } from '../../../client/internal.js'
+import type { KeyValue } from '../../../client/index.js'
 import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
-import { LegacyQueue } from '../legacy/legacy-queue.js'
-import {
-  createDeleteOps,
-  createReplacementOps,
-  createRewriteOps,
-  createValueOps,
-} from '../lookup/changes.js'
-import { type Located, listItemRanges } from '../lookup/locate.js'
+import { findAction } from '../lookup/call-table.js'
+import { type Located, listItemRanges, parseAnyItem } from '../lookup/locate.js'
 import type { NewItem } from '../producer/new-item.js'
 import type { Producer } from '../producer/producer.js'
-import { createDelay, withRemainingDelay } from '../store/delays.js'
-import type { EncodedValue } from '../store/item-value.js'
-import type { KeepOptions } from '../store/keep.js'
 import { changeAll } from '../store/key-batches.js'
-import { getEnding } from '../store/keys.js'
 import { createGroupCleanUp } from '../store/moves.js'
-import { createOutcomeOps, isKept } from '../store/outcomes.js'
-import { findStem, hashName } from '../store/positions.js'
-import { parseItemRecord } from '../store/records.js'
+import { isKept } from '../store/outcomes.js'
+import { hashName } from '../store/positions.js'
 import type { StoredItem } from '../store/stored-item.js'
-import { createDeadRemoval } from './dead-letters.js'
-import type { Change, ChangeContext, ItemChanger, ItemWrites } from './item-changer.js'
+import {
+  createAbort,
+  createCorrection,
+  createDeletion,
+  createEdit,
+  createOverwrite,
+  type ItemChanges,
+} from './item-actions.js'
+import type { Change, ItemChanger } from './item-changer.js'
+import { ItemTurn } from './item-turn.js'
 
-/** What to change about a waiting item. Fields that are undefined stay as they are. */
-export interface ItemChanges {
-  readonly value?: EncodedValue
-  readonly priority?: number | undefined
-  readonly delayMs?: number | undefined
-}
+/** Upper bound on the passes of a purge, which producers could otherwise keep going. */
+const PURGE_PASSES_MAX = 3
 
 /** The changes by id for one queue. */
 export class ItemEditor {
   readonly #changer: ItemChanger
-  readonly #keep: KeepOptions | undefined
 
-  constructor(changer: ItemChanger, keep: KeepOptions | undefined) {
+  constructor(changer: ItemChanger) {
     this.#changer = changer
-    this.#keep = keep
   }
 
-  /** Changes a ready or delayed item. Returns false if there is none. */
-  update(
-    id: string,
-    { value, priority, delayMs }: ItemChanges,
-    options: WaitOptions,
-  ): Promise<boolean> {
-    const { client, keys } = this.#changer
-    const change: Change = (found) => {
-      const { item, holder } = found
-      if (item === undefined || holder !== undefined) return undefined
-      const ops = createRewriteOps(keys, found, {
-        ...withRemainingDelay(client, item.record),
-        ...(value !== undefined && { ...value.fields, rejectedBy: undefined }),
-        ...(priority !== undefined && { priority }),
-        ...(delayMs !== undefined && createDelay(client, delayMs)),
-      })
-      return { ops: value ? [...ops, ...createValueOps(keys, item, value)] : ops }
-    }
-    return this.#changer.changeOne(id, options, change, value?.fields.bytes)
+  /** Changes a waiting item. Returns false if there is none. */
+  update(id: string, changes: ItemChanges, options: WaitOptions): Promise<boolean> {
+    const change: Change = (found, context) =>
+      findAction('update', found) && createEdit(found, context, changes)
+    return this.#changer.changeOne(id, options, change, changes.value?.fields.bytes)
   }
 
-  /** Overwrites the item with this id, whatever its state, or else enqueues it. */
+  /** Overwrites the item or dead letter with this id, or else enqueues it. */
   upsert(id: string, fresh: NewItem, producer: Producer, options: WaitOptions): Promise<void> {
     const changer = this.#changer
-    const [{ keys }, { record, large }] = [changer, fresh]
-    const overwrite: Change = (found) => {
-      const { item } = found
-      if (item === undefined) return undefined
-      if (record.group !== undefined && record.group !== item.record.group)
-        throw invalidArgument(
-          `The item ${id} in the queue '${keys.name}' is not in the group ${describeValue(record.group)}, and upsert() cannot move it. Remove it first.`,
-        )
-      return {
-        ops: [
-          ...createReplacementOps(keys, found, record),
-          ...createValueOps(keys, item, { fields: record, large }),
-        ],
-      }
+    const { keys } = changer
+    let ended: Located | undefined
+    const change: Change = (found, context) => {
+      const action = findAction('upsert', found)
+      if (action === 'revive') return createCorrection(found, context, fresh)
+      if (action === 'overwrite') return createOverwrite(found, context, fresh)
+      ended = found
+      return undefined
     }
-    const free: Change = (found, context) =>
-      !found.item && (found.seen || found.dead || found.pointer || findStem(id))
-        ? this.#createRemoval(found, context)
-        : undefined
-    const upsert = async (waiting: WaitContext, turn?: Promise<void>) => {
-      if (turn) await turn
-      while ((await changer.change([id], waiting, overwrite, record.bytes)) === 0) {
-        await changer.change([id], waiting, free)
-        const [enqueued] = await producer.enqueueWithin([fresh], waiting, false)
-        if (!enqueued!.duplicate) return
+    const upsert = async (waiting: WaitContext, mayStart?: Promise<void>) => {
+      if (mayStart) await mayStart
+      const [turn, valueBytes] = [new ItemTurn(waiting, keys, id), fresh.record.bytes]
+      try {
+        while ((await changer.change([id], waiting, change, { valueBytes, turn })) === 0) {
+          const [enqueued] = await producer.enqueueWithin([{ ...fresh, ended }], waiting, false)
+          if (!enqueued!.duplicate) return
+        }
+      } finally {
+        turn.end()
       }
     }
     const info = { label: `the upsert of the item ${id} in the queue '${keys.name}'` }
@@ -103,67 +73,70 @@ export class ItemEditor {
     )
   }
 
-  /** Removes a ready or delayed item, or a dead letter. Returns false if there is none. */
+  /** Removes a waiting item or a dead letter. Returns false if there is none. */
   remove(id: string, options: WaitOptions): Promise<boolean> {
-    return this.#removeOne(id, options, (found, context) =>
-      !found.holder && (found.item || found.dead || found.pointer)
-        ? this.#createRemoval(found, context)
-        : undefined,
-    )
+    return this.#removeOne(id, options, (found, context) => {
+      // An operator may have deleted an item's key, and left the pointer that blocks its id.
+      const isDamaged = found.pointer && !found.item
+      return findAction('remove', found) || isDamaged ? createDeletion(found, context) : undefined
+    })
   }
 
   /** Removes a waiting item, or tells the worker of a claimed one. Returns false if there is none. */
   cancel(id: string, options: WaitOptions): Promise<boolean> {
-    const { keys } = this.#changer
     return this.#removeOne(id, options, (found, context) => {
-      const [{ item, holder }, { lease }] = [found, context]
-      if (item === undefined) return undefined
-      if (holder === undefined || item.folder === 'legacy') {
-        const removal = this.#createRemoval(found, context, isKept(this.#keep, item.record))
-        if (holder === undefined) return removal
-        return { ops: [...removal.ops, new LegacyQueue(keys).createCancelledNotice(holder)] }
-      }
-      const ops = createRewriteOps(keys, found, { ...item.record, isCancelled: true })
-      const notice = op.put(keys.one('control/cancelled'), id, { lease: lease ?? holder.lease })
-      return { ops: [...ops, notice, ...this.#createFreeingOps(found, lease)] }
+      const action = findAction('cancel', found)
+      const create = action === 'abort' ? createAbort : createDeletion
+      return action && create(found, context, isKept(this.#changer.keep, found.item!.record))
     })
   }
 
-  /** Removes all ready and delayed items. Returns their number. */
+  /** Removes all waiting items. Returns their number. */
   purge(options: WaitOptions): Promise<number> {
-    const changer = this.#changer
-    const { client, keys } = changer
-    let hasGroups = false
-    const change: Change = (found, context) => {
-      hasGroups ||= found.item?.folder === 'group'
-      return found.item && !found.holder ? this.#createRemoval(found, context) : undefined
-    }
+    const { client, keys } = this.#changer
     const info = { label: `the purge of the queue '${keys.name}'` }
     return runRequests(client, info, options, async (waiting) => {
-      const remove = (kvs: readonly KeyValue[]) => {
-        const ids = kvs.map((kv) => parseItemRecord(kv)?.id ?? getEnding(kv.keyString))
-        return changer.change([...new Set(ids)], waiting, change)
-      }
-      // Waiting items only move to keys that come later in this order.
-      const ranges = listItemRanges(keys).reverse()
-      const getAge = (kv: KeyValue) =>
-        kv.keyString.startsWith(keys.all('v2/turn').prefix)
-          ? 0
-          : (parseItemRecord(kv)?.revision ?? kv.createRevision)
-      let count = 0
-      for (const range of ranges) count += await changeAll(client, range, waiting, remove, getAge)
-      if (hasGroups) await this.#cleanUpGroups('', waiting)
+      const count = await this.#purge(waiting)
+      await this.#cleanUpGroups('', waiting)
       return count
     })
+  }
+
+  async #purge(waiting: WaitContext): Promise<number> {
+    const { client, keys } = this.#changer
+    const change: Change = (found, context) =>
+      findAction('purge', found) && createDeletion(found, context)
+    let startRevision: number | undefined
+    // An item gets a new revision when its group reaches it, so its age is unknown from then on.
+    const mayBeOlder = ({ folder, record, revision }: StoredItem) =>
+      revision <= startRevision! || (record.group !== undefined && folder !== 'group')
+    const remove = (kvs: readonly KeyValue[], revision: number) => {
+      startRevision ??= revision
+      const items = kvs.flatMap((kv) => parseAnyItem(keys, kv) ?? []).filter(mayBeOlder)
+      return this.#changer.change([...new Set(items.map(({ id }) => id))], waiting, change)
+    }
+    let count = 0
+    // The dispatcher moves items to keys that come later in this order. A retry or a change can move
+    // one to a key that has been read, so the passes continue until one finds nothing.
+    for (let pass = 0, before = -1; pass < PURGE_PASSES_MAX && count > before; pass++) {
+      before = count
+      for (const range of listItemRanges(keys).reverse())
+        count += await changeAll(client, range, waiting, remove, () => 0)
+    }
+    return count
   }
 
   #removeOne(id: string, options: WaitOptions, change: Change): Promise<boolean> {
     return this.#changer.runInOrder(id, options, async (waiting) => {
       let item: StoredItem | undefined
-      const count = await this.#changer.change([id], waiting, (found, context) => {
+      const remove: Change = (found, context) => {
         item = found.item
         return change(found, context)
-      })
+      }
+      const turn = new ItemTurn(waiting, this.#changer.keys, id, true)
+      const count = await this.#changer
+        .change([id], waiting, remove, { turn })
+        .finally(() => turn.end())
       if (item?.folder === 'group') await this.#cleanUpGroups(hashName(item.record.group!), waiting)
       return count > 0
     })
@@ -178,32 +151,5 @@ export class ItemEditor {
     } catch {
       // The items are removed, so the call has succeeded.
     }
-  }
-
-  #createRemoval(found: Located, { lease, resultLease }: ChangeContext, keeps = false): ItemWrites {
-    const [{ client, keys }, { id, item }] = [this.#changer, found]
-    const freeing = this.#createFreeingOps(found, lease)
-    if (item === undefined) {
-      const { ops = [], departure } = found.dead ? createDeadRemoval(keys, found) : {}
-      return { ops: [...ops, op.delete(keys.in('at', id)), ...freeing], departure }
-    }
-    const { record } = item
-    const targets = {
-      lease: record.terms?.keepsResult ? resultLease : undefined,
-      kept: keeps && lease ? record : undefined,
-    }
-    const outcome = createOutcomeOps(client, keys, item, { state: 'cancelled' }, targets)
-    const departure = item.folder === 'group' ? undefined : record.group
-    return { ops: [...createDeleteOps(keys, item), ...outcome, ...freeing], departure }
-  }
-
-  /** The marker is replaced with a receipt, so that the id can be enqueued again at once. */
-  #createFreeingOps({ id, seen }: Located, lease: Lease | undefined): Op[] {
-    const { keys } = this.#changer
-    if (lease === undefined) return []
-    const ops = findStem(id) ? [op.put(keys.receipt(id, 'removed'), '', { lease })] : []
-    return seen
-      ? [...ops, op.delete(seen.key), op.put(keys.receipt(id, seen.text()), '', { lease })]
-      : ops
   }
 }

@@ -4,66 +4,68 @@ import { ConclaveError, type WatchEvent } from '../../../client/index.js'
 import { WaitContext } from '../../core/waiting/wait-context.js'
 import { type WatchTarget, waitForChange } from '../../core/waiting/wait-for-change.js'
 import { createCancelledError, ItemFailedError } from '../errors.js'
+import { getItemState } from '../lookup/call-table.js'
 import { createRewriteOps } from '../lookup/changes.js'
 import { createKeyReader, type Located, locateItems } from '../lookup/locate.js'
+import { hasAskedForResult } from '../producer/item-insert.js'
 import { withRemainingDelay } from '../store/delays.js'
 import { retryRequest } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
 import {
   fromJsonValue,
-  type OutcomeRecord,
+  type Outcome,
   parseOutcomeRecord,
   RESULT_KEEP_MS,
 } from '../store/outcomes.js'
 import { parseDeadRecord } from '../store/records.js'
 import { toDeadLetter } from './dead-letters.js'
-import type { ItemChanger, ItemWrites } from './item-changer.js'
+import type { ItemWrites } from './item-actions.js'
+import type { ItemChanger } from './item-changer.js'
 
 /** An item can end without an outcome, as in a full database, so it is looked up this often. */
 const RECHECK_MS = 60_000
 
-/**
- * Resolves with what the handler returned.
- *
- * @throws {ItemFailedError} if the item has become a dead letter.
- * @throws {ConclaveError} `cancelled`, `invalid-value`, `not-found`, ….
- */
-export async function waitForResult(
+/** How an item has ended, if that is stored, and the last lookup of its id. */
+export interface ItemEnd {
+  readonly outcome: Outcome | undefined
+  readonly found: Located
+}
+
+/** Waits until the item with this id has ended. */
+export async function waitForEnd(
   changer: ItemChanger,
   id: string,
   waiting: WaitContext,
-): Promise<unknown> {
+): Promise<ItemEnd> {
   const [{ client, keys }, { signal }] = [changer, waiting]
   const resultKey = keys.in('result', id)
   const listMore = () => [resultKey, keys.in('done', id)]
+  // A new item can take the id of a cancelled one before the next lookup.
+  let isCancelled = false
   for (;;) {
-    const [found] = await retryRequest(waiting, () =>
-      locateItems(createKeyReader(client, { signal }), keys, [id], listMore),
-    )
-    const {
-      item,
-      dead,
-      revision,
-      more: [result, done],
-    } = found!
-    if (item === undefined) {
-      const letter = parseDeadRecord(dead)
-      if (letter)
-        throw new ItemFailedError(keys.name, id, toDeadLetter(id, letter, undefined).failure)
-      return readOutcome(keys, id, parseOutcomeRecord(result ?? done))
-    }
-    if (askForResult(changer, found!)) {
+    const locate = () => locateItems(createKeyReader(client, { signal }), keys, [id], listMore)
+    const found = (await retryRequest(waiting, locate))[0]!
+    const { item, holder, revision } = found
+    isCancelled ||= item?.record.isCancelled === true
+    if (isCancelled && getItemState(found) !== 'cancelling')
+      return { found, outcome: { state: 'cancelled' } }
+    if (item === undefined) return { found, outcome: findOutcome(found) }
+    if (askForResult(changer, found)) {
       await changer.change([id], waiting, (one) => askForResult(changer, one))
       continue
     }
-    let outcome: OutcomeRecord | undefined
+    let outcome: Outcome | undefined
     const matters = ({ kv }: WatchEvent) => {
-      outcome = parseOutcomeRecord(kv)
+      // Cancelling a running item puts an empty result.
+      isCancelled ||= kv.value.length === 0
+      if (!isCancelled) outcome ??= parseOutcomeRecord(kv)
       return true
     }
     const watched: WatchTarget[] = [{ keyOrRange: resultKey, filters: ['no-delete'], matters }]
     // A legacy consumer stores no result.
     if (item.folder === 'legacy') watched.push({ keyOrRange: item.key, filters: [] })
+    if (holder && item.record.isCancelled)
+      watched.push({ keyOrRange: holder.keyString, filters: ['no-put'] })
     waiting.setObstacle('the item has not ended')
     const round = new WaitContext(client, { signal, timeoutMs: RECHECK_MS }, id)
     try {
@@ -73,8 +75,14 @@ export async function waitForResult(
     } finally {
       round.close()
     }
-    if (outcome !== undefined) return readOutcome(keys, id, outcome)
+    if (outcome !== undefined) return { found, outcome }
   }
+}
+
+function findOutcome({ id, dead, more: [result, done] }: Located): Outcome | undefined {
+  const letter = parseDeadRecord(dead)
+  if (letter === undefined) return parseOutcomeRecord(result ?? done)
+  return { state: 'dead', failure: toDeadLetter(id, letter, undefined).failure }
 }
 
 function askForResult({ client, keys }: ItemChanger, found: Located): ItemWrites | undefined {
@@ -87,7 +95,27 @@ function askForResult({ client, keys }: ItemChanger, found: Located): ItemWrites
   }
 }
 
-function readOutcome({ name }: QueueKeys, id: string, outcome: OutcomeRecord | undefined): unknown {
+/**
+ * Checks that `run` may enqueue an id that is remembered without an outcome. It may if no result was
+ * ever stored. A repeated `run` must not do its work twice within `dedupSeconds`.
+ *
+ * @throws {ConclaveError} `already-exists`.
+ */
+export function checkRerun({ name }: QueueKeys, { id, seen }: Located): void {
+  if (hasAskedForResult(seen))
+    throw new ConclaveError(
+      'already-exists',
+      `The id ${id} is a duplicate in the queue '${name}': its item was enqueued within dedupSeconds, and its result has expired. Use another id, or keep results longer with the option keep.done.`,
+    )
+}
+
+/**
+ * Returns what the handler returned.
+ *
+ * @throws {ItemFailedError} if the item has become a dead letter.
+ * @throws {ConclaveError} `cancelled`, `invalid-value`, `not-found`.
+ */
+export function readResult({ name }: QueueKeys, { outcome, found: { id } }: ItemEnd): unknown {
   if (outcome === undefined)
     throw new ConclaveError(
       'not-found',

@@ -2,8 +2,7 @@
  * The transaction that enqueues items exactly once.
  *
  * It puts a receipt on the condition that there is none; see marker-lease.ts. An item with a chosen
- * id also requires that the id is free, and puts a marker with the transaction's nonce, which shows
- * after a lost response that it was no duplicate. Removing the item replaces that with a receipt.
+ * id also requires that the id is free; see item-insert.ts.
  */
 
 import {
@@ -17,14 +16,13 @@ import {
 } from '../../../client/index.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { markBacklog } from '../../core/no-room.js'
-import { waitForAbort } from '../../core/retry/abort.js'
 import { LegacyQueue, type ProducerRoute } from '../legacy/legacy-queue.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 import { createAddOps, createGroupArrivals } from '../store/moves.js'
-import { createOutcomeDeletions } from '../store/outcomes.js'
-import { createPosition, createStem, findStem } from '../store/positions.js'
+import { createPosition, createStem } from '../store/positions.js'
 import { createNonce } from '../store/records.js'
-import { getCount, getFirstKeyValue, getNested, hasSucceeded } from '../store/responses.js'
+import { getCount, hasSucceeded } from '../store/responses.js'
+import { ItemInsert } from './item-insert.js'
 import type { NewItem } from './new-item.js'
 import { noteEnqueue, type RevisionFloor } from './revision-floor.js'
 
@@ -90,7 +88,10 @@ export class InsertBatch {
   readonly #legacy: LegacyQueue
   readonly #items: readonly NewItem[]
   readonly #floor: RevisionFloor
-  readonly #nonce: string
+  /** Undefined for each item whose id is generated. */
+  readonly #inserts: readonly (ItemInsert | undefined)[]
+  /** The groups with several items. A single item announces its group unless it is a duplicate. */
+  readonly #sharedGroups: ReadonlySet<string>
   readonly #receipt: string
   readonly #positions: readonly string[]
 
@@ -99,8 +100,13 @@ export class InsertBatch {
     this.#legacy = new LegacyQueue(target.keys)
     this.#items = items
     this.#floor = floor
-    this.#nonce = createNonce(target.client)
-    const stem = createStem(floor.revision, this.#nonce)
+    const nonce = createNonce(target.client)
+    this.#inserts = items.map((item) =>
+      item.id === undefined ? undefined : new ItemInsert(target, item.id, item, nonce),
+    )
+    const groups = items.flatMap(({ record }) => record.group ?? [])
+    this.#sharedGroups = new Set(groups.filter((group, i) => groups.indexOf(group) < i))
+    const stem = createStem(floor.revision, nonce)
     this.#receipt = target.keys.receipt(stem, 'batch')
     this.#positions = items.map(({ record }, place) => createPosition(record.priority, stem, place))
   }
@@ -109,11 +115,14 @@ export class InsertBatch {
   async commit(
     extras: InsertExtras,
   ): Promise<{ result: TxnResult; enqueued: Enqueued[] | undefined }> {
-    const { signal } = extras
+    const { signal, conditions = [], failure = [] } = extras
     for (;;) {
-      const route = this.#legacy.chooseRoute(this.#target.client)
-      if (route.legacy)
-        await Promise.race([route.legacy, ...(signal ? [waitForAbort(signal)] : [])])
+      let route = this.#legacy.chooseRoute(this.#target.client)
+      const work = route.waitForWork(signal)
+      if (work) {
+        await work
+        route = this.#legacy.chooseRoute(this.#target.client)
+      }
       const result = await this.#createTxn(route, extras)
         .commit({ signal })
         .catch((error: unknown) => {
@@ -122,13 +131,18 @@ export class InsertBatch {
         })
       noteEnqueue(this.#target, this.#floor, result.revision)
       const responses = [...result.responses]
-      const isRedirected = (route.legacy || !result.succeeded) && route.update(responses.shift())
+      const isRedirected =
+        (route.needsProbe || !result.succeeded) && route.update(responses.shift())
       if (result.succeeded || getCount(responses.shift()) > 0)
         return {
           result,
           enqueued: this.#items.map((_, place) => this.#readResult(place, responses[place])),
         }
-      if (!isRedirected) return { result, enqueued: undefined }
+      if (isRedirected) continue
+      if (conditions.length > 0 && !hasSucceeded(responses.at(-failure.length - 1)))
+        return { result, enqueued: undefined }
+      const inserts = this.#inserts.flatMap((one) => one ?? [])
+      await ItemInsert.refresh(this.#target, inserts, { signal })
     }
   }
 
@@ -137,66 +151,40 @@ export class InsertBatch {
     { conditions = [], success = [], failure = [] }: InsertExtras,
   ): Txn {
     const [{ client, keys }, { lease }, items] = [this.#target, this.#floor, this.#items]
+    const probe = route.createProbe(lease)
     const txn = markBacklog(client.txn(), route.backlog)
       .if(compare(this.#receipt).missing(), ...route.conditions, ...conditions)
-      .then(...(route.legacy ? [route.probe] : []))
+      .if(...this.#inserts.flatMap((one) => one?.condition ?? []))
+      .then(...(route.needsProbe ? [probe] : []))
       .then(...items.map((item, place) => this.#createInsertOp(item, place, route)))
-      .then(
-        ...createGroupArrivals(
-          keys,
-          items.map(({ record }) => record.group),
-        ),
-      )
+      .then(...createGroupArrivals(keys, [...this.#sharedGroups]))
       .then(op.put(this.#receipt, '', { lease }), ...success)
-      .else(route.probe, op.get(this.#receipt))
+      .else(probe, op.get(this.#receipt))
     if (this.isInDoubt) {
-      const listMarkers = (id: string) => [keys.in('seen', id), keys.receipt(id, this.#nonce)]
-      txn.else(
-        ...items.map(({ id }) =>
-          op.txn({ success: (id ? listMarkers(id) : []).map((key) => op.get(key)) }),
-        ),
-      )
+      txn.else(...this.#inserts.map((one) => one?.createMarkerRead() ?? op.txn({ success: [] })))
       // This put fails if the markers have been deleted with their lease.
       txn.else(op.put(`${this.#receipt}-lease`, '', { lease }))
     }
+    if (conditions.length > 0) txn.else(op.txn({ compare: conditions }))
     return txn.else(...failure)
   }
 
   #createInsertOp(item: NewItem, place: number, route: ProducerRoute): Op {
     const { keys } = this.#target
     const position = this.#positions[place]!
-    const { id = position, large, isRemembered } = item
+    const { id = position, large } = item
     const record = { ...item.record, place }
-    const ops =
-      route.legacy && LegacyQueue.supports(record)
-        ? this.#legacy.createPutOps(id, record)
-        : createAddOps(keys, { id, position }, record)
+    const ops = route.createAddOps(id, record, createAddOps(keys, { id, position }, record))
     if (large !== undefined) ops.push(op.put(keys.in('value', id), large))
-    if (item.id === undefined) return ops.length === 1 ? ops[0]! : op.txn({ success: ops })
-    const marker = isRemembered ? keys.in('seen', id) : keys.receipt(id, this.#nonce)
-    ops.push(
-      op.put(marker, this.#nonce, { lease: this.#floor.lease }),
-      ...createOutcomeDeletions(keys, id),
-    )
-    const isMissing = (key: string) => compare(key).missing()
-    const isIdFree = [marker, keys.in('at', id), keys.in('dead', id)].map(isMissing)
-    isIdFree.push(this.#legacy.guardUnused(id))
-    const insertIf = (all: readonly Compare[]) => op.txn({ compare: all, success: ops })
-    const stem = findStem(id)
-    if (stem === undefined) return insertIf(isIdFree)
-    // A generated id has no marker. The receipt of its transaction counts, until the item is removed.
-    isIdFree.push(isMissing(keys.in('v2/ready', id)), isMissing(keys.in('v2/held', id)))
-    if (!isRemembered) return insertIf(isIdFree)
-    const isRemoved = compare(keys.receipt(id, 'removed')).exists()
-    const recent = insertIf([...isIdFree, isMissing(keys.receipt(stem, 'batch'))])
-    return op.txn({ compare: [isRemoved], success: [insertIf(isIdFree)], failure: [recent] })
+    if (record.group !== undefined && !this.#sharedGroups.has(record.group))
+      ops.push(...createGroupArrivals(keys, [record.group]))
+    const insert = this.#inserts[place]
+    if (insert) return insert.createOp(ops, this.#floor.lease)
+    return ops.length === 1 ? ops[0]! : op.txn({ success: ops })
   }
 
   #readResult(place: number, result: OpResult | undefined): Enqueued {
-    const { id } = this.#items[place]!
-    if (id === undefined) return { id: this.#positions[place]!, duplicate: false }
-    const [first, receipt] = getNested(result)
-    const isNew = first?.type === 'put' || hasSucceeded(first) || getCount(receipt) > 0
-    return { id, duplicate: !isNew && getFirstKeyValue(first)?.text() !== this.#nonce }
+    const { id = this.#positions[place]! } = this.#items[place]!
+    return { id, duplicate: this.#inserts[place]?.isDuplicate(result) ?? false }
   }
 }

@@ -10,6 +10,7 @@ import {
   type Known,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
+import type { Located } from '../lookup/locate.js'
 import { checkDelay, createDelay } from '../store/delays.js'
 import { type EncodedValue, encodeItemValue, VALUE_BYTES_MAX } from '../store/item-value.js'
 import { PRIORITY_MAX } from '../store/positions.js'
@@ -23,7 +24,8 @@ export interface ItemOptions {
    */
   readonly priority?: number
   /**
-   * Delay before the item is ready, in milliseconds, from 0 to 100 years. Default: 0.
+   * Delay before the item is ready, in milliseconds, up to 100 years. A negative one means now.
+   * Default: 0.
    *
    * Delays of up to 10 minutes are measured on the monotonic clock of the consumer that dispatches,
    * for 10,000 items at a time. Wall clocks decide for longer delays, for the first delay of an
@@ -33,8 +35,8 @@ export interface ItemOptions {
   readonly delayMs?: number
   /**
    * Prevents duplicates: an item is not enqueued if one with the same id is in the queue, is a dead
-   * letter, or was enqueued less than `dedupSeconds` ago. Must not be empty, contain `/` or exceed
-   * 256 bytes. Default: a new unique id.
+   * letter, or was enqueued less than `dedupSeconds` ago. Cancelling, removing or purging an item
+   * frees its id. Must not be empty, contain `/` or exceed 256 bytes. Default: a new unique id.
    */
   readonly id?: string
   /**
@@ -79,6 +81,8 @@ export interface NewItem extends Pick<EncodedValue, 'large'> {
   /** Whether the id stays in use for a while after the item has ended. */
   readonly isRemembered: boolean
   readonly record: ItemRecord
+  /** What was found of an earlier item with this id. It does not make this one a duplicate. */
+  readonly ended?: Located | undefined
 }
 
 /** What all items of a `Queue` object share. */
@@ -148,12 +152,12 @@ function readTerms(options: ItemOptions, shared: ItemTerms | undefined): ItemTer
   const [retry, holdsGroup] = [readRetryTerms(options), whenDead === 'hold']
   if (holdsGroup && group === undefined)
     throw invalidArgument("whenDead: 'hold' needs the option group.")
-  if (retry === undefined && !keepResult && !holdsGroup) return shared
+  if (retry === undefined && !keepResult && !options.whenDead) return shared
   return {
     ...shared,
     retry,
     keepsResult: keepResult || undefined,
-    holdsGroup: holdsGroup || undefined,
+    holdsGroup: options.whenDead && holdsGroup,
   }
 }
 

@@ -4,7 +4,7 @@ import { applyJitter, sleep } from '../../../client/internal.js'
 import { isNoRoom } from '../../core/no-room.js'
 import type { OutageBuffer } from '../../core/outage/outage-buffer.js'
 import { findTurn } from '../../core/outage/write-line.js'
-import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
+import { withBusyLocks, withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { type OperationInfo, runOperation } from '../../core/waiting/operation.js'
 import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
@@ -61,11 +61,14 @@ export class Producer {
       label: `the enqueue request to the queue '${keys.name}'`,
       getObstacle: () => (waitsForRoom && this.isFull ? 'the queue is full' : undefined),
     }
-    const send = (waiting: WaitContext) => this.enqueueWithin(items, waiting, waitsForRoom)
+    // Before a pending change has freed its id, an item would be dropped as a duplicate.
+    const names = items.flatMap(({ id }) => (id === undefined ? [] : keys.in('at', id)))
+    const send = (waiting: WaitContext, turn?: Promise<void>) => {
+      const enqueue = () => this.enqueueWithin(items, waiting, waitsForRoom)
+      return withBusyLocks(waiting, names, () => (turn ? turn.then(enqueue) : enqueue()))
+    }
     if (waitsForRoom && bounded !== undefined) return runOperation(client, info, options, send)
-    return this.runCall({ method: 'enqueue', items }, info, options, (waiting, turn) =>
-      turn ? turn.then(() => send(waiting)) : send(waiting),
-    )
+    return this.runCall({ method: 'enqueue', items }, info, options, send)
   }
 
   /** Runs a call within its time limit. `send` must await `turn` before it sends. */

@@ -29,7 +29,8 @@ const listAttempts = async () => {
 /** Restarts a worker that items named `bomb…` kill, until the queues are empty. */
 async function runUntilEmpty(attemptsMax: number, options: ConsumeOptions, names = ['q']) {
   const starts: string[] = []
-  const countItems = async () => (await sim.keys()).filter((key) => key.includes('/v2/')).length
+  const countItems = async () =>
+    (await sim.keys()).filter((key) => /\/(v2|live\/item)\//.test(key)).length
   for (let crashes = 0; (await countItems()) > 0; crashes++) {
     expect(crashes).toBeLessThan(30)
     const worker = sim.worker(`w${crashes}`)

@@ -80,6 +80,13 @@ export function toReturnedRecord(record: ItemRecord): ItemRecord {
   return { ...record, lastClaim: undefined, rejectedBy: undefined }
 }
 
+/** Prepares a record for a new value, which gets an attempt even after a crash in the last one. */
+export function prepareForNewValue(record: ItemRecord): ItemRecord {
+  const { lastClaim: last } = record
+  const lastClaim = last?.mode === 'alone' ? { ...last, mode: 'shared' as const } : last
+  return { ...record, lastClaim, rejectedBy: undefined }
+}
+
 /** Describes why an item that no worker has made a dead letter has no attempts left. */
 export function describeExhaustion(record: ItemRecord): Failure {
   const { error } = record

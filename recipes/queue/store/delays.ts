@@ -1,16 +1,19 @@
 /** Delays, which a record stores both as a length and as an end on the writer's wall clock. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { describeValue, invalidArgument } from '../../../client/internal.js'
+import { describeValue, getDelayClock, invalidArgument } from '../../../client/internal.js'
 import type { ItemRecord } from './records.js'
 import { compareItems, type StoredItem } from './stored-item.js'
 
 /** Longest possible delay for an item, in milliseconds: 100 years. */
 export const DELAY_MS_MAX = 36_525 * 24 * 60 * 60 * 1_000
 
-/** Returns the fields that a record needs for this delay. */
+/** A shorter time since a write, in milliseconds, is not worth the wall clock's coarser order. */
+const SKIPPED_MS_MIN = 100
+
+/** Returns the fields that a record needs for this delay. A negative one means now. */
 export function createDelay(client: Keyspace, delayMs: number) {
-  if (delayMs === 0) return { delayMs: undefined, dueMs: undefined }
+  if (delayMs <= 0) return { delayMs: undefined, dueMs: undefined }
   return { delayMs, dueMs: client.clock.wall() + delayMs }
 }
 
@@ -27,21 +30,25 @@ export function withRemainingDelay(client: Keyspace, record: ItemRecord): ItemRe
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkDelay(delayMs: number): void {
-  if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= DELAY_MS_MAX))
+  if (!(Number.isFinite(delayMs) && delayMs <= DELAY_MS_MAX))
     throw invalidArgument(
-      `delayMs must be a number from 0 to ${DELAY_MS_MAX} (100 years), not ${describeValue(delayMs)}.`,
+      `delayMs must be a finite number of at most ${DELAY_MS_MAX} (100 years), not ${describeValue(delayMs)}.`,
     )
 }
 
-/** An item and the end of its delay on the monotonic clock. */
+/** An item and the end of its delay, on the monotonic clock of `getDelayClock`. */
 export interface TimedItem extends StoredItem {
   readonly dueAtMs: number
 }
 
 /** Notes when an item is due. @param isFresh whether the item has just been written. */
 export function toTimedItem(client: Keyspace, item: StoredItem, isFresh: boolean): TimedItem {
-  const leftMs = isFresh ? (item.record.delayMs ?? 0) : getRemainingMs(client, item.record)
-  return { ...item, dueAtMs: client.clock.now() + leftMs }
+  const { delayMs = 0 } = item.record
+  const restMs = getRemainingMs(client, item.record)
+  // The replicas of a test share a wall clock, which may have been moved since the write.
+  const isSkipped = client.clock.delays !== undefined && delayMs - restMs > SKIPPED_MS_MIN
+  const leftMs = isFresh && !isSkipped ? delayMs : restMs
+  return { ...item, dueAtMs: getDelayClock(client.clock).now() + leftMs }
 }
 
 /** Compares by the end of the delay. */

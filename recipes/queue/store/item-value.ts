@@ -19,7 +19,7 @@ export const VALUE_BYTES_MAX = 1024 * 1024
  * Upper bound on a value in the record of its item, which is copied with each move, in bytes. A
  * value in the record saves a key and a read; a larger one is cheaper to write only once.
  */
-const INLINE_BYTES_MAX = 512
+export const INLINE_BYTES_MAX = 512
 
 /** A value that is ready to be stored. */
 export interface EncodedValue {

@@ -6,7 +6,7 @@ import { retryRequest } from './guarded.js'
 
 const PAGE_KEYS = 1_000
 /** Keys per batch. Each needs a nested transaction, and etcd allows 128 operations. */
-const BATCH_KEYS = 100
+export const BATCH_KEYS = 100
 
 /** Returns the range of the keys with a prefix that ends in `/`, after one of them if given. */
 export function toRangeAfter({ prefix }: { readonly prefix: string }, key: string | undefined) {
@@ -30,7 +30,7 @@ export async function changeAll(
   client: Keyspace,
   range: { readonly prefix: string },
   waiting: WaitContext,
-  change: (kvs: readonly KeyValue[]) => Promise<number>,
+  change: (kvs: readonly KeyValue[], startRevision: number) => Promise<number>,
   getRevision = (kv: KeyValue) => kv.createRevision,
 ): Promise<number> {
   let count = 0
@@ -42,7 +42,7 @@ export async function changeAll(
     )
     startRevision ??= revision
     const older = kvs.filter((kv) => getRevision(kv) <= startRevision!)
-    for (const batch of toBatches(older, BATCH_KEYS)) count += await change(batch)
+    for (const batch of toBatches(older, BATCH_KEYS)) count += await change(batch, startRevision)
     if (!more) return count
     after = kvs.at(-1)!.keyString
   }

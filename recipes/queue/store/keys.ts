@@ -14,9 +14,11 @@
  *     value/<id>                value of a dead letter, or one too large for the item's record
  *     dead/<id>, done/<id>      dead letter; finished item, with the option `keep`
  *     result/<id>               outcome for `Queue.result`; expires
+ *     cancelled/<id>            exists while the item under `held/` is cancelled
  *     progress/<id>             on the lease of the worker
  *     seen/<id>                 marker of a recent enqueue; expires
  *     seen/<id>/<nonce>         receipt: the call with this nonce was applied; expires
+ *     line/<id hash>/<client>   a client that waits for its turn to change the item; expires
  *     tail                      written by each enqueue with `lengthMax`; expires
  *     active/<group>/<id>       an item that has left `v2/group/`, and has not ended
  *     waiting/<group>           exists while `v2/group/<group>/` has items
@@ -93,7 +95,8 @@ export type ItemFolder = 'group' | 'later' | 'ready' | 'turn' | 'held'
 
 type Folder =
   | ('v2' | `v2/${ItemFolder}` | 'at' | 'value' | 'dead' | 'done' | 'result' | 'progress' | 'seen')
-  | ('active' | 'waiting' | 'status' | 'status/worker' | 'status/group' | 'offer' | 'control')
+  | ('cancelled' | 'active' | 'waiting' | 'line')
+  | ('status' | 'status/worker' | 'status/group' | 'offer' | 'control')
 
 type SingleKey =
   | ('tail' | 'live/paused' | 'rate' | 'status/limits' | 'status/removed')

@@ -7,7 +7,7 @@ import {
   QueueSimulation,
   type QueueUser,
 } from '../../../test/support/simulated-cluster/queue-simulation.js'
-import type { Queue } from '../../index.js'
+import { Queue } from '../../index.js'
 
 let sim: QueueSimulation
 let producer: QueueUser
@@ -67,6 +67,76 @@ test.each([1_000, 10_000])(
     expect(Math.max(...spans)).toBeLessThan(intervalMs + 1_000)
     await sim.settle(queue.setLimits({}))
     expect(await sim.leftovers()).toEqual([])
+  },
+)
+
+const HOURLY = { rate: { limit: 3, intervalMs: 3_600_000 } }
+
+test.each(['result', 'remove', 'upsert'] as const)(
+  '%s() during an offer spends none of the rate',
+  async (call) => {
+    await sim.settle(queue.setLimits(HOURLY))
+    let count = 0
+    const [user] = await sim.startConsumers(1, () => count++)
+    const sent = user!.worker.injectFault('Txn', 'held', isClaim)
+    const [id] = await sim.enqueue(producer, 'x')
+    const deliver = await sim.settle(sent)
+    const changing = call === 'upsert' ? queue.upsert(id!, 'y') : queue[call](id!)
+    await sim.run(20)
+    await deliver()
+    await sim.settle<unknown>(changing)
+    await sim.fill(producer, 5)
+    await sim.run(2_000)
+    expect(count).toBe(3)
+  },
+)
+
+test.each(['closes', 'dies'])(
+  'an unused offer spends none of the rate if its dispatcher %s',
+  async (end) => {
+    await sim.settle(queue.setLimits(HOURLY))
+    const first = sim.createUser('first', { ttlSeconds: 60 })
+    await sim.enqueue(producer, 'x')
+    await sim.settle((await sim.receive(first)).ack())
+    let count = 1
+    const [second] = await sim.startConsumers(1, () => count++, { concurrency: 2 })
+    const sent = second!.worker.injectFault('Txn', 'held', isClaim)
+    await sim.fill(producer, 5)
+    const deliver = await sim.settle(sent)
+    if (end === 'dies') sim.kill(first.worker)
+    else await sim.settle(first.queue.close())
+    await sim.run(2_500)
+    await deliver()
+    await sim.run(2_000)
+    expect(count).toBe(3)
+  },
+)
+
+test.each([
+  [500, 1_600, 8, 'new processes'],
+  [200, 250, 8, 'one process'],
+  [2_000, 2_600, 8, 'new processes'],
+  [2_000, 800, 3, 'new processes'],
+  [10_000, 10_100, 8, 'new processes'],
+])(
+  'at one claim in %i ms, 8 short visits %i ms apart get %i, from %s',
+  async (intervalMs, gapMs, count, from) => {
+    await sim.settle(queue.setLimits({ rate: { limit: 1, intervalMs } }))
+    await sim.fill(producer, 10)
+    const starts: number[] = []
+    for (let i = 0; i < 8; i++) {
+      const { client } = from === 'one process' ? producer.worker : sim.worker(`visitor${i}`)
+      const visitor = new Queue(client, 'q')
+      const receiving = visitor.receive({ timeoutMs: 100 }).then(
+        () => starts.push(sim.now),
+        () => {},
+      )
+      await sim.settle(receiving.then(() => visitor.close()))
+      await sim.run(gapMs)
+    }
+    expect(starts).toHaveLength(count)
+    for (const [i, ms] of starts.slice(1).entries())
+      expect(ms - starts[i]!).toBeGreaterThanOrEqual(intervalMs)
   },
 )
 

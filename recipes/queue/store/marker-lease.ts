@@ -13,12 +13,15 @@
 
 import type { Keyspace } from '../../../client/index.js'
 import { LeasePool } from '../../../client/internal.js'
+import { getQueueLeaseGroup } from '../../core/session/lease-groups.js'
+import type { KeepOptions } from './keep.js'
 import type { QueueKeys } from './keys.js'
 
-/** Returns the leases for all queues of a client that have the same `dedupSeconds`. */
-export function getMarkerLeases(client: Keyspace, dedupSeconds: number): LeasePool {
+/** Returns the leases for all queues of a client with the same lease group and `dedupSeconds`. */
+export function getMarkerLeases(client: Keyspace, name: string, dedupSeconds: number): LeasePool {
   const keepMs = dedupSeconds * 1_000
-  return LeasePool.shared(client, { keepMs, openMs: keepMs, keysMax: 10_000 })
+  const group = getQueueLeaseGroup(client, name)
+  return LeasePool.shared(client, group, { keepMs, openMs: keepMs, keysMax: 10_000 })
 }
 
 /** The queue that items go to, and the leases for its markers. */
@@ -26,4 +29,5 @@ export interface InsertTarget {
   readonly client: Keyspace
   readonly keys: QueueKeys
   readonly markers: LeasePool
+  readonly keep?: KeepOptions | undefined
 }

@@ -22,6 +22,8 @@ export interface WorkerReport {
   readonly term?: number | undefined
   /** It has claimed the offered items up to this number, or found them changed. */
   readonly used?: number | undefined
+  /** Number of claims for an attempt since it joined. Absent for workers of version 0.3. */
+  readonly claimed?: number | undefined
   /** Number of attempts that have succeeded and failed since it joined. */
   readonly acked?: number | undefined
   readonly failed?: number | undefined

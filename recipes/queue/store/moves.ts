@@ -66,6 +66,7 @@ export function createRecordDeletions(keys: QueueKeys, item: StoredItem): Op[] {
   const { id, record } = item
   const ops: Op[] = [op.delete(item.key)]
   if (record.id !== undefined) ops.push(op.delete(keys.in('at', id)))
+  if (record.isCancelled) ops.push(op.delete(keys.in('cancelled', id)))
   if (record.group !== undefined) ops.push(op.delete(getActiveKey(keys, record.group, id)))
   return ops
 }

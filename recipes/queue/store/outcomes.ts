@@ -3,6 +3,7 @@
 import { type Keyspace, type KeyValue, type Lease, type Op, op } from '../../../client/index.js'
 import { describeValue, invalidArgument, LeasePool, messageOf } from '../../../client/internal.js'
 import type { Failure } from '../../core/failure-record.js'
+import { getQueueLeaseGroup } from '../../core/session/lease-groups.js'
 import type { KeepOptions } from './keep.js'
 import type { QueueKeys } from './keys.js'
 import { encodeRecord, type InlineValue, type ItemRecord, parseRecord } from './records.js'
@@ -37,8 +38,9 @@ export interface OutcomeRecord extends Outcome, InlineValue {
 }
 
 /** Returns the leases for results. */
-export function getResultLeases(client: Keyspace): LeasePool {
-  return LeasePool.shared(client, { keepMs: RESULT_KEEP_MS, openMs: 60_000, keysMax: 10_000 })
+export function getResultLeases(client: Keyspace, { name }: QueueKeys): LeasePool {
+  const terms = { keepMs: RESULT_KEEP_MS, openMs: 60_000, keysMax: 10_000 }
+  return LeasePool.shared(client, getQueueLeaseGroup(client, name), terms)
 }
 
 /** Encodes a result or a progress value. Never throws. @param subject such as "The result of …". */

@@ -41,6 +41,8 @@ export interface ItemRecord extends InlineValue {
   readonly id?: string | undefined
   readonly position?: string | undefined
   readonly revision?: number | undefined
+  /** Set by a move to the legacy keys, where the age of its key is not that of the item. */
+  readonly wasExported?: boolean | undefined
   /** Who has claimed the item, and when by its wall clock. */
   readonly worker?: string | undefined
   readonly sinceMs?: number | undefined
@@ -48,7 +50,14 @@ export interface ItemRecord extends InlineValue {
   readonly isReplaced?: boolean | undefined
   /** Set during a claim: the item must not run again. */
   readonly isCancelled?: boolean | undefined
+  /** The fencing token of a claim that was cancelled before this item overwrote it. */
+  readonly cancelledToken?: number | undefined
+  /** Set by a requeue; see {@link DeadRecord.firstOrder}. */
+  readonly firstOrder?: ItemOrder | undefined
 }
+
+/** The `revision` of a `StoredItem`, and its `place`. */
+export type ItemOrder = readonly [revision: number, place: number]
 
 /** A small value, stored in its record: as text if it is UTF-8. */
 export interface InlineValue {
@@ -102,6 +111,8 @@ export interface DeadRecord {
   readonly diedMs: number
   /** Absent if the letter belongs to consumers of an older version. */
   readonly layout?: 2 | undefined
+  /** The order of the item when it first became a dead letter. Absent before version 0.4. */
+  readonly firstOrder?: ItemOrder | undefined
   readonly group?: string | undefined
   readonly terms?: ItemTerms | undefined
 }
@@ -140,7 +151,7 @@ export function parseRecord<T>(
 
 /** Creates the record of a dead letter for an item whose last attempt has just failed. */
 export function createDeadRecord(client: Keyspace, item: ItemRecord, failure: Failure): DeadRecord {
-  const { priority, attempts, bytes, group, terms } = item
+  const { priority, attempts, bytes, group, terms, revision = 0, place } = item
   const diedMs = client.clock.wall()
   return {
     priority,
@@ -152,7 +163,13 @@ export function createDeadRecord(client: Keyspace, item: ItemRecord, failure: Fa
     group,
     terms,
     layout: 2,
+    firstOrder: item.firstOrder ?? [revision, place],
   }
+}
+
+/** Returns the order in which to requeue a dead letter. For an older one, that of its failure. */
+export function getLetterOrder(kv: KeyValue): ItemOrder {
+  return parseDeadRecord(kv)?.firstOrder ?? [kv.createRevision, 0]
 }
 
 /** Replaces the failure in the record of a dead letter. */

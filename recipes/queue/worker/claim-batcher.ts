@@ -161,7 +161,10 @@ export class ClaimBatcher<T> implements Settler {
       return undefined
     }
     this.#acks.splice(0, batch.acks.length)
-    return this.#send(batch, this.#planClaims(batch, takers), report)
+    const claims = this.#planClaims(batch, takers)
+    const attempts = claims.filter(({ attempt }) => attempt.preparation !== 'end')
+    const claimed = (this.#report.claimed ?? 0) + attempts.length
+    return this.#send(batch, claims, Object.assign(report, { claimed }))
   }
 
   /**

@@ -78,7 +78,10 @@ const OPTION_NAMES: Known<keyof ConsumeOptions> = {
 export interface ConsumerEvents<T> extends RecoveryEvents {
   /** An item was acknowledged. */
   readonly acked: QueueItem<T>
-  /** An attempt failed. The item is delivered again, unless `dead` is true. */
+  /**
+   * An attempt failed. The item is delivered again, unless `dead` is true. If a worker crashes in the
+   * last attempt, the consumer that finds the item emits this, with an error of the code `lost`.
+   */
   readonly failed: { readonly item: QueueItem<T>; readonly error: unknown; readonly dead: boolean }
   /**
    * An item became a dead letter in this process, for any reason: its handler failed, its worker
@@ -167,6 +170,10 @@ export class Consumer<T> implements AsyncDisposable {
     onDead: (letter) => {
       this.#events.emit('dead', letter)
       return this.#events.has('dead')
+    },
+    onCrash: (item, error) => {
+      this.#events.emit('failed', { item, error, dead: true })
+      return this.#events.has('failed')
     },
     onPaused: () => this.#releasePrefetched(),
   }
@@ -385,12 +392,7 @@ export class Consumer<T> implements AsyncDisposable {
     const { session } = claim.membership
     if (!session.isConfirmed) await session.waitUntilCertain()
     // Any of these may have happened while the item waited. It is delivered again.
-    if (
-      !item.held ||
-      claim.record.isCancelled ||
-      this.#closing.signal.aborted ||
-      this.#claimer.isPaused
-    )
+    if (!item.held || claim.isCancelled || this.#closing.signal.aborted || this.#claimer.isPaused)
       return this.#claimer.release(claim)
     const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs, this.#needsSignal)
     this.#attempts.add(attempt)
@@ -448,14 +450,14 @@ export class Consumer<T> implements AsyncDisposable {
     const { item, claim } = attempt.delivery
     if (failure === undefined) {
       await claim.ack(attempt.result, [], this.#hooks)
-      return claim.record.isCancelled ? undefined : this.#events.emit('acked', item)
+      return claim.isCancelled ? undefined : this.#events.emit('acked', item)
     }
     if (claim.isInterrupted) return claim.release()
     const { error } = failure
     const reason = error === undefined ? 'The handler threw undefined.' : error
     const returning = attempt.stopped ? undefined : this.#claimer.returnAfterOutage(claim, error)
     const dead = await (returning?.then(() => false) ?? item.nack({ reason }))
-    if (claim.record.isCancelled) return
+    if (claim.isCancelled) return
     this.#failures.reportSingleFailure(reason)
     this.#events.emit('failed', { item, error, dead })
   }

@@ -19,6 +19,8 @@ export interface ClaimingConsumer<T> {
   deliver(delivery: Delivery<T>): void
   /** Returns whether the program listens for dead letters. */
   onDead(letter: DeadLetter<T>): boolean
+  /** Another worker has crashed in an item's last attempt. Returns whether the program listens. */
+  onCrash(item: QueueItem<T>, error: Error): boolean
   onPaused(): void
   /** A request has failed, and is retried after the delay. */
   onFailure(error: unknown, delayMs: number): void

@@ -6,7 +6,7 @@
  * has no effect once another consumer has claimed the item or made it a dead letter.
  */
 
-import type { Keyspace } from '../../../client/index.js'
+import type { Keyspace, Op } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import type { LostError } from '../../core/errors.js'
 import { BackOff } from '../../core/retry/back-off.js'
@@ -14,14 +14,14 @@ import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import { delayRevocation, waitForMoves } from '../../core/session/abandoned-leases.js'
 import type { Session } from '../../core/session/session.js'
 import { createOrphanOps } from '../dispatcher/orphans.js'
+import { endCancelledItem, type KeepingQueue } from '../lookup/cancelled-items.js'
 import { createRewriteOps } from '../lookup/changes.js'
 import { createKeyReader, locateItems } from '../lookup/locate.js'
 import { type PlannedAttempt, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
-import type { QueueKeys } from '../store/keys.js'
 import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
-import { isUnchanged, parseItem } from '../store/stored-item.js'
+import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
 import type { ItemClaim } from './item-claim.js'
 import { correctLostReport } from './lost-report.js'
 import type { Membership } from './membership.js'
@@ -46,7 +46,7 @@ export interface RefundListener {
 /** Tracks claims, and returns those that no caller settles. */
 export class HeldClaims {
   readonly #client: Keyspace
-  readonly #keys: QueueKeys
+  readonly #queue: KeepingQueue
   readonly #rule: RetryRule
   readonly #listener: RefundListener
   /** Claims by item id. */
@@ -57,9 +57,9 @@ export class HeldClaims {
   #stalledSession: Session | undefined
   #isClosed = false
 
-  constructor(client: Keyspace, keys: QueueKeys, rule: RetryRule, listener: RefundListener) {
-    this.#client = client
-    this.#keys = keys
+  constructor(queue: KeepingQueue, rule: RetryRule, listener: RefundListener) {
+    this.#client = queue.client
+    this.#queue = queue
     this.#rule = rule
     this.#listener = listener
   }
@@ -154,7 +154,7 @@ export class HeldClaims {
    * worker's key is gone, which other handlers may retain for long.
    */
   async #returnWhenStopped(claim: ItemClaim): Promise<void> {
-    const [client, keys, { session, key }] = [this.#client, this.#keys, claim.membership]
+    const [{ client, keys }, { session, key }] = [this.#queue, claim.membership]
     const { renewalEnded, retained } = session
     if (session.alive || renewalEnded.aborted) return
     await sleep(client.clock, session.marginMs, renewalEnded)
@@ -165,12 +165,9 @@ export class HeldClaims {
       const kv = await client.kv.get(keys.in('v2/held', claim.id))
       const item = parseItem(keys, kv ?? undefined)
       if (item?.createRevision !== claim.token) return
-      const ops = createOrphanOps(client, keys, item, (record) => this.#rule.getDelayMs(record))
-      const txn = client
-        .txn()
-        .if(isUnchanged(item))
-        .then(...ops)
-      if (!(await txn.commit()).succeeded) await write()
+      const getDelayMs = (record: ItemRecord) => this.#rule.getDelayMs(record)
+      if (!(await this.#commit(item, createOrphanOps(client, keys, item, getDelayMs))))
+        await write()
     }
     // After a rejection, the item waits for the dispatcher.
     if (!shouldStop())
@@ -185,7 +182,7 @@ export class HeldClaims {
     attempt: PlannedAttempt,
     changes: Partial<ItemRecord> | undefined,
   ): void {
-    const [client, keys, { session }] = [this.#client, this.#keys, membership]
+    const [{ client, keys }, { session }] = [this.#queue, membership]
     const unclaims = changes === undefined
     const write = async (): Promise<void> => {
       const found = (await locateItems(createKeyReader(client, {}), keys, [id]))[0]!
@@ -196,6 +193,8 @@ export class HeldClaims {
         lastClaim !== undefined && lastClaim.nonce === attempt.record.lastClaim?.nonce
       if ((worker ?? membership.id) !== membership.id || !(isCounted || (worker && unclaims)))
         return
+      // The handler of a cancelled item may still run, and the attempt no longer matters.
+      if (item.record.isCancelled && !unclaims) return
       const record = isCounted
         ? {
             ...toUncountedRecord({ ...attempt, record: item.record }),
@@ -206,16 +205,7 @@ export class HeldClaims {
       const ops = unclaims
         ? createReturnOps(keys, item, record)
         : createRewriteOps(keys, found, record)
-      if (
-        !(
-          await client
-            .txn()
-            .if(isUnchanged(item))
-            .then(...ops)
-            .commit()
-        ).succeeded
-      )
-        await write()
+      if (!(await this.#commit(item, ops))) await write()
     }
     const allowRevocation = delayRevocation(client, session.id)
     const run = async () => {
@@ -238,6 +228,13 @@ export class HeldClaims {
     }
     this.#refundCount++
     this.#track(run())
+  }
+
+  /** Applies the operations, or ends the item if it is cancelled. Returns false if it has changed. */
+  async #commit(item: StoredItem, ops: readonly Op[]): Promise<boolean> {
+    if (item.record.isCancelled) return endCancelledItem(this.#queue, item)
+    const txn = this.#client.txn().if(isUnchanged(item))
+    return (await txn.then(...ops).commit()).succeeded
   }
 
   #track(write: Promise<void>): void {

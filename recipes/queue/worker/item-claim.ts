@@ -34,7 +34,7 @@ import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../sto
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import { writeFailure } from '../store/failure-write.js'
 import { commitGuarded, type GuardedOutcome, limitToSession } from '../store/guarded.js'
-import { toInlineValue } from '../store/item-value.js'
+import { readInlineValue, toInlineValue } from '../store/item-value.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import { createDeadOps, createGroupDepartures, createReturnOps } from '../store/moves.js'
@@ -145,6 +145,11 @@ export class ItemClaim {
     return this.#stored.record
   }
 
+  /** Whether this attempt is cancelled. A new item may have overwritten the record since. */
+  get isCancelled(): boolean {
+    return this.record.isCancelled === true || this.record.cancelledToken === this.token
+  }
+
   /** Number of the item's attempts that a close has interrupted, including this one. */
   get closeCount(): number {
     return (this.record.closeCount ?? 0) + (this.isInterrupted ? 1 : 0)
@@ -218,8 +223,13 @@ export class ItemClaim {
     const getResult = () => (encoded ??= this.#encode(result, 'result'))
     const write: Write = (lease) => this.#createEndOps('done', lease, getResult)
     return this.#settle('acked', async () => {
+      const leases =
+        this.record.terms?.keepsResult && also.length === 0
+          ? getResultLeases(this.#client, this.membership.keys)
+          : undefined
+      // If the grant fails, the separate request below retries it.
+      const lease = leases && (leases.find(1) ?? (await leases.get(1).catch(() => undefined)))
       const { record } = this
-      const lease = record.terms?.keepsResult ? getResultLeases(this.#client).find(1) : undefined
       if (
         also.length === 0 &&
         !record.isCancelled &&
@@ -274,7 +284,11 @@ export class ItemClaim {
     await this.#settleFailed(failure, (stored, lease) => [
       ...(isDropped(this.#settler.keep, this.record)
         ? createDeleteOps(keys, this.#stored)
-        : createDeadOps(keys, this.#stored, withFailure(dead, stored))),
+        : createDeadOps(
+            keys,
+            this.#stored,
+            withFailure({ ...dead, terms: this.record.terms }, stored),
+          )),
       ...createOutcomeOps(
         client,
         keys,
@@ -314,8 +328,7 @@ export class ItemClaim {
     const item = parseItem(this.membership.keys, kv)
     if (item?.key !== this.#stored.key || item.createRevision !== this.token) return false
     if (item.modRevision > this.#stored.modRevision) this.#stored = item
-    if (item.record.isCancelled)
-      this.#abort(createCancelledError(this.membership.keys.name, this.id))
+    if (this.isCancelled) this.#abort(createCancelledError(this.membership.keys.name, this.id))
     return true
   }
 
@@ -343,7 +356,8 @@ export class ItemClaim {
     lease: Lease | undefined,
     getResult?: () => JsonValue,
   ): Op[] {
-    const [{ keys }, item, value] = [this.membership, this.#stored, this.#value]
+    const [{ keys }, item] = [this.membership, this.#stored]
+    const value = item.record.isReplaced ? readInlineValue(item.record) : this.#value
     const ops = createDeleteOps(keys, item)
     let kept: InlineValue | undefined
     if (isKept(this.#settler.keep, item.record))
@@ -429,7 +443,7 @@ export class ItemClaim {
   /** Returns false if the item is no longer held. */
   async #send(first: Txn, write: Write): Promise<boolean> {
     const { membership } = this
-    const leases = getResultLeases(this.#client)
+    const leases = getResultLeases(this.#client, this.membership.keys)
     for (let txn = first; ; txn = this.#client.txn()) {
       const lease = this.record.terms?.keepsResult ? await leases.get(1) : undefined
       txn.if(isUnchanged(this.#stored), membership.guard).then(...write(lease))

@@ -6,7 +6,7 @@
  */
 
 import { types } from 'node:util'
-import type { Keyspace } from '../../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import {
   computeBackoffMs,
   nextTurn,
@@ -71,7 +71,7 @@ export class ItemClaimer<T> {
   #backOffController: AbortController | undefined
 
   constructor(client: Keyspace, keys: QueueKeys, options: ClaimerOptions<T>) {
-    const { sessions, rule } = options
+    const { sessions, rule, keep } = options
     this.#client = client
     this.#keys = keys
     this.#options = options
@@ -81,7 +81,7 @@ export class ItemClaimer<T> {
       if (!this.#batcher?.membership.isReady) return undefined
       return this.isPaused ? 'the queue is paused' : 'no item is ready'
     })
-    this.#claims = new HeldClaims(client, keys, rule, {
+    this.#claims = new HeldClaims({ client, keys, keep }, rule, {
       onRefunded: () => this.update(),
       onRejected: (error) => this.demand.fail(error, REJECTION_BACKOFF.minMs),
     })
@@ -227,6 +227,7 @@ export class ItemClaimer<T> {
       onFailure: (error) => demand.fail(error, REJECTION_BACKOFF.minMs),
       getRoom: () => batcher.getRoom(),
       getBackoffMs: (record) => rule.getDelayMs(record),
+      keep,
     })
     const onClaimed: BatcherHost<T>['onClaimed'] = (planned, values, token) => {
       this.#rejectionCount = 0
@@ -284,11 +285,11 @@ export class ItemClaimer<T> {
         claims.remove(claim, isInterrupted)
         this.update()
       },
-      onDead: (dead) =>
-        this.#reportDeadLetter(
-          toDeadLetter(id, dead, tryDecodeItemValue(codec, value, key)),
-          consumer,
-        ),
+      onDead: (dead) => {
+        const letter = toDeadLetter(id, dead, tryDecodeItemValue(codec, value, key))
+        this.#reportDeadLetter(letter, consumer)
+        if (attempt.preparation === 'end') this.#reportCrash(claim, letter, consumer)
+      },
     })
     claims.add(claim)
     if (value === undefined || attempt.preparation === 'end') {
@@ -310,6 +311,15 @@ export class ItemClaimer<T> {
       this.rejectValue(claim, error)
       return void this.#codecReporter.reportSingleFailure(error)
     }
+  }
+
+  /** Reports the failure of a last attempt whose own worker could not. */
+  #reportCrash(claim: ItemClaim, letter: DeadLetter<T>, own?: ClaimingConsumer<T>): void {
+    const { value, failure } = letter
+    if (value === undefined || failure.code !== 'lost') return
+    const item = new QueueItem<T>(claim, value, this.#options.rule)
+    const error = new ConclaveError('lost', failure.message)
+    for (const one of [own, ...this.demand.consumers]) if (one?.onCrash(item, error)) return
   }
 
   /** Reports a dead letter once: to a consumer that listens, preferably its own, or to the log. */

@@ -127,8 +127,8 @@ export class QueueItem<T> implements AsyncDisposable {
   /**
    * Returns the item without counting the attempt. Throws the same errors as {@link nack}.
    *
-   * @param options.delayMs delay before the item is ready again, in milliseconds, from 0 to 100
-   *   years. Default: 0.
+   * @param options.delayMs delay before the item is ready again, in milliseconds, up to 100 years.
+   *   A negative one means now. Default: 0.
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     checkOptionNames(options, RELEASE_NAMES)

@@ -18,6 +18,7 @@ import type { Dispatcher } from '../dispatcher/dispatcher.js'
 import { Role } from '../dispatcher/role.js'
 import { createClosedError } from '../errors.js'
 import { limitToSession } from '../store/guarded.js'
+import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { WorkerReport } from '../store/messages.js'
 import { createNonce, type ItemRecord } from '../store/records.js'
@@ -38,6 +39,7 @@ export interface MembershipListener {
   /** Returns how many items the worker would claim now. */
   getRoom(): number
   getBackoffMs(record: ItemRecord): number
+  readonly keep: KeepOptions | undefined
 }
 
 /** One worker, from the creation of its key until it leaves or loses it. */
@@ -100,6 +102,7 @@ export class Membership {
         listener.onChange()
       },
       getBackoffMs: listener.getBackoffMs,
+      keep: listener.keep,
       onFailure: listener.onFailure,
     })
     this.#role = role
@@ -126,12 +129,13 @@ export class Membership {
   }
 
   async #leave(): Promise<void> {
-    const { session, keys } = this
+    const { session, keys, dispatcher, alive } = this
     const { client } = session
     this.#controller.abort(createClosedError(keys.name))
     // The constructor may not have returned yet.
     await undefined
     this.#stopListening()
+    if (alive && dispatcher) await dispatcher.storeRateLog()
     const deletions = [this.key, keys.in('offer', this.id)].map((key) => op.delete(key))
     const send = () =>
       client

@@ -55,8 +55,8 @@ export interface RetryOptions extends BackoffOptions {
 /** Options for {@link QueueItem.nack}. */
 export interface NackOptions {
   /**
-   * Delay before the next attempt, in milliseconds, from 0 to 100 years. Default: determined by
-   * the queue's `backoffMinMs`, `backoffMaxMs` and `backoffMs`.
+   * Delay before the next attempt, in milliseconds, up to 100 years. A negative one means now.
+   * Default: determined by the queue's `backoffMinMs`, `backoffMaxMs` and `backoffMs`.
    */
   readonly delayMs?: number | undefined
   /** Why the attempt failed: an error or a string. It is stored with the item. */
