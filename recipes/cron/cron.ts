@@ -40,7 +40,13 @@ import {
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
-import { checkJobName, checkJobZone, checkTags, toPlainJob } from './store/check-job.js'
+import {
+  checkJobName,
+  checkJobZone,
+  checkTags,
+  toPlainJob,
+  withOwnData,
+} from './store/check-job.js'
 import { readHistory } from './store/history.js'
 import type { CronJob, NodeTags } from './store/job.js'
 import type { JobInfo } from './store/job-info.js'
@@ -393,7 +399,8 @@ export class Cron implements AsyncDisposable {
   }
 
   /**
-   * Starts a run of a job now, even if it is paused. The node responsible for the job runs it.
+   * Starts a run of a job now, even if it is paused. The node responsible for the job runs it. If
+   * a run is active, `overlap` applies: by default, the new run is skipped.
    *
    * @returns the name of the run in the history.
    * @throws {ConclaveError} `not-found`; `failed-precondition`: no node can run the job;
@@ -402,7 +409,7 @@ export class Cron implements AsyncDisposable {
   async trigger(name: string, options: TriggerOptions = {}): Promise<string> {
     checkJobName(name)
     checkOptionNames(options, TRIGGER_NAMES)
-    return runInOrder(this.client, this.#keys.job(name), 'shared', options, (left) =>
+    return runInOrder(this.client, this.#keys.job(name), 'shared', withOwnData(options), (left) =>
       triggerRun(this.client, this.#keys, name, left),
     )
   }
@@ -423,7 +430,7 @@ export class Cron implements AsyncDisposable {
   ): Promise<number> {
     checkJobName(name)
     checkOptionNames(options, TRIGGER_NAMES)
-    return runInOrder(this.client, this.#keys.job(name), 'shared', options, (left) =>
+    return runInOrder(this.client, this.#keys.job(name), 'shared', withOwnData(options), (left) =>
       backfillRuns(this.client, this.#keys, name, { fromMs, toMs }, left),
     )
   }

@@ -18,6 +18,7 @@ import {
 import { checkName, checkNotEmpty } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
+import { getLeaseGroup } from '../core/session/lease-groups.js'
 import { generateOwner } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
@@ -95,7 +96,7 @@ export class RunCoordinator {
     const random = Buffer.from(this.client.random.bytes(CLAIM_BYTES)).toString('hex')
     const timeoutMs = this.#timeoutMs
     const terms = { openMs: Math.max(ttlMs, timeoutMs), keepMs: ttlMs + timeoutMs }
-    const leases = LeasePool.shared(this.client, terms)
+    const leases = LeasePool.shared(this.client, getLeaseGroup(this.client, this.prefix), terms)
     const info = { label: `the claim of the run '${key}'` }
     return runOperation(this.client, info, { timeoutMs }, (waiting) =>
       retryWhileWaiting(waiting, () =>

@@ -69,8 +69,8 @@ function createBalancer(policy: PickPolicy) {
 }
 
 /** Lets instances come and go, `count` at a time, while half of the requests fail. */
-function churn(balancer: Balancer, count: number, changes: number): void {
-  for (let i = 0; i < changes; i++) {
+function churn(balancer: Balancer, count: number, changes: number, firstId = 0): void {
+  for (let i = firstId; i < firstId + changes; i++) {
     const given = {
       name: 's',
       id: `${i}`,
@@ -95,7 +95,14 @@ test.each<PickPolicy>(['weighted-round-robin', 'round-robin', 'random', 'least-p
 
 test('a balancer keeps nothing of 100,000 instances that came and went', async () => {
   const balancer = createBalancer('weighted-round-robin')
-  expect(await measureHeapGrowth(() => churn(balancer, 10, 100_000))).toBeLessThan(1_000_000)
+  const growth = await measureHeapGrowth(async () => {
+    // The empty table of a WeakMap keeps the size that it reached between two collections.
+    for (let firstId = 0; firstId < 100_000; firstId += 10_000) {
+      churn(balancer, 10, 10_000, firstId)
+      await collectGarbage()
+    }
+  })
+  expect(growth).toBeLessThan(1_000_000)
   expect(balancer.size).toBe(10)
 })
 

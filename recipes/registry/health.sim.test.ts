@@ -134,7 +134,7 @@ describe('checkOwn', () => {
     const draining = registration.drain({ waitMs: 10_000 })
     isHealthy = true
     await sim.run(9_000)
-    expect(registration.instance.status).toBe('draining')
+    expect(registration.instance).toMatchObject({ status: 'down', weight: 0 })
     await sim.settle(draining)
   })
 })

@@ -96,20 +96,11 @@ export function checkOwn(
     registration.leaving ? checker.close() : check(instance, signal)
   const rules = resolveCheckRules(options)
   const checker = new HealthChecker(registration.client, checkUntilLeaving, rules)
-  let wasHealthy = true
   checker.add(
     () => registration.instance,
-    (healthy) => {
-      const { status } = registration.instance
-      const isRecovery = healthy && !wasHealthy && status === 'down'
-      const isFailure = !healthy && (status === 'up' || status === 'starting')
-      wasHealthy = healthy
-      // Errors need no handling: a registration that is draining or closed rejects the update, and
-      // in all other cases the update is retried in the background.
-      if (isRecovery || isFailure)
-        registration.update({ status: healthy ? 'up' : 'down' }).catch(() => {})
-    },
+    (healthy) => registration.reportHealth(checker, healthy),
   )
+  checker.onClose = () => registration.removeCheck(checker)
   return checker
 }
 

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../client/index.js'
 import { messageOf, readProperty } from '../../client/internal.js'
+import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { BalancerTarget } from './balancer-target.js'
 import { hostPort, type Instance } from './instance.js'
@@ -39,7 +40,7 @@ export class PickedInstance implements Disposable {
   /** @internal */
   constructor(target: BalancerTarget, listener: PickListener) {
     checkInternalCall(target instanceof BalancerTarget, 'PickedInstance', 'service.pick()')
-    this.instance = target.instance
+    this.instance = getSharedCopy(target.instance)
     this.#target = target
     this.#listener = listener
     this.#startedAtMs = listener.clock.now()

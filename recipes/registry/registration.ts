@@ -11,7 +11,7 @@
  * mistake the removal for a failure, and deletes the key. `pause` and `close` write `down`, too.
  */
 
-import { ConclaveError, type Keyspace } from '../../client/index.js'
+import type { Keyspace } from '../../client/index.js'
 import {
   checkNotNegative,
   checkOptionalFunction,
@@ -23,6 +23,7 @@ import {
   randomId,
   sleep,
 } from '../../client/internal.js'
+import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { formatFailure, recordFailure } from '../core/failure-record.js'
 import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
@@ -30,6 +31,12 @@ import { SessionSource } from '../core/session/source.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
+import {
+  decideCall,
+  type RegistrationCall,
+  type RegistrationEffect,
+  type RegistrationState,
+} from './call-table.js'
 import {
   checkChange,
   createInstance,
@@ -79,6 +86,10 @@ export class Registration implements AsyncDisposable {
   #instance: Instance
   /** Set from `pause()` to `resume()`. The stored status is then `down`. */
   #pausing: Promise<void> | undefined
+  /** The health checks that are failing. */
+  readonly #failingChecks = new Set<object>()
+  /** Whether `update` has set the status `down`, which a recovery must not undo. */
+  #isSetDown = false
   #leavingStatus: 'draining' | 'closed' | undefined
   #draining: Promise<void> | undefined
   #closing: Promise<void> | undefined
@@ -105,7 +116,7 @@ export class Registration implements AsyncDisposable {
 
   /** The instance as registered, or to be registered. */
   get instance(): Instance {
-    return this.#instance
+    return getSharedCopy(this.#instance)
   }
 
   /** Key of the instance in the store. */
@@ -140,20 +151,39 @@ export class Registration implements AsyncDisposable {
   }
 
   /** Resolves when the latest state is in the store. Throws the errors of `Registry.register`. */
-  ready(options: WaitOptions = {}): Promise<void> {
+  async ready(options: WaitOptions = {}): Promise<void> {
+    this.#decide('ready', options)
     return this.#node.ready(options)
   }
 
   /**
-   * Changes fields of the instance. Resolves when they are written, or at once while paused.
+   * Changes fields of the instance. Resolves when they are written, or at once while paused. An
+   * instance that fails `checkOwn` gets the status `up` only when it recovers.
    *
    * @throws {ConclaveError} `invalid-argument`; `failed-precondition`: the registration is
    *   draining; `closed`; `deadline-exceeded`, `cancelled`: the change is written later.
    */
   async update(change: InstanceChange, options: WaitOptions = {}): Promise<void> {
     checkChange(change)
-    this.#checkNotLeaving()
+    this.#decide('update', options)
+    if (change.status !== undefined) this.#isSetDown = change.status === 'down'
     await this.#change(change, options)
+  }
+
+  /** @internal Sets the status `down` while any health check fails, and `up` afterwards. */
+  reportHealth(check: object, isHealthy: boolean): void {
+    const failing = this.#failingChecks
+    if (this.leaving || failing.has(check) !== isHealthy) return
+    if (isHealthy) failing.delete(check)
+    else failing.add(check)
+    const isRecovery = isHealthy && this.#instance.status === 'down' && !this.#isSetDown
+    // The write is retried in the background.
+    this.#change(isRecovery ? { status: 'up' } : {}, {}).catch(() => {})
+  }
+
+  /** @internal Forgets a health check that has stopped. The status stays as it is. */
+  removeCheck(check: object): void {
+    this.#failingChecks.delete(check)
   }
 
   /**
@@ -164,7 +194,7 @@ export class Registration implements AsyncDisposable {
    *   does, or expires with its lease; `failed-precondition`: it is draining; `closed`.
    */
   async pause(): Promise<void> {
-    this.#checkNotLeaving()
+    this.#decide('pause')
     this.#pausing ??= this.#writeDown()
     const pausing = this.#pausing
     await pausing
@@ -173,8 +203,7 @@ export class Registration implements AsyncDisposable {
 
   /** Registers the instance again after {@link pause}. */
   async resume(options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
-    this.#checkNotLeaving()
+    this.#decide('resume', options)
     this.#pausing = undefined
     await Promise.all([this.#node.update(this.#instance, options), this.#node.resume(options)])
   }
@@ -228,9 +257,11 @@ export class Registration implements AsyncDisposable {
 
   async #drain(options: DrainOptions): Promise<void> {
     const { waitMs = 2_000, idle, timeoutMs = 30_000, signal } = options
-    if (this.#leavingStatus === undefined) {
+    if (this.#decide('drain') !== 'none') {
       this.#leavingStatus = 'draining'
-      const draining: InstanceChange = { status: 'draining', weight: 0 }
+      // Clients with `pickDraining` would start to pick an instance that is `down` or `starting`.
+      const { status } = this.#instance
+      const draining: InstanceChange = { status: status === 'up' ? 'draining' : status, weight: 0 }
       const writeTimeoutMs = Math.min(timeoutMs, CLOSE_TIMEOUT_MS)
       const isWritten = await this.#change(draining, { timeoutMs: writeTimeoutMs, signal }).then(
         () => true,
@@ -285,19 +316,25 @@ export class Registration implements AsyncDisposable {
   }
 
   async #change(change: InstanceChange, options: WaitOptions): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
     const changed = { ...this.#instance, ...omitUndefined(change) }
+    if (this.#failingChecks.size > 0 && changed.status !== 'draining') changed.status = 'down'
     this.#instance = { ...changed, metadata: { ...changed.metadata } }
     if (this.#pausing === undefined) await this.#node.update(this.#instance, options)
   }
 
-  #checkNotLeaving(): void {
-    if (this.#leavingStatus === undefined) return
-    const code = this.#leavingStatus === 'closed' ? 'closed' : 'failed-precondition'
-    throw new ConclaveError(
-      code,
-      `The registration '${this.key}' is ${this.#leavingStatus}. Register the instance again.`,
-    )
+  /** Checks a call before it changes anything. */
+  #decide(call: RegistrationCall, options: WaitOptions = {}): RegistrationEffect {
+    checkOptionNames(options, WAIT_NAMES)
+    if (options.timeoutMs !== undefined) checkPositive(options.timeoutMs, 'timeoutMs')
+    checkSignal(options.signal)
+    return decideCall(call, this.#state, this.key)
+  }
+
+  get #state(): RegistrationState {
+    if (this.#leavingStatus !== undefined) return this.#leavingStatus
+    if (this.#pausing !== undefined) return 'paused'
+    if (this.#failingChecks.size > 0) return 'unhealthy'
+    return this.registered ? 'registered' : 'lost'
   }
 }
 

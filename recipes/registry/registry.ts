@@ -76,6 +76,7 @@ export class Registry implements AsyncDisposable {
   readonly #views = new Set<ServiceView>()
   /** The address that was checked last. The instances of a process usually share one. */
   #checkedAddress: string | undefined
+  #isDraining = false
   #closing: Promise<void> | undefined
 
   /**
@@ -97,7 +98,8 @@ export class Registry implements AsyncDisposable {
    * it is in the store. If the call fails, the key is deleted as soon as the cluster responds.
    *
    * @throws {ConclaveError} `invalid-argument`; `already-exists`: this registry has registered the
-   *   same service and id; `cancelled`, `deadline-exceeded`, `permission-denied`, `closed`.
+   *   same service and id; `failed-precondition`: it is draining; `cancelled`,
+   *   `deadline-exceeded`, `permission-denied`, `closed`.
    */
   async register(instance: NewInstance, options: WaitOptions = {}): Promise<Registration> {
     checkObject(instance, 'instance', "{ name: 'orders', address: '10.0.0.7', port: 8080 }")
@@ -120,12 +122,20 @@ export class Registry implements AsyncDisposable {
   /** @internal Creates a registration that has not started. */
   add(instance: NewInstance): Registration {
     this.#checkOpen()
+    if (this.#isDraining)
+      throw new ConclaveError(
+        'failed-precondition',
+        `The registry '${this.prefix}' is draining, and closes afterwards. Register the instance in a new one.`,
+      )
     const registration: Registration = new Registration(this.#sessions, this.prefix, instance, () =>
       this.#forget(registration),
     )
     const { key } = registration
     if (this.#registrations.has(key))
-      throw new ConclaveError('already-exists', `This registry has already registered '${key}'.`)
+      throw new ConclaveError(
+        'already-exists',
+        `This registry has already registered '${key}'. Await the close() of that registration first, or choose another id.`,
+      )
     this.#registrations.set(key, registration)
     this.#warnIfUnreachable(registration.instance)
     return registration
@@ -157,6 +167,7 @@ export class Registry implements AsyncDisposable {
    */
   async drain(options: DrainOptions = {}): Promise<void> {
     checkDrainOptions(options)
+    this.#isDraining = true
     const { idle } = options
     let idling: Promise<unknown> | undefined
     const shared = { ...options, ...(idle && { idle: () => (idling ??= idle()) }) }

@@ -25,6 +25,7 @@ import {
   TypedEvents,
   toError,
 } from '../../client/internal.js'
+import { getSharedCopy } from '../core/cached-values.js'
 import { createPromiseError, discardPromise } from '../core/checks/promises.js'
 import {
   createFailureReporter,
@@ -226,7 +227,7 @@ export class ServiceView {
     for (const [event, instance] of events)
       if (event === 'down') this.balancer.remove(instance.id)
       else this.balancer.put(instance)
-    for (const [event, instance] of events) this.events.emit(event, instance)
+    for (const [event, instance] of events) this.events.emit(event, getSharedCopy(instance))
   }
 
   /** Schedules the next expiry, unless the store cannot be reached: instances are then kept. */

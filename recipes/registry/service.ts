@@ -8,6 +8,7 @@ import {
   type Listener,
   toError,
 } from '../../client/internal.js'
+import { getSharedCopy } from '../core/cached-values.js'
 import { checkNotEmpty } from '../core/checks/names.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -82,12 +83,14 @@ export class Service implements AsyncDisposable {
 
   /** All instances, whatever their status, sorted by id; none before {@link ready}. */
   instances(): Instance[] {
-    return [...this.#view.knownInstances.shown.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
+    return [...this.#view.knownInstances.shown.values()]
+      .map(getSharedCopy)
+      .sort((a, b) => (a.id < b.id ? -1 : 1))
   }
 
   /** Instances that {@link pick} chooses from if none is excluded, ejected or unhealthy. */
   pickable(): Instance[] {
-    return this.#view.balancer.pickable
+    return this.#view.balancer.pickable.map(getSharedCopy)
   }
 
   /** Ids of instances that are avoided because of failures or health checks. */

@@ -51,7 +51,7 @@ async function startStore() {
 
 /** Starts the three programs. Returns functions that ask each of them for the instances. */
 async function startReaders(toVariables: (user: string) => NodeJS.ProcessEnv, folder: string) {
-  const [dnsPort, webPort, apiPort] = await findFreePorts(3)
+  const [dnsPort, webPort, apiPort, upstreamPort] = await findFreePorts(4)
   const configure = (heading: string, more = '') => {
     const section = PAGE.split(/^### /m).find((one) => one.startsWith(heading))!
     const variables = toVariables(heading === 'Traefik' ? 'traefik' : 'coredns')
@@ -63,8 +63,14 @@ async function startReaders(toVariables: (user: string) => NodeJS.ProcessEnv, fo
       .replace('0.0.0.0:80', `127.0.0.1:${webPort}`)
       .replaceAll('/etc/conclave', dirname(variables['CONCLAVE_CERT']!))
       .replace('/var/lib/conclave', folder)
+      .replace('/etc/resolv.conf', `127.0.0.1:${upstreamPort}`)
+    // A second server, with the zone `outside.test`, stands for the machine's resolver.
+    const upstream = settings
+      .replace(`:${dnsPort} {`, `:${upstreamPort} {`)
+      .replace('svc.internal', 'outside.test')
+      .replace(/forward .*/, '')
     const path = join(folder, `${heading}.yaml`)
-    writeFileSync(path, settings + more)
+    writeFileSync(path, settings + (heading === 'CoreDNS' ? upstream : more))
     return path
   }
   const offline = 'global: { checkNewVersion: false, sendAnonymousUsage: false }'
@@ -150,9 +156,11 @@ testWithTools(
       'billing/typo': '%zz',
       'six/1': '[::1]',
       'named/1': 'db.svc.internal',
+      'hosted/1': 'db.outside.test',
       'db/1': '127.0.0.9',
     }
     await client.kv.put('/skydns/internal/svc/db', '{"host":"127.0.0.8"}')
+    await client.kv.put('/skydns/test/outside/db', '{"host":"127.0.0.7"}')
     for (const [key, host] of Object.entries(careless))
       await client.kv.put(
         `conclave/services/${key}`,
@@ -167,6 +175,12 @@ testWithTools(
     expect(await resolver.resolve6('six.svc.internal')).toEqual(['::1'])
     expect(await resolver.resolve4('named.svc.internal')).toEqual(['127.0.0.8'])
     expect(await resolver.resolve4('db.svc.internal')).toEqual(['127.0.0.8'])
+    expect(await resolver.resolve4('hosted.svc.internal')).toEqual(['127.0.0.7'])
+    const firsts = new Set<string | undefined>()
+    await waitFor('each address to come first', async () => {
+      const [first] = await resolver.resolve4('billing.svc.internal')
+      return firsts.add(first).size === 2
+    })
 
     const readRecords = async () => ({
       dns: (await client.kv.getAll({ prefix: '/skydns/' })).kvs.map((kv) => kv.modRevision),
@@ -197,7 +211,7 @@ testWithTools(
 
     // The programs log in again after a restart of the cluster.
     await cluster.restart(true)
-    startNode('127.0.0.5')
+    const last = startNode('127.0.0.5')
     await node.end('SIGTERM')
     await waitForAddresses(['127.0.0.4', '127.0.0.5'], ['CoreDNS', 'Traefik'])
 
@@ -206,5 +220,8 @@ testWithTools(
     const app = new Coordinator({ service: 'orders', client })
     cleanups.push(() => app.close())
     expect(await (await app.fetch('http://billing/')).text()).toBe('127.0.0.5')
+
+    await last.end('SIGTERM')
+    await waitForAddresses(['status 503'], ['Traefik'])
   },
 )

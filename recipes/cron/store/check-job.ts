@@ -88,7 +88,7 @@ const OVERLAP_OPTIONS: readonly OverlapOption[] = [
  */
 export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly string[] } {
   checkJob(given)
-  const { dialect: _dialect, ...fields } = given
+  const { dialect: _dialect, ...fields } = withOwnData(given)
   const { overlap, recover } = given
   // The fields keep their order, since records are compared as text.
   const rest = {
@@ -103,6 +103,17 @@ export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly s
   // Throws if the expression is invalid.
   createTicks({ ...job, sinceMs: 0 })
   return { job, warnings }
+}
+
+/**
+ * Copies `data`, which the caller may change before it is stored.
+ *
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function withOwnData<T extends { readonly data?: unknown }>(given: T): T {
+  if (given.data === undefined) return given
+  checkJson(given.data, 'data')
+  return { ...given, data: JSON.parse(JSON.stringify(given.data)) }
 }
 
 /** @throws {ConclaveError} `invalid-argument`: the schedule's time zone is not an IANA name. */
@@ -140,7 +151,7 @@ function checkJob(job: CronJob): void {
     throw invalidArgument(`removeWhenDone needs runAtMs or runInMs in the job '${job.name}'.`)
 }
 
-function checkParts({ retry, after, tags, data, pauseOnFailure, timeZone, dst }: CronJob): void {
+function checkParts({ retry, after, tags, pauseOnFailure, timeZone, dst }: CronJob): void {
   if (timeZone !== undefined) checkString(timeZone, 'timeZone')
   checkOneOf(dst, ['debian', 'skip', 'twice'], 'dst')
   if (retry !== undefined) {
@@ -152,7 +163,6 @@ function checkParts({ retry, after, tags, data, pauseOnFailure, timeZone, dst }:
     checkOptionNames(after, AFTER_NAMES)
   }
   if (tags !== undefined) checkTags(tags)
-  if (data !== undefined) checkJson(data, 'data')
   if (pauseOnFailure !== undefined) checkBoolean(pauseOnFailure, 'pauseOnFailure')
 }
 
@@ -176,7 +186,7 @@ export function checkTags(tags: NodeTags): void {
 function checkNumbers(job: CronJob): void {
   const { retry, startMs, endMs } = job
   checkOptionalWhole(job.runAtMs, 'runAtMs', 0)
-  checkOptionalWhole(job.runInMs, 'runInMs', 0)
+  checkOptionalWhole(job.runInMs, 'runInMs', Number.MIN_SAFE_INTEGER)
   checkOptionalWhole(job.graceMs, 'graceMs', 0)
   checkOptionalWhole(job.windowMs, 'windowMs', 1)
   checkOptionalWhole(job.catchUpMax, 'catchUpMax', 1, CATCH_UP_MAX)

@@ -58,7 +58,8 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
     for (const { value } of openRuns.values()) if (value.phase === 'waiting') waiting++
     for (const [run, { value, createRevision: fencingToken }] of markers) {
       const { by: _by, ...mark } = value
-      const { scheduledMs = 0, attempt = 1 } = openRuns.get(run)?.value ?? {}
+      // The run of a removed job has no record, but its name starts with the time.
+      const { scheduledMs = Number.parseInt(run, 10), attempt = 1 } = openRuns.get(run)?.value ?? {}
       running.push({ ...mark, run, lane: id.lane, scheduledMs, attempt, fencingToken })
     }
   }

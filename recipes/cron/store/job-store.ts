@@ -45,6 +45,8 @@ interface SingleTickState {
 }
 
 const CONFLICTS_MAX = 10
+/** Upper bound on the earlier jobs of a chain that a put compares. etcd allows 128 conditions. */
+const CHAIN_GUARDS_MAX = 100
 
 /** The stored jobs of one group. */
 export class JobStore {
@@ -69,14 +71,14 @@ export class JobStore {
   async put(job: CronJob, onlyNew: boolean, options: RequestOptions): Promise<PutResult> {
     const client = this.#client
     const nowMs = client.clock.wall()
-    if (job.after !== undefined) await this.#checkChain(job, options)
+    let chain = job.after === undefined ? [] : await this.#checkChain(job, options)
     const key = this.#keys.job(job.name)
     let firstRevision: number | undefined
     let unanswered: JobPut | undefined
     return retryUnknownOutcome(client, options, async (request) => {
       const putRevision = unanswered && (await settlePut(client, unanswered, request))
       if (putRevision !== undefined) return { isWritten: true, revision: putRevision }
-      for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
+      for (let conflicts = 0; conflicts < CONFLICTS_MAX + chain.length; conflicts++) {
         const read = await client.kv.getAll({ from: key, to: `${key}\0` }, request)
         const kv = read.kvs[0] ?? null
         const modRevision = kv?.modRevision ?? 0
@@ -105,10 +107,12 @@ export class JobStore {
           fence: this.#keys.fence,
           readRevision: read.revision,
         }
+        // Only a new link can complete a cycle, together with one that another call adds.
+        const isNewLink = job.after?.job !== stored?.value.after?.job
         const txn = client
           .txn()
           .if(compare(key).modRevision('=', modRevision), compareFence(unanswered))
-          .if(...(tick?.guards ?? []))
+          .if(...(tick?.guards ?? []), ...(isNewLink ? chain : []))
           .then(op.put(key, unanswered.text))
         // A program that puts the same jobs at every start must still start.
         if (kv === null) markBacklog(txn, this.#keys.job(''))
@@ -117,6 +121,7 @@ export class JobStore {
           throw explainNoRoom(error, `the job '${job.name}'`, remedy)
         })
         if (succeeded) return { isWritten: true, revision, isDelayIgnored }
+        if (isNewLink) chain = await this.#checkChain(job, request)
       }
       throw new ConclaveError(
         'conflict',
@@ -206,18 +211,21 @@ export class JobStore {
   /**
    * Rejects a job that would eventually run after itself.
    *
+   * @returns conditions that hold while the earlier jobs of its chain are unchanged.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  async #checkChain({ name, after }: CronJob, options: RequestOptions): Promise<void> {
+  async #checkChain({ name, after }: CronJob, options: RequestOptions): Promise<Compare[]> {
     const path = new Set([name])
+    const guards: Compare[] = []
     let before = after?.job
     // The stored jobs may already contain a cycle.
     while (before !== undefined && !path.has(before)) {
       path.add(before)
       const kv = await this.#client.kv.get(this.#keys.job(before), pickRequestOptions(options))
+      guards.push(compare(this.#keys.job(before)).modRevision('=', kv?.modRevision ?? 0))
       before = kv?.decode(jobCodec).after?.job
     }
-    if (before !== name) return
+    if (before !== name) return guards.slice(-CHAIN_GUARDS_MAX)
     const cycle = [...path, name].join(' < ')
     throw invalidArgument(`after.job must not lead back to the job itself: ${cycle}.`)
   }

@@ -28,7 +28,7 @@ export function computeRunAtMs(
   if (runInMs === undefined) return runAtMs
   // Records written by the first release do not show whether `runInMs` was used.
   const isDelay = before?.times === undefined || before.times.isDelay === true
-  return (isDelay ? before?.runAtMs : undefined) ?? wallMs + runInMs
+  return (isDelay ? before?.runAtMs : undefined) ?? wallMs + Math.max(0, runInMs)
 }
 
 /** Whether a job has a `runInMs` other than the one that set the time of its stored record. */

@@ -117,6 +117,7 @@ export interface CronJob {
    * Delay from the put to the single run, in milliseconds. Until the run starts, a put with the
    * same delay keeps the time, and another delay moves it. Afterwards, a put runs the job again
    * only with `removeWhenDone`.
+   * A negative value means now.
    */
   readonly runInMs?: number
   /**

@@ -3,7 +3,7 @@
  *
  * | key | value | deleted |
  * | --- | --- | --- |
- * | `fence` | empty; written to cancel puts of jobs that are still on their way | never |
+ * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node | with its lease |

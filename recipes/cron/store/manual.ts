@@ -12,7 +12,7 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
-import { checkJson } from '../../core/checks/values.js'
+import { nestOps } from '../../core/commits/nest-ops.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkOverlap } from './check-job.js'
 import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
@@ -21,6 +21,7 @@ import type { IndexedJob } from './live-index.js'
 import { readJob } from './read-group.js'
 import type { OpenRunRecord, RunCause } from './records.js'
 import { retryUnknownOutcome } from './requests.js'
+import { compareFence, settlePut } from './unanswered-put.js'
 
 /** Options for `Cron.trigger` and `Cron.backfill`. */
 export interface TriggerOptions extends RequestOptions {
@@ -32,8 +33,10 @@ export interface TriggerOptions extends RequestOptions {
 
 /** Maximum number of ticks in a backfill. */
 const BACKFILL_MAX = 1_000
-/** Records per transaction. */
-const WRITES_MAX = 50
+/** Upper bounds on one transaction: what `nestOps` can hold, and half of the default request size. */
+const WRITES_MAX = 2_500
+const BYTES_MAX = 768 * 1_024
+const CONFLICTS_MAX = 10
 
 /**
  * Requests an immediate run. Creates it exactly once, even if the write has to be retried.
@@ -49,8 +52,7 @@ export async function triggerRun(
   { overlap, data, ...options }: TriggerOptions,
 ): Promise<string> {
   checkOverlap(overlap)
-  if (data !== undefined) checkJson(data, 'data')
-  const { job, lanes } = await readLanes(client, keys, name, options)
+  const { job, lanes, revision } = await readLanes(client, keys, name, options)
   const nowMs = client.clock.wall()
   const run = `${runName(nowMs)}-${randomId(client.random).toString(16)}`
   const records = lanes.map((lane) => {
@@ -66,7 +68,7 @@ export async function triggerRun(
     }
     return { ...record, ...overrides }
   })
-  await writeAll(client, keys, job, records, options)
+  await writeAll(client, keys, { job, revision }, records, options)
   return run
 }
 
@@ -88,8 +90,7 @@ export async function backfillRuns(
     throw invalidArgument(
       `fromMs and toMs must be finite numbers with fromMs less than toMs, not ${describeValue(fromMs)} and ${describeValue(toMs)}.`,
     )
-  if (data !== undefined) checkJson(data, 'data')
-  const { job, lanes } = await readLanes(client, keys, name, options)
+  const { job, lanes, revision } = await readLanes(client, keys, name, options)
   const nowMs = client.clock.wall()
   const suffix = randomId(client.random).toString(16)
   const records: OpenRunRecord[] = []
@@ -105,17 +106,19 @@ export async function backfillRuns(
     const overrides = { overlap: toStoredSpelling(overlap), ...(data !== undefined && { data }) }
     for (const lane of lanes) records.push({ ...createWaitingRun(job, lane, fields), ...overrides })
   }
-  await writeAll(client, keys, job, records, options)
+  await writeAll(client, keys, { job, revision }, records, options)
   return count
 }
 
 /** Reads a job and determines its lanes. Only with `nodes: 'all'` do they depend on the nodes. */
 async function readLanes(client: Keyspace, keys: CronKeys, name: string, options: RequestOptions) {
-  let { job, index } = await readJob(client, keys, name, options)
+  let { job, index, revision } = await readJob(client, keys, name, options)
   if (job.value.nodes === 'all')
-    ({ job, index } = await readJob(client, keys, name, options, [{ prefix: keys.member('') }]))
+    ({ job, index, revision } = await readJob(client, keys, name, options, [
+      { prefix: keys.member('') },
+    ]))
   const names = [...index.placement.assign(job.value).lanes.keys()]
-  if (names.length > 0) return { job, lanes: names.map((lane) => ({ job: name, lane })) }
+  if (names.length > 0) return { job, revision, lanes: names.map((lane) => ({ job: name, lane })) }
   throw new ConclaveError(
     'failed-precondition',
     `No node can run the job '${job.value.name}': none has both its handler and the tags that it requires.`,
@@ -136,42 +139,68 @@ function createWaitingRun(
   return { job: name, lane, ...fields, overlap, phase: 'waiting', attempt: 1, losses: 0 }
 }
 
-/**
- * Writes waiting runs. A write with an unknown outcome is retried, provided that no run with the
- * same name exists.
- */
+/** A job, and a revision of the store at which it existed. */
+interface ReadJob {
+  readonly job: IndexedJob
+  readonly revision: number
+}
+
+/** Writes waiting runs: in one transaction, unless they exceed its bounds. */
 async function writeAll(
   client: Keyspace,
   keys: CronKeys,
-  job: IndexedJob,
+  { job, revision }: ReadJob,
   records: readonly OpenRunRecord[],
   options: RequestOptions,
 ): Promise<void> {
-  for (let i = 0; i < records.length; i += WRITES_MAX)
-    await writePart(client, keys, job, records.slice(i, i + WRITES_MAX), options)
+  const [first] = records
+  if (first === undefined) return
+  const bytes = Buffer.byteLength(keys.openRun(first, first.run) + JSON.stringify(first))
+  const size = Math.max(1, Math.min(WRITES_MAX, Math.floor(BYTES_MAX / bytes)))
+  for (let i = 0; i < records.length; i += size)
+    revision = await writePart(client, keys, { job, revision }, records.slice(i, i + size), options)
 }
 
-async function writePart(
+/**
+ * Writes runs exactly once, and returns the revision. After a lost response, their keys prove
+ * nothing: a run may have ended or been skipped without leaving a history.
+ */
+function writePart(
   client: Keyspace,
   keys: CronKeys,
-  job: IndexedJob,
+  { job, revision: readRevision }: ReadJob,
   records: readonly OpenRunRecord[],
   options: RequestOptions,
-): Promise<void> {
-  const notWritten = records.flatMap((one) => [
-    compare(keys.openRun(one, one.run)).missing(),
-    compare(keys.history(one, one.run)).missing(),
-  ])
-  await retryUnknownOutcome(client, options, async (request, isRetry) => {
-    const { succeeded } = await markBacklog(client.txn(), keys.openPrefix)
-      .if(compare(job.key).exists(), ...notWritten)
-      .then(...records.map((one) => op.put(keys.openRun(one, one.run), JSON.stringify(one))))
-      .commit(request)
-      .catch((error: unknown) => {
-        const what = `more runs of the job '${job.value.name}'`
-        throw explainNoRoom(error, what, 'Let the waiting runs of its group end first.')
-      })
-    if (!succeeded && !isRetry)
-      throw new ConclaveError('not-found', `The job '${job.value.name}' was removed.`)
+): Promise<number> {
+  const puts = records.map((one) => ({
+    key: keys.openRun(one, one.run),
+    text: JSON.stringify(one),
+  }))
+  const first = { ...puts[0]!, fence: keys.fence, readRevision }
+  const what = `more runs of the job '${job.value.name}'`
+  return retryUnknownOutcome(client, options, async (request, isRetry) => {
+    const putRevision = isRetry ? await settlePut(client, first, request) : undefined
+    if (putRevision !== undefined) return putRevision
+    for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
+      const result = await markBacklog(client.txn(), keys.openPrefix)
+        .if(compare(job.key).createRevision('=', job.createRevision), compareFence(first))
+        .then(...nestOps(puts.map(({ key, text }) => op.put(key, text))))
+        .else(op.get(job.key))
+        .commit(request)
+        .catch((error: unknown) => {
+          throw explainNoRoom(error, what, 'Let the waiting runs of its group end first.')
+        })
+      if (result.succeeded) return result.revision
+      if (result.responses[0].kvs[0]?.createRevision !== job.createRevision) return undefined
+      first.readRevision = result.revision
+    }
+    throw new ConclaveError(
+      'conflict',
+      `Could not store ${what}: other clients changed '${keys.fence}' ${CONFLICTS_MAX} times in the meantime. Try again.`,
+    )
+  }).then((revision) => {
+    // Thrown here, because an error in a retry would be reported as an unknown outcome.
+    if (revision !== undefined) return revision
+    throw new ConclaveError('not-found', `The job '${job.value.name}' was removed.`)
   })
 }

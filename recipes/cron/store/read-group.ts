@@ -66,9 +66,9 @@ export async function readJob(
   name: string,
   options: RequestOptions,
   more: readonly (string | Range)[] = [],
-): Promise<{ readonly job: IndexedJob; readonly index: LiveIndex }> {
+): Promise<{ readonly job: IndexedJob; readonly index: LiveIndex; readonly revision: number }> {
   const reads: Op[] = [keys.job(name), ...more].map((range) => op.get(range))
-  const { responses } = await client
+  const { responses, revision } = await client
     .txn()
     .then(...reads)
     .commit(pickRequestOptions(options))
@@ -77,7 +77,7 @@ export async function readJob(
     if (response.type === 'get') for (const kv of response.kvs) index.put(kv)
   const job = index.jobs.get(name)
   if (job === undefined) throw createNoJobError(name)
-  return { job, index }
+  return { job, index, revision }
 }
 
 /** Creates the error for a job that does not exist. */

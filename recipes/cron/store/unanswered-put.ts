@@ -1,8 +1,8 @@
 /**
- * Finds out whether the put of a job was applied, after its response was lost.
+ * Finds out whether the put of a job or of a requested run was applied, after its response was lost.
  *
  * The current record does not show that: the job may have run and been removed or replaced since,
- * and a second put would run it twice. A put requires that the job and the group's fence are
+ * and a second put would run it twice. A put requires that its key and the group's fence are
  * unchanged, so the first change to one of these two keys decides its outcome.
  */
 
@@ -15,7 +15,7 @@ import {
 } from '../../../client/index.js'
 import { runOperation } from '../../core/waiting/operation.js'
 
-/** A conditional put of a job. */
+/** A conditional put of a job or a run. */
 export interface JobPut {
   readonly key: string
   readonly text: string

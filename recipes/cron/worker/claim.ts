@@ -110,6 +110,11 @@ function createStepOps(
   if (open === undefined) return ops
   const key = keys.openRun(id, open.run)
   if (step.kind !== 'start') return [...ops, op.put(key, JSON.stringify(open))]
+  // The run of a removed job of this name has only a marker, so it is not among `step.ends`.
+  if (open.overlap === 'terminateOther')
+    for (const [run, marker] of view.markers)
+      if (run !== open.run && marker.createRevision < view.job.createRevision)
+        ops.push(op.delete(marker.key))
   const startedMs = session.client.clock.wall()
   const marker: MarkerRecord = { node, startedMs, by }
   const running: OpenRunRecord = Object.assign({}, open, { node, startedMs })

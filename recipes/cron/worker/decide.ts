@@ -12,6 +12,7 @@
  * records that this transaction wrote.
  */
 
+import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
 import { DEFAULTS } from '../store/job.js'
 import { computeCountedUpToMs, wasDueDuring } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
@@ -52,7 +53,7 @@ export function findNextDueMs(view: LaneView): number {
   const { job, pauses, openRuns } = view
   const paused = isPaused(view)
   const waitingMs = openRuns
-    .filter(({ value }) => value.phase === 'waiting' && (!paused || isManual(value)))
+    .filter((open) => open.value.phase === 'waiting' && !isHeldByPause(view, open))
     .reduce((earliest, { value }) => Math.min(earliest, value.dueMs), FOREVER)
   const counter = createCounter(view)
   if (paused || counter.ticks >= (job.value.runsMax ?? FOREVER)) return waitingMs
@@ -110,9 +111,8 @@ function findAbandonedLaneStep(view: LaneView, wallMs: number): Decision {
 
 function findWaitingStep(view: LaneView, wallMs: number): Decision {
   const isFree = view.markers.size === 0
-  const paused = isPaused(view)
   const waiting = view.openRuns
-    .filter(({ value }) => value.phase === 'waiting' && (!paused || isManual(value)))
+    .filter((open) => open.value.phase === 'waiting' && !isHeldByPause(view, open))
     .sort((a, b) => a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run))
   for (const open of waiting) {
     const { dueMs, overlap, attempt, cause, scheduleSetMs } = open.value
@@ -123,7 +123,7 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
     if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
     if (overlap === 'terminateOther')
       return createStartStep(view, open.value, { replaces: open, ends: toTerminatedRuns(view) })
-    const isRequired = attempt > 1 || cause === 'backfill'
+    const isRequired = attempt > 1 || waitsWhileRunning(cause)
     if (overlap === 'skip' && !isRequired) return createEndStep(view, open)
   }
   return FOREVER
@@ -233,9 +233,14 @@ function isPaused({ pauses }: LaneView): boolean {
   return pauses.some((pause) => pause?.value.paused === true)
 }
 
-/** Whether a user requested the run. Such runs ignore pauses. */
-function isManual({ cause }: OpenRunRecord): boolean {
-  return cause === 'trigger' || cause === 'backfill'
+/** A requested run starts in a pause, but a pause after the request holds its retries. */
+function isHeldByPause({ pauses }: LaneView, open: StoredRecord<OpenRunRecord>): boolean {
+  const { cause, attempt } = open.value
+  return pauses.some(
+    (pause) =>
+      pause?.value.paused &&
+      (!startsWhilePaused(cause) || (attempt > 1 && pause.modRevision > open.createRevision)),
+  )
 }
 
 function compareText(a: string, b: string): number {

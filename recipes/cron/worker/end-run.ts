@@ -64,12 +64,15 @@ async function commitEnd(
 ): Promise<'written' | 'removed' | 'lost'> {
   const marker = keys.marker(open, open.run)
   const isHeld = compare(marker).createRevision('=', fencingToken)
+  const job = compare(keys.job(open.job))
+  // A job that was created after the claim only shares its name with the removed one.
+  const hasJob = [job.exists(), job.createRevision('<', fencingToken)]
   let inDoubt = false
   for (let retries = 0; session.alive; retries++) {
     try {
       const end = await client
         .txn()
-        .if(isHeld, compare(keys.job(open.job)).exists())
+        .if(isHeld, ...hasJob)
         .then(op.delete(marker), ...nestOps(createOps()))
         .commit()
       if (end.succeeded) return 'written'
@@ -142,6 +145,11 @@ function createFinalOps(context: ClaimContext, job: JobRecord, record: RunRecord
   const isFailure = outcome === 'failure' || outcome === 'timeout'
   if (job.pauseOnFailure !== true || !isFailure) return ops
   const change = { paused: true, note: `Run ${run} failed: ${error}`, by: record.node, atMs }
-  const paused = createPauseRecord(change, context.index.pausesFor(job.name)[0]?.value)
-  return [...ops, op.put(context.keys.pause(job.name), JSON.stringify(paused))]
+  const [before] = context.index.pausesFor(job.name)
+  const key = context.keys.pause(job.name)
+  const put = op.put(key, JSON.stringify(createPauseRecord(change, before?.value)))
+  if (!before?.value.paused) return [...ops, put]
+  // A pause that is still in effect keeps its note.
+  const hasChanged = compare(key).modRevision('!=', before.modRevision)
+  return [...ops, op.txn({ compare: [hasChanged], success: [put] })]
 }

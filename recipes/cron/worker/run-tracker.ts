@@ -123,7 +123,9 @@ export class RunTracker {
     }
     const { index, handlers, reports } = this.#context
     const { job: name, lane, scheduledMs, attempt } = run.open
-    const job = index.jobs.get(name)?.value
+    const stored = index.jobs.get(name)
+    // The job may have been removed and put again since the claim.
+    const job = stored && stored.createRevision < run.fencingToken ? stored.value : undefined
     const handler = handlers.get(job?.handler ?? name)
     if (job === undefined || handler === undefined || this.#isClosing || run.isStopped) {
       run.phase = 'ending'

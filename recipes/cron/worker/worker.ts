@@ -10,7 +10,12 @@
  */
 
 import { ConclaveError, type Keyspace, type StoreReset, type Timer } from '../../../client/index.js'
-import { recipeTelemetry, runInCleanContext, sleep } from '../../../client/internal.js'
+import {
+  getDelayClock,
+  recipeTelemetry,
+  runInCleanContext,
+  sleep,
+} from '../../../client/internal.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../core/session/closing.js'
 import type { SessionOptions } from '../../core/session/options.js'
 import { STOP_TIMEOUT_MS } from '../../core/session/retained-keys.js'
@@ -347,7 +352,7 @@ export class Worker {
       ? this.#queue.nextWakeMs - this.#groupClock.wall()
       : CYCLE_INTERVAL_MS_MAX
     const nextMs = Math.min(Math.max(0, wakeMs), CYCLE_INTERVAL_MS_MAX)
-    this.#timer = clock.after(nextMs, () => this.#scheduleCycle())
+    this.#timer = getDelayClock(clock).after(nextMs, () => this.#scheduleCycle())
   }
 
   /** Examines the queued jobs for one slice. Returns whether none is left. */

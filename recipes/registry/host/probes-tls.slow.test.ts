@@ -9,7 +9,7 @@ import { expect, jest, test } from '@jest/globals'
 import { afterTest, describeTls } from '../../../test/support/tools/tls-setup.js'
 import { grpcCheck } from '../../adapters/grpc/grpc-health.js'
 import { createInstance } from '../instance.js'
-import { httpCheck } from './probes.js'
+import { httpCheck, sidecarHttpCheck } from './probes.js'
 
 describeTls('with a certificate for the service', (certificates) => {
   const issued = certificates.issue('billing', 'DNS:billing')
@@ -30,6 +30,17 @@ describeTls('with a certificate for the service', (certificates) => {
     afterTest(() => spy.mockRestore())
     await httpCheck()(create('billing', port), signal)
     await expect(httpCheck()(create('other', port), signal)).rejects.toThrow('altnames')
+  })
+
+  test("a sidecar's check accepts another name and authority, and follows the status", async () => {
+    const server = createServer({ cert, key }, ({ url }, reply) =>
+      reply.writeHead(url === '/up' ? 200 : 503).end(),
+    ).listen(0, '127.0.0.1')
+    afterTest(() => server.close())
+    await once(server, 'listening')
+    const instance = create('other', (server.address() as AddressInfo).port)
+    await sidecarHttpCheck('/up')(instance, signal)
+    await expect(sidecarHttpCheck('/down')(instance, signal)).rejects.toThrow('status 503')
   })
 
   test('grpcCheck connects to that service only', async () => {

@@ -54,6 +54,21 @@ export function tcpCheck(): HealthCheck {
  * const checking = checkAll(orders, httpCheck({ path: '/healthz' }))
  */
 export function httpCheck(options: HttpCheckOptions = {}): HealthCheck {
+  return createHttpCheck(options, {})
+}
+
+/**
+ * Like {@link httpCheck}, for the program that a sidecar registers. It accepts any certificate: the
+ * request has no secret, and only the clients know which name and authority they expect.
+ */
+export function sidecarHttpCheck(path: string): HealthCheck {
+  return createHttpCheck({ path }, { rejectUnauthorized: false })
+}
+
+function createHttpCheck(
+  options: HttpCheckOptions,
+  tls: { rejectUnauthorized?: false },
+): HealthCheck {
   checkOptionNames(options, OPTION_NAMES)
   const { path = '/', isHealthy = (status) => status >= 200 && status < 400 } = options
   if (typeof path !== 'string' || !path.startsWith('/'))
@@ -68,7 +83,7 @@ export function httpCheck(options: HttpCheckOptions = {}): HealthCheck {
       const send = isSecure ? requestHttps : loadHttp().request
       // An existing connection from the pool would not show whether the instance accepts new
       // connections.
-      const options = { signal, agent: false, checkServerIdentity: checkNames }
+      const options = { signal, agent: false, checkServerIdentity: checkNames, ...tls }
       const request = send(url, options, (response) => {
         response.destroy()
         resolve(response.statusCode ?? 0)
