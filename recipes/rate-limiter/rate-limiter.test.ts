@@ -400,3 +400,10 @@ describe('invalid arguments and failures', () => {
     expect(granted).toBeGreaterThan(50)
   })
 })
+
+test('reset does not overtake a pending setLimit', async () => {
+  await sim.settle(
+    Promise.all([limiter.setLimit({ limit: 1, intervalMs: 60_000 }), limiter.reset()]),
+  )
+  expect(await countGranted(limiter, 3)).toBe(3)
+})

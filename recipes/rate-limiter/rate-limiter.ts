@@ -6,6 +6,9 @@ import {
   checkInteger,
   checkObject,
   checkOptionNames,
+  checkPositive,
+  checkSignal,
+  getDelayClock,
   invalidArgument,
   type Known,
   sleep,
@@ -17,15 +20,18 @@ import { getKeepMs } from '../core/fairness/line.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { withKeyedLock } from '../core/waiting/keyed-lock.js'
 import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
+import { outdateRefusals, yieldSometimes } from './recent-refusals.js'
 import { type Demand, TokenBucket } from './token-bucket.js'
 
 /**
  * Options for a {@link RateLimiter}. If processes use the same name with different rates, as during
- * a deployment, each applies its own rate to the shared bucket.
+ * a deployment, each applies its own rate to the shared bucket. Give limits that must all hold
+ * different names.
  */
 export interface RateLimiterOptions extends RateLimit {
   /**
@@ -66,6 +72,14 @@ export interface RateLimitResult {
   readonly retryAfterMs: number
 }
 
+/** Tokens that were taken from the bucket but not granted yet. */
+interface SpareTokens {
+  /** Invariant: not negative. */
+  count: number
+  /** Time when tokens were last taken or granted, on the monotonic clock. */
+  usedAtMs: number
+}
+
 const WAITERS_MAX = 10_000
 const PLENTY_TOKENS = 10
 /** Bounds on the time between two reads of a bucket that has too few tokens, in milliseconds. */
@@ -94,14 +108,11 @@ export class RateLimiter {
   readonly #blockSize: number
   readonly #burstOption: number | undefined
   readonly #requests: RequestQueue<number, void>
-  /** Tokens that were taken from the bucket but not granted yet. Invariant: not negative. */
-  #spareTokens = 0
+  #spare: SpareTokens = { count: 0, usedAtMs: Number.NEGATIVE_INFINITY }
   /** Tokens that the bucket had left after this object's last request. */
   #bucketTokens = 0
   /** Settles when the block that a `take` call has asked for has arrived. */
   #pendingBlock: Promise<unknown> | undefined
-  /** Time when tokens were last taken or granted, on the monotonic clock. */
-  #usedAtMs = Number.NEGATIVE_INFINITY
   #isServing = false
   /** Whether the bucket had too few tokens for the waiting calls when it was last read. */
   #isExhausted = false
@@ -135,7 +146,7 @@ export class RateLimiter {
     this.name = name
     this.#label = `The rate limiter '${name}'`
     this.#permitInfo = { label: `a permit from the rate limiter '${name}'` }
-    this.#bucket = new TokenBucket(client, `${name}/bucket`, this.#label, rate)
+    this.#bucket = new TokenBucket(client, name, this.#label, rate)
     this.#blockSize = blockSize
     this.#burstOption = options.burst
     this.#requests = new RequestQueue(client, this.#label, {
@@ -192,7 +203,8 @@ export class RateLimiter {
   }
 
   /**
-   * Like {@link tryAcquire}, but also says how many permits are left and when to try again.
+   * Like {@link tryAcquire}, but also says how many permits are left and when to try again. After a
+   * refusal, the client refuses without a request for up to a second, until permits have accrued.
    *
    * @throws {ConclaveError} `outcome-unknown`: tokens may be lost; `invalid-argument`: more permits
    *   than `burst`; `cancelled`, `deadline-exceeded`, `unavailable`, ….
@@ -200,6 +212,11 @@ export class RateLimiter {
   async take(options: AcquireOptions = {}): Promise<RateLimitResult> {
     const { permits, wait } = this.#readOptions(options)
     if (permits > this.burst) await this.#checkBurst(permits, wait)
+    const refusal = this.#findRefusal(permits, wait)
+    if (refusal !== undefined) {
+      await yieldSometimes(this.client)
+      return refusal
+    }
     if (wait.timeoutMs === undefined) wait.timeoutMs = this.client.timeoutMs
     return await runOperation(this.client, this.#permitInfo, wait, (waiting) =>
       waiting.race(this.#take(permits, waiting), 0),
@@ -221,17 +238,32 @@ export class RateLimiter {
     checkObject(rate, 'rate', '{ limit: 100, intervalMs: 60_000 }')
     checkOptionNames(rate, RATE_NAMES)
     const override = resolveRate({ burst: this.#burstOption, ...rate })
-    const info = { label: this.#label }
-    await runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
-      this.#bucket.setOverride(override, waiting),
-    )
+    await this.#runInOrder(options, (waiting) => this.#bucket.setOverride(override, waiting))
     await this.#wakeWaiters(options)
   }
 
   /** Deletes the bucket and the rate from {@link setLimit}. The next call finds a full bucket. */
   async reset(options: RequestOptions = {}): Promise<void> {
-    await this.#bucket.reset(options)
+    checkObject(options, 'options', '{ timeoutMs: 5000 }')
+    const { signal, timeoutMs } = options
+    await this.#runInOrder({ signal, timeoutMs }, () => this.#bucket.reset(options))
     await this.#wakeWaiters(options)
+  }
+
+  /** @internal Lets a new object take over the rest of an earlier one's block. */
+  shareSpareTokens(choose: (own: SpareTokens) => SpareTokens): void {
+    this.#spare = choose(this.#spare)
+  }
+
+  /** Runs a change of the rate after this client's earlier ones, so that the last one wins. */
+  #runInOrder(
+    options: WaitOptions,
+    change: (waiting: WaitContext) => Promise<void>,
+  ): Promise<void> {
+    const info = { label: this.#label }
+    return runOperation(this.client, info, withClientTimeout(this.client, options), (waiting) =>
+      withKeyedLock(waiting, `${this.name}/rate`, () => change(waiting)),
+    ).finally(() => outdateRefusals(this.name))
   }
 
   /** Has the waiting processes read the bucket and join again. The permission is optional. */
@@ -263,17 +295,32 @@ export class RateLimiter {
     )
   }
 
+  /** Refuses a call for which the bucket is known to have too few tokens, unless it must fail. */
+  #findRefusal(permits: number, { signal, timeoutMs }: WaitOptions): RateLimitResult | undefined {
+    if (this.#spare.count > 0 || this.#isServing || this.#pendingBlock !== undefined)
+      return undefined
+    const tokens = this.#bucket.findShortage(permits)
+    if (tokens === undefined || signal?.aborted || this.client.closed) return undefined
+    checkSignal(signal)
+    if (timeoutMs !== undefined) checkPositive(timeoutMs, 'timeoutMs')
+    this.#assertWithinBurst(permits)
+    this.#bucketTokens = tokens
+    return this.#createRefusal(permits)
+  }
+
   async #take(permits: number, waiting: WaitContext): Promise<RateLimitResult> {
     waiting.throwIfEnded()
     const needed = this.#requests.size + permits
-    if (this.#isExhausted && this.#requests.size > 0 && this.#bucketTokens < needed)
+    if (this.#isExhausted && this.#requests.size > 0 && this.#bucketTokens < needed) {
+      await yieldSometimes(this.client)
       return this.#createRefusal(needed)
+    }
     this.#dropStaleTokens()
     // Concurrent calls that each took a block would empty the bucket.
     const mayTakeBlock = this.#pendingBlock === undefined
-    if (!mayTakeBlock && this.#spareTokens < permits) await this.#pendingBlock
+    if (!mayTakeBlock && this.#spare.count < permits) await this.#pendingBlock
     waiting.throwIfEnded()
-    if (this.#spareTokens >= permits) this.#spend(permits)
+    if (this.#spare.count >= permits) this.#spend(permits)
     else if (!(await this.#takeMissing(permits, mayTakeBlock, waiting))) {
       waiting.throwIfEnded()
       // The bucket may have shown a lower burst.
@@ -285,14 +332,14 @@ export class RateLimiter {
 
   /** Spends the spare tokens and takes the rest from the bucket. Returns whether it had enough. */
   #takeMissing(permits: number, mayTakeBlock: boolean, waiting: WaitContext): Promise<boolean> {
-    const reserved = this.#spareTokens
-    this.#spareTokens = 0
+    const reserved = this.#spare.count
+    this.#spare.count = 0
     const min = permits - reserved
     const max = mayTakeBlock ? Math.max(min, this.#blockSize) : min
     const demand = { min, max, isAbandoned: () => waiting.hasEnded, taken: 0, left: 0 }
     const taking = this.#bucket.take(demand).then(() => {
       const taken = this.#recordAnswer(demand)
-      this.#spareTokens += taken === 0 ? reserved : taken - min
+      this.#spare.count += taken === 0 ? reserved : taken - min
       return taken > 0
     })
     if (max > min) {
@@ -314,7 +361,7 @@ export class RateLimiter {
     this.#dropStaleTokens()
     try {
       for (let next = this.#requests.first; next !== undefined; next = this.#requests.first) {
-        if (this.#spareTokens < next.request) await this.#waitForTokens()
+        if (this.#spare.count < next.request) await this.#waitForTokens()
         else {
           this.#spend(next.request)
           next.grant()
@@ -356,8 +403,9 @@ export class RateLimiter {
 
   /** Whether taking tokens at once would probably overtake processes that wait. */
   get #expectsLine(): boolean {
-    const isRecent = (atMs: number) => this.client.clock.now() - atMs < POLL_INTERVAL_MS_MAX
-    if (!isRecent(this.#usedAtMs)) return false
+    const isRecent = (atMs: number) =>
+      getDelayClock(this.client.clock).now() - atMs < POLL_INTERVAL_MS_MAX
+    if (!isRecent(this.#spare.usedAtMs)) return false
     // Tokens that pile up show that the line is slower than the rate.
     const plenty = isRecent(this.#bucket.sharedAtMs) ? Math.min(this.burst - 1, PLENTY_TOKENS) : 0
     return this.#bucketTokens < Math.max(this.#missingTokens, plenty)
@@ -368,7 +416,7 @@ export class RateLimiter {
     const dueMs = Math.ceil(this.#computeWaitMs(this.#requests.first?.request ?? 0))
     const ms = hasTurn ? dueMs : Math.max(POLL_INTERVAL_MS_MIN, applyJitter(dueMs, 'above', random))
     // A timer may fire a fraction of a millisecond early.
-    if (ms > 0) await sleep(clock, Math.min(POLL_INTERVAL_MS_MAX, ms + 1), signal)
+    if (ms > 0) await sleep(getDelayClock(clock), Math.min(POLL_INTERVAL_MS_MAX, ms + 1), signal)
   }
 
   /** Takes what the bucket has, up to the need of all waiting calls. */
@@ -376,7 +424,7 @@ export class RateLimiter {
     const isAbandoned = () => this.#requests.size === 0
     await retryUntilSettled(this.client, isAbandoned, async () => {
       const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
-      const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize)) - this.#spareTokens
+      const wanted = Math.min(this.burst, Math.max(requested, this.#blockSize)) - this.#spare.count
       const [missing, leaveOps] = [Math.max(1, this.#missingTokens), access.createLeaveOps(waiting)]
       const also = (taken: number) => (taken >= missing ? leaveOps : [])
       // Scarce tokens belong to the process that has the turn.
@@ -384,16 +432,16 @@ export class RateLimiter {
         ? { keepMs: getKeepMs(this.#holdMs) }
         : { minAfterConflict: PLENTY_TOKENS }
       const max = Math.max(wanted, missing)
-      const demand = { min: 1, max, isAbandoned, also, ...terms, taken: 0, left: 0 }
+      const demand = { min: 1, max, isWaiter: true, isAbandoned, also, ...terms, taken: 0, left: 0 }
       await this.#bucket.take(demand)
-      this.#spareTokens += this.#recordAnswer(demand)
+      this.#spare.count += this.#recordAnswer(demand)
       if (also(demand.taken).length > 0) access.end(waiting, true)
     })
   }
 
   /** Tokens that the first waiting call still needs. */
   get #missingTokens(): number {
-    return (this.#requests.first?.request ?? 0) - this.#spareTokens
+    return (this.#requests.first?.request ?? 0) - this.#spare.count
   }
 
   /** Time in which they accrue in an empty bucket, in milliseconds. */
@@ -404,12 +452,12 @@ export class RateLimiter {
   /** Returns how many tokens were taken from the bucket. */
   #recordAnswer({ taken, left }: Demand): number {
     this.#bucketTokens = left
-    if (taken > 0) this.#usedAtMs = this.client.clock.now()
+    if (taken > 0) this.#spare.usedAtMs = getDelayClock(this.client.clock).now()
     return taken
   }
 
   get #knownTokens(): number {
-    return this.#spareTokens + this.#bucketTokens
+    return this.#spare.count + this.#bucketTokens
   }
 
   /** Returns the time until this many permits have accrued, in milliseconds. */
@@ -418,8 +466,8 @@ export class RateLimiter {
   }
 
   #spend(permits: number): void {
-    this.#spareTokens -= permits
-    this.#usedAtMs = this.client.clock.now()
+    this.#spare.count -= permits
+    this.#spare.usedAtMs = getDelayClock(this.client.clock).now()
   }
 
   /**
@@ -427,6 +475,7 @@ export class RateLimiter {
    * granting them could exceed the burst.
    */
   #dropStaleTokens(): void {
-    if (this.client.clock.now() - this.#usedAtMs > this.intervalMs) this.#spareTokens = 0
+    if (getDelayClock(this.client.clock).now() - this.#spare.usedAtMs > this.intervalMs)
+      this.#spare.count = 0
   }
 }

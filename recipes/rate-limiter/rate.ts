@@ -18,16 +18,22 @@ export interface RateLimit {
 /** A {@link RateLimit} with its default. */
 export type Rate = RateLimit & { readonly burst: number }
 
+/** The tokens that are left for a rate. */
+export interface TokenCount extends Rate {
+  readonly tokens: number
+  /** Time when `tokens` was computed, in milliseconds since 1970. Invariant: never decreases. */
+  readonly atMs: number
+}
+
 /**
  * Value of the key, as JSON. Its own rate is that of the process that created it. Later processes
  * leave it unchanged, because version 0.1 refuses a bucket whose rate differs from its options.
  */
-export interface Bucket extends Rate {
-  readonly tokens: number
-  /** Time when `tokens` was computed, in milliseconds since 1970. Invariant: never decreases. */
-  readonly atMs: number
+export interface Bucket extends TokenCount {
   /** The rate from `setLimit()`, which replaces the options of all processes. */
   readonly override?: Rate
+  /** Separate counts for other intervals. Versions up to 0.3 leave them unchanged. */
+  readonly windows?: readonly TokenCount[]
 }
 
 /** Checks a rate and adds its default. @throws {ConclaveError} `invalid-argument`. */
@@ -46,16 +52,25 @@ export function msPerToken({ limit, intervalMs }: Rate): number {
   return intervalMs / limit
 }
 
+/** Whether two rates have the same numbers. */
+export function isSameRate(a: Rate, b: Rate): boolean {
+  return a.limit === b.limit && a.intervalMs === b.intervalMs && a.burst === b.burst
+}
+
 /** Decodes the value of the key. Undefined if it is not a bucket. */
 export function parseBucket(text: string): Bucket | undefined {
   try {
     const bucket = JSON.parse(text) as Bucket
-    const { tokens, atMs, override = bucket } = bucket
-    const isValid = Number.isFinite(tokens) && tokens >= 0 && Number.isFinite(atMs)
-    return isValid && isRate(bucket) && isRate(override) ? bucket : undefined
+    const { override = bucket, windows = [] } = bucket
+    return isCount(bucket) && isRate(override) && windows.every(isCount) ? bucket : undefined
   } catch {
     return undefined
   }
+}
+
+function isCount(count: TokenCount): boolean {
+  const { tokens, atMs } = count
+  return Number.isFinite(tokens) && tokens >= 0 && Number.isFinite(atMs) && isRate(count)
 }
 
 function isRate({ limit, intervalMs, burst }: Rate): boolean {

@@ -4,6 +4,10 @@
  * A client adds the tokens that have accrued since, takes what it needs, and writes the rest back
  * if the key is unchanged. One such update serves all concurrent calls on one client. A full bucket
  * equals a missing one, so the key expires once the bucket must have refilled.
+ *
+ * Rates that differ between processes, as during a deployment, share one count. Once a single client
+ * uses two intervals, the second one gets a count of its own in the same key, a window. Otherwise
+ * "100 a second" would refill the tokens of "3 an hour".
  */
 
 import {
@@ -14,13 +18,26 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { LeasePool } from '../../client/internal.js'
-import { hasCode } from '../core/errors.js'
+import { getDelayClock } from '../../client/internal.js'
+import { DifferingOptions } from '../core/checks/differing-options.js'
 import type { TurnRequest } from '../core/fairness/line.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { AtomicValue, type AtomicValueState } from '../counters/atomic-value.js'
-import { type Bucket, msPerToken, parseBucket, type Rate } from './rate.js'
+import {
+  AtomicValue,
+  type AtomicValueChange,
+  type AtomicValueState,
+} from '../counters/atomic-value.js'
+import {
+  type Bucket,
+  isSameRate,
+  msPerToken,
+  parseBucket,
+  type Rate,
+  type TokenCount,
+} from './rate.js'
+import { RecentRefusals, startRequest, yieldSometimes } from './recent-refusals.js'
+import { updateExpiring } from './update-expiring.js'
 
 /** A request for tokens, and its answer from the latest attempt to update the bucket. */
 export interface Demand {
@@ -30,6 +47,8 @@ export interface Demand {
   readonly minAfterConflict?: number
   /** It takes this many if they are left. */
   readonly max: number
+  /** Whether the caller waits for tokens. It paces itself, so each of its demands is sent. */
+  readonly isWaiter?: boolean
   /** Whether the caller has stopped waiting. It then takes no tokens. */
   isAbandoned(): boolean
   /** Returns more writes for the transaction that takes this many tokens. */
@@ -52,8 +71,16 @@ interface Request {
  */
 const OTHER_RATE_KEEP_MS = 3_600_000
 const SAME_BUCKET_MS = 1_000
-/** Upper bound on leases that the server may report missing during one update. */
-const LOST_LEASES_MAX = 3
+/** Upper bound on the windows of a bucket. Further intervals share its own count. */
+const WINDOWS_MAX = 4
+
+const rates = new DifferingOptions(
+  'rate limiter',
+  'Only a name of its own guarantees a limit in all processes. Give each limit its own name.',
+)
+
+/** The tokens that were left at `atMs`, on the clock for delays. */
+const refusals = new RecentRefusals<{ tokens: number; atMs: number; rate: Rate }>()
 
 /** Reads and changes the bucket of one rate limiter. */
 export class TokenBucket {
@@ -72,22 +99,29 @@ export class TokenBucket {
   readonly #value: AtomicValue
   /** Objects with the same key and rate share their updates. */
   readonly #batchKey: string
+  readonly #name: string
+  readonly #rateText: string
+  /** Whether this client has used the name with another rate too. */
+  #hasOtherRates = false
   /** The value that this object last tried to write, which it need not parse. */
   #written: { readonly text: string; readonly bucket: Bucket } | undefined
 
   /** @param label subject of error messages, such as "The rate limiter 'a'". */
-  constructor(client: Keyspace, key: string, label: string, rate: Rate) {
+  constructor(client: Keyspace, name: string, label: string, rate: Rate) {
+    const key = `${name}/bucket`
+    this.#name = name
+    this.#rateText = `${rate.limit} per ${rate.intervalMs} ms (burst ${rate.burst})`
     this.rate = rate
     this.#client = client
     this.#label = label
     this.#ownRate = rate
     this.#value = new AtomicValue(client, key, label)
-    this.#batchKey = `${rate.limit} ${rate.intervalMs} ${rate.burst} ${key}`
+    this.#batchKey = `${this.#rateText} ${key}`
   }
 
   /** Returns the number of tokens, including a fraction. */
   async count(options: RequestOptions): Promise<number> {
-    return this.#refill(await this.#value.read(options)).tokens
+    return this.#selectCount(this.#refill(await this.#value.read(options))).tokens
   }
 
   /** Describes a wait for tokens. {@link countIn} takes the results of its reads. */
@@ -101,7 +135,7 @@ export class TokenBucket {
 
   /** Like {@link count}, from the results of another request. */
   countIn(results: readonly OpResult[]): number {
-    return this.#refill(this.#value.learn(results)).tokens
+    return this.#selectCount(this.#refill(this.#value.learn(results))).tokens
   }
 
   /** Deletes the key. */
@@ -114,10 +148,13 @@ export class TokenBucket {
   async setOverride(override: Rate, waiting: WaitContext): Promise<void> {
     await this.#value.update((state) => {
       const bucket = this.#refill(state)
+      const { tokens: left, atMs } = this.#selectCount(bucket)
       // An idle bucket is full at any rate.
-      const isFull = bucket.tokens === this.rate.burst
-      const tokens = isFull ? override.burst : Math.min(bucket.tokens, override.burst)
-      return { text: JSON.stringify({ ...bucket, tokens, override }) }
+      const isFull = left === this.rate.burst
+      const tokens = isFull ? override.burst : Math.min(left, override.burst)
+      return {
+        text: JSON.stringify({ ...bucket, tokens, atMs: Math.max(atMs, bucket.atMs), override }),
+      }
     }, waiting)
     this.rate = override
   }
@@ -127,63 +164,95 @@ export class TokenBucket {
    * and the tokens that it may have taken are granted to no caller.
    */
   take(demand: Demand): Promise<void> {
+    if (rates.record(this.#client, this.#name, this.#rateText)) this.#hasOtherRates = true
     return TokenBucket.#batches.add(this.#client, this.#batchKey, { bucket: this, demand })
   }
 
+  /**
+   * Returns the number of tokens if a recent refusal shows that there are fewer than `needed`.
+   * Other processes can only have taken more since.
+   */
+  findShortage(needed: number): number | undefined {
+    const refusal = refusals.getValid(this.#client, this.#batchKey)
+    if (refusal === undefined) return undefined
+    this.rate = refusal.rate
+    const elapsedMs = getDelayClock(this.#client.clock).now() - refusal.atMs
+    const tokens = refusal.tokens + elapsedMs / msPerToken(this.rate)
+    return tokens < needed ? tokens : undefined
+  }
+
   async #serve(requests: readonly Request[]): Promise<void> {
-    const { key } = this.#value
     const demands = requests.map(({ demand }) => demand)
-    const keepMs = demands.reduce((ms, demand) => Math.max(ms, demand.keepMs ?? 0), 0)
-    for (let lostLeases = 0; ; ) {
-      let leases: LeasePool | undefined
-      let [needsLease, hasLost] = [false, false]
-      try {
-        const { before, after } = await this.#value.update((state) => {
-          const bucket = this.#refill(state)
-          const take = distribute(bucket.tokens, demands, hasLost)
-          needsLease = false
-          if (take === 0) return undefined
-          leases = LeasePool.keeping(this.#client, Math.max(keepMs, this.#computeKeepMs(bucket)))
-          const lease = leases.find(key)
-          needsLease = lease === undefined
-          // Only a conflict leads to another call after this one.
-          hasLost ||= !needsLease
-          return (
-            lease && {
-              text: this.#encode(bucket, bucket.tokens - take),
-              lease: lease.id,
-              relative: this.#describeWithdrawal(take, bucket, state),
-              also: demands.flatMap((demand) => demand.also?.(demand.taken) ?? []),
-            }
-          )
-        })
-        if (before.modRevision !== this.#writtenRevision) this.sharedAtMs = after.receivedAtMs
-        if (before !== after) this.#writtenRevision = after.modRevision
-        const shift =
-          before === after ? 0 : this.#decode(after.text!)!.tokens - demands.at(-1)!.left
-        for (const { bucket, demand } of requests) {
-          bucket.rate = this.rate
-          demand.left = Math.max(0, demand.left + shift)
-        }
-        if (!needsLease) return
-        await leases?.get(key)
-      } catch (error) {
-        if (!hasCode(error, 'lease-not-found') || ++lostLeases > LOST_LEASES_MAX) throw error
-        leases?.reset()
-      }
+    const least = demands.reduce(
+      (n, { min, isWaiter }) => Math.min(n, isWaiter ? 0 : min),
+      Number.POSITIVE_INFINITY,
+    )
+    const tokens = this.findShortage(least)
+    if (tokens === undefined) await this.#askCluster(demands)
+    else {
+      distribute(tokens, demands, false)
+      await yieldSometimes(this.#client)
     }
+    for (const { bucket } of requests) bucket.rate = this.rate
+  }
+
+  async #askCluster(demands: readonly Demand[]): Promise<void> {
+    const client = this.#client
+    const start = startRequest(client, this.#name)
+    // After a refusal, another one is likely, and a read costs the cluster less than a write.
+    if (refusals.get(client, this.#batchKey) === undefined) this.#value.assumeMissing()
+    const { before, after } = await this.#withdraw(demands)
+    const atMs = getDelayClock(client.clock).now()
+    if (before.modRevision !== this.#writtenRevision) this.sharedAtMs = atMs
+    const last = demands.at(-1)!
+    if (before !== after) {
+      this.#writtenRevision = after.modRevision
+      const shift = this.#selectCount(this.#decode(after.text!)!).tokens - last.left
+      for (const demand of demands) demand.left = Math.max(0, demand.left + shift)
+    }
+    if (last.taken > 0 && refusals.getValid(client, this.#batchKey) === undefined)
+      refusals.delete(client, this.#batchKey)
+    else refusals.set(client, this.#batchKey, { start, atMs, tokens: last.left, rate: this.rate })
+  }
+
+  #withdraw(demands: readonly Demand[]): Promise<AtomicValueChange> {
+    const keepMs = demands.reduce((ms, demand) => Math.max(ms, demand.keepMs ?? 0), 0)
+    let hasLost = false
+    return updateExpiring(this.#value, this.#name, (state, findLease) => {
+      const bucket = this.#refill(state)
+      const count = this.#selectCount(bucket)
+      const take = distribute(count.tokens, demands, hasLost)
+      if (take === 0) return undefined
+      const lease = findLease(Math.max(keepMs, this.#computeKeepMs(bucket)))
+      if (lease === undefined) return undefined
+      // Only a conflict leads to another call after this one, unless the key was assumed missing.
+      hasLost ||= Number.isFinite(state.receivedAtMs)
+      return {
+        text: this.#encode(this.#setCount(bucket, count.tokens - take, count.atMs)),
+        lease,
+        // The leader can only apply a withdrawal to the bucket's own count.
+        relative: count === bucket ? this.#describeWithdrawal(take, bucket, state) : undefined,
+        also: demands.flatMap((demand) => demand.also?.(demand.taken) ?? []),
+      }
+    })
   }
 
   #describeWithdrawal(take: number, refilled: Bucket, { receivedAtMs }: AtomicValueState) {
     const { clock } = this.#client
+    const { burst } = this.rate
     // An old state may be from a bucket that has expired, and whose time was ahead.
-    const atMs = clock.now() - receivedAtMs < SAME_BUCKET_MS ? refilled.atMs : clock.wall()
-    return { take, atMs, msPerToken: msPerToken(this.rate), burst: this.rate.burst }
+    const isOld = clock.now() - receivedAtMs >= SAME_BUCKET_MS
+    const atMs = isOld ? clock.wall() : refilled.atMs
+    const isLikeNew =
+      refilled.tokens === burst &&
+      refilled.atMs < atMs + SAME_BUCKET_MS &&
+      !(refilled.override ?? refilled.windows) &&
+      isSameRate(this.#ownRate, refilled)
+    const orMissing = (isOld && isLikeNew) || undefined
+    return { take, atMs, msPerToken: msPerToken(this.rate), burst, orMissing }
   }
 
-  #encode(refilled: Bucket, tokens: number): string {
-    const bucket = { ...refilled }
-    bucket.tokens = tokens
+  #encode(bucket: Bucket): string {
     this.#written = { text: JSON.stringify(bucket), bucket }
     return this.#written.text
   }
@@ -196,12 +265,10 @@ export class TokenBucket {
   #computeKeepMs(bucket: Bucket): number {
     if (bucket.override !== undefined) return Number.POSITIVE_INFINITY
     const own = this.#ownRate
-    const refillMs = Math.max(own.burst * msPerToken(own), bucket.burst * msPerToken(bucket))
-    const isSame =
-      own.limit === bucket.limit &&
-      own.intervalMs === bucket.intervalMs &&
-      own.burst === bucket.burst
-    return isSame ? refillMs : Math.max(refillMs, OTHER_RATE_KEEP_MS)
+    const refillMs = Math.max(
+      ...[own, bucket, ...(bucket.windows ?? [])].map((rate) => rate.burst * msPerToken(rate)),
+    )
+    return isSameRate(own, bucket) ? refillMs : Math.max(refillMs, OTHER_RATE_KEEP_MS)
   }
 
   /**
@@ -225,13 +292,36 @@ export class TokenBucket {
       )
     this.rate = bucket.override ?? own
     if (text === undefined) return bucket
-    const elapsedMs = Math.max(0, wallMs - bucket.atMs, clock.now() - receivedAtMs)
-    const tokens = Math.min(this.rate.burst, bucket.tokens + elapsedMs / msPerToken(this.rate))
+    const count = this.#selectCount(bucket)
+    if (count === bucket && this.#needsWindow(bucket)) {
+      const added = { tokens: own.burst, atMs: wallMs, ...own }
+      return { ...bucket, windows: [...(bucket.windows ?? []), added] }
+    }
+    const elapsedMs = Math.max(0, wallMs - count.atMs, clock.now() - receivedAtMs)
+    const tokens = Math.min(this.rate.burst, count.tokens + elapsedMs / msPerToken(this.rate))
+    return this.#setCount(bucket, tokens, count.atMs + elapsedMs)
+  }
+
+  #needsWindow({ override, intervalMs, windows }: Bucket): boolean {
+    if (!this.#hasOtherRates || override !== undefined) return false
+    return intervalMs !== this.#ownRate.intervalMs && (windows?.length ?? 0) < WINDOWS_MAX
+  }
+
+  /** Returns the window for this object's interval, or else the bucket. */
+  #selectCount(bucket: Bucket): TokenCount {
+    if (bucket.override !== undefined) return bucket
+    return bucket.windows?.find((one) => one.intervalMs === this.#ownRate.intervalMs) ?? bucket
+  }
+
+  /** Returns a copy of the bucket in which this object's count has changed. */
+  #setCount(bucket: Bucket, tokens: number, atMs: number): Bucket {
+    const count = this.#selectCount(bucket)
     // A spread is slow if other properties follow it.
-    const refilled = { ...bucket }
-    refilled.tokens = tokens
-    refilled.atMs += elapsedMs
-    return refilled
+    const changed = { ...count }
+    changed.tokens = tokens
+    changed.atMs = atMs
+    if (count === bucket) return changed
+    return { ...bucket, windows: bucket.windows!.map((one) => (one === count ? changed : one)) }
   }
 }
 

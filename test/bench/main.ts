@@ -9,7 +9,9 @@ import { benchDashboard } from './dashboard/bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
 import { benchHandover } from './handover/bench.js'
+import { benchIdle } from './idle.js'
 import { benchImport } from './import-time.js'
+import { benchIsolation } from './isolation.js'
 import { benchLarge } from './large.js'
 import { benchOperations } from './operations.js'
 import { benchPeers } from './peers/bench.js'
@@ -30,9 +32,11 @@ const BENCHMARKS = {
   large: benchLarge,
   operations: benchOperations,
   failover: benchFailover,
+  idle: benchIdle,
   abuse: benchAbuse,
   dashboard: benchDashboard,
   authorize: benchAuthorize,
+  isolation: benchIsolation,
   import: benchImport,
 }
 

@@ -29,3 +29,7 @@ export {
 } from './queue-module.js'
 export type { ScheduledJob, TickDate } from './scheduled-job.js'
 export { SchedulerRegistry } from './scheduler-registry.js'
+export {
+  ConclaveThrottlerStorage,
+  type ConclaveThrottlerStorageOptions,
+} from './throttler-storage.js'

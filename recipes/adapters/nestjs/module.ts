@@ -13,7 +13,8 @@ import {
 import { Coordinator } from '../../coordinator/coordinator.js'
 import { ConsumerRegistry } from './consumer-registry.js'
 import { ConclaveHealthIndicator } from './health-indicator.js'
-import { createCoordinator, Lifecycle } from './lifecycle.js'
+import { createCoordinator } from './lifecycle.js'
+import { createLifecycleModule, type LifecycleDeps } from './lifecycle-module.js'
 import type {
   ConclaveModuleAsyncOptions,
   ConclaveModuleClassOptions,
@@ -50,10 +51,11 @@ export class ConclaveModule {
   ): DynamicModule {
     checkOptionNames(options, { imports: true, inject: true, ...SOURCE_NAMES })
     const { imports = [] } = options
+    const lifecycleDeps = Symbol('ConclaveLifecycleDeps')
     return {
       module: ConclaveModule,
       global: true,
-      imports,
+      imports: [...imports, createLifecycleModule(lifecycleDeps)],
       providers: [
         ...provideOptions(options),
         SchedulerRegistry,
@@ -65,7 +67,7 @@ export class ConclaveModule {
           useFactory: (app: Coordinator) => new ConclaveHealthIndicator(app),
         },
         {
-          provide: Lifecycle,
+          provide: lifecycleDeps,
           inject: [
             Coordinator,
             OPTIONS,
@@ -74,18 +76,23 @@ export class ConclaveModule {
             SchedulerRegistry,
             ConsumerRegistry,
           ],
-          useFactory: (...deps: ConstructorParameters<typeof Lifecycle>) => {
+          useFactory: (...deps: LifecycleDeps) => {
             if (deps[2] === undefined)
               throw new ConclaveError(
                 'failed-precondition',
                 'conclave has loaded another copy of @nestjs/core than the application, as a linked clone does. Install the package file that `npm pack` writes in the clone.',
               )
-            startLastAndStopFirst(deps[2])
-            return new Lifecycle(...deps)
+            return deps
           },
         },
       ],
-      exports: [Coordinator, ConclaveHealthIndicator, SchedulerRegistry, ConsumerRegistry],
+      exports: [
+        Coordinator,
+        ConclaveHealthIndicator,
+        SchedulerRegistry,
+        ConsumerRegistry,
+        lifecycleDeps,
+      ],
     }
   }
 
@@ -125,13 +132,4 @@ function provideOptions(
     { provide: OPTIONS_FACTORY, ...source },
     { provide: OPTIONS, inject: [OPTIONS_FACTORY], useFactory },
   ]
-}
-
-/**
- * Nest orders hooks by the distance of their module from the root, and stops global modules last.
- * Jobs would then run on providers that have been destroyed.
- */
-function startLastAndStopFirst(modules: ModulesContainer): void {
-  for (const module of modules.values())
-    if (module.metatype === ConclaveModule) module.distance = -1
 }

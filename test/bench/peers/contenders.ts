@@ -1,22 +1,21 @@
 /** A lock, a queue and a rate limiter of conclave and of its peers, behind common interfaces. */
 
+import { randomUUID } from 'node:crypto'
 import { Queue as BullQueue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import pg from 'pg'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { type Client, connect } from '../../../client/index.js'
-import { Mutex, Queue, RateLimiter } from '../../../recipes/index.js'
+import { Coordinator, Mutex, type RateLimit } from '../../../recipes/index.js'
 import { conclave } from '../benchmark-cluster.js'
 import { createRedlock } from './redlock.js'
 import { type PeerServer, startPostgres, startRedis } from './servers.js'
 
 const LOCK_TTL_MS = 10_000
 const CONCURRENCY = 100
-/** More permits per second than any contender can grant. */
-const PERMITS = 1_000_000
 
 /** Acquires a lock and releases it, or takes a permit. */
-export type NamedCall = (name: string) => Promise<unknown>
+export type NamedCall = (name: string, caller: number) => Promise<unknown>
 
 /** A queue on a connection of its own. */
 export interface JobQueue {
@@ -56,13 +55,13 @@ export class Contenders {
   }
 
   async queue(name: string): Promise<JobQueue> {
-    const client = connect({ endpoints: [...(await this.#connect(1)).endpoints], env: {} })
-    const queue = new Queue<object>(client, name)
+    const app = (await this.#openInstances(1))[0]!
+    const queue = app.queue<object>(name)
     return {
       add: (value) => queue.enqueue(value),
       addMany: (values) => queue.enqueueMany(values.map((value) => ({ value }))),
       consume: (handler, concurrency) => void queue.consume(handler, { concurrency }),
-      close: () => queue.close().finally(() => client.close()),
+      close: () => app.close(),
     }
   }
 
@@ -81,25 +80,62 @@ export class Contenders {
     }
   }
 
-  async rateLimiter(): Promise<NamedCall> {
-    const client = await this.#connect(1)
-    const limiters = new Map<string, RateLimiter>()
-    return (name) => {
-      if (!limiters.has(name))
-        limiters.set(name, new RateLimiter(client, name, { limit: PERMITS, intervalMs: 1_000 }))
-      return limiters.get(name)!.tryAcquire()
-    }
+  /** Spreads the callers over this many clients, as do the next three methods. */
+  async orderLock(clients: number): Promise<NamedCall> {
+    const apps = await this.#openInstances(clients)
+    return (name, caller) => apps[caller % clients]!.lock(['order', name], () => {})
   }
 
-  async flexibleRateLimiter(): Promise<NamedCall> {
-    const storeClient = (await this.#startRedis(1))[0]!.client
-    const limiter = new RateLimiterRedis({ storeClient, points: PERMITS, duration: 1 })
-    return (name) => limiter.consume(name)
+  async orderRedlock(clients: number): Promise<NamedCall> {
+    const redlocks = (await this.#openRedisClients(clients)).map((one) => createRedlock([one]))
+    return (name, caller) => redlocks[caller % clients]!.using([name], LOCK_TTL_MS, async () => {})
+  }
+
+  async rateLimiter(clients: number, rate: RateLimit): Promise<NamedCall> {
+    const apps = await this.#openInstances(clients)
+    return (name, caller) => apps[caller % clients]!.limiter(name, rate).take()
+  }
+
+  async flexibleRateLimiter(
+    clients: number,
+    { limit, intervalMs }: RateLimit,
+    blocksInMemory = false,
+  ): Promise<NamedCall> {
+    const options = {
+      points: limit,
+      duration: intervalMs / 1_000,
+      ...(blocksInMemory && { inMemoryBlockOnConsumed: limit }),
+    }
+    const limiters = (await this.#openRedisClients(clients)).map(
+      (storeClient) => new RateLimiterRedis({ storeClient, ...options }),
+    )
+    const ignoreRefusal = (reason: unknown) => {
+      if (reason instanceof Error) throw reason
+    }
+    return (name, caller) => limiters[caller % clients]!.consume(name).catch(ignoreRefusal)
   }
 
   /** Closes all clients and stops all servers. */
   async stop(): Promise<void> {
     for (const cleanup of this.#cleanups.splice(0).reverse()) await cleanup()
+  }
+
+  async #openInstances(length: number): Promise<Coordinator[]> {
+    const endpoints = [...(await this.#connect(1)).endpoints]
+    const options = { service: 'bench', endpoints, clientOptions: { env: {} } }
+    const apps = Array.from(
+      { length },
+      () => new Coordinator({ ...options, instance: randomUUID() }),
+    )
+    this.#cleanups.push(() => Promise.all(apps.map((app) => app.close())))
+    return apps
+  }
+
+  async #openRedisClients(length: number): Promise<Redis[]> {
+    const { client } = (await this.#startRedis(1))[0]!
+    const clients = Array.from({ length }, () => client.duplicate())
+    this.#cleanups.push(...clients.map((one) => () => one.disconnect()))
+    return clients
   }
 
   async #connect(members: number): Promise<Client> {

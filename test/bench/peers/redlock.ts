@@ -6,6 +6,7 @@ import type { Redis } from 'ioredis'
 /** The part of the package that the benchmarks use. */
 export interface Redlock {
   acquire(names: string[], ttlMs: number): Promise<{ release(): Promise<unknown> }>
+  using(names: string[], ttlMs: number, work: () => Promise<void>): Promise<unknown>
 }
 
 /** Creates a redlock that retries forever, and has its default settings otherwise. */

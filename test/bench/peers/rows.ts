@@ -1,11 +1,15 @@
 /** The workloads of the comparison with Redis and PostgreSQL. */
 
+import { setImmediate } from 'node:timers/promises'
 import { closedLoop, createTimedWorkload, Tally } from '../closed-loop.js'
 import type { Contenders, JobQueue, NamedCall } from './contenders.js'
 
 const CONSUMED_ITEMS = 5_000
 const STEADY_ITEMS = 40_000
 const ITEMS_PER_CALL = 500
+/** More permits than any contender can grant. */
+const HIGH_RATE = { limit: 1_000_000, intervalMs: 60_000 }
+const LOW_RATE = { limit: 5, intervalMs: 3_600_000 }
 
 /** Measures operations per second. A steady load runs for `seconds`, after as long a warm-up. */
 export type Measure = (contenders: Contenders, seconds: number) => Promise<number>
@@ -26,6 +30,8 @@ const LOCK_LOADS = [
   { workload: 'lock and unlock, 100 callers', callers: 100, name: (n: number) => `many/${n}` },
   { workload: 'lock and unlock, 10 callers, one name', callers: 10, name: () => 'contended' },
 ]
+
+const ourRefusals = refusalsPerSecond((all) => all.rateLimiter(10, LOW_RATE))
 
 /** All rows. Rows that have the same function in `ours` share its measurement. */
 export const ROWS: readonly PeerRow[] = [
@@ -52,6 +58,14 @@ export const ROWS: readonly PeerRow[] = [
       },
     ]
   }),
+  {
+    group: 'lock',
+    workload: 'a lock per order, 10 clients',
+    members: 1,
+    peerName: 'redlock',
+    ours: callsPerSecond((all) => all.orderLock(10), 10, String),
+    peer: callsPerSecond((all) => all.orderRedlock(10), 10, String),
+  },
   queueRow('queue', 'enqueue, 100 callers', (queue, seconds) =>
     measureRate(100, seconds, (n) => queue.add({ n })),
   ),
@@ -72,18 +86,38 @@ export const ROWS: readonly PeerRow[] = [
   queueRow('backlog', 'consume, 1x100, backlog of 100,000', (queue) =>
     measureConsumer(queue, 100_000),
   ),
-  {
-    group: 'limiter',
-    workload: 'rate limiter, 100 callers, 1,000 limits',
-    members: 1,
-    peerName: 'rate-limiter-flexible',
-    ours: callsPerSecond((all) => all.rateLimiter(), 100, userName),
-    peer: callsPerSecond((all) => all.flexibleRateLimiter(), 100, userName),
-  },
+  limiterRow('permits for 1,000 visitors, 100 callers', 1, 100),
+  limiterRow('permits for 1,000 visitors, 10 clients', 10, 10),
+  ...[false, true].map(
+    (blocksInMemory): PeerRow => ({
+      group: 'limiter',
+      workload: 'refusals in a flood, 10 clients',
+      members: 1,
+      peerName: `rate-limiter-flexible${blocksInMemory ? ', blocking in memory' : ''}`,
+      ours: ourRefusals,
+      peer: refusalsPerSecond((all) => all.flexibleRateLimiter(10, LOW_RATE, blocksInMemory)),
+    }),
+  ),
 ]
 
-function userName(n: number): string {
-  return `user/${n % 1_000}`
+function limiterRow(workload: string, clients: number, callers: number): PeerRow {
+  const name = () => `visitor-${Math.floor(Math.random() * 1_000)}`
+  return {
+    group: 'limiter',
+    workload,
+    members: 1,
+    peerName: 'rate-limiter-flexible',
+    ours: callsPerSecond((all) => all.rateLimiter(clients, HIGH_RATE), callers, name),
+    peer: callsPerSecond((all) => all.flexibleRateLimiter(clients, HIGH_RATE), callers, name),
+  }
+}
+
+/** Each call starts in a new turn of the event loop, as a request to a web server does. */
+function refusalsPerSecond(create: (contenders: Contenders) => Promise<NamedCall>): Measure {
+  return async (contenders, seconds) => {
+    const call = await create(contenders)
+    return measureRate(10, seconds, (_, caller) => setImmediate().then(() => call('flood', caller)))
+  }
 }
 
 function callsPerSecond(
@@ -93,7 +127,7 @@ function callsPerSecond(
 ): Measure {
   return async (contenders, seconds) => {
     const call = await create(contenders)
-    return measureRate(callers, seconds, (n) => call(name(n)))
+    return measureRate(callers, seconds, (n, caller) => call(name(n), caller))
   }
 }
 
@@ -122,10 +156,10 @@ function queueRow(
 async function measureRate(
   callers: number,
   seconds: number,
-  call: (n: number) => Promise<unknown>,
+  call: (n: number, caller: number) => Promise<unknown>,
 ): Promise<number> {
   let n = 0
-  const workload = createTimedWorkload(callers, () => call(n++))
+  const workload = createTimedWorkload(callers, (caller) => call(n++, caller))
   const [warmUp, measured] = [new Tally(), new Tally()]
   for (const tally of [warmUp, measured]) {
     await closedLoop(workload, seconds, tally)
