@@ -1,8 +1,8 @@
-/** The wall clock of coordinators in a test, which the test moves to make jobs due. */
+/** The clock of coordinators in a test, which the test moves to make jobs and items due. */
 
 import { describeValue } from '../client/describe-value.js'
 import { ConclaveError, invalidArgument } from '../client/errors.js'
-import type { Clock } from '../client/host/clock.js'
+import { type Clock, nextTurn } from '../client/host/clock.js'
 import {
   type Coordinator,
   type Cron,
@@ -14,10 +14,11 @@ import {
   type Name,
   type RunRecord,
 } from '../recipes/internal.js'
+import { SkippedTime } from './skipped-time.js'
 
 /**
- * The time of day for the jobs of all replicas. It runs by itself, and moving it affects no timer,
- * so leases and locks stay alive. It does not change `Date`.
+ * The time for the jobs, queue delays, backoff and rates of all replicas. It runs by itself. Moving
+ * it affects no lease and no time limit, so locks stay held. It does not change `Date`.
  */
 export interface TestClock {
   /** Returns the time, in milliseconds since 1970. */
@@ -32,8 +33,9 @@ export interface TestClock {
    */
   runNext(job: Name): Promise<RunRecord>
   /**
-   * Moves the clock forward by `ms` milliseconds at once, and does not wait for runs. The job's
-   * `catchUp` applies to the ticks in between.
+   * Moves the clock forward by `ms` milliseconds in one step. Before and after the step, the
+   * replicas get time for their requests, but it does not wait for handlers. A job's `catchUp`
+   * applies to the ticks in between, and the backoff of a retry that fails starts at the new time.
    *
    * @throws {ConclaveError} `invalid-argument`.
    */
@@ -48,13 +50,19 @@ interface DeclaredJob {
 
 /** Interval at which a wait checks that a replica still has the job, in milliseconds. */
 const CHECK_MS = 100
+/**
+ * Turns of the event loop in which the replicas finish what they have begun. A request to the test
+ * cluster takes a few turns and no timer, so the speed of the machine does not matter.
+ */
+const SETTLE_TURNS = 500
 
 /** Implements {@link TestClock}. */
 export class JobClock implements TestClock {
+  readonly skipped = new SkippedTime()
   readonly #clock: Clock
   readonly #jobs: DeclaredJob[] = []
-  /** Wall clock minus monotonic clock. A fake `Date` affects only its first value. */
-  #offsetMs: number
+  /** Wall clock minus monotonic clock, at the start. A later fake `Date` does not affect it. */
+  readonly #offsetMs: number
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -62,7 +70,7 @@ export class JobClock implements TestClock {
   }
 
   now(): number {
-    return Math.floor(this.#clock.now() + this.#offsetMs)
+    return Math.floor(this.#clock.now() + this.#offsetMs) + this.skipped.totalMs
   }
 
   /** Call this when a replica declares a job. */
@@ -78,7 +86,10 @@ export class JobClock implements TestClock {
   async advance(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0)
       throw invalidArgument(`ms must be a number of at least 0, not ${describeValue(ms)}.`)
-    await this.#moveTo(this.now() + ms)
+    // A delay starts when its dispatcher hears of it, which must be before the step.
+    await this.#settle()
+    await this.#skip(ms)
+    await this.#settle()
   }
 
   async runNext(job: Name): Promise<RunRecord> {
@@ -92,6 +103,7 @@ export class JobClock implements TestClock {
     }
     const nodes = declared.filter(({ cron }) => cron.group === first.group)
     for (const { app } of nodes) await app.ready()
+    await this.#settle()
     const info = (await first.jobs()).find((one) => one.job.name === name)
     if (info?.nextMs === undefined)
       throw new ConclaveError(
@@ -122,7 +134,7 @@ export class JobClock implements TestClock {
       }
       listen('finished', (run) => isTick(run) && resolve(run))
       listen('retried', ({ record, retryAtMs }) => {
-        if (isTick(record)) this.#moveTo(retryAtMs).catch(reject)
+        if (isTick(record)) this.#skip(retryAtMs - this.now()).catch(reject)
       })
       listen('skipped', (run) => {
         const message = `The tick of '${name}' was skipped, because an earlier run is active. Let that run end first.`
@@ -140,14 +152,18 @@ export class JobClock implements TestClock {
       }
       let timer = this.#clock.after(CHECK_MS, check)
       cleanups.push(() => timer.cancel())
-      this.#moveTo(startMs).catch(reject)
+      this.#skip(startMs - this.now()).catch(reject)
     }).finally(() => {
       for (const cleanup of cleanups) cleanup()
     })
   }
 
-  async #moveTo(wallMs: number): Promise<void> {
-    this.#offsetMs += Math.max(0, Math.ceil(wallMs) - this.now())
+  async #settle(): Promise<void> {
+    for (let turn = 0; turn < SETTLE_TURNS; turn++) await nextTurn(this.#clock)
+  }
+
+  async #skip(ms: number): Promise<void> {
+    this.skipped.add(Math.max(0, Math.ceil(ms)))
     // This makes a running node read the clock, which it otherwise does once a second.
     for (const { cron } of await this.#listJobs()) cron.start().catch(ignore)
   }

@@ -20,6 +20,7 @@ export interface ProcessScheduler {
  */
 export class MemberClock implements Clock, ProcessScheduler {
   loop: Clock['loop']
+  delays: Clock['delays']
   readonly #clock: Clock
   /** Pending timers on the shared clock. Empty after {@link end}. */
   readonly #timers = new Set<Timer>()

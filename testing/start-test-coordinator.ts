@@ -78,6 +78,7 @@ export async function startTestCoordinator(
     const { transport, clock: processClock } = cluster.process(instance)
     const timers = new MemberClock(processClock)
     timers.wall = () => clock.now()
+    timers.delays = clock.skipped.createClock(timers)
     const { endpoints } = cluster
     const app = new Replica({
       ...{ service: 'test', closeTimeoutMs: CLOSE_TIMEOUT_MS, ...given, instance },

@@ -8,7 +8,7 @@ import { createTicks, listUpcomingTicks } from '../../recipes/cron/store/ticks.j
 import { JobReader } from '../../recipes/inspect/jobs.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import type { JobSummary } from '../../recipes/inspect/summaries.js'
-import { countOf } from '../../recipes/inspect/wording.js'
+import { countOf, warnIfSkipped } from '../../recipes/inspect/wording.js'
 import { type Context, checkPast, toPage } from './context.js'
 import type { Params } from './params.js'
 
@@ -72,8 +72,9 @@ export const actions = {
   async triggerJob(context: Context, params: Params) {
     const data = parseData(params.findText('data') ?? '')
     const { cron, job, name } = await openJob(context, params)
+    const notes = warnIfSkipped(await context.inspector.job(params.text('name'), context.request))
     await cron.trigger(job, { ...context.request, data })
-    return `Triggered '${name}'.`
+    return [`Triggered '${name}'.`, ...notes].join(' ')
   },
 
   async backfillJob(context: Context, params: Params) {

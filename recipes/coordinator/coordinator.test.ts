@@ -16,7 +16,9 @@ const ADDRESS = { address: '10.0.0.7', port: 80 }
 const never = () => new Promise<never>(() => {})
 /** Jobs, their records and the receipts of enqueues outlive an instance. */
 const heldKeys = async () =>
-  (await sim.keys()).filter((key) => !/\/(jobs|states|history|seen|v2\/ready)\//.test(key))
+  (await sim.keys()).filter(
+    (key) => !/\/(jobs|states|history|seen|v2\/ready|live\/item|value)\//.test(key),
+  )
 
 test('holds everything on one lease but its registration and its role in a queue, and leaves no key', async () => {
   const { app } = sim.createInstance('a', { version: '1.2' })

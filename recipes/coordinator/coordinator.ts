@@ -1,4 +1,4 @@
-/** One object for a service: the recipes with one identity, one lease and one `close()`. */
+/** One object for a service: the recipes with one identity and one `close()`. */
 
 import { types } from 'node:util'
 import { type Client, ConclaveError, connect } from '../../client/index.js'
@@ -20,7 +20,6 @@ import { waitForAbort } from '../core/retry/abort.js'
 import { lendSessions } from '../core/session/lent-sessions.js'
 import { DEFAULT_TTL_SECONDS, OUTAGE_MS_MAX, pickSessionOptions } from '../core/session/options.js'
 import { pickReleaseOptions } from '../core/session/release-options.js'
-import { SessionSource } from '../core/session/source.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { Cron } from '../cron/cron.js'
 import { type CronJob, DEFAULTS } from '../cron/store/job.js'
@@ -84,6 +83,7 @@ import { OwnedQueue } from './owned-queue.js'
 import { OwnedSemaphore } from './owned-recipes.js'
 import type { Owner } from './owner.js'
 import { RunningCallbacks } from './running-callbacks.js'
+import { SessionGroups } from './session-groups.js'
 import { type Drain, shutDown } from './shutdown.js'
 import { Startup } from './startup.js'
 
@@ -132,9 +132,9 @@ export class Coordinator implements AsyncDisposable {
   readonly #keys: CoordinatorKeys
   readonly #ownsClient: boolean
   readonly #closeTimeoutMs: number
-  readonly #sessions: SessionSource
+  readonly #sessions: SessionGroups
   /** For items, ticks and `once`. The same as {@link #sessions} without `outageMsMax`. */
-  readonly #workSessions: SessionSource
+  readonly #workSessions: SessionGroups
   readonly #registry: Registry
   readonly #fetch: ServiceFetch
   readonly #startup: Startup
@@ -173,10 +173,10 @@ export class Coordinator implements AsyncDisposable {
     this.#closeTimeoutMs = options.closeTimeoutMs ?? CLOSE_TIMEOUT_MS
     this.#keys = new CoordinatorKeys(this.prefix)
     const session = { ...pickSessionOptions(options), owner: this.instance }
-    this.#sessions = new SessionSource(this.client, session)
+    this.#sessions = new SessionGroups(this.client, session)
     const patient = { ...session, [OUTAGE_MS_MAX]: options.outageMsMax }
     this.#workSessions = options.outageMsMax
-      ? new SessionSource(this.client, patient)
+      ? new SessionGroups(this.client, patient)
       : this.#sessions
     // 'exit' is the registry's default, but only an explicit one warns if it has no effect.
     const { releaseOn } = options
@@ -280,10 +280,12 @@ export class Coordinator implements AsyncDisposable {
     const work = typeof second === 'function' ? second : undefined
     const options = (typeof second === 'function' ? third : second) ?? {}
     checkLockOptions(options)
-    const path = `${this.#keys.locks}/${chooseScope(this.service, options)}/${encodeName(name)}`
+    const scope = chooseScope(this.service, options)
+    const path = `${this.#keys.locks}/${scope}/${encodeName(name)}`
     if (this.#refusesLocks) throw this.#createClosedError()
     this.#probe.addPath(path)
-    const lock = await acquireLock(new Mutex(this.#sessions, path), options).catch(this.#rethrow)
+    const mutex = new Mutex(this.#sessions.forName(scope, path), path)
+    const lock = await acquireLock(mutex, options).catch(this.#rethrow)
     // Closing the session releases it.
     if (this.#refusesLocks) throw this.#createClosedError()
     if (work === undefined) return lock
@@ -300,8 +302,10 @@ export class Coordinator implements AsyncDisposable {
     checkHandler(work, 'work')
     checkOptionNames(options, LEAD_NAMES)
     const { shared: _, ...rest } = options
-    const path = `${this.#keys.leaders}/${chooseScope(this.service, options)}/${encodeName(name)}`
-    const selector = new LeaderSelector(this.client, path, lendSessions(rest, this.#sessions))
+    const scope = chooseScope(this.service, options)
+    const path = `${this.#keys.leaders}/${scope}/${encodeName(name)}`
+    const sessions = this.#sessions.forName(scope, path)
+    const selector = new LeaderSelector(this.client, path, lendSessions(rest, sessions))
     if (!this.#mayStart()) return selector
     if (this.#leaders.get(path)?.isClosed === false)
       throw new ConclaveError(
@@ -313,6 +317,9 @@ export class Coordinator implements AsyncDisposable {
     selector.start(async (term) => {
       await this.#handlers.run(`the leader '${path}'`, () => work(term))
       await waitForAbort(term.signal)
+    })
+    void selector.waitUntilClosed().then(() => {
+      if (this.#leaders.get(path) === selector) this.#leaders.delete(path)
     })
     return selector
   }
@@ -362,8 +369,10 @@ export class Coordinator implements AsyncDisposable {
     const path = this.#usePath('queues', name)
     let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
     if (queue === undefined || queue.isClosed) {
-      const owner = { ...this.#owner, mayStart: () => this.#mayStart() }
-      queue = new OwnedQueue(this.client, path, lendSessions(options, this.#workSessions), owner)
+      const forget = () => this.#queues.get(path) === queue && this.#queues.delete(path)
+      const owner = { ...this.#owner, mayStart: () => this.#mayStart(), forget }
+      const sessions = this.#workSessions.forQueue(path)
+      queue = new OwnedQueue(this.client, path, lendSessions(options, sessions), owner)
       this.#queues.set(path, queue as OwnedQueue<unknown, never>)
     } else checkSameOptions(`The queue '${path}'`, queue.options, options)
     return queue as Queue<Out, In> as Queue<Out, In, Result>
@@ -395,7 +404,9 @@ export class Coordinator implements AsyncDisposable {
     checkHandler(work, 'work')
     checkOnceOptions(options)
     this.#owner.checkMayHold()
-    const mutex = new Mutex(this.#workSessions, this.#usePath('locks', name, options) + ONCE_SUFFIX)
+    const path = this.#usePath('locks', name, options) + ONCE_SUFFIX
+    const sessions = this.#workSessions.forName(chooseScope(this.service, options), path)
+    const mutex = new Mutex(sessions, path)
     const key = this.#usePath('once', name, options)
     return new OnceCall(this.#owner, mutex, key, options).run(work) as Promise<T>
   }
@@ -411,7 +422,9 @@ export class Coordinator implements AsyncDisposable {
   semaphore(name: Name, options: CoordinatorSemaphoreOptions = {}): Semaphore {
     checkOptionNames(options, SEMAPHORE_NAMES)
     const { shared: _, ...rest } = options
-    return new OwnedSemaphore(this.#owner, this.#usePath('semaphores', name, options), rest)
+    const path = this.#usePath('semaphores', name, options)
+    const sessions = this.#sessions.forName(chooseScope(this.service, options), path)
+    return new OwnedSemaphore(this.#owner, sessions, path, rest)
   }
 
   /**
@@ -465,7 +478,7 @@ export class Coordinator implements AsyncDisposable {
     checkOptionNames(options, WAIT_NAMES)
     this.#checkNotClosing()
     await this.#startup.waitUntilReady(options, async (signal) => {
-      await this.#sessions.get({ signal })
+      await this.#sessions.own.get({ signal })
       await this.#probe.read({ signal })
       await Promise.all(this.#named.configs.map((config) => config.waitUntilRead(signal)))
     })
@@ -554,7 +567,6 @@ export class Coordinator implements AsyncDisposable {
   #createOwner({ outageMsMax }: CoordinatorOptions): Owner {
     return {
       client: this.client,
-      sessions: this.#sessions,
       ttlLeases: new TtlLeases(this.client),
       buffer: outageMsMax ? new OutageBuffer(this.client, outageMsMax) : undefined,
       handlers: this.#handlers,
@@ -679,9 +691,11 @@ export class Coordinator implements AsyncDisposable {
     let cron = this.#crons.get(scope)
     if (cron === undefined) {
       const node = scope === SHARED_SCOPE ? `${this.service}:${this.instance}` : this.instance
-      const options = lendSessions({ node, prefix: this.#keys.cron }, this.#workSessions)
+      const path = `${this.#keys.cron}/${scope}`
+      const sessions = this.#workSessions.forName(scope, path)
+      const options = lendSessions({ node, prefix: this.#keys.cron }, sessions)
       cron = new Cron(this.client, scope, options)
-      this.#probe.addPath(`${this.#keys.cron}/${scope}`)
+      this.#probe.addPath(path)
       this.#crons.set(scope, cron)
     }
     return cron

@@ -37,17 +37,23 @@ export const ONCE_SUFFIX = '@once'
 export function encodeName(name: Name): string {
   const parts: readonly unknown[] = Array.isArray(name) ? name : [name]
   if (parts.length === 0) throw invalidArgument('A name must have at least one part.')
-  return Array.from(parts, encodePart).join(',')
+  let encoded = encodePart(parts[0])
+  for (let i = 1; i < parts.length; i++) encoded += `,${encodePart(parts[i])}`
+  return encoded
+}
+
+/** Includes lone surrogates, which would all be stored as the same character. */
+const RESERVED = /[%/,@]|\p{Surrogate}/gu
+
+function escapeCharacter(character: string): string {
+  const hex = character.charCodeAt(0).toString(16).toUpperCase()
+  return hex.length > 2 ? `%u${hex}` : `%${hex}`
 }
 
 function encodePart(part: unknown): string {
   if (typeof part === 'bigint' || Number.isFinite(part)) return String(part)
-  // All lone surrogates would be stored as the same character.
   if (typeof part === 'string' && part !== '')
-    return part.replace(/[%/,@]|\p{Surrogate}/gu, (one) => {
-      const hex = one.charCodeAt(0).toString(16).toUpperCase()
-      return hex.length > 2 ? `%u${hex}` : `%${hex}`
-    })
+    return part.search(RESERVED) < 0 ? part : part.replace(RESERVED, escapeCharacter)
   throw invalidArgument(
     `A name and each of its parts must be a non-empty string or a finite number, not ${describeValue(part)}.`,
   )

@@ -10,14 +10,16 @@ import type { Owner } from './owner.js'
 
 /** Upper bound on the objects that are kept although a new one would work too. */
 const RECENT_MAX = 1_000
+/** Upper bound on the limiters whose unused permits outlast their object. */
+const BLOCKS_MAX = 100_000
 
 /** The objects of one coordinator. All methods throw `invalid-argument` for invalid options. */
 export class NamedRecipes {
   readonly #owner: Owner
   /** Objects whose options later calls rely on, by path. */
   readonly #kept = new Map<string, { readonly options: object }>()
-  /** The least recently used one comes first. */
   readonly #recent = new Map<string, object>()
+  readonly #blocks = new Map<string, object>()
 
   constructor(owner: Owner) {
     this.#owner = owner
@@ -32,7 +34,13 @@ export class NamedRecipes {
   getLimiter(path: string, options: RateLimiterOptions): RateLimiter {
     const { limit, intervalMs, burst, blockSize, waitersMax } = options
     const terms = [limit, intervalMs, burst, blockSize, waitersMax].map((one) => describeValue(one))
-    return this.#getRecent(`${path}/${terms}`, () => new OwnedLimiter(this.#owner, path, options))
+    const id = `${path}/${terms}`
+    return getRecent(this.#recent, RECENT_MAX, id, () => {
+      const limiter = new OwnedLimiter(this.#owner, path, options)
+      if (blockSize !== undefined && blockSize > 1)
+        limiter.shareSpareTokens((own) => getRecent(this.#blocks, BLOCKS_MAX, id, () => own))
+      return limiter
+    })
   }
 
   getConfig<T>(key: string, options: ConfigOptions<T>): Config<T> {
@@ -45,7 +53,7 @@ export class NamedRecipes {
     const hasOptions = Object.values(options).some((value) => value !== undefined)
     return hasOptions || this.#kept.has(path)
       ? this.#getKept('topic', path, options, create)
-      : this.#getRecent(path, create)
+      : getRecent(this.#recent, RECENT_MAX, path, create)
   }
 
   #getKept<T extends { readonly options: object }>(
@@ -59,13 +67,18 @@ export class NamedRecipes {
     this.#kept.set(path, kept)
     return kept
   }
+}
 
-  #getRecent<T extends object>(id: string, create: () => T): T {
-    const recent = this.#recent
-    const object = (recent.get(id) as T | undefined) ?? create()
-    recent.delete(id)
-    recent.set(id, object)
-    if (recent.size > RECENT_MAX) recent.delete(recent.keys().next().value!)
-    return object
-  }
+/** Returns an object from a map in which the least recently used one comes first. */
+function getRecent<T extends object>(
+  recent: Map<string, object>,
+  sizeMax: number,
+  id: string,
+  create: () => T,
+): T {
+  const object = (recent.get(id) as T | undefined) ?? create()
+  recent.delete(id)
+  recent.set(id, object)
+  if (recent.size > sizeMax) recent.delete(recent.keys().next().value!)
+  return object
 }

@@ -10,7 +10,7 @@
  * So no result replaces another, and no later holder starts the work while a result is stored.
  */
 
-import { ConclaveError, compare, type Keyspace, op, type WatchEvent } from '../../client/index.js'
+import { ConclaveError, type Keyspace, op, type WatchEvent } from '../../client/index.js'
 import { checkOptionNames, checkPositive, type Known, sleep } from '../../client/internal.js'
 import { hasCode, isTransient, LostError } from '../core/errors.js'
 import { PendingWork } from '../core/pending/pending-work.js'
@@ -157,18 +157,14 @@ export class OnceCall {
     })
   }
 
-  /** The deletion changes nothing, but refuses a user who could not store the result afterwards. */
+  /** The put never runs, but refuses a user without the permission or the room for a result. */
   async #readAsHolder(lock: Lock): Promise<string | undefined> {
     const key = this.#key
     const result = await this.#retryWhileHeld(lock, () =>
-      this.#client
-        .txn()
-        .if(compare(key).exists())
-        .then(op.get(key))
-        .else(op.delete(key))
-        .commit({ signal: lock.signal }),
+      this.#client.txn().then(op.get(key)).else(op.put(key, '')).commit({ signal: lock.signal }),
     )
-    if (result.succeeded) return result.responses[0].kvs[0]!.text()
+    const stored = result.succeeded ? result.responses[0].kvs[0] : undefined
+    if (stored !== undefined) return stored.text()
     if (lock.held) await this.#mutex.session.waitUntilCertain()
     if (!lock.held) throw lock.signal.reason
     return undefined

@@ -15,6 +15,8 @@ export interface QueueOwner {
   readonly buffer: OutageBuffer | undefined
   /** Returns false if a consumer must not start. @throws {ConclaveError} `closed`. */
   mayStart(): boolean
+  /** Called when the queue has closed, so that the coordinator no longer has to wait for it. */
+  forget(): void
 }
 
 /** A queue whose consumers a coordinator stops before the queue itself. */
@@ -55,6 +57,7 @@ export class OwnedQueue<Out, In = Out> extends Queue<Out, In> {
 
   override close(options: { readonly drainMs?: number } = {}): Promise<void> {
     const closed = super.close(options)
+    if (!this.isClosed) closed.then(this.#owner.forget, this.#owner.forget)
     this.isClosed = true
     return closed
   }

@@ -6,6 +6,7 @@ import { checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { lendBuffer } from '../core/outage/outage-buffer.js'
 import { onAbort } from '../core/retry/abort.js'
+import type { SessionSource } from '../core/session/source.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { useHandle } from '../locks/lock-handle.js'
 import type { Permit } from '../locks/permit.js'
@@ -22,8 +23,8 @@ import type { Owner } from './owner.js'
 export class OwnedSemaphore extends Semaphore {
   readonly #owner: Owner
 
-  constructor(owner: Owner, name: string, options: SemaphoreOptions) {
-    super(owner.sessions, name, options)
+  constructor(owner: Owner, sessions: SessionSource, name: string, options: SemaphoreOptions) {
+    super(sessions, name, options)
     this.#owner = owner
   }
 

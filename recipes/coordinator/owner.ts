@@ -3,13 +3,11 @@
 import type { Keyspace } from '../../client/index.js'
 import type { TtlLeases } from '../../client/internal.js'
 import type { OutageBuffer } from '../core/outage/outage-buffer.js'
-import type { SessionSource } from '../core/session/source.js'
 import type { RunningCallbacks } from './running-callbacks.js'
 
 /** A coordinator, seen from its recipes. */
 export interface Owner {
   readonly client: Keyspace
-  readonly sessions: SessionSource
   readonly ttlLeases: TtlLeases
   /** Undefined without `outageMsMax`. */
   readonly buffer: OutageBuffer | undefined

@@ -63,6 +63,7 @@ export class RunningCallbacks extends RunningHandlers {
 
 /** Whether a value does its work only when it is consumed. */
 function isLazy(value: unknown): boolean {
+  if (Object(value) !== value) return false
   const hasMethod = (name: string) => typeof readProperty(value, name) === 'function'
   return types.isGeneratorObject(value) || (hasMethod('subscribe') && hasMethod('pipe'))
 }

@@ -1,24 +1,25 @@
 /** Tracks the work for which a closing coordinator waits. */
 
+import { LinkedList } from '../../client/internal.js'
+
 /** Running callbacks or requests. */
 export class RunningHandlers {
-  readonly #runs = new Set<{ readonly label: string }>()
+  readonly #runs = new LinkedList<string>()
   #onIdle: (() => void) | undefined
 
   /** The distinct labels of the callbacks. */
   get labels(): string[] {
-    return [...new Set([...this.#runs].map(({ label }) => label))]
+    return [...new Set(this.#runs)]
   }
 
   /** @param label such as "the job 'invoices'". */
   async run<T>(label: string, callback: () => T | Promise<T>): Promise<T> {
-    const run = { label }
-    this.#runs.add(run)
+    const run = this.#runs.add(label)
     try {
       return await callback()
     } finally {
-      this.#runs.delete(run)
-      if (this.#runs.size === 0) this.#onIdle?.()
+      run.remove()
+      if (this.#runs.first === undefined) this.#onIdle?.()
     }
   }
 
@@ -26,7 +27,7 @@ export class RunningHandlers {
   waitUntilIdle(): Promise<void> {
     return new Promise((resolve) => {
       this.#onIdle = resolve
-      if (this.#runs.size === 0) resolve()
+      if (this.#runs.first === undefined) resolve()
     })
   }
 }

@@ -12,12 +12,12 @@
 
 import type { Keyspace } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
-import type { SessionSource } from '../core/session/source.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { LeaderSelector } from '../leadership/leader-selector.js'
 import { isStuckError } from '../leadership/leader-term.js'
 import type { Registry } from '../registry/registry.js'
 import type { RunningHandlers } from './running-handlers.js'
+import type { SessionGroups } from './session-groups.js'
 
 /** Stops taking work, and resolves when the running work has ended or `drainMs` have passed. */
 export type Drain = (drainMs: number) => unknown
@@ -36,7 +36,7 @@ export interface OpenParts {
   readonly requests: Pick<RunningHandlers, 'waitUntilIdle' | 'labels'>
   /** Returns the items that the program has claimed by itself. */
   readonly closeQueues: () => Promise<unknown>[]
-  readonly sessions: readonly SessionSource[]
+  readonly sessions: readonly SessionGroups[]
 }
 
 /** Time that clients have to stop sending requests, in milliseconds. */
@@ -58,7 +58,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   const settle = (steps: readonly Promise<unknown>[], ms: number) =>
     waitAtMost(client, Promise.all(steps.map((step) => step.catch(report))), ms)
 
-  for (const source of sessions) source.retainUntil(endMs - LAST_SHARE * reserveMs)
+  for (const groups of sessions) groups.retainUntil(endMs - LAST_SHARE * reserveMs)
   for (const leader of leaders) leader.stopCampaigning()
   const waitMs = Math.min(NOTICE_MS, reserveMs / 2)
   const leaving = registry.registrations.map((one) =>
@@ -76,7 +76,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   parts.refuseRequests()
   await settle([requests.waitUntilIdle()], leftMs(1))
   if (handlers.labels.length > 0) {
-    for (const source of sessions) source.abort()
+    for (const groups of sessions) groups.abort()
     await settle(
       [handlers.waitUntilIdle().then(() => requests.waitUntilIdle())],
       leftMs(LAST_SHARE),
@@ -84,7 +84,7 @@ export async function shutDown(client: Keyspace, parts: OpenParts, timeoutMs: nu
   }
   const [stuck, unanswered] = [handlers.labels, requests.labels]
   await settle(parts.closeQueues(), leftMs(LAST_SHARE / 2))
-  await settle([...sessions.map((source) => source.close()), registry.close()], leftMs(0))
+  await settle([...sessions.flatMap((groups) => groups.close()), registry.close()], leftMs(0))
   if (stuck.length > 0)
     log?.warn(
       `The coordinator has closed, but the callback of ${stuck.slice(0, 10).join(', ')} is still running, ` +

@@ -4,7 +4,7 @@ import type { KeyValue } from '../../client/index.js'
 import { toHolder } from '../locks/key-descriptions.js'
 import { RWLockKeys } from '../locks/rwlock-keys.js'
 import { SemaphoreKeys, toPermitParticipants } from '../locks/semaphore-keys.js'
-import { decodeLimit } from '../locks/semaphore-value.js'
+import type { StoredLimit } from '../locks/semaphore-limit.js'
 import { findContenderPath } from './lock-search.js'
 import type { Reader } from './reader.js'
 import type { Contender } from './summaries.js'
@@ -17,7 +17,7 @@ export interface LockRule {
   readonly path: string
   readonly shape: 'exclusive' | 'rwlock' | 'semaphore'
   /** Permits of a semaphore. */
-  readonly limit: number
+  readonly limit: StoredLimit | undefined
 }
 
 /** Recognizes the kind of a lock by the keys under its path. */
@@ -29,9 +29,9 @@ export function findShape(path: string, kvs: readonly KeyValue[]): LockRule['sha
 }
 
 /** Reads the permits of a semaphore. */
-export async function readLimit(reader: Reader, path: string): Promise<number> {
-  const { key } = new SemaphoreKeys(reader.client, path).limit
-  return decodeLimit((await reader.read(key)).kvs[0]) ?? 1
+export async function readLimit(reader: Reader, path: string): Promise<StoredLimit | undefined> {
+  const { limit } = new SemaphoreKeys(reader.client, path)
+  return limit.decode((await reader.read(limit.range)).kvs)
 }
 
 /** @param kvs the oldest keys, oldest first. */
@@ -40,7 +40,7 @@ export function markContenders(
   { path, shape, limit }: LockRule,
   kvs: readonly KeyValue[],
 ): Untimed[] {
-  if (shape === 'semaphore') return toPermitParticipants(kvs, limit)
+  if (shape === 'semaphore') return toPermitParticipants(kvs, limit, 1)
   if (shape === 'exclusive') return kvs.map((kv, i) => toContender(kv, i === 0))
   return new RWLockKeys(client, path)
     .markHolders(kvs)

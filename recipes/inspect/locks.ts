@@ -4,6 +4,7 @@ import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js
 import { withToJson } from '../../client/internal.js'
 import { ONCE_SUFFIX } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
+import { toMarkerRange } from '../core/session/key-fence.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice, take } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'
@@ -67,7 +68,14 @@ export class LockReader {
       )
     const { client, request } = this.#reader
     const isSame = compare(key).createRevision('=', fencingToken)
-    return (await client.txn().if(isSame).then(op.delete(key)).commit(request)).succeeded
+    const deletions = [op.delete(key), op.delete(toMarkerRange(key))]
+    return (
+      await client
+        .txn()
+        .if(isSame)
+        .then(...deletions)
+        .commit(request)
+    ).succeeded
   }
 
   /** Lists the holders of the Coordinators' first semaphores in a scope. */
@@ -111,12 +119,12 @@ export class LockReader {
     // A semaphore keeps its limit after its last holder has left.
     const isSemaphore = path.startsWith(`${reader.coordinatorKeys.semaphores}/`)
     const shape = isSemaphore ? 'semaphore' : findShape(path, found.kvs)
-    const limit = shape === 'semaphore' ? await readLimit(reader, path) : 1
+    const limit = shape === 'semaphore' ? await readLimit(reader, path) : undefined
     const { kvs, count } =
       shape === 'semaphore'
         ? await reader.read(new SemaphoreKeys(reader.client, path).range, {
             ...OLDEST,
-            limit: limit + LISTED_CONTENDERS_MAX,
+            limit: (limit?.latest ?? 1) + LISTED_CONTENDERS_MAX,
           })
         : found
     const contenders = markContenders(reader, { path, shape, limit }, kvs)

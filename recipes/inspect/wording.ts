@@ -1,6 +1,7 @@
 /** Formats durations, times and counts for people. The commands and the dashboard's page share it. */
 
 import type { QueueLimits } from '../queue/store/limits.js'
+import type { JobSummary } from './summaries.js'
 
 const UNITS = [
   ['d', 86_400],
@@ -29,6 +30,14 @@ export function formatWhen(timeMs: number | undefined, nowMs: number): string {
 /** Formats a number with its noun, such as `1 item` or `2 items`. */
 export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Returns a warning if a trigger of this job would be skipped now, or else no line. */
+export function warnIfSkipped({ job: { overlap = 'skip' }, running }: JobSummary): string[] {
+  if (overlap !== 'skip' || running.length === 0) return []
+  return [
+    'A run is still active, so this one is likely to be skipped. Try again when it has ended.',
+  ]
 }
 
 /** Describes the limits of a queue, such as `10 at a time, 5 per 1s`. */

@@ -57,6 +57,11 @@ export function checkExpiry(
   ]
 }
 
+/** Converts the metrics of a certificate, which are in seconds. Default lifetime: since 1970. */
+export function toValidity(expiry: number, lifetime = expiry) {
+  return { notBeforeMs: 1_000 * (expiry - lifetime), notAfterMs: 1_000 * expiry }
+}
+
 /** Whether this end has refused a member's certificate, or its authority, as expired. */
 export function hasExpiredCertificate({ error }: EndpointReading): boolean {
   return hasCode(error, 'tls') && /certificate has expired/.test(error.etcd?.text ?? '')
@@ -88,9 +93,8 @@ export function* checkCertificates(survey: Survey, nowMs: number): Iterable<Outc
     for (const { labels, value } of metrics?.list(
       'conclave_certificate_expiry_timestamp_seconds',
     ) ?? []) {
-      const lifetime = metrics!.find('conclave_certificate_lifetime_seconds', labels) ?? value
-      const validity = { notBeforeMs: 1_000 * (value - lifetime), notAfterMs: 1_000 * value }
+      const lifetime = metrics!.find('conclave_certificate_lifetime_seconds', labels)
       const kind = KINDS[labels['kind'] ?? ''] ?? { name: 'certificate', remedy: 'Renew it.' }
-      yield* checkExpiry(name, kind, validity, nowMs)
+      yield* checkExpiry(name, kind, toValidity(value, lifetime), nowMs)
     }
 }

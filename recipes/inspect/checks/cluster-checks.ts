@@ -8,17 +8,20 @@ import {
   checkQuorum,
 } from './availability.js'
 import { checkCertificates } from './certificates.js'
+import { checkClientCertificates, checkRevocations } from './client-certificates.js'
 import { checkClocks, findClusterOffsetMs } from './clocks.js'
 import { checkAuthentication, checkBackups } from './protection.js'
 import { type CheckName, CLUSTER_CHECKS, type Outcome } from './report.js'
 import { checkDisks, checkSpace, checkVersions } from './resources.js'
 import type { Survey } from './survey.js'
+import { checkUsers } from './users.js'
 
 const OF_MEMBERS = [
   checkQuorum,
   checkMembers,
   checkAlarms,
   checkSpace,
+  checkUsers,
   checkDisks,
   checkClocks,
   checkVersions,
@@ -33,7 +36,12 @@ const FOR_EACH_MEMBER = without('connection', 'quorum', 'alarms', 'authenticatio
 /** Judges a survey. Sends no requests. @param localMs this machine's wall clock. */
 export function checkCluster(survey: Survey, localMs: number): Outcome[] {
   const nowMs = localMs + findClusterOffsetMs(survey)
-  const outcomes = [...checkConnection(survey), ...checkCertificates(survey, nowMs)]
+  const outcomes = [
+    ...checkConnection(survey),
+    ...checkCertificates(survey, nowMs),
+    ...checkClientCertificates(survey, nowMs),
+    ...checkRevocations(survey),
+  ]
   const skip = (checks: readonly CheckName[], reason: string) =>
     checks.map((check) => ({ check, reason }))
   if (survey.members.length === 0)

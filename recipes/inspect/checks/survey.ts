@@ -14,6 +14,7 @@ import {
   parseMemberId,
   readEndpoint,
 } from './endpoint-reading.js'
+import { readUsers, type UsersReading } from './users.js'
 
 /** Upper bound on the members that are asked besides the given endpoints. */
 const DISCOVERED_MAX = 32
@@ -57,6 +58,7 @@ export interface Survey {
   /** The response to a request through the log. Undefined if no member could take it. */
   readonly alarms: PromiseSettledResult<Result<'listAlarms'>> | undefined
   readonly isAuthEnabled: boolean | undefined
+  readonly users?: UsersReading | undefined
 }
 
 /** Asks the cluster. Never rejects. With endpoints of several clusters, takes the most frequent one. */
@@ -84,7 +86,7 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
       ? status.header.clusterId === clusterId
       : !ids || metrics?.memberId === undefined || ids.includes(metrics.memberId)
   const own = given.filter(isOwn)
-  const [endpoints, discovered, [alarms], isAuthEnabled] = await Promise.all([
+  const [endpoints, discovered, [alarms], isAuthEnabled, users] = await Promise.all([
     Promise.all(
       own.map(async (one) => ({
         ...one,
@@ -94,6 +96,7 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
     readEndpoints(listOtherUrls(list ?? [], own), options),
     Promise.allSettled(led[0] ? [probe(led[0]).listAlarms()] : []),
     led[0] && readAuthEnabled(led[0].client, request).catch(() => undefined),
+    led[0] && readUsers(led[0].client, request).catch(() => undefined),
   ])
   const readings = [...own, ...discovered.filter(isOwn)]
   const members = [...new Set([...(ids ?? []), ...own.flatMap(listIds)])].map((id) =>
@@ -109,6 +112,7 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
     members: members.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     knowsAllMembers: ids !== undefined,
     alarms,
+    users,
     isAuthEnabled: isAuthEnabled ?? (own.some(({ error }) => isRefusal(error)) || undefined),
   }
 }

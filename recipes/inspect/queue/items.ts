@@ -4,6 +4,7 @@ import type { KeyValue } from '../../../client/index.js'
 import { LegacyQueue } from '../../queue/legacy/legacy-queue.js'
 import { type KeyReader, parseAnyItem } from '../../queue/lookup/locate.js'
 import { toValueFields, toWaitingItem } from '../../queue/manage/inspect.js'
+import { INLINE_BYTES_MAX } from '../../queue/store/item-value.js'
 import type { Prefix, QueueKeys } from '../../queue/store/keys.js'
 import { parseWorkerReport } from '../../queue/store/messages.js'
 import type { JsonValue } from '../../queue/store/outcomes.js'
@@ -13,8 +14,8 @@ import type { StoredItem } from '../../queue/store/stored-item.js'
 import { type Listed, passesFilter, type Slice } from '../catalog.js'
 import type { Read, Reader } from '../reader.js'
 import type { QueuedItem } from '../summaries.js'
-import { scanSorted } from './scan.js'
-import { readValues } from './values.js'
+import { type Prepare, scanSorted } from './scan.js'
+import { readValues, showValue } from './values.js'
 
 /** Returns the folders with items, those that run sooner first. */
 export function listFolders(keys: QueueKeys): Prefix[] {
@@ -30,13 +31,29 @@ export async function listItems(
   keys: QueueKeys,
   slice: Slice,
 ): Promise<Listed<QueuedItem>> {
+  // A filter searches small values, which legacy items do not have in their records.
+  const legacyTexts = new Map<string, string | undefined>()
+  const prepare: Prepare = async (kvs, revision) => {
+    if (!slice.filter || !kvs[0]?.keyString.startsWith(new LegacyQueue(keys).ranges.items.prefix))
+      return
+    const small = kvs
+      .flatMap((kv) => parseAnyItem(keys, kv) ?? [])
+      .filter(({ record }) => record.bytes <= INLINE_BYTES_MAX)
+    const found = await reader.readMany(small.map(({ id }) => [keys.in('value', id), { revision }]))
+    for (const [i, { key }] of small.entries())
+      legacyTexts.set(key, showValue(found[i]!.kvs[0]?.value).value)
+  }
   const pick = (kv: KeyValue) => {
     const item = parseAnyItem(keys, kv)
-    const { group, error, text } = item?.record ?? {}
+    const { group, error, text = legacyTexts.get(kv.keyString) } = item?.record ?? {}
     return passesFilter(slice, item?.id, group, error, text) ? item : undefined
   }
   // A move gives an item a new key, so a member cannot sort by age.
-  const { items, next } = await scanSorted(reader, listFolders(keys), slice, { pick, toRank })
+  const { items, next } = await scanSorted(reader, listFolders(keys), slice, {
+    pick,
+    toRank,
+    prepare,
+  })
   return { items: await describeItems(reader, keys, items), next }
 }
 

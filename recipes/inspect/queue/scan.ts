@@ -13,6 +13,9 @@ const SCANNED_KEYS_MAX = 10_000
 export const WHOLE_SCAN: Slice = { limit: SCANNED_KEYS_MAX, after: undefined }
 const REQUEST_KEYS = 500
 
+/** Reads what else is needed to pick among the keys of one response. */
+export type Prepare = (kvs: readonly KeyValue[], revision: number) => Promise<void>
+
 /**
  * Returns the rows that `pick` makes of the keys. A cursor is a key. The page ends early after
  * {@link SCANNED_KEYS_MAX} keys.
@@ -23,6 +26,7 @@ export async function scanFolders<T>(
   { limit, after }: Slice,
   pick: (kv: KeyValue) => T | undefined,
   keysOnly = false,
+  prepare?: Prepare,
 ): Promise<Listed<T>> {
   // Items move between the folders, so all reads are at one revision.
   const revision = reader.pastRevision ?? reader.latestRevision
@@ -33,6 +37,7 @@ export async function scanFolders<T>(
     for (let size = Math.min(limit + 1, REQUEST_KEYS); ; size = REQUEST_KEYS) {
       const span = toSpan(prefix, last?.startsWith(prefix) ? last.slice(prefix.length) : undefined)
       const { kvs } = await reader.read(toKeyRange(span), { limit: size, revision, keysOnly })
+      await prepare?.(kvs, revision)
       for (const kv of kvs) {
         const item = pick(kv)
         if (++scanned > SCANNED_KEYS_MAX || (item !== undefined && items.length === limit))
@@ -57,7 +62,13 @@ export async function scanSorted<T>(
     pick,
     toRank,
     keysOnly,
-  }: { pick(kv: KeyValue): T | undefined; toRank(row: T): string; keysOnly?: boolean },
+    prepare,
+  }: {
+    pick(kv: KeyValue): T | undefined
+    toRank(row: T): string
+    keysOnly?: boolean
+    prepare?: Prepare
+  },
 ): Promise<Listed<T>> {
   const counts = await reader.readMany(folders.map((range) => [range, COUNT]))
   const total = counts.reduce((sum, { count }) => sum + count, 0)
@@ -68,6 +79,7 @@ export async function scanSorted<T>(
       { limit, after: after.slice(1) },
       pick,
       keysOnly,
+      prepare,
     )
     return { ...page, next: page.next && `/${page.next}` }
   }
@@ -76,7 +88,7 @@ export async function scanSorted<T>(
     return row === undefined ? undefined : { row, rank: toRank(row) }
   }
   const filled = folders.filter((_, i) => counts[i]!.count > 0)
-  const all = await scanFolders(reader, filled, WHOLE_SCAN, pickRanked, keysOnly)
+  const all = await scanFolders(reader, filled, WHOLE_SCAN, pickRanked, keysOnly, prepare)
   if (all.next !== undefined) reader.isPartial = true
   const rest = all.items
     .filter(({ rank }) => rank > after)
