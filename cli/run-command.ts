@@ -2,6 +2,7 @@
 
 import { Command, CommanderError } from 'commander'
 import { CONCLAVE_VERSION } from '../server/config/version.js'
+import { addDeployCommand } from './cluster/deploy/commands.js'
 import { addDoctorCommand } from './cluster/doctor/commands.js'
 import { addSetupCommands } from './cluster/setup/commands.js'
 import { addSnapshotCommands } from './cluster/snapshot/commands.js'
@@ -121,6 +122,7 @@ function createProgram(
     .option('--no-ui', 'Do not serve the dashboard')
     .action(up)
   addSetupCommands(program, run)
+  addDeployCommand(program, run)
   addClientCommands(program, run)
   addSnapshotCommands(program, run)
   addV2Commands(program, run)

@@ -1,33 +1,58 @@
 #!/bin/sh
-# The steps of a restore that run with the user and the variables of a member. deploy.sh calls them.
+# The steps that run as the user of a member, most of them for a restore. deploy.sh calls them:
+#   data.sh STEP DATA_DIR BACKUP_DIR [ARGUMENTS]
 set -eu
 umask 077
-data=$ETCD_DATA_DIR
+step=$1 data=$(readlink -m "$2") backups=$3
+shift 3
 
-case $1 in
-  list) [ ! -e "$ETCD_BACKUP_DIR" ] || ls "$ETCD_BACKUP_DIR" ;;
-  read)
-    conclave snapshot status "$ETCD_BACKUP_DIR/$2" >/dev/null
-    cat "$ETCD_BACKUP_DIR/$2"
-    ;;
+case $step in
+  list) [ ! -e "$backups" ] || ls "$backups" ;;
+  read) cat "$backups/$1" ;;
   receive)
-    [ -z "${ETCD_WAL_DIR:-}" ] || { echo 'Error: restore by hand if ETCD_WAL_DIR is set.' >&2 && exit 1; }
-    cat >"$data.backup"
-    conclave snapshot status "$data.backup" >/dev/null
-    ;;
-  # The old cluster may have claimed a tick within this second.
-  time) sleep 1 && date -u +%Y-%m-%dT%H:%M:%SZ ;;
-  restore)
-    rm -rf "$data.restored"
-    conclave snapshot restore "$data.backup" --ran-until "$2" --data-dir "$data.restored" \
-      --name "$ETCD_NAME" --initial-cluster "$3" \
-      --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS"
-    if [ -e "$data" ]; then
-      mv "$data" "$data.before-$2"
-      echo "The previous data of $ETCD_NAME is in $data.before-$2. Delete it when you no longer need it."
+    if mountpoint -q "$data"; then
+      echo "Error: $data is a mount point, which cannot be renamed. Restore by hand." >&2
+      exit 1
     fi
-    mv "$data.restored" "$data"
-    rm "$data.backup"
-    sync
+    mkdir -p "$(dirname "$data")"
+    cat >"$data.backup"
     ;;
+  time) date +%s ;;
+  build)
+    rm -rf "$data.restored"
+    conclave snapshot restore "$data.backup" --data-dir "$data.restored" "$@"
+    ;;
+  # TIME MARK. Whenever this step is cut short, "undo" brings the previous data back.
+  swap)
+    mkdir -p "$data"
+    mv -T "$data" "$data.before-$1"
+    mv -T "$data.restored" "$data"
+    # Broken storage for backups must not prevent a restore from a file.
+    [ -z "$backups" ] || { mkdir -p "$backups" && touch "$backups/$2"; } || true
+    sync -f "$data"
+    echo "$data.before-$1"
+    ;;
+  # TIME REVISION. Backups from that revision on have the restored data.
+  undo)
+    [ -z "$backups" ] || rm -f "$backups/restored-$1"-*.mark || true
+    [ -e "$data.before-$1" ] || exit 0
+    for file in "${backups:-/nonexistent}"/*-r*[0-9].db; do
+      revision=${file##*-r}
+      if [ "${revision%.db}" -ge "$2" ] 2>/dev/null; then mv "$file" "$file.undone" || true; fi
+    done
+    [ ! -e "$data" ] || mv -T "$data" "$data.undone-$1"
+    mv -T "$data.before-$1" "$data"
+    sync -f "$data"
+    ;;
+  # URL [CERT KEY]. The image has no curl. The request stays on this machine, so any name is right.
+  metrics)
+    node -e 'const [url, ...files] = process.argv.slice(1)
+      const [cert, key] = files.map((file) => fs.readFileSync(file))
+      const options = { cert, key, rejectUnauthorized: false, signal: AbortSignal.timeout(60000) }
+      require(url.split(":")[0])
+        .get(url, options, (response) => response.pipe(process.stdout))
+        .on("error", ({ message }) => console.error(`Error: could not read ${url}: ${message}`))' "$@"
+    ;;
+  clean) rm -rf "$data.backup" "$data.restored" ;;
+  *) echo "Error: unknown step $step. Run \"conclave init --update\"." >&2 && exit 1 ;;
 esac

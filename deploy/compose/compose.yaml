@@ -13,7 +13,8 @@ services:
     volumes:
       - /etc/conclave:/etc/conclave:ro
       - /var/lib/conclave:/var/lib/conclave
-      - /var/backups/conclave:/var/backups/conclave
+      # With rslave, the member also sees storage that is mounted there later.
+      - /var/backups/conclave:/var/backups/conclave:rslave
     restart: unless-stopped
     # The member needs up to 8 s to finish requests and transfer leadership.
     stop_grace_period: 15s

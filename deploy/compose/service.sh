@@ -23,15 +23,21 @@ wait_for_service() {
   compose up --no-recreate --wait --wait-timeout 120 || { compose logs --tail 10 >&2 && false; }
 }
 
-# A container keeps the variables with which it was created.
-reload_service() {
-  compose up --force-recreate --wait --wait-timeout 120
-}
-
 stop_service() {
   compose down
 }
 
 run_as_member() {
   compose run --rm -T --entrypoint sh conclave "$@"
+}
+
+is_service_ready() {
+  compose ps 2>/dev/null | grep -q '(healthy)'
+}
+
+# A container does not see storage that was mounted above its volume after it had started.
+sees_backups() {
+  set -- stat -L -c %d:%i /var/backups/conclave
+  seen=$(compose exec -T conclave "$@") || return 0
+  [ "$seen" = "$("$@")" ]
 }

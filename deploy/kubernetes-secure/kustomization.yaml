@@ -17,7 +17,7 @@ configMapGenerator:
     envs: [members/all/conclave.env]
 secretGenerator:
   - name: conclave
-    files: [members/all/ca.pem, members/all/cert.pem, members/all/key.pem, members/all/data.sh]
+    files: [members/all/ca.pem, members/all/cert.pem, members/all/key.pem, members/all/crl.pem]
 patches:
   - target: { kind: StatefulSet }
     path: stateful-set-patch.yaml

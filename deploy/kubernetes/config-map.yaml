@@ -7,4 +7,6 @@ data:
   # Change this to "existing" once all members have started, so that a member with an empty
   # volume never founds a second cluster.
   ETCD_INITIAL_CLUSTER_STATE: new
+  # The kubelet would restart a removed member forever.
+  ETCD_IDLE_AFTER_REMOVAL: "true"
   ETCD_QUOTA_BACKEND_BYTES: "2147483648"

@@ -23,18 +23,20 @@ wait_for_service() {
   timeout 120 systemctl start conclave || { journalctl -u conclave -n 10 --no-pager >&2 && false; }
 }
 
-# systemd reads the settings at each start.
-reload_service() {
-  :
-}
-
 stop_service() {
   systemctl stop conclave
 }
 
 run_as_member() {
   cd /
-  runuser -u "$owner" -- env PATH="$PATH" \
-    $(grep -E '^ETCD_(NAME|(DATA|WAL|BACKUP)_DIR|INITIAL_ADVERTISE_PEER_URLS)=' /etc/conclave/conclave.env) \
-    sh "$@"
+  runuser -u "$owner" -- env PATH="$PATH" sh "$@"
+}
+
+is_service_ready() {
+  systemctl is-active conclave >/dev/null
+}
+
+# systemd passes later mounts on to a running service.
+sees_backups() {
+  :
 }

@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from '@jest/globals'
 import { CONCLAVE_VERSION } from '../../server/config/version.js'
 import { initCluster } from '../support/cluster-folder.js'
+import { LocalMachine } from '../support/deploy/local-machine.js'
 import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { findCommand } from '../support/tools/find-tool.js'
-import { LocalMachine } from './local-machine.js'
 
 const HOSTS = ['a', 'b', 'c']
 const compose = findCommand('docker-compose', 'DOCKER_COMPOSE_BIN')
@@ -49,7 +49,7 @@ describeWithTools({ 'docker-compose': compose.program }, 'conclave init --for co
         volumes.some(({ target }: { target: string }) => path.startsWith(target))
       const paths = Object.values<string>(environment).filter((value) => value.startsWith('/'))
       expect(paths.filter((path) => !isMounted(path))).toEqual([])
-      for (const name of ['ca.pem', 'cert.pem', 'key.pem'])
+      for (const name of ['ca.pem', 'cert.pem', 'key.pem', 'crl.pem'])
         machine.writeFiles('/etc/conclave', {
           [name]: readFileSync(join(folder, 'members', HOSTS[i]!, name)),
         })

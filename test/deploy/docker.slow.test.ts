@@ -6,11 +6,11 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
+import { LocalMachine, type Variables } from '../support/deploy/local-machine.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { buildImage, type Image } from './dockerfile.js'
-import { LocalMachine, type Variables } from './local-machine.js'
 
 const BUILD_MS_MAX = 600_000
 

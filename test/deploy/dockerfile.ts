@@ -7,8 +7,8 @@ import { execFile } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { parseVariables, type Variables } from '../support/deploy/local-machine.js'
 import { getRegistryEnvironment } from '../support/processes/environment.js'
-import { parseVariables, type Variables } from './local-machine.js'
 
 const STEP_MS_MAX = 300_000
 

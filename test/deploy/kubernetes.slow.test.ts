@@ -9,10 +9,10 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { parse, parseAllDocuments } from 'yaml'
 import { CONCLAVE_VERSION } from '../../server/config/version.js'
 import { initCluster } from '../support/cluster-folder.js'
+import { LocalMachine, type Variables } from '../support/deploy/local-machine.js'
 import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
-import { LocalMachine, type Variables } from './local-machine.js'
 
 const NAMESPACE = 'staging'
 
@@ -206,6 +206,25 @@ function testManifests(objects: ReturnType<typeof parseObjects>, clusterFolder?:
       pod.member.start()
       await waitForProbe(pod, 'readinessProbe')
       expect(await get(pod, 'first')).toBe('kept')
+    })
+
+    test('the pod of a removed member stays live, so that it is not restarted', async () => {
+      const pod = pods[2]!
+      const { header } = await pod.withClient(({ maintenance }) => maintenance.status())
+      await waitFor('the removal', () =>
+        pods[0]!
+          .withClient(({ cluster }) => cluster.remove(header.memberId))
+          .then(
+            () => true,
+            () => false,
+          ),
+      )
+      await waitFor('the message', () => pod.member.stderr.includes('is idle'))
+      await waitForProbe(pod, 'livenessProbe')
+      expect(await passes(pod, 'readinessProbe')).toBe(false)
+      expect(await pod.member.end('SIGTERM')).toBe(0)
+      start(pod, { ETCD_INITIAL_CLUSTER_STATE: 'existing' })
+      await waitFor('the message after a restart', () => pod.member.stderr.includes('is idle'))
     })
   })
 }

@@ -31,6 +31,7 @@ case $* in
   daemon-reload | 'enable --quiet conclave') ;;
   'start --no-block conclave') start ;;
   'start conclave') start && wait_until_ready ;;
+  'is-active conclave') is_running ;;
   'stop conclave') stop ;;
   'restart conclave') stop && start && wait_until_ready ;;
   *) echo "systemctl $*: not supported" >&2 && exit 1 ;;

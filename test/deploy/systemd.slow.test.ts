@@ -4,11 +4,11 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from '
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { initCluster } from '../support/cluster-folder.js'
+import { LocalMachine, parseVariables } from '../support/deploy/local-machine.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
 import { describeWithTools, LINUX, testWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { findCommand } from '../support/tools/find-tool.js'
-import { LocalMachine, parseVariables } from './local-machine.js'
 
 const analyze = findCommand('systemd-analyze', 'SYSTEMD_ANALYZE_BIN')
 const read = (name: string) => readFileSync(`deploy/systemd/${name}`, 'utf8')

@@ -286,7 +286,7 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
       `cd conclave-cluster/members && : >b/cert.pem && sed -i 's/$/\\r/' a/*.pem a/host`,
     )
     await expect(laptop.run('sh conclave-cluster/deploy.sh')).rejects.toThrow(
-      /lacks cert.pem.*files of b\./s,
+      /b\/cert.pem.*Nothing was installed/s,
     )
     expect(await servers[1]!.run('cat /etc/conclave/cert.pem')).toContain('END CERTIFICATE')
     await laptop.run('conclave init --hosts a,b,c --for systemd --dir other')

@@ -16,8 +16,9 @@ Checks:
   disk            a quarter of the last 5 minutes' log writes, and at least 5, took over 64 ms
   clocks          a member's clock is over 1 s from the median, beyond the round trips
   versions        members run different releases
-  certificates    a member's certificate or authority, --cert or --cacert is in its last
-                  30 days, and in the last fifth of its lifetime
+  certificates    the certificate of a member, an authority or a connected client, --cert or
+                  --cacert is in its last 30 days, and in the last fifth of its lifetime;
+                  a member has a shorter revocation list than another
   backups         no member has --backup-dir; a backup failed, or is two intervals and 5 minutes old
   authentication  no users; a URL beyond loopback without TLS
   proxy           a proxy, tunnel or NAT lies between this machine and an endpoint

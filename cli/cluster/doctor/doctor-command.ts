@@ -75,7 +75,9 @@ async function runChecks(
   const own = checkOwnCertificates(connector.tls, localMs + findClusterOffsetMs(survey))
   const isLockedOut = own.hasExpired && survey.members.length === 0
   return [
-    ...checkCluster(survey, localMs).filter(({ check }) => !isLockedOut || check !== 'connection'),
+    ...checkCluster(survey, localMs)
+      .filter(({ check }) => !isLockedOut || check !== 'connection')
+      .filter((one) => !own.isRepeated(one)),
     ...(isLockedOut
       ? [{ check: 'connection', reason: 'Members refuse an expired --cert.' } as const]
       : []),

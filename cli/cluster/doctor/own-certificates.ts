@@ -2,7 +2,8 @@
 
 import { readFileSync } from 'node:fs'
 import type { TlsSettings } from '../../../client/index.js'
-import { AUTHORITY_REMEDY, checkExpiry } from '../../../recipes/internal.js'
+import { AUTHORITY_REMEDY, checkExpiry, type Outcome } from '../../../recipes/internal.js'
+import { readHolderName } from '../../../server/host/tls/connection-report.js'
 import { readValidities } from '../../../server/host/tls/expiry.js'
 
 const CERTIFICATE = {
@@ -11,7 +12,10 @@ const CERTIFICATE = {
 }
 const AUTHORITY = { name: 'authority', remedy: AUTHORITY_REMEDY }
 
-/** Checks the files of `--cert` and `--cacert` for their expiry. `hasExpired` is about `--cert`. */
+/**
+ * Checks the files of `--cert` and `--cacert` for their expiry. `hasExpired` is about `--cert`.
+ * `isRepeated` finds the members' report of that certificate, as that of a connected client.
+ */
 export function checkOwnCertificates(tls: TlsSettings | undefined, nowMs: number) {
   const { cert, certFile, ca, caFile } = tls ?? {}
   const { own, authority } = readValidities({
@@ -22,5 +26,11 @@ export function checkOwnCertificates(tls: TlsSettings | undefined, nowMs: number
     ...(own ? checkExpiry('--cert', CERTIFICATE, own, nowMs) : []),
     ...(authority ? checkExpiry('--cacert', AUTHORITY, authority, nowMs) : []),
   ]
-  return { findings, hasExpired: own !== undefined && own.notAfterMs < nowMs }
+  const isRepeated = (other: Outcome) =>
+    own !== undefined &&
+    'subject' in other &&
+    other.problem.includes('connected client') &&
+    other.subject === readHolderName(own) &&
+    other.detail === findings[0]?.detail
+  return { findings, isRepeated, hasExpired: own !== undefined && own.notAfterMs < nowMs }
 }

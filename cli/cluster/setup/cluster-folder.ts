@@ -7,29 +7,37 @@
  *     members/<name>/        what a member's machine gets
  *     credentials/<name>/    what a service gets
  *
- * Each of the subfolders has a `key.pem` and a `cert.pem`, and all but the first a `ca.pem`.
+ * Each of the subfolders has a `key.pem` and a `cert.pem`, and all but the first a `ca.pem`. The
+ * authority and the members also have the revocation list `crl.pem`.
  */
 
-import { createPrivateKey } from 'node:crypto'
-import { existsSync, readdirSync } from 'node:fs'
+import { createPrivateKey, randomInt } from 'node:crypto'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { Readable } from 'node:stream'
-import { writeFileAtomically } from '../../../client/host/files/write-file-atomically.js'
+import { sleep } from '../../../client/host/clock.js'
+import { nodeClock } from '../../../client/host/clock-node.js'
 import { ConfigError } from '../../../server/config/config.js'
 import {
   type CertificateSpec,
   issueCertificate,
+  readLifetimeMs,
 } from '../../../server/host/tls/certificate-issuer.js'
 import { type KeyPair, readKeyPair } from '../../../server/host/tls/files.js'
 import { CliError, ExitCode } from '../../core/cli-error.js'
 import { readTextFile } from '../../core/input/text-file.js'
+import { replaceFile } from '../../core/replace-file.js'
+import { DEFAULT_DAYS } from './default-folder.js'
 import { toHost, toMemberName } from './hosts.js'
 import type { Files } from './templates.js'
 
 export const DAY_MS = 86_400_000
 /** The authority outlives every certificate that it signs. */
 export const AUTHORITY_VALID_MS: number = 3_651 * DAY_MS
+
+/** Bounds on the attempts to write a file that other commands write too, and on their pauses. */
+const WRITE_ATTEMPTS_MAX = 50
+const WRITE_PAUSE_MS_MAX = 500
 
 export const PLATFORMS = ['systemd', 'compose', 'kubernetes'] as const
 
@@ -83,23 +91,27 @@ export class ClusterFolder {
     }
   }
 
-  /** Returns the names of the subfolders of `members` or `credentials`. */
+  /** Returns the names of the subfolders of `members` or `credentials`, even of broken links. */
   list(kind: 'members' | 'credentials'): string[] {
     if (!existsSync(join(this.path, kind))) return []
-    return readdirSync(join(this.path, kind), { withFileTypes: true }).flatMap((entry) =>
-      entry.isDirectory() && !entry.name.startsWith('.') ? entry.name : [],
+    return readdirSync(join(this.path, kind)).filter(
+      (name) =>
+        !name.startsWith('.') &&
+        !statSync(join(this.path, kind, name), { throwIfNoEntry: false })?.isFile(),
     )
+  }
+
+  /** Returns the path that a file has in the subfolder of each member. */
+  listMemberFiles(name: string): string[] {
+    return this.list('members').map((member) => join(this.path, 'members', member, name))
   }
 
   /** Reads the certificate and the key in a subfolder. @throws {CliError} that ends with `remedy`. */
   readKeyPair(subfolder: string, remedy: string): KeyPair {
     const toFile = (name: string) => ({ option: 'dir', path: join(this.path, subfolder, name) })
-    try {
-      return readKeyPair({ cert: toFile('cert.pem'), key: toFile('key.pem') })
-    } catch (error) {
-      if (!(error instanceof ConfigError)) throw error
-      throw new CliError(ExitCode.ERROR, `${error.message.replace('`dir`: ', '')}. ${remedy}`)
-    }
+    return withRemedy(remedy, () =>
+      readKeyPair({ cert: toFile('cert.pem'), key: toFile('key.pem') }),
+    )
   }
 
   /** @throws {CliError} */
@@ -113,23 +125,60 @@ export class ClusterFolder {
   }
 }
 
+/** Reads TLS files of the option `dir`. @throws {CliError} that ends with `remedy`. */
+export function withRemedy<T>(remedy: string, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    throw new CliError(ExitCode.ERROR, `${error.message.replace('`dir`: ', '')}. ${remedy}`)
+  }
+}
+
+/** Returns `days` in milliseconds. Default: the lifetime of the earlier certificate, or a year. */
+export function chooseLifetimeMs(days: number | undefined, earlier?: string): number {
+  return days === undefined && earlier ? readLifetimeMs(earlier) : (days ?? DEFAULT_DAYS) * DAY_MS
+}
+
 /** Creates a key with its certificate, and returns the files of their subfolder. */
 export function issueFiles(spec: CertificateSpec, authority: KeyPair): Files {
   const { cert, key } = issueCertificate(spec, authority)
   return { 'ca.pem': authority.cert, 'cert.pem': cert, 'key.pem': key }
 }
 
-/** Replaces files one by one, each atomically. Only the owner can read them. */
+/**
+ * Replaces a file atomically, and keeps its owner and mode. Only the owner can read a new one.
+ *
+ * @param compute returns the text, or undefined for no change. It runs again if another command
+ *   writes the file in the meantime.
+ * @throws the errors of {@link replaceFile}.
+ */
+export async function updateFile(
+  path: string,
+  compute: () => Promise<string | undefined>,
+): Promise<void> {
+  const computeParts = () => compute().then((text) => (text === undefined ? undefined : [text]))
+  for (let attempt = 0; attempt < WRITE_ATTEMPTS_MAX; attempt++) {
+    if (await replaceFile(path, computeParts, 0o600)) return
+    await sleep(nodeClock, randomInt(WRITE_PAUSE_MS_MAX))
+  }
+  throw new CliError(
+    ExitCode.ERROR,
+    `other commands keep writing ${path}: run this one again after them`,
+  )
+}
+
+/** Replaces files one by one, as {@link updateFile} does. */
 export async function writeFiles(folder: string, files: Files): Promise<void> {
   for (const [name, text] of Object.entries(files)) {
     const path = join(folder, name)
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-    await writeFileAtomically(path, Readable.from([Buffer.from(text)]))
+    await updateFile(path, async () => text)
   }
 }
 
 /**
- * Creates a folder with all of these files, or with none. Every key is written by this function.
+ * Creates a folder with all of these files, or with none.
  *
  * @throws a system error if the folder exists and is not empty.
  */

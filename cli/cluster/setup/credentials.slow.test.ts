@@ -1,6 +1,6 @@
 /** `conclave credentials` against a member with the settings of `conclave init`, and against etcd. */
 
-import { existsSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
@@ -23,7 +23,9 @@ const warnings: string[] = []
 
 beforeAll(async () => {
   folder = await initCluster('--hosts=localhost', '--for=systemd')
-  const files = join(folder, 'members', 'localhost')
+  // As on a machine, the member sees a new revocation list only after a deployment.
+  const files = join(folder, '..', 'installed')
+  cpSync(join(folder, 'members', 'localhost'), files, { recursive: true })
   const settings = readFileSync(join(files, 'conclave.env'), 'utf8')
     .replace(/localhost:2379|localhost:2380|127.0.0.1:2381/g, '127.0.0.1:0')
     .replace(/^ETCD_(BACKUP|LISTEN_METRICS).*/gm, '')
@@ -244,4 +246,33 @@ testWithTools({ etcd }, 'without a folder it prints the variables, also for etcd
     stderr: expect.stringContaining('keeps its password'),
   })
   await useEverything(startService('orders', connectWith(applyEnvFile(stdout, {}), endpoints)))
+})
+
+test('limits stay until they are changed, and du and doctor show their use', async () => {
+  await credentials('small', '--write=small/', '--max-bytes=0.25MiB', '--max-leases=30')
+  await credentials('small', '--max-keys=100', '--max-leases=default')
+  await credentials('small')
+  const env = { ...readVariables('small'), CONCLAVE_ENDPOINTS: `${server.clientUrls}` }
+  const client = connectWith(env)
+  for (let i = 0; i < 100; i++) await client.kv.put(`small/${i}`, '')
+  expect(await outcomeOf(client.kv.put('small/more', ''))).toBe('no-space')
+  const du = await runInProcess(['du', 'small/'], { env })
+  expect(du.stdout).toMatch(/of 262 kB +100 of 100 +\d+ of 100000 +small\n$/)
+  const doctor = await runInProcess(['doctor'], { env })
+  expect(doctor.stdout).toContain('error [space] small: user at 100% of its limit on keys')
+  await credentials('small', '--revoke')
+  await credentials('small', '--write=small/')
+  await connectWith(readVariables('small')).kv.put('small/more', '')
+})
+
+test.each([
+  ['--revoke --viewer', 'not a viewer'],
+  ['--revoke --prefix=other', 'none of these permissions'],
+  ['--revoke --max-keys=100', '--max-keys=default'],
+  ['--max-bytes=much', 'such as'],
+  ['--max-bytes=0', 'at least 65536'],
+])('%s leaves a service as it is', async (flags, message) => {
+  await credentials('kept')
+  expect((await attempt('kept', ...flags.split(' '))).stderr).toContain(message)
+  await startService('kept').lock('order', () => {})
 })

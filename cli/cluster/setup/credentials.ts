@@ -5,16 +5,15 @@
  * Without one, it connects like any other command and prints the variables.
  */
 
-import { randomBytes } from 'node:crypto'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import type { Client } from '../../../client/index.js'
-import { checkName, checkSegment, hasCode } from '../../../recipes/internal.js'
+import { checkName, checkSegment, hasCode, readUsers } from '../../../recipes/internal.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../../core/cli-error.js'
-import { createClient } from '../../core/connection/create-client.js'
 import { withFileErrors } from '../snapshot/file-errors.js'
-import { listAdminEndpoints } from './admin-files.js'
+import { connectAsRoot } from './admin-files.js'
 import { ClusterFolder, DAY_MS } from './cluster-folder.js'
+import { type LimitFlags, toLimits } from './limit-flags.js'
 import { formatDeployCommand, formatForwardCommand, formatSecretCommand } from './next-steps.js'
 import {
   type Grant,
@@ -23,12 +22,12 @@ import {
   listServiceGrants,
   listViewerGrants,
 } from './permissions.js'
-import { POD_MOUNT_PATH, ServiceFolder } from './service-folder.js'
+import { createPassword, POD_MOUNT_PATH, ServiceFolder } from './service-folder.js'
 import { ServiceUser, type UserKind } from './service-user.js'
 import { formatVariables, quote } from './variables.js'
 
 /** Flags of `credentials`. */
-export interface CredentialsFlags extends GrantFlags {
+export interface CredentialsFlags extends GrantFlags, LimitFlags {
   readonly dir: string
   readonly days: number
   readonly viewer?: boolean
@@ -43,6 +42,7 @@ interface Call {
   readonly flags: CredentialsFlags
   /** The permissions that the flags name. */
   readonly grants: readonly Grant[]
+  readonly client: Client
   readonly user: ServiceUser
   readonly state: Awaited<ReturnType<ServiceUser['read']>>
   readonly cluster: ClusterFolder | undefined
@@ -65,8 +65,10 @@ export async function credentials(
   try {
     const user = new ServiceUser(client, name)
     const state = await user.read().catch((error) => explainFailure(error, cluster, flags.dir))
-    const call = { context, name, flags, grants, user, state, cluster }
-    await withFileErrors(`write ${flags.dir}`, () => (flags.revoke ? revoke(call) : grant(call)))
+    const call = { context, client, name, flags, grants, user, state, cluster }
+    await withFileErrors(`write ${flags.dir}`, () =>
+      flags.revoke ? revoke(call, isGiven('prefix')) : grant(call),
+    )
     if (cluster === undefined && !flags.revoke) await warnIfOpen(context)
   } finally {
     client.close()
@@ -89,25 +91,6 @@ function parseName(words: readonly string[]): string {
   return name
 }
 
-/** Variables in the environment may belong to a service or another cluster, so they do not count. */
-function connectAsRoot(
-  { options }: CliContext,
-  cluster: ClusterFolder,
-  hasEndpoints: boolean,
-): Client {
-  const { commandTimeout, dialTimeout, writeOut } = options
-  const toPath = (name: string) => join(cluster.path, 'admin', name)
-  return createClient({
-    commandTimeout,
-    dialTimeout,
-    writeOut,
-    endpoints: hasEndpoints ? options.endpoints : listAdminEndpoints(cluster.info),
-    cacert: toPath('ca.pem'),
-    cert: toPath('cert.pem'),
-    key: toPath('key.pem'),
-  })
-}
-
 function explainFailure(error: unknown, cluster: ClusterFolder | undefined, dir: string): never {
   const { message, exitCode } = toCliError(error)
   const { namespace } = cluster?.info ?? {}
@@ -126,7 +109,7 @@ async function grant(call: Call): Promise<void> {
   const kind = chooseKind(call)
   const folder = cluster && new ServiceFolder(cluster, name)
   const stored = (await folder?.read())?.['CONCLAVE_PASSWORD']
-  const password = stored ?? (state.exists ? undefined : randomBytes(24).toString('hex'))
+  const password = stored ?? (state.exists ? undefined : createPassword())
   // The files come first, so that no failure leaves a user whose password is lost.
   if (password !== undefined)
     await folder?.write({ password, validMs: flags.days * DAY_MS, mountPath: flags.mountPath })
@@ -138,6 +121,7 @@ async function grant(call: Call): Promise<void> {
       `Warning: ${name} had another password, and now has the one in its folder.`,
     ])
   await user.assignRole(kind)
+  await setLimits(call)
   const done = `${state.exists ? 'Updated' : 'Created'} the user ${name} with the role ${kind}:${name}.`
   if (password === undefined)
     context.printError([
@@ -148,7 +132,18 @@ async function grant(call: Call): Promise<void> {
   else
     context.print([
       `${done} Its files are in ${folder.path}.`,
+      ...(await folder.describeKeptEndpoints()),
       ...describeUse(folder, name, cluster!, flags.mountPath),
+    ])
+}
+
+async function setLimits({ context, client, flags, user }: Call): Promise<void> {
+  const limits = toLimits(flags)
+  if (Object.keys(limits).length === 0) return
+  await user.setLimits(limits)
+  if (!(await readUsers(client)).isIsolated)
+    context.printError([
+      'Warning: the limits are stored, but have no effect yet. They need authentication, and conclave members that run with --isolate-users.',
     ])
 }
 
@@ -212,7 +207,28 @@ async function warnIfOpen(context: CliContext): Promise<void> {
     ])
 }
 
-async function revoke({ context, name, grants, user, state, cluster }: Call): Promise<void> {
+/** Returns no grants if the whole user is meant. A prefix means that only if the user has no other. */
+async function listRevokedGrants(call: Call, hasPrefix: boolean): Promise<readonly Grant[]> {
+  const { name, flags, grants, user, state } = call
+  if (grants.length > 0 || !hasPrefix || state.kind === undefined) return grants
+  const isViewer = state.kind === 'viewer'
+  const usesOther = (await user.listFirstKeys(state.kind)).some(
+    (key) => !key.startsWith(`${flags.prefix}/`) && (isViewer || key.endsWith(`/locks/${name}/`)),
+  )
+  if (!usesOther) return []
+  return isViewer ? listViewerGrants(flags.prefix) : listServiceGrants(name, flags.prefix)
+}
+
+async function revoke(call: Call, hasPrefix: boolean): Promise<void> {
+  const { context, name, flags, user, state, cluster } = call
+  const grants = await listRevokedGrants(call, hasPrefix)
+  const [limit] = Object.keys(toLimits(flags))
+  if (limit !== undefined)
+    throw badArguments(`--revoke does not take a limit away: use --max-${limit}=default without it`)
+  if (flags.viewer && (state.kind ? state.kind !== 'viewer' : state.exists))
+    throw badArguments(
+      `${name} is not a viewer, so nothing was changed: check the name, or leave out --viewer`,
+    )
   const folder = cluster && new ServiceFolder(cluster, name)
   if (grants.length > 0) {
     if (state.kind === undefined || !(await user.revoke(state.kind, grants)))
@@ -224,7 +240,7 @@ async function revoke({ context, name, grants, user, state, cluster }: Call): Pr
   if (!state.exists && state.kind === undefined && !hasFiles)
     throw new CliError(ExitCode.ERROR, `there is no user ${name}: see "conclave user list"`)
   await user.delete()
-  if (hasFiles) await folder!.remove()
+  if (hasFiles) for (const line of await folder!.remove()) context.printError([line])
   context.print([
     `Deleted the user ${name}${hasFiles ? `, its role and ${folder!.path}` : ' and its role'}.`,
   ])

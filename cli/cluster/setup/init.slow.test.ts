@@ -20,8 +20,7 @@ import { POSIX, testWithTools } from '../../../test/support/skip.js'
 import { runInProcess } from '../../../test/support/tools/own-command.js'
 import { applyEnvFile } from '../../members/proc/env-file.js'
 import { parseServerCommand } from '../../members/server/server-options.js'
-import { ClusterFolder, DAY_MS } from './cluster-folder.js'
-import { ServiceFolder } from './service-folder.js'
+import { DAY_MS } from './cluster-folder.js'
 
 const SYSTEMD = ['--hosts=a,b,c', '--for=systemd']
 
@@ -178,7 +177,10 @@ test('renew replaces all certificates and nothing else, and the old authority ac
   })
   const oldAuthority = new X509Certificate(before['authority/cert.pem']!)
   for (const [path, text] of Object.entries(readAll(folder))) {
-    expect([path, text === before[path]]).toEqual([path, !/(ca|cert)\.pem$/.test(path)])
+    expect([path, text === before[path]]).toEqual([
+      path,
+      !/(ca|cert)\.pem$|issued\.txt$/.test(path),
+    ])
     if (!/^(admin|members).*cert\.pem$/.test(path)) continue
     const [old, renewed] = [new X509Certificate(before[path]!), new X509Certificate(text)]
     expect(renewed.checkIssued(oldAuthority) && renewed.verify(oldAuthority.publicKey)).toBe(true)
@@ -207,25 +209,18 @@ test('renew changes nothing if one certificate is foreign or damaged', async () 
   expect(existsSync(join(folder, 'cluster.json'))).toBe(false)
 })
 
-test('renew updates the paths of a moved folder, and replaces a lost certificate of root', async () => {
+test('renew says how to update the paths of a moved folder, and replaces a lost key of root', async () => {
   const [old, folder] = [await initCluster(...SYSTEMD), createFolderPath()]
-  const cluster = await ClusterFolder.open(old)
-  for (const mountPath of [undefined, '/etc/a'])
-    await new ServiceFolder(cluster, `in ${mountPath}`).write({
-      password: 'kept',
-      validMs: DAY_MS,
-      mountPath,
-    })
+  const renew = () => runInProcess(['certs', 'renew', `--dir=${folder}`])
   renameSync(old, folder)
-  rmSync(join(folder, 'admin'), { recursive: true })
-  expect(await runInProcess(['certs', 'renew', `--dir=${folder}`])).toMatchObject({ code: 0 })
+  expect((await renew()).stderr).toContain('delete that script and run this command again')
+  rmSync(join(folder, 'admin/env.sh'))
+  expect(await renew()).toMatchObject({ code: 0, stderr: '' })
   expect(read(folder, 'admin/env.sh')).toContain(join(folder, 'admin', 'key.pem'))
-  expect(readCertificate(folder, 'admin').subject).toContain('CN=root')
-  const readVariables = (name: string) =>
-    applyEnvFile(read(folder, `credentials/${name}/conclave.env`), {})
-  expect(readVariables('in%20undefined')).toMatchObject({
-    CONCLAVE_KEY: join(folder, 'credentials/in%20undefined/key.pem'),
-    CONCLAVE_PASSWORD: 'kept',
+  rmSync(join(folder, 'admin'), { recursive: true })
+  expect(await renew()).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('certs revoke admin'),
   })
-  expect(readVariables('in%20%2Fetc%2Fa')['CONCLAVE_KEY']).toBe('/etc/a/key.pem')
+  expect(readCertificate(folder, 'admin').subject).toContain('CN=root')
 })

@@ -26,7 +26,9 @@ import {
   listPodHosts,
 } from './member-files.js'
 import { describeNextSteps, formatDeployCommand, formatDirFlag } from './next-steps.js'
+import { distributeRevocations, writeRevocations } from './revocations.js'
 import { type Files, inFolder, readTemplate } from './templates.js'
+import { listOutdatedScripts, updateFolder } from './update-folder.js'
 import { quote } from './variables.js'
 
 /** Flags of `init`. */
@@ -38,6 +40,8 @@ export interface InitFlags {
   readonly image?: string
   readonly namespace?: string
   readonly add?: string
+  readonly update?: boolean
+  readonly isolateUsers?: boolean
 }
 
 /** Runs `init`. It checks all arguments before it writes anything. */
@@ -46,9 +50,18 @@ export const init: Action<InitFlags> = async (context, words, flags) => {
     throw badArguments(
       `init takes no arguments, not ${quote(words[0]!)}: separate hosts with commas`,
     )
-  await withFileErrors(`write ${flags.dir}`, () =>
-    flags.add === undefined ? createCluster(context, flags) : addMember(context, flags, flags.add),
-  )
+  const { dir, add, update } = flags
+  if (update && (flags.hosts ?? flags.for ?? flags.image ?? flags.namespace ?? add) !== undefined)
+    throw badArguments(
+      '--update takes everything from the folder: omit all flags but --dir and --isolate-users',
+    )
+  if (flags.isolateUsers && add !== undefined)
+    throw badArguments('--isolate-users is for all members: use it with --update')
+  await withFileErrors(`write ${dir}`, async () => {
+    if (update) context.print(await updateFolder(await ClusterFolder.open(dir), flags))
+    else if (add === undefined) await createCluster(context, flags)
+    else await addMember(context, flags, add)
+  })
   return ExitCode.SUCCESS
 }
 
@@ -83,6 +96,8 @@ async function createCluster(context: CliContext, flags: InitFlags): Promise<voi
     ...createEndpointFiles(info, dir),
     ...(namespace === undefined ? createSshFiles(plan) : createKubernetesFiles(plan, machines)),
   })
+  // With an empty list from the start, a revocation restarts no member.
+  await writeRevocations(await ClusterFolder.open(dir))
   context.print([`Wrote the cluster to ${dir}. Its README.txt has these steps too.`, '', ...steps])
 }
 
@@ -145,12 +160,15 @@ async function addMember(context: CliContext, flags: InitFlags, text: string): P
     )
   const hosts = [...folder.info.endpoints.map(toHost), host]
   checkDistinct(hosts)
+  // The scripts of the new member do not work with an older deploy.sh.
+  if (listOutdatedScripts(folder).length > 0) context.print(await updateFolder(folder))
   const info = { ...folder.info, endpoints: hosts.map((one) => toUrl(one, 2379)) }
   const plan = { ...info, hosts, authority: folder.readAuthority(), validMs: flags.days * DAY_MS }
   const name = toMemberName(host)
   const files = createMachineFiles(plan, host, 'existing')
   await createFolder(join(dir, 'members', name), files)
   await writeFiles(dir, createEndpointFiles(info, dir))
+  await distributeRevocations(folder)
   context.print([
     `Wrote ${join(dir, 'members', name)}, with the default settings. Add the member, and start it:`,
     `  (. ${quote(join(dir, 'admin', 'env.sh'))} && conclave member add ${name} --peer-urls ${quote(toUrl(host, 2380))})`,

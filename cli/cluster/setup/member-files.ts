@@ -12,6 +12,12 @@ import {
   setVariables,
 } from './templates.js'
 
+/** Lines for the settings of a member in a container. */
+export const IDLE_SETTING = `
+# A removed member that exits would be restarted forever.
+ETCD_IDLE_AFTER_REMOVAL=true
+`
+
 /** What the files of all members depend on. */
 export interface ClusterPlan extends ClusterInfo {
   /** The host in each member's URLs. */
@@ -34,10 +40,11 @@ export function createMachineFiles(
 ): Files {
   const anyAddress = plan.hosts.some((one) => one.includes(':')) ? '::' : '0.0.0.0'
   const listenHost = isLoopbackHost(host) ? host : anyAddress
+  const settings = readTemplate('cluster/conclave.env')
   return {
     ...issueMemberFiles(plan, [host]),
     host: `${host}\n`,
-    'conclave.env': setVariables(readTemplate('cluster/conclave.env'), {
+    'conclave.env': setVariables(plan.platform === 'compose' ? settings + IDLE_SETTING : settings, {
       ETCD_NAME: toMemberName(host),
       ETCD_LISTEN_CLIENT_URLS: toUrl(listenHost, 2379),
       ETCD_ADVERTISE_CLIENT_URLS: toUrl(host, 2379),

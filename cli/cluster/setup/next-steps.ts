@@ -34,6 +34,8 @@ export function describeNextSteps(info: ClusterInfo, dir: string): string[] {
   const { namespace } = info
   const steps = [
     ...describePreparation(info, dir),
+    'Members save hourly backups in /var/backups/conclave. Put that on other storage than their data.',
+    '',
     'Start the members, and connect a service named orders:',
     `  ${formatDeployCommand(dir)}`,
     namespace !== undefined && `  ${formatForwardCommand(namespace)} &`,
@@ -48,8 +50,8 @@ export function describeNextSteps(info: ClusterInfo, dir: string): string[] {
     'Renew the certificates before they expire:',
     `  conclave certs renew${flag} && ${formatDeployCommand(dir)}`,
     '',
-    'Members save hourly backups in /var/backups/conclave. Put that on other storage than their data.',
-    'To restore the newest one:',
+    'List the backups, and restore the newest one or the one that you name:',
+    `  ${formatDeployCommand(dir)} --backups`,
     `  ${formatDeployCommand(dir)} --restore`,
     '',
     `The keys in ${dir} give full access to the cluster. Keep the folder, and keep it secret.`,

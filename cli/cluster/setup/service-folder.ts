@@ -1,13 +1,19 @@
 /** The files with which a service connects: `credentials/<name>/` in the cluster's folder. */
 
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
-import { basename, join, posix, resolve } from 'node:path'
+import { join, posix, resolve } from 'node:path'
+import type { KeyPair } from '../../../server/host/tls/files.js'
 import { CliError, ExitCode } from '../../core/cli-error.js'
-import { readTextFile } from '../../core/input/text-file.js'
-import { applyEnvFile } from '../../members/proc/env-file.js'
-import { type ClusterFolder, createFolder, issueFiles, writeFiles } from './cluster-folder.js'
+import { type ClusterFolder, createFolder, issueFiles } from './cluster-folder.js'
+import { findCertificate, listHolders, readId } from './holders.js'
+import { readIssued, recordIssued } from './issued-certificates.js'
+import { writeRevocations } from './revocations.js'
+import { isEarlierMemberList } from './service-endpoints.js'
+import type { Files } from './templates.js'
 import { formatVariables, toConnectionVariables, type Variables } from './variables.js'
+import { readVariables, updateVariables } from './variables-file.js'
 
 /** Where a pod mounts the Secret with the files. */
 export const POD_MOUNT_PATH = '/etc/conclave'
@@ -28,6 +34,7 @@ export class ServiceFolder {
   readonly envPath: string
   readonly #cluster: ClusterFolder
   readonly #name: string
+  readonly #holder: string
 
   constructor(cluster: ClusterFolder, name: string) {
     this.#cluster = cluster
@@ -36,68 +43,101 @@ export class ServiceFolder {
       /^\.|[*'!()]/g,
       (char) => `%${char.charCodeAt(0).toString(16)}`,
     )
-    this.path = join(cluster.path, 'credentials', encoded)
+    this.#holder = `credentials/${encoded}`
+    this.path = join(cluster.path, this.#holder)
     this.envPath = join(this.path, 'conclave.env')
   }
 
   /** Returns the stored variables; undefined if there is no folder. @throws {CliError} */
-  async read(): Promise<NodeJS.ProcessEnv | undefined> {
+  async read(): Promise<Variables | undefined> {
     if (!existsSync(this.path)) return undefined
-    try {
-      const variables = applyEnvFile(await readTextFile(this.envPath), {})
-      // On some file systems, names that differ only in case share a folder.
-      if (variables['CONCLAVE_USER'] === this.#name && variables['CONCLAVE_PASSWORD'])
-        return variables
-      throw new Error(`it has no password for the user ${JSON.stringify(this.#name)}`)
-    } catch (error) {
-      throw new CliError(
-        ExitCode.ERROR,
-        `cannot use ${this.envPath}: ${(error as Error).message}. Repair the file, or move its folder away.`,
-      )
-    }
+    const variables = await readVariables(this.envPath)
+    // On some file systems, names that differ only in case share a folder.
+    if (variables['CONCLAVE_USER'] === this.#name && variables['CONCLAVE_PASSWORD'])
+      return variables
+    throw new CliError(
+      ExitCode.ERROR,
+      `cannot use ${this.envPath}: it has no password for the user ${JSON.stringify(this.#name)}. Repair the file, or move its folder away.`,
+    )
   }
 
-  /** Writes the variables. A new folder also gets a key and a certificate. @throws {CliError} */
+  /**
+   * Writes the variables, and keeps those that the operator has added or changed. A new folder also
+   * gets a key and a certificate.
+   *
+   * @throws {CliError}
+   */
   async write({ password, validMs, mountPath }: ServiceFiles): Promise<void> {
     const before = await this.read()
     const { endpoints, platform } = this.#cluster.info
-    const mounted = mountPath ?? findMountPath(before, platform, basename(this.path))
+    const mounted = mountPath ?? (platform === 'kubernetes' ? POD_MOUNT_PATH : undefined)
     const toPath = (name: string) =>
       mounted === undefined ? resolve(this.path, name) : posix.join(mounted, name)
-    const variables = formatVariables({
-      ...(before as Variables | undefined),
-      ...toConnectionVariables(endpoints, toPath),
-      CONCLAVE_USER: this.#name,
-      CONCLAVE_PASSWORD: password,
+    const connection = toConnectionVariables(endpoints, toPath)
+    const login = { CONCLAVE_USER: this.#name, CONCLAVE_PASSWORD: password }
+    if (before === undefined) return this.#create({ ...connection, ...login }, validMs)
+    const stored = before['CONCLAVE_ENDPOINTS']
+    const isChosen = stored && !(await isEarlierMemberList(this.#cluster, stored))
+    await updateVariables(this.envPath, {
+      ...(mountPath !== undefined && connection),
+      CONCLAVE_ENDPOINTS: isChosen ? stored : endpoints.join(),
+      ...login,
     })
-    // After an editor has added a byte order mark, Node ignores the first line.
-    const text = `# Written by "conclave credentials".\n${variables}`
-    if (before !== undefined) return writeFiles(this.path, { 'conclave.env': text })
-    // Without a common name, the certificate names no user. So a new password makes all
-    // copies of the folder useless.
-    const subject = { O: 'conclave', OU: [...this.#name].slice(0, 64).join('') }
-    const files = issueFiles({ subject, usage: ['client'], validMs }, this.#cluster.readAuthority())
-    await createFolder(this.path, { ...files, 'conclave.env': text })
   }
 
-  /** Writes the variables again, with the current endpoints and paths. @throws {CliError} */
-  async refresh(): Promise<void> {
-    const password = (await this.read())?.['CONCLAVE_PASSWORD']
-    if (password !== undefined) await this.write({ password, validMs: 0, mountPath: undefined })
+  /** Says what to do if the variables name other endpoints than the members'. @throws {CliError} */
+  async describeKeptEndpoints(): Promise<string[]> {
+    const current = this.#cluster.info.endpoints.join()
+    if ((await this.read())?.['CONCLAVE_ENDPOINTS'] === current) return []
+    return [`It keeps its own CONCLAVE_ENDPOINTS. The members are at ${current}.`]
   }
 
-  remove(): Promise<void> {
-    return rm(this.path, { recursive: true, force: true })
+  /**
+   * Deletes the folder, and revokes its key: a restore of an older backup brings the user back.
+   *
+   * @returns a warning if the key could not be revoked.
+   */
+  async remove(): Promise<string[]> {
+    const warnings: string[] = []
+    try {
+      await recordIssued(this.#cluster, [this.#holder])
+      const own = readIssued(this.#cluster).filter(({ holder }) => holder === this.#holder)
+      const others = listHolders(this.#cluster).filter((holder) => holder !== this.#holder)
+      const inUse = others
+        .flatMap((holder) => findCertificate(this.#cluster, holder) ?? [])
+        .map((cert) => readId(cert).keyPrefix)
+      if (own.some(({ keyPrefix }) => inUse.includes(keyPrefix)))
+        throw new Error('another subfolder has the same key.')
+      await writeRevocations(this.#cluster, own)
+    } catch (error) {
+      warnings.push(
+        `Warning: could not revoke the key: ${(error as Error).message}`,
+        `Run "conclave certs revoke ${this.#holder}" before you restore an older backup.`,
+      )
+    }
+    await rm(this.path, { recursive: true, force: true })
+    return warnings
+  }
+
+  async #create(variables: Variables, validMs: number): Promise<void> {
+    await createFolder(this.path, {
+      ...issueServiceFiles(this.#name, validMs, this.#cluster.readAuthority()),
+      // After an editor has added a byte order mark, Node ignores the first line.
+      'conclave.env': `# Written by "conclave credentials".\n${formatVariables(variables)}`,
+    })
+    await recordIssued(this.#cluster, [this.#holder])
   }
 }
 
-/** Returns where the service has its files; undefined for this folder, wherever that is now. */
-function findMountPath(
-  before: NodeJS.ProcessEnv | undefined,
-  platform: string,
-  folderName: string,
-): string | undefined {
-  const key = before?.['CONCLAVE_KEY']?.replaceAll('\\', '/')
-  if (key === undefined) return platform === 'kubernetes' ? POD_MOUNT_PATH : undefined
-  return key.endsWith(`/credentials/${folderName}/key.pem`) ? undefined : posix.dirname(key)
+/** Creates the key and the certificate of a service. */
+export function issueServiceFiles(name: string, validMs: number, authority: KeyPair): Files {
+  // Without a common name, the certificate names no user. So a new password makes all
+  // copies of the folder useless.
+  const subject = { O: 'conclave', OU: [...name].slice(0, 64).join('') }
+  return issueFiles({ subject, usage: ['client'], validMs }, authority)
+}
+
+/** Returns a random password. */
+export function createPassword(): string {
+  return randomBytes(24).toString('hex')
 }

@@ -3,6 +3,11 @@
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { toRange } from '../../../client/kv/range.js'
 import { Auth } from '../../../client/wire/methods.js'
+import {
+  formatLimitsRole,
+  parseLimitsRole,
+  type UserLimits,
+} from '../../../client/wire/user-limits.js'
 import { hasCode } from '../../../recipes/internal.js'
 import { isLoginFailure } from '../../core/cli-error.js'
 import type { Grant } from './permissions.js'
@@ -12,7 +17,7 @@ export type UserKind = 'service' | 'viewer'
 
 const KINDS: readonly UserKind[] = ['service', 'viewer']
 
-/** A user and its one role. All methods reject with the client's errors. */
+/** A user and its roles. All methods reject with the client's errors. */
 export class ServiceUser {
   readonly #client: Client
   readonly #name: string
@@ -49,6 +54,12 @@ export class ServiceUser {
     }
   }
 
+  /** Returns the key or the prefix of each of the role's permissions. */
+  async listFirstKeys(kind: UserKind): Promise<string[]> {
+    const { permissions } = await this.#client.auth.roles.get(this.#toRole(kind))
+    return permissions.map(({ key }) => Buffer.from(key).toString())
+  }
+
   /** Takes permissions from the role. Returns whether it had any of them. */
   async revoke(kind: UserKind, grants: readonly Grant[]): Promise<boolean> {
     let hadAny = false
@@ -70,10 +81,29 @@ export class ServiceUser {
     await this.#client.auth.users.grantRole(this.#name, this.#toRole(kind))
   }
 
-  /** Deletes the user, which ends its tokens and watches at once, and its role. */
+  /** Changes the given limits of an existing user. 0 restores the default. */
+  async setLimits(limits: Partial<UserLimits>): Promise<void> {
+    const { users, roles } = this.#client.auth
+    const earlier = await this.#listLimitsRoles()
+    const stored = earlier.map((role) => parseLimitsRole(this.#name, role))
+    const role = formatLimitsRole(this.#name, Object.assign({}, ...stored, limits))
+    if (role !== undefined) {
+      await ignoreState(roles.add(role))
+      await users.grantRole(this.#name, role)
+    }
+    for (const old of earlier) if (old !== role) await ignoreState(roles.delete(old))
+  }
+
+  async #listLimitsRoles(): Promise<string[]> {
+    const all = await this.#client.auth.roles.list()
+    return all.filter((role) => parseLimitsRole(this.#name, role))
+  }
+
+  /** Deletes the user, which ends its tokens and watches at once, and its roles. */
   async delete(): Promise<void> {
     const { users, roles } = this.#client.auth
     await ignoreState(users.delete(this.#name))
+    for (const role of await this.#listLimitsRoles()) await ignoreState(roles.delete(role))
     for (const kind of KINDS) await ignoreState(roles.delete(this.#toRole(kind)))
   }
 

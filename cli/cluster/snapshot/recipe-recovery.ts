@@ -3,11 +3,10 @@
 import { countOf, DEFAULT_PREFIX, RestoredGroups } from '../../../recipes/internal.js'
 import type { RestoreEditor } from '../../../server/backup/import-state.js'
 import type { RestoreOptions } from '../../../server/backup/restore.js'
+import { REVISIONS_PER_MS } from '../../../server/backup/restored-revision.js'
 import { badArguments } from '../../core/cli-error.js'
 import { parseTime } from '../../core/flags/at-flag.js'
 
-/** No cluster writes this many revisions in a millisecond, so none has reached the time in them. */
-const REVISIONS_PER_MS = 1_000
 /** The time may come from a machine whose clock is ahead by this many milliseconds. */
 const SKEW_MS_MAX = 300_000
 const LISTED_RUNS_MAX = 20

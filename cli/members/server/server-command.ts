@@ -64,7 +64,13 @@ export async function serverCommand(args: readonly string[]): Promise<number> {
       () => notifyReady(process.env, log),
       () => {},
     )
-    return await runUntilStopped(server, shutdown)
+    const exitCode = await runUntilStopped(server, shutdown)
+    const isRemoved = exitCode === 0 && !shutdown.aborted
+    if (isRemoved && command.idleAfterRemoval) {
+      const { idleUntil } = await import('./removed-member.js')
+      await idleUntil(shutdown, options.listenMetricsUrls ?? [], log)
+    }
+    return exitCode
   } catch (error) {
     process.stderr.write(`conclave: ${describeStartError(error)}\n`)
     return 1

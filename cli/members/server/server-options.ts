@@ -36,6 +36,7 @@ export interface ServerCommand {
   /** File that replaces the flags and the environment, if it has not been read yet. */
   readonly configFile: string | undefined
   readonly storage: 'disk' | 'memory'
+  readonly idleAfterRemoval: boolean
   readonly wantsVersion: boolean
   readonly wantsHelp: boolean
   /** Messages for the log. */
@@ -90,6 +91,7 @@ function toCommand(reader: FlagReader, asksFor?: 'help' | 'version'): ServerComm
     logRotation: readLogRotation(flags, logOutputs, reader.warnings),
     configFile: flags.configFile || undefined,
     storage: flags.storage,
+    idleAfterRemoval: flags.idleAfterRemoval,
     wantsVersion: asksFor === 'version',
     wantsHelp: asksFor === 'help',
     warnings: reader.warnings,

@@ -196,6 +196,17 @@ test('cron triggers a job, tells why it failed, pauses, backfills and removes it
   expect(await print('cron ls')).toBe('No jobs.\n')
 })
 
+test('cron trigger says that an active run is in the way', async () => {
+  let finish = () => {}
+  const cron = await createApp().schedule('slow', '0 0 1 1 *', () => finished)
+  const finished = new Promise<void>((resolve) => (finish = resolve))
+  const started = new Promise((resolve) => cron.on('started', resolve))
+  expect(await print('cron trigger slow')).not.toContain('skipped')
+  await started
+  expect(await print('cron trigger slow')).toContain('likely to be skipped')
+  finish()
+})
+
 test('queue tells what became of an item, and runs or cancels it', async () => {
   const filled = await fillReceipts(client, HOSTILE)
   await using queue = filled.queue
@@ -226,7 +237,11 @@ test('queue rollback moves grouped items only if asked, and goes on after a fail
   await using busy = new Queue(client, 'busy')
   await busy.enqueue(1)
   await busy.receive()
-  await new Queue(client, 'mails').enqueueMany([{ value: 1 }, { value: 2, group: 'a' }])
+  const mails = new Queue(client, 'mails')
+  await mails.enqueueMany([
+    { value: 1, keepResult: true },
+    { value: 2, group: 'a' },
+  ])
   const countLegacy = () => client.kv.count(new LegacyKeys(new QueueKeys('mails')).items)
   expect((await conclave('queue rollback')).code).toBe(128)
   expect(await print('queue rollback mails')).toMatch(/Moved 1 item.*Left 1 item.*--with-groups/s)
@@ -242,13 +257,14 @@ test('queue rollback moves grouped items only if asked, and goes on after a fail
 test('a filter searches a long queue page by page', async () => {
   const items = Array.from({ length: 10_002 }, (_, i) => ({
     value: `<${i}>`,
-    priority: i ? 0 : -1,
+    priority: i === 5_000 ? -1 : 0,
   }))
   await new Queue(client, 'long').enqueueMany(items)
-  const line = 'queue peek long --filter <0>'
+  const line = 'queue peek long --filter <5000>'
   const { stdout, stderr } = await conclave(line)
   expect(stdout).toBe('No items for this filter on this page.\n')
-  expect(await print(`${line} ${/--after \S+/.exec(stderr)}`)).toContain('"<0>"')
+  expect(await print(`${line} ${/--after \S+/.exec(stderr)}`)).toContain('"<5000>"')
+  expect((await conclave('queue peek long --filter <0>')).stdout).toContain('"<0>"')
 })
 
 test('queue shows, requeues and purges items and dead letters', async () => {

@@ -9,6 +9,7 @@ import {
   formatWhen,
   type JobSummary,
   type RunRecord,
+  warnIfSkipped,
 } from '../../../recipes/internal.js'
 import { badArguments } from '../../core/cli-error.js'
 import { parseTime } from '../../core/flags/at-flag.js'
@@ -78,8 +79,14 @@ export async function trigger(inspection: Inspection): Promise<void> {
   const { inspector, flags } = inspection
   const data = flags.data === undefined ? undefined : parseData(flags.data)
   const { cron, job, name } = await inspector.openJob(inspection.getName('job'))
+  const notes = warnIfSkipped(await inspector.job(inspection.getName('job')))
   const run = await cron.trigger(job, { data })
-  inspection.report({ name, run }, `Triggered '${name}'.`, ...(await warnIfIdle(inspection)))
+  inspection.report(
+    { name, run },
+    `Triggered '${name}'.`,
+    ...notes,
+    ...(await warnIfIdle(inspection)),
+  )
 }
 
 /** Pauses a job or a group. */

@@ -1,8 +1,8 @@
-/** `conclave du`: the prefixes that take the most space. */
+/** `conclave du`: the prefixes that take the most space, and what each user has. */
 
 import type { Client, KeyValue } from '../../../client/index.js'
 import { prefixEnd } from '../../../client/kv/range.js'
-import { countOf, hasCode } from '../../../recipes/internal.js'
+import { countOf, hasCode, readUsers } from '../../../recipes/internal.js'
 import { formatByteSize } from '../../core/output/byte-size.js'
 import type { Inspection } from './inspection.js'
 import { PrefixSizes } from './prefix-sizes.js'
@@ -27,7 +27,23 @@ export async function du(inspection: Inspection): Promise<void> {
     PREFIX: ({ prefix }) => prefix,
   })
   const sum = `${formatByteSize(total.bytes)} in ${countOf(total.keys, 'key')}, without history.`
-  inspection.report({ ...total, items }, ...(items.length > 0 ? table : []), sum)
+  const { users, lines } = await describeUsers(inspection, by)
+  inspection.report({ ...total, items, users }, ...(items.length > 0 ? table : []), sum, ...lines)
+}
+
+async function describeUsers(inspection: Inspection, by: 'keys' | 'bytes') {
+  // A proxy may not pass the request on, and the prefixes are useful without it.
+  const reading = await readUsers(inspection.context.client).catch(() => undefined)
+  if (!reading?.usages.length) return { lines: [] }
+  const users = reading.usages.toSorted((a, b) => b[by] - a[by])
+  const table = inspection.tabulate(users.slice(0, inspection.flags.limit), {
+    STORED: (one) => `${formatByteSize(one.bytes)} of ${formatByteSize(one.bytesMax)}`,
+    KEYS: (one) => `${one.keys} of ${one.keysMax}`,
+    LEASES: (one) => (one.users.length > 1 ? '-' : `${one.leases} of ${one.leasesMax}`),
+    USER: (one) => one.users.join(' + '),
+  })
+  const note = reading.isIsolated ? [] : ['The limits apply only on members with --isolate-users.']
+  return { users, lines: ['', ...table, ...note] }
 }
 
 /** A full store is compacted every few seconds, so the read continues at a newer revision. */

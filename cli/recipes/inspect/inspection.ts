@@ -19,7 +19,7 @@ import {
   unsupportedFormat,
 } from '../../core/cli-error.js'
 import { parseTime, resolveAtFlag } from '../../core/flags/at-flag.js'
-import { LineReader } from '../../core/input/line-reader.js'
+import { askToConfirm } from '../../core/input/confirmation.js'
 import { createInterruptSignal } from '../../core/interruption.js'
 import { formatTable } from '../../core/output/table.js'
 import { formatColumns } from './text.js'
@@ -191,11 +191,7 @@ export class Inspection {
   async confirm(question: string): Promise<void> {
     if (this.flags.yes) return
     const { stdin, stderr } = this.context.terminal
-    stderr.write(`${escapeText(question)} [y/N] `)
-    const input = new LineReader(stdin)
-    const answer = await input.next().finally(() => input.close())
-    if (answer === undefined || !('isTTY' in stdin && stdin.isTTY)) stderr.write('\n')
-    if (!/^y(es)?$/i.test(answer?.trim() ?? ''))
+    if (!(await askToConfirm(escapeText(question), stdin, stderr)))
       throw new CliError(ExitCode.ERROR, 'nothing was changed: answer y, or pass --yes')
   }
 

@@ -10,10 +10,10 @@ import { cleanups } from '../../../test/support/cleanups.js'
 import { ReplaceableStore } from '../../../test/support/client/replaceable-store.js'
 import { waitFor } from '../../../test/support/processes/process-cluster.js'
 import { isDnsLabel } from '../../core/input/dns-label.js'
+import { replaceFile } from '../../core/replace-file.js'
 import type { ExportFlags } from './commands.js'
 import { exportServices } from './export-command.js'
 import { toLabel } from './names.js'
-import { replaceFile } from './replace-file.js'
 
 let store: ReplaceableStore
 let client: Client
@@ -103,6 +103,7 @@ test('writes each format', async () => {
   expect(records.map((kv) => `${kv.keyString.replace(/-\w{6}-\w{16}/, '')} ${kv.text()}`)).toEqual([
     '/skydns/internal/svc/db/conclave {"host":"db.example","port":5432,"weight":100,"ttl":5}',
     '/skydns/internal/svc/x/conclave {"host":"2001:db8::1","port":443,"weight":50,"ttl":5}',
+    'traefik/http/services/x/loadBalancer/passHostHeader T',
     'traefik/http/services/x/loadBalancer/servers/conclave/url https://[2001:db8::1]:443',
     'traefik/http/services/x/loadBalancer/servers/conclave/weight 50',
   ])
@@ -206,6 +207,27 @@ test("leaves other writers' keys alone, and skips a service that would break the
   await waitForLog("the key '/skydns/svc/db' already defines that name")
   for (const key of conflicts) await client.kv.delete(key)
   await waitForHosts('b manual other')
+})
+
+test("keeps a service without instances defined for Traefik, and yields to others' keys", async () => {
+  const services = client.namespace('traefik/http/services/').kv
+  const readSettings = async () =>
+    (await services.getAll({ all: true })).kvs
+      .filter(({ keyString }) => /passHostHeader/i.test(keyString))
+      .map((kv) => `${kv.keyString.split('/')[0]}=${kv.text()}`)
+  await services.put('own/loadBalancer/passHostHeader', 'false')
+  await Promise.all([put('own/a'), put('x/b'), put('y/c'), put('z/d', { status: 'starting' })])
+  startExporter({ protect: 0 })
+  await waitForHosts('a b c')
+  await services.delete('x/loadBalancer/passHostHeader')
+  await waitForList(readSettings, 'own=false x=T y=T z=T')
+  await client.kv.delete({ prefix: 'conclave/services/' })
+  await waitForHosts('')
+  expect(await readSettings()).toEqual(['own=false', 'x=T', 'y=T', 'z=T'])
+  await services.delete('x/loadBalancer/passHostHeader')
+  for (const name of ['own', 'y']) await services.put(`${name}/weighted/services/0/name`, 'x')
+  await services.put('z/LoadBalancer/PassHostHeader', 'false')
+  await waitForList(readSettings, 'own=false z=false')
 })
 
 test('gives each service a valid label of its own', () => {

@@ -3,6 +3,7 @@
  *
  *     /skydns/<zone, reversed>/<label>/<record name>                            JSON
  *     traefik/http/services/<label>/loadBalancer/servers/<record name>/url      and /weight
+ *     traefik/http/services/<label>/loadBalancer/passHostHeader                 the placeholder
  */
 
 import { hostPort, type Instance } from '../../../recipes/internal.js'
@@ -19,6 +20,11 @@ export interface StoreFormat {
   readonly infix: string
   /** What follows the name of a record in each of its keys. */
   readonly suffixes: readonly string[]
+  /**
+   * A key after the label that outlasts the records, so that the service stays defined. Its value
+   * marks it as the exporter's own.
+   */
+  readonly placeholder?: { readonly suffix: string; readonly value: string }
   /** Returns a value for each suffix, or undefined if the program cannot use the instance. */
   toValues(instance: Instance): readonly string[] | undefined
   /**
@@ -75,6 +81,9 @@ export function createTraefikFormat(rootKey: string): StoreFormat {
     prefix: `${trimSlashes(rootKey, 'traefik-root-key')}/http/services/`,
     infix: '/loadBalancer/servers/',
     suffixes: ['/url', '/weight'],
+    // Traefik drops the routers of an undefined service, and other routers get their requests. With
+    // any setting, it answers 503. This one is the default, in a rare spelling of true.
+    placeholder: { suffix: '/loadBalancer/passHostHeader', value: 'T' },
     toValues(instance) {
       const scheme = SCHEMES.get(instance.protocol.toLowerCase())
       if (scheme === undefined) return undefined

@@ -4,10 +4,10 @@ import { readFile } from 'node:fs/promises'
 import { applyJitter, messageOf, readProperty, sleep } from '../../../client/internal.js'
 import { hostPort, type Instance } from '../../../recipes/internal.js'
 import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
+import { replaceFile } from '../../core/replace-file.js'
 import { keepRunning, visitInSlices, WakeUp } from './background.js'
 import { toLabel } from './names.js'
 import type { InstanceState, RegistryView, ViewListener } from './registry-view.js'
-import { replaceFile } from './replace-file.js'
 
 /** Longest pause after a write, in milliseconds. Changes in that time share the next write. */
 const PAUSE_MS = 1_000

@@ -14,6 +14,8 @@ export interface DueRecord {
   readonly keys: readonly string[]
   /** A value for each key, or undefined if the keys should not exist. */
   readonly values: readonly string[] | undefined
+  /** Set for a placeholder. If its key has another value, it belongs to another writer. */
+  readonly ownValue?: string
 }
 
 /** What the table knows about one label. Records are identified by their key without a suffix. */
@@ -24,6 +26,8 @@ class LabelRecords {
   readonly standbys = new Set<string>()
   /** Other writers' keys that records would hide or break. */
   readonly conflicts = new Set<string>()
+  /** Other writers' keys that differ from the placeholder only in case, and so replace it. */
+  readonly overrides = new Set<string>()
   /** Records of an earlier exporter that stay while the label is in doubt. */
   readonly kept = new Set<string>()
 
@@ -32,7 +36,7 @@ class LabelRecords {
   }
 
   get isEmpty(): boolean {
-    return this.values.size + this.conflicts.size + this.kept.size === 0
+    return this.values.size + this.conflicts.size + this.overrides.size + this.kept.size === 0
   }
 
   findValues(record: string): readonly string[] | undefined {
@@ -68,7 +72,9 @@ export class RecordTable implements ViewListener {
   onInstance({ label, instance, isUp }: InstanceState): void {
     const { prefix, program, toValues } = this.#format
     const record = `${prefix}${label}${this.#namePrefix}${hashName(instance.id, ID_HASH_LENGTH)}`
-    const values = isUp ? toValues(instance) : undefined
+    const usable = toValues(instance)
+    const values = isUp ? usable : undefined
+    if (usable !== undefined) this.#markPlaceholderDue(label)
     this.#change(label, (records) => {
       if (values !== undefined && records.values.size === 0) {
         if (label !== instance.name)
@@ -99,6 +105,9 @@ export class RecordTable implements ViewListener {
     const { prefix, findConflict } = this.#format
     const path = key.slice(prefix.length)
     const [, label, rest] = this.#ownPath.exec(path) ?? []
+    // Exporters of 0.3 have left records without a placeholder.
+    if (label !== undefined && exists) this.#markPlaceholderDue(label)
+    this.#notePlaceholder(path, exists)
     if (label === undefined) this.#noteOtherKey(findConflict(path), key, exists)
     else if (!this.#view.isInDoubt(label)) this.#markDue(label, [prefix + label + rest])
     else this.#change(label, ({ kept }) => kept.add(prefix + label + rest))
@@ -110,10 +119,35 @@ export class RecordTable implements ViewListener {
     for (const [record, label] of this.#due) {
       if (taken.length === count) break
       this.#due.delete(record)
-      const keys = this.#format.suffixes.map((suffix) => record + suffix)
-      taken.push({ keys, values: this.#labels.get(label)?.findValues(record) })
+      taken.push(this.#toDueRecord(record, this.#labels.get(label)))
     }
     return taken
+  }
+
+  #toDueRecord(record: string, records: LabelRecords | undefined): DueRecord {
+    const { suffixes, placeholder } = this.#format
+    if (placeholder === undefined || !record.endsWith(placeholder.suffix))
+      return { keys: suffixes.map((one) => record + one), values: records?.findValues(record) }
+    const isUnwanted = records !== undefined && records.conflicts.size + records.overrides.size > 0
+    const ownValue = placeholder.value
+    return { keys: [record], values: isUnwanted ? undefined : [ownValue], ownValue }
+  }
+
+  /** A deleted placeholder returns only while the service has records. */
+  #notePlaceholder(path: string, exists: boolean): void {
+    const suffix = this.#format.placeholder?.suffix
+    const label = path.split('/', 1)[0]!.toLowerCase()
+    if (suffix === undefined || path.toLowerCase() !== label + suffix.toLowerCase()) return
+    this.#change(label, ({ overrides, conflicts, values }) => {
+      if (exists && path !== label + suffix) overrides.add(path)
+      else overrides.delete(path)
+      if (overrides.size + conflicts.size + values.size > 0) this.#markPlaceholderDue(label)
+    })
+  }
+
+  #markPlaceholderDue(label: string): void {
+    const { prefix, placeholder } = this.#format
+    if (placeholder !== undefined) this.#markDue(label, [prefix + label + placeholder.suffix])
   }
 
   #noteOtherKey(label: string | undefined, key: string, exists: boolean): void {
@@ -122,6 +156,7 @@ export class RecordTable implements ViewListener {
       const hadConflict = records.conflicts.size > 0
       if (exists) records.conflicts.add(key)
       else records.conflicts.delete(key)
+      if (exists || records.values.size > 0) this.#markPlaceholderDue(label)
       if (hadConflict === records.conflicts.size > 0 || records.values.size === 0) return
       this.#warnOfConflict(label, records)
       this.#markDue(label, records.values.keys())

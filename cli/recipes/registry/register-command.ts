@@ -13,11 +13,11 @@ import {
   findLocalAddress,
   type HealthCheck,
   hostPort,
-  httpCheck,
   type Instance,
   isRefusal,
   type Registration,
   Registry,
+  sidecarHttpCheck,
   tcpCheck,
   waitAtMost,
   waitForAbort,
@@ -125,7 +125,7 @@ function readFlags(flags: RegisterFlags): { instance: Instance; check: HealthChe
     const fields = { name: service, address, port, protocol, version, weight, metadata }
     return {
       instance: createInstance({ ...fields, status: 'starting' }, () => id),
-      check: path === undefined ? tcpCheck() : httpCheck({ path }),
+      check: path === undefined ? tcpCheck() : sidecarHttpCheck(path),
     }
   } catch (error) {
     throw toCliError(error, ExitCode.BAD_ARGUMENTS)

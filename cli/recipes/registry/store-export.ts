@@ -6,7 +6,7 @@
  * no lease, and only those that differ are written.
  */
 
-import { type Cache, type Op, op } from '../../../client/index.js'
+import { type Cache, compare, type Op, op } from '../../../client/index.js'
 import { nextTurn } from '../../../client/internal.js'
 import {
   encodeName,
@@ -123,10 +123,15 @@ export class StoreExport {
   }
 }
 
-function listWrites({ keys, values }: DueRecord, stored: Cache): Op[] {
+function listWrites({ keys, values, ownValue }: DueRecord, stored: Cache): Op[] {
   return keys.flatMap((key, i): Op[] => {
     const value = values?.[i]
-    if (stored.get(key)?.text() === value) return []
-    return [value === undefined ? op.delete(key) : op.put(key, value)]
+    const kv = stored.get(key)
+    if (kv?.text() === value) return []
+    const write = value === undefined ? op.delete(key) : op.put(key, value)
+    if (ownValue === undefined) return [write]
+    if (kv !== undefined && kv.text() !== ownValue) return []
+    const isUnchanged = compare(key).modRevision('=', kv?.modRevision ?? 0)
+    return [op.txn({ compare: [isUnchanged], success: [write] })]
   })
 }

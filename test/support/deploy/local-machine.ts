@@ -3,9 +3,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connect } from '../../client/index.js'
-import { findFreePorts } from '../../server/host/network/free-port.js'
-import { ProcessMember, waitFor } from '../support/processes/process-cluster.js'
+import { connect } from '../../../client/index.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
+import { ProcessMember, waitFor } from '../processes/process-cluster.js'
 
 /** Environment variables. */
 export type Variables = Record<string, string>

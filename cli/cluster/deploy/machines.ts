@@ -1,0 +1,191 @@
+/** Deploys members to machines with systemd or Compose, through the steps of `member.sh`. */
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { CliContext } from '../../core/cli-context.js'
+import type { ClusterFolder } from '../setup/cluster-folder.js'
+import { assertKeepsRevocations } from './member-certificates.js'
+import {
+  checkMember,
+  checkPeers,
+  digestSettings,
+  listOtherFiles,
+  type MemberSettings,
+} from './member-settings.js'
+import {
+  type DataStep,
+  formatNames,
+  listFailing,
+  type Platform,
+  toDataArguments,
+} from './platform.js'
+import { parseSettings } from './settings-file.js'
+import { failure, type Shell, type Streams, toCommandLine } from './shell.js'
+
+const AS_ROOT = '$([ "$(id -u)" = 0 ] || echo sudo)'
+const READ_CRL = `${AS_ROOT} sh -c '[ ! -e "$0" ] || cat "$0"' /etc/conclave/crl.pem`
+const INSTALL = `copy=$(mktemp -d) && trap 'rm -rf "$copy"' EXIT && tar -C "$copy" -xmf - && ${AS_ROOT} sh "$copy/member.sh" install status`
+
+/** The machines of a folder. */
+export class Machines implements Platform {
+  readonly members: readonly MemberSettings[]
+  readonly #context: CliContext
+  readonly #shell: Shell
+  readonly #isCompose: boolean
+  /** The words that the step `status` has printed. */
+  readonly #status = new Map<MemberSettings, string[]>()
+  /** Members that were ready, and whose settings a restore has replaced. */
+  readonly #reconfigured = new Set<MemberSettings>()
+
+  /** Reads and checks the files of all members. @throws {CliError} */
+  static async load(context: CliContext, folder: ClusterFolder, shell: Shell): Promise<Machines> {
+    return new Machines(context, folder, shell)
+  }
+
+  private constructor(context: CliContext, folder: ClusterFolder, shell: Shell) {
+    const { platform } = folder.info
+    this.#context = context
+    this.#shell = shell
+    this.#isCompose = platform === 'compose'
+    this.members = folder.list('members').map((id) => {
+      const path = join(folder.path, 'members', id)
+      const read = () => parseSettings(readFileSync(join(path, 'conclave.env'), 'utf8'), platform)
+      return checkMember(id, path, read)
+    })
+    if (this.members.length === 0)
+      throw failure(`${folder.path} has no members: add one with "conclave init --add"`)
+    checkPeers(this.members)
+  }
+
+  get backupProblem(): string | undefined {
+    const hiding = this.members.filter((member) => this.#has(member, 'hidden-backups'))
+    if (hiding.length === 0) return undefined
+    return `the newest backups of ${formatNames(hiding)} are hidden below storage that was mounted later. Unmount it, and copy them there`
+  }
+
+  async deploy(): Promise<void> {
+    await this.#install()
+    const ready = this.members.filter((member) => this.#has(member, 'ready'))
+    const others = this.members.filter((member) => !ready.includes(member))
+    const failed = await listFailing(others, (one) => this.#run(one, 'configure', 'stop', 'start'))
+    if (failed.length > 0)
+      throw failure(
+        `could not start ${formatNames(failed)}. Remove the cause, and run this command again.`,
+      )
+    if (others.length > 0) this.#context.print(['Waiting for the members.'])
+    for (const member of others)
+      await this.#run(member, 'wait', ...this.#toRecordStep(member)).catch(() => {
+        throw failure(
+          `${member.id} is not ready. Check its log, and that the members reach each other on port 2380. Running members keep their settings until all are ready.`,
+        )
+      })
+    for (const member of ready) await this.#update(member)
+  }
+
+  async openData(): Promise<void> {
+    await this.#install()
+    // Compose needs its file to run a step.
+    for (const member of this.members)
+      if (!this.#has(member, 'ready')) await this.#run(member, 'configure')
+  }
+
+  runDataStep(member: MemberSettings, step: DataStep, streams?: Streams): Promise<string> {
+    const line = toMemberCommand('data', ...toDataArguments(member, step))
+    return this.#runOn(member, `run the step "${step[0]}"`, line, streams)
+  }
+
+  /** Also takes back the settings with which a restore has started the members. */
+  stop(members: readonly MemberSettings[]): Promise<MemberSettings[]> {
+    // Compose cannot even stop a member while its file is invalid.
+    return listFailing(members, (member) =>
+      this.#run(member, ...(this.#reconfigured.has(member) ? ['revert'] : []), 'stop'),
+    )
+  }
+
+  async start(members: readonly MemberSettings[], data: 'restored' | 'old') {
+    const isRestored = data === 'restored'
+    const failed = await listFailing(members, (member) => {
+      if (isRestored && this.#has(member, 'ready')) this.#reconfigured.add(member)
+      return this.#run(member, ...(isRestored ? ['configure'] : []), 'start')
+    })
+    // Waiting starts a member too, but its settings may then be the earlier ones.
+    const isCurrent = (member: MemberSettings) => isRestored && !failed.includes(member)
+    const notReady = await listFailing(members, (member) =>
+      this.#run(member, 'wait', ...(isCurrent(member) ? this.#toRecordStep(member) : [])),
+    )
+    if (!isRestored || notReady.length < members.length) return notReady
+    // Only the connections may have failed, while the members already accept writes.
+    for (const member of members) {
+      const status = await this.#runOn(member, 'read the status', toMemberCommand('status'))
+      this.#status.set(member, status.split(/\s+/))
+    }
+    return members.filter((member) => !this.#has(member, 'ready'))
+  }
+
+  /** Goes on after a failure, so that a revocation reaches all machines that are up. */
+  async #install(): Promise<void> {
+    const lists = new Map<MemberSettings, string>()
+    const failed = await listFailing(this.members, async (member) =>
+      lists.set(member, await this.#runOn(member, 'read crl.pem', READ_CRL)),
+    )
+    for (const [{ path }, list] of lists) assertKeepsRevocations(path, list)
+    const install = async (member: MemberSettings) => {
+      // A container may have its other paths from volumes.
+      for (const path of listOtherFiles(member.variables))
+        if (!this.#isCompose || path.startsWith('/etc/conclave/'))
+          await this.#runOn(member, `find ${path}`, `${AS_ROOT} ${toCommandLine('ls', path)}`)
+      const pack = toCommandLine('tar', '-C', member.path, '-chf', '-', '.')
+      const line = `${pack} | ${toCommandLine('run_on', member.id, INSTALL)}`
+      this.#status.set(member, (await this.#shell.run('install', line)).split(/\s+/))
+    }
+    failed.push(...(await listFailing([...lists.keys()], install)))
+    if (failed.length > 0)
+      throw failure(`could not install the files of ${formatNames(failed)}. Remove the cause, and run this command again; until then, all members keep their settings. The others already use their new certificates and revocations.
+Without ssh, copy the member's folder to its machine, and run "sudo sh member.sh" in it.
+If a machine is lost for good, move its folder out of members; "conclave init --add" replaces it.`)
+  }
+
+  /** Gives a ready member its settings. Only a start shows whether they suit its machine. */
+  async #update(member: MemberSettings): Promise<void> {
+    const record = this.#toRecordStep(member)
+    if (this.#has(member, record[1]) && !this.#has(member, 'hidden-backups'))
+      return this.#run(member, 'configure', ...record)
+    this.#context.print([`Restarting ${member.id} with its new settings.`])
+    const restart = ['stop', 'start', 'wait']
+    try {
+      await this.#run(member, 'configure', ...restart, ...record)
+    } catch {
+      const outcome = await this.#run(member, 'revert', ...restart).then(
+        () => 'It runs with its previous settings again',
+        () => 'It is not ready with its previous settings either',
+      )
+      throw failure(
+        `${member.id} did not start with the settings in ${member.path}. ${outcome}. Check its log, and run this command again.`,
+      )
+    }
+  }
+
+  #toRecordStep(member: MemberSettings): [step: string, digest: string] {
+    const file = this.#isCompose ? 'compose.yaml' : 'conclave.service'
+    const text = readFileSync(join(member.path, file), 'utf8').replaceAll('\r', '')
+    // A container keeps the variables with which it was created.
+    const state = this.#isCompose ? member.config.initialClusterState : ''
+    return ['record', digestSettings(member, text, state)]
+  }
+
+  #has(member: MemberSettings, word: string): boolean {
+    return this.#status.get(member)?.includes(word) === true
+  }
+
+  async #run(member: MemberSettings, ...steps: string[]): Promise<void> {
+    await this.#runOn(member, `run the step "${steps[0]}"`, toMemberCommand(...steps))
+  }
+
+  #runOn({ id }: MemberSettings, action: string, line: string, streams?: Streams) {
+    return this.#shell.run(`${action} on ${id}`, toCommandLine('run_on', id, line), streams)
+  }
+}
+
+function toMemberCommand(...words: string[]): string {
+  return `${AS_ROOT} sh /etc/conclave/member.sh ${toCommandLine(...words)}`
+}

@@ -1,0 +1,119 @@
+/** Renders the manifests of a folder, and checks the settings that they give each pod. */
+
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { isSeq, parseAllDocuments, parseDocument } from 'yaml'
+import { type ClusterFolder, writeFiles } from '../setup/cluster-folder.js'
+import type { Variables } from '../setup/variables.js'
+import { checkMember, digestSettings, type MemberSettings } from './member-settings.js'
+import { failure, type Shell } from './shell.js'
+
+const CRL = 'members/all/crl.pem'
+
+/** The fields of a pod's specification that a deployment reads. */
+export interface PodSpec {
+  readonly containers: readonly {
+    readonly name: string
+    readonly command?: readonly string[]
+    readonly env?: readonly {
+      name: string
+      value?: string
+      valueFrom?: { fieldRef?: { fieldPath: string } }
+    }[]
+  }[]
+}
+
+/** The fields of a StatefulSet, a ConfigMap or a Secret that a deployment uses. */
+export interface Manifest {
+  readonly kind: string
+  readonly metadata: { name: string; namespace: string; generation: number }
+  readonly data: Variables
+  readonly spec: {
+    replicas: number
+    updateStrategy?: { type: string }
+    template: { metadata: { annotations?: Variables }; spec: PodSpec }
+  }
+  readonly status?: { observedGeneration?: number; updateRevision?: string }
+}
+
+/** What a folder deploys. */
+export interface Manifests {
+  readonly objects: readonly Manifest[]
+  readonly namespace: string
+  /** The files of the Secret, in base64. */
+  readonly files: Variables
+  readonly members: readonly MemberSettings[]
+}
+
+/** Returns the member's container. */
+export function findContainer({ containers }: PodSpec): PodSpec['containers'][number] | undefined {
+  return containers.find(({ name }) => name === 'conclave')
+}
+
+/** Renders and checks the manifests. @throws {CliError} */
+export async function renderManifests(folder: ClusterFolder, shell: Shell): Promise<Manifests> {
+  await addRevocationList(folder)
+  const text = await shell.run(`render the manifests in ${folder.path}`, 'kube kustomize "$folder"')
+  const objects = parseAllDocuments(text).map((document) => document.toJS() as Manifest)
+  const find = (kind: string): Manifest => {
+    const found = objects.find((one) => one.kind === kind && one.metadata.name === 'conclave')
+    if (found !== undefined) return found
+    throw failure(`the manifests in ${folder.path} lack the ${kind} conclave: keep that name`)
+  }
+  const { metadata, spec } = find('StatefulSet')
+  const { namespace } = metadata
+  const files = find('Secret').data
+  if (!(spec.replicas > 0))
+    throw failure(`${folder.path} has no members: set the count in kustomization.yaml`)
+  const members = Array.from({ length: spec.replicas }, (_, i) =>
+    checkMember(`conclave-${i}`, join(folder.path, 'members', 'all'), () => {
+      const fields = { 'metadata.name': `conclave-${i}`, 'metadata.namespace': namespace }
+      const variables = resolveVariables(find('ConfigMap').data, spec.template.spec, fields)
+      checkValues(variables, files)
+      return variables
+    }),
+  )
+  // Changed settings then start a rolling update.
+  const pod = spec.template.metadata
+  pod.annotations = { ...pod.annotations, 'conclave/settings': digestSettings(members[0]!) }
+  // A restore changes the strategy, and `apply` resets only the fields that it is given.
+  spec.updateStrategy = { type: 'RollingUpdate', ...spec.updateStrategy }
+  return { objects, namespace, files, members }
+}
+
+/** Lists `crl.pem` among the files of the Secret once it exists. kustomize has no optional files. */
+async function addRevocationList({ path }: ClusterFolder): Promise<void> {
+  const text = readFileSync(join(path, 'kustomization.yaml'), 'utf8')
+  if (!existsSync(join(path, CRL)) || text.includes(CRL)) return
+  const document = parseDocument(text)
+  if (document.errors.length > 0) return
+  const secrets: { name: string }[] = document.toJS().secretGenerator ?? []
+  const index = secrets.findIndex(({ name }) => name === 'conclave')
+  const files = document.getIn(['secretGenerator', index, 'files'])
+  if (!isSeq(files)) return
+  files.add(CRL)
+  await writeFiles(path, { 'kustomization.yaml': document.toString({ lineWidth: 0 }) })
+}
+
+/** As in the kubelet, a variable can refer to earlier ones. Values of other objects are left out. */
+function resolveVariables(shared: Variables, spec: PodSpec, fields: Variables): Variables {
+  const variables = { ...shared }
+  for (const { name, value, valueFrom } of findContainer(spec)?.env ?? [])
+    variables[name] =
+      value?.replace(/\$\((\w+)\)/g, (all, other: string) => variables[other] ?? all) ??
+      fields[valueFrom?.fieldRef?.fieldPath ?? ''] ??
+      ''
+  return variables
+}
+
+function checkValues(variables: Variables, files: Variables): void {
+  for (const [name, value] of Object.entries(variables)) {
+    if (/\s/.test(name) || /^["'\s]|\s#|\s$/.test(value))
+      throw new Error(
+        `kustomize takes quotes, spaces and comments for a part of ${name}: remove them`,
+      )
+    const [, file] = /^\/etc\/conclave\/([^/]+)$/.exec(value) ?? []
+    if (file !== undefined && files[file] === undefined)
+      throw new Error(`${name} names ${file}: add that to the Secret in kustomization.yaml`)
+  }
+}

@@ -1,0 +1,61 @@
+/** What a deployment and a restore need from systemd, Compose and Kubernetes. */
+
+import { CliError } from '../../core/cli-error.js'
+import type { MemberSettings } from './member-settings.js'
+import type { Streams } from './shell.js'
+
+/** The members of a folder, whose files have been checked. Methods fail with a {@link CliError}. */
+export interface Platform {
+  readonly members: readonly MemberSettings[]
+  /** Why the newest backups may be missing from a list. Known after {@link openData}. */
+  readonly backupProblem?: string | undefined
+  /** Installs the files, and waits until all members are ready with them. */
+  deploy(): Promise<void>
+  /** Makes {@link runDataStep} work on all members. It stops none that is ready. */
+  openData(): Promise<void>
+  /** Starts the members that {@link openData} had to stop, without waiting for them. */
+  closeData?(): Promise<void>
+  /** Runs a step of `data.sh`, and returns its output. */
+  runDataStep(member: MemberSettings, step: DataStep, streams?: Streams): Promise<string>
+  /** Stops members, and returns those that may still run. */
+  stop(members: readonly MemberSettings[]): Promise<MemberSettings[]>
+  /** Starts stopped members, and returns those that are not ready. Fails if it cannot tell. */
+  start(members: readonly MemberSettings[], data: 'restored' | 'old'): Promise<MemberSettings[]>
+}
+
+/** A step of `data.sh`, and its arguments. */
+export type DataStep = readonly [name: string, ...args: string[]]
+
+/** Returns the arguments of `data.sh`. */
+export function toDataArguments({ config }: MemberSettings, [name, ...args]: DataStep): string[] {
+  return [name, config.dataDir, config.backupDir, ...args]
+}
+
+/** Calls `use` while the steps of `data.sh` work. */
+export async function withDataAccess<T>(platform: Platform, use: () => Promise<T>): Promise<T> {
+  try {
+    await platform.openData()
+    return await use()
+  } finally {
+    await platform.closeData?.()
+  }
+}
+
+/** Runs a step for one member after the other, and returns those for which it has failed. */
+export async function listFailing(
+  members: readonly MemberSettings[],
+  step: (member: MemberSettings) => Promise<unknown>,
+): Promise<MemberSettings[]> {
+  const failed: MemberSettings[] = []
+  for (const member of members)
+    await step(member).catch((error) => {
+      if (!(error instanceof CliError)) throw error
+      failed.push(member)
+    })
+  return failed
+}
+
+/** Returns the names of members for a message. */
+export function formatNames(members: readonly MemberSettings[]): string {
+  return members.map(({ id }) => id).join(' ')
+}

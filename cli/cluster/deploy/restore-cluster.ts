@@ -1,0 +1,250 @@
+/**
+ * Replaces the data of all members with a backup, or leaves the old cluster running.
+ *
+ * Each member builds its new directory twice: first while the old cluster runs, which finds the
+ * faults, and again with the time at which it stopped, on which fencing tokens and cron depend. From
+ * the stop until all directories are in place, a file in the folder lists the members to roll back.
+ */
+
+import { existsSync, readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { syncDirectory } from '../../../client/host/files/file-system.js'
+import { messageOf } from '../../../client/thrown-value.js'
+import { formatInitialCluster } from '../../../server/config/initial-cluster.js'
+import { formatUtcStamp, formatUtcTime } from '../../../server/host/log/utc-time.js'
+import type { CliContext } from '../../core/cli-context.js'
+import { askToConfirm } from '../../core/input/confirmation.js'
+import { createInterruptSignal } from '../../core/interruption.js'
+import { type ClusterFolder, writeFiles } from '../setup/cluster-folder.js'
+import {
+  type Backup,
+  describeBackup,
+  fetchBackup,
+  hasAuthentication,
+  readLocalBackup,
+  toMarkName,
+  toRestoredRevision,
+} from './backup-choice.js'
+import type { MemberSettings } from './member-settings.js'
+import { formatNames, listFailing, type Platform, withDataAccess } from './platform.js'
+import { failure } from './shell.js'
+
+const JOURNAL = 'unfinished-restore.json'
+
+interface Journal {
+  /** The members that may be stopped, or have restored data. */
+  readonly ids: readonly string[]
+  /** The time in the names of the previous directories. Undefined before the first is renamed. */
+  readonly stamp?: string | undefined
+}
+
+/**
+ * Asks for confirmation, and restores a backup.
+ *
+ * @param given a file, or the name of a scheduled backup. Default: the newest one.
+ * @throws {CliError} that says which data the members have.
+ */
+export async function restoreCluster(
+  context: CliContext,
+  folder: ClusterFolder,
+  platform: Platform,
+  given: string | undefined,
+): Promise<void> {
+  if (platform.members.some(({ config }) => config.walDir !== ''))
+    throw failure('restore by hand if ETCD_WAL_DIR is set: see docs/backup.md')
+  const local = given === undefined ? undefined : await readLocalBackup(given)
+  const temporary = await mkdtemp(join(tmpdir(), 'conclave-'))
+  const ended = new AbortController()
+  const signal = createInterruptSignal(ended.signal)
+  try {
+    await withDataAccess(platform, async () => {
+      const file = local?.name ?? join(temporary, 'backup')
+      const backup = local ?? (await fetchBackup(context, platform, given, file))
+      if (
+        platform.members.some(({ config }) => config.initialClusterAuth) &&
+        !(await hasAuthentication(file))
+      )
+        throw failure(
+          `${backup.name} has no authentication, so every client with a certificate could change all data. To restore it anyway, set ETCD_INITIAL_CLUSTER_AUTH=false for all members, and afterwards enable authentication: see docs/users.md`,
+        )
+      await confirm(context, backup, signal)
+      await new ClusterRestore(context, folder, platform).run(backup, file, signal)
+    })
+  } finally {
+    ended.abort()
+    await rm(temporary, { recursive: true, force: true })
+  }
+}
+
+/** Brings the old data back if a restore was killed, or could not do so itself. @throws {CliError} */
+export async function undoUnfinishedRestore(
+  context: CliContext,
+  folder: ClusterFolder,
+  platform: Platform,
+): Promise<void> {
+  const path = join(folder.path, JOURNAL)
+  if (!existsSync(path)) return
+  const journal: Journal = JSON.parse(readFileSync(path, 'utf8'))
+  // After a reboot, a majority may serve the restored data.
+  if (journal.stamp !== undefined && 2 * journal.ids.length > platform.members.length) {
+    const { stdin, stdout } = context.terminal
+    const question = `A restore did not finish. Undoing it discards any writes to the restored data, which stays in data.undone-${journal.stamp}. Continue?`
+    if (!(await askToConfirm(question, stdin, stdout)))
+      throw failure(
+        `nothing was changed. Answer y to bring the old data back. If all members serve the restored data, you can instead keep it: delete ${path}`,
+      )
+  }
+  context.print(['Undoing an unfinished restore.'])
+  const restore = new ClusterRestore(context, folder, platform)
+  context.print([await restore.rollBack(journal)])
+}
+
+async function confirm(context: CliContext, backup: Backup, signal: AbortSignal): Promise<void> {
+  const { stdin, stdout } = context.terminal
+  context.print([`The backup is ${describeBackup(backup)}.`])
+  const question =
+    'A restore stops the members, and discards all writes since the backup. Continue?'
+  if (!(await askToConfirm(question, stdin, stdout, signal)))
+    throw failure(
+      'nothing was changed in the data. In a script, run: echo y | sh deploy.sh --restore',
+    )
+}
+
+class ClusterRestore {
+  readonly #context: CliContext
+  readonly #path: string
+  readonly #platform: Platform
+
+  constructor(context: CliContext, folder: ClusterFolder, platform: Platform) {
+    this.#context = context
+    this.#path = folder.path
+    this.#platform = platform
+  }
+
+  async run(backup: Backup, inputFile: string, signal: AbortSignal): Promise<void> {
+    const platform = this.#platform
+    const { members } = platform
+    const ids = members.map(({ id }) => id)
+    const forEach = async (step: (member: MemberSettings) => Promise<unknown>) => {
+      for (const member of members) {
+        await step(member)
+        if (signal.aborted) throw failure('the restore was interrupted.')
+      }
+    }
+    let journal: Journal | undefined
+    const notes: string[] = []
+    this.#context.print([`Restoring ${backup.name}.`])
+    try {
+      await forEach((member) => platform.runDataStep(member, ['receive'], { inputFile }))
+      const trialMs = await this.#readTimeMs()
+      await forEach((member) => this.#build(member, trialMs, true))
+      this.#context.print(['Each member has built its new data directory. Stopping the members.'])
+      journal = await this.#record({ ids })
+      const running = await platform.stop(members)
+      if (running.length > 0) throw failure(`could not stop ${formatNames(running)}.`)
+      const untilMs = await this.#readTimeMs()
+      await forEach((member) => this.#build(member, untilMs, false))
+      const stamp = formatUtcStamp(untilMs)
+      journal = await this.#record({ ids, stamp })
+      await forEach(async (member) => {
+        const path = await platform.runDataStep(member, ['swap', stamp, toMarkName(stamp, backup)])
+        notes.push(
+          `The previous data of ${member.id} is in ${path.trim()}. Delete it when you no longer need it.`,
+        )
+      })
+      // From here on, clients may write, so a later command must not roll back.
+      await this.#record({ ids: [] })
+    } catch (error) {
+      throw await this.#fail(messageOf(error), journal)
+    }
+    await this.#clean(members)
+    const failed = await platform.start(members, 'restored').catch((error) => {
+      throw failure(
+        `${messageOf(error)} All members have the restored data: run deploy.sh without --restore.`,
+      )
+    })
+    // A member is ready only with a majority.
+    if (failed.length === members.length && !signal.aborted)
+      throw await this.#fail(
+        'no member became ready after the restore: check their logs and settings.',
+        await this.#record(journal),
+      )
+    this.#context.print(notes)
+    if (failed.length > 0)
+      throw failure(
+        `the backup is restored, but these members are not ready: ${formatNames(failed)}. Check their logs, and run deploy.sh without --restore.`,
+      )
+  }
+
+  /** Starts the members with their old data, and describes the outcome. @throws {CliError} */
+  async rollBack({ ids, stamp }: Journal): Promise<string> {
+    const platform = this.#platform
+    const members = platform.members.filter(({ id }) => ids.includes(id))
+    const left = stamp === undefined ? [] : await platform.stop(members)
+    const listOthers = () => members.filter((member) => !left.includes(member))
+    if (stamp !== undefined)
+      left.push(
+        ...(await listFailing(listOthers(), (one) =>
+          platform.runDataStep(one, ['undo', stamp, `${toRestoredRevision(stamp)}`]),
+        )),
+      )
+    await this.#record({ ids: left.map(({ id }) => id), stamp })
+    // The new directories may have filled the disk.
+    await this.#clean(listOthers())
+    const failed = await platform.start(listOthers(), 'old')
+    if (left.length > 0)
+      throw failure(
+        `The old data is not back on ${formatNames(left)}. Remove the cause, and run deploy.sh. If a machine is lost for good, first move its folder out of members.`,
+      )
+    if (failed.length === 0) return 'The members run with their old data again.'
+    return `All members have their old data, but these are not ready: ${formatNames(failed)}. deploy.sh starts them.`
+  }
+
+  async #fail(reason: string, journal: Journal | undefined): Promise<Error> {
+    if (journal !== undefined)
+      return failure(`${reason} ${await this.rollBack(journal).catch(messageOf)}`)
+    await this.#clean(this.#platform.members)
+    return failure(`${reason} No ready member was stopped, and no data was changed.`)
+  }
+
+  /** Returns the end of the current second on the member whose clock is furthest ahead. */
+  async #readTimeMs(): Promise<number> {
+    let seconds = 0
+    for (const member of this.#platform.members) {
+      const text = (await this.#platform.runDataStep(member, ['time'])).trim()
+      if (!/^\d+$/.test(text))
+        throw failure(
+          `${member.id} printed ${JSON.stringify(text)} as its time: keep its login scripts silent.`,
+        )
+      seconds = Math.max(seconds, Number(text))
+    }
+    return (seconds + 1) * 1000
+  }
+
+  #build(member: MemberSettings, untilMs: number, isQuiet: boolean): Promise<string> {
+    const cluster = this.#platform.members.map(({ config }) => [
+      config.name,
+      config.initialAdvertisePeerUrls,
+    ])
+    const flags = [
+      `--ran-until=${formatUtcTime(untilMs)}`,
+      `--name=${member.config.name}`,
+      `--initial-cluster=${formatInitialCluster(Object.fromEntries(cluster))}`,
+      `--initial-advertise-peer-urls=${member.config.initialAdvertisePeerUrls}`,
+    ]
+    return this.#platform.runDataStep(member, ['build', ...flags], { isQuiet })
+  }
+
+  /** A failure leaves only files that the next restore replaces. */
+  async #clean(members: readonly MemberSettings[]): Promise<void> {
+    await listFailing(members, (member) => this.#platform.runDataStep(member, ['clean']))
+  }
+
+  async #record(journal: Journal): Promise<Journal> {
+    if (journal.ids.length > 0) await writeFiles(this.#path, { [JOURNAL]: JSON.stringify(journal) })
+    else await rm(join(this.#path, JOURNAL), { force: true }).then(() => syncDirectory(this.#path))
+    return journal
+  }
+}
