@@ -3,22 +3,25 @@
 
 const FOLDERS = ['client', 'recipes', 'dashboard', 'server', 'cli', 'testing', 'examples', 'test']
 
+const createTransform = (sourceMaps) => ({
+  '^.+\\.ts$': [
+    '@swc/jest',
+    {
+      jsc: { target: 'es2022', parser: { syntax: 'typescript' } },
+      module: { type: 'es6' },
+      sourceMaps,
+    },
+  ],
+})
+
 const defaults = {
   roots: FOLDERS.map((folder) => `<rootDir>/${folder}`),
-  testEnvironment: '<rootDir>/test/support/jest/environment.mjs',
+  testEnvironment: '<rootDir>/test/support/jest/fast-environment.mjs',
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
   moduleFileExtensions: ['ts', 'js', 'mjs', 'cjs', 'json', 'node'],
-  transform: {
-    '^.+\\.ts$': [
-      '@swc/jest',
-      {
-        jsc: { target: 'es2022', parser: { syntax: 'typescript' } },
-        module: { type: 'es6' },
-        sourceMaps: 'inline',
-      },
-    ],
-  },
+  // V8 would scan an inline source map whenever a test file loads its module.
+  transform: createTransform(true),
 }
 
 export default {
@@ -30,9 +33,16 @@ export default {
       testMatch: ['**/*.sim.test.ts'],
       setupFilesAfterEnv: ['<rootDir>/test/support/jest/long-timeout.mjs'],
     },
-    { ...defaults, displayName: 'slow', testMatch: ['**/*.slow.test.ts'] },
+    {
+      ...defaults,
+      displayName: 'slow',
+      testMatch: ['**/*.slow.test.ts'],
+      testEnvironment: '<rootDir>/test/support/jest/environment.mjs',
+      transform: createTransform('inline'),
+    },
   ],
   globalSetup: '<rootDir>/test/support/jest/global-setup.mjs',
+  testSequencer: '<rootDir>/test/support/jest/sequencer.mjs',
   maxWorkers: 2,
   // Modules of earlier files stay in a worker's heap; collecting it then halts the proxies of process tests.
   workerIdleMemoryLimit: '500MB',

@@ -34,7 +34,7 @@ type Manager = keyof typeof MANAGERS
 
 const TEST_TOOLS = [
   ...['jest@30.5.2', 'ts-jest@29.4.15', 'typescript@5.9.3', 'vitest@4.1.12'],
-  ...['@types/jest@30', '@types/node@20', 'undici@7', '@opentelemetry/api@1.9'],
+  ...['@types/jest@30.0.0', '@types/node@20.19.43', 'undici@7.30.5', '@opentelemetry/api@1.9.1'],
 ]
 /** The oldest versions that our ranges allow, which the project with npm asks for itself. */
 const OLDEST = Object.entries<string>(

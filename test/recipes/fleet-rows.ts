@@ -52,6 +52,19 @@ const exhausted = using(
   (client) => new recipes.RateLimiter(client, 'x', { limit: 50, intervalMs: 1_000, burst: 5 }),
   (one) => one.acquire(),
 )
+const visitors = (client: Client) => {
+  let next = 0
+  return () =>
+    new recipes.RateLimiter(client, `x${next++ % 7}`, { limit: 1e7, intervalMs: 60_000 }).take()
+}
+const flood = (client: Client) => async () => {
+  for (let i = 0; i < 100; i++)
+    await new recipes.RateLimiter(client, 'x', { limit: 1, intervalMs: 3_600_000 }).take()
+}
+const upsert = using(
+  (client) => new recipes.Queue(client, 'x'),
+  (one) => one.upsert('id', 'work', { delayMs: 600_000 }),
+)
 const stm = (client: Client) => () =>
   recipes.stm(client, async (tx) => tx.put('x', Number((await tx.get('x')) ?? 0) + 1))
 
@@ -91,6 +104,14 @@ export const FLEET_ROWS: readonly FleetRow[] = [
   { name: 'sequence, on etcd', server: 'etcd', requests: 6, events: 2, start: sequence },
   { name: 'rate-limiter', requests: 1.1, events: 0, start: limiter },
   { name: 'rate-limiter, on etcd', server: 'etcd', requests: 6, events: 2, start: limiter },
+  { name: 'rate-limiter, visitors', requests: 1, events: 0, start: visitors },
+  {
+    name: 'rate-limiter, a flood of 100 calls',
+    requests: 1,
+    events: 0,
+    isBurst: true,
+    start: flood,
+  },
   { name: 'rate-limiter, exhausted', requests: 4, events: 2, start: exhausted },
   {
     name: 'rate-limiter, exhausted on etcd',
@@ -311,6 +332,8 @@ export const FLEET_ROWS: readonly FleetRow[] = [
       return () => queue.enqueue('work')
     },
   },
+  { name: 'queue, upsert', isBurst: true, requests: 9, events: 2, start: upsert },
+  { name: 'queue, upsert on etcd', server: 'etcd', requests: 7, events: 2, start: upsert },
   // Every node hears of all work, although it has not asked to.
   {
     name: 'cron',

@@ -41,7 +41,7 @@ describe.each(FLEET_ROWS)('$name', (row) => {
 
 test('every recipe has a row, and its page says how its cost grows with processes', () => {
   const pages = readdirSync('docs/recipes').filter(
-    (file) => !/^(README|cron-expressions)/.test(file),
+    (file) => !/^(README|cron-expressions|queue-calls)/.test(file),
   )
   expect(new Set(FLEET_ROWS.map(({ name }) => `${name.split(',')[0]}.md`))).toEqual(new Set(pages))
   const readCost = (file: string) =>

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect, op } from '../../client/index.js'
 import { Queue } from '../../recipes/index.js'
-import { exportItems } from '../../recipes/queue/legacy/export-items.js'
+import { LegacyQueue } from '../../recipes/queue/legacy/legacy-queue.js'
 import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES } from './released-build.js'
@@ -38,7 +38,7 @@ describeReleased('a queue of version 0.2', () => {
   }
 
   const rollBack = (name: string) =>
-    exportItems(open('new', name).client, new QueueKeys(name), ({ group }) => !group, {})
+    new LegacyQueue(new QueueKeys(name)).rollBack(open('new', name).client, ({ group }) => !group)
 
   async function claim(queue: Queue<string>, count: number): Promise<string[]> {
     const values: string[] = []
@@ -137,13 +137,62 @@ describeReleased('a queue of version 0.2', () => {
     const expected = items.sort((a, b) => b.priority - a.priority).map(({ value }) => value)
     expect(await claim(queue, 400)).toEqual(expected)
     await queue.close()
-    expect(await rollBack('order')).toEqual({ moved: 400, left: 1 })
-    expect(await claim(old, 400)).toEqual(expected)
+    await open('new', 'order').enqueue('last')
+    expect(await rollBack('order')).toEqual({ moved: 401, left: 1 })
+    expect(await claim(old, 401)).toEqual([...expected, 'last'])
   })
 
-  test('gets what a new producer enqueued while its consumers were down, with the next item', async () => {
+  test.each([
+    ['a marker', 'old', 2_000],
+    ['a note of a new producer', 'new', 2_000],
+    ['no trace', undefined, 1_000],
+  ] as const)('gets a backlog from while it was down, with %s', async (name, version, count) => {
+    if (version !== undefined) {
+      const before = open('old', name)
+      const receiving = before.receive()
+      await waitFor('the consumer', async () => (await before.participants()).length === 1)
+      await open(version, name).enqueue('earlier', { id: 'earlier' })
+      await (await receiving).ack()
+      await before.close()
+    }
+    const values = Array.from({ length: count }, (_, i) => `${i}`)
+    await open('new', name).enqueueMany(values.map((value) => ({ value })))
+    const { ready } = await open('old', name).inspect()
+    expect([ready.length, await claim(open('old', name), 3)]).toEqual([count, ['0', '1', '2']])
+  })
+
+  test('gets all of a long backlog without a trace or a further enqueue', async () => {
+    const values = Array.from({ length: 1_500 }, (_, i) => `${i}`)
+    const producer = open('new', 'untraced')
+    await producer.enqueueMany(values.map((value) => ({ value })))
+    await producer.close()
+    const seen: string[] = []
+    const old = open('old', 'untraced')
+    old.consume(({ value }) => void seen.push(value), { concurrency: 30 })
+    await waitFor('all items', async () => seen.length >= values.length)
+    await old.close()
+    expect(seen.toSorted()).toEqual(values.toSorted())
+  })
+
+  test('keeps old producers within lengthMax, besides what new consumers hold', async () => {
+    const queue = open('new', 'bounded')
+    const old = new apis.old.Queue<string>(open('old', 'bounded').client, 'bounded', {
+      lengthMax: 10,
+    })
+    const values = [...'abcdefghijk']
+    await old.enqueueMany(values.slice(0, 10).map((value) => ({ value })))
+    await queue.receive()
+    await old.enqueue('k')
+    await expect(old.enqueue('l')).rejects.toMatchObject({ code: 'queue-full' })
+    expect(await claim(queue, 10)).toEqual(values.slice(1))
+  })
+
+  test('gets what a new consumer has left behind, with the next item', async () => {
     const [old, queue] = [open('old', 'gap'), open('new', 'gap')]
     await queue.enqueue('a')
+    const consumer = open('new', 'gap')
+    await consumer.receive()
+    await consumer.close()
     const claiming = claim(old, 2)
     await waitFor('the consumer', async () => (await queue.participants()).length === 1)
     await queue.enqueueMany([{ value: 'grouped', group: 'g' }, { value: 'b' }])

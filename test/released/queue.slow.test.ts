@@ -36,9 +36,6 @@ describeReleased('queues of the released version and this one', () => {
     return new api.Queue<string>(clients.at(-1)!, name, { owner: version, ...options })
   }
 
-  const waitForConsumer = (queue: Queue<string>) =>
-    waitFor('the consumer', async () => (await queue.participants()).length === 1)
-
   test('a stored queue opens whole', async () => {
     const old = await open('old', 'stored', { attemptsMax: 1, lengthMax: 10 })
     const ids = ['done', 'dead', 'inflight', 'ready']
@@ -103,10 +100,6 @@ describeReleased('queues of the released version and this one', () => {
   test('producers of both fill a queue exactly', async () => {
     const options = { lengthMax: 150 }
     const queues = [await open('old', 'full', options), await open('new', 'full', options)]
-    // Without a released consumer, today's producers write keys that the others do not count.
-    await queues[0]!.enqueueMany([{ value: 'x' }, { value: 'y' }])
-    await queues[0]!.receive()
-    await waitForConsumer(queues[1]!)
     const fill = async (queue: Queue<string>) => {
       for (;;) await queue.enqueueMany([{ value: 'x' }, { value: 'y' }])
     }
@@ -117,10 +110,8 @@ describeReleased('queues of the released version and this one', () => {
 
   test('old consumers respect long delays and changes by id', async () => {
     const [early, queue] = [await open('old', 'changed'), await open('new', 'changed')]
-    const waiting = early.receive()
-    await waitForConsumer(queue)
     await queue.enqueue('first')
-    await (await waiting).ack()
+    await (await early.receive()).ack()
     for (const id of ['years', 'removed', 'replaced'])
       await queue.enqueue(id, { id, delayMs: 50 * YEAR_MS, priority: 1 })
     await queue.remove('removed')
@@ -134,10 +125,8 @@ describeReleased('queues of the released version and this one', () => {
 
   test('an upsert takes its item away from an old consumer', async () => {
     const [old, queue] = [await open('old', 'upserted'), await open('new', 'upserted')]
-    const waiting = old.receive()
-    await waitForConsumer(queue)
     await queue.upsert('x', 'first')
-    const item = await waiting
+    const item = await old.receive()
     await queue.upsert('x', 'second')
     await expect(item.ack()).rejects.toMatchObject({ name: 'LostError' })
     expect((await old.receive()).value).toBe('second')
@@ -146,7 +135,7 @@ describeReleased('queues of the released version and this one', () => {
   test('old consumers ignore a pause, and a warning names them', async () => {
     const [old, queue] = [await open('old', 'paused'), await open('new', 'paused')]
     const waiting = old.receive()
-    await waitForConsumer(queue)
+    await waitFor('the consumer', async () => (await queue.participants()).length === 1)
     await queue.pause()
     expect(warnings).toEqual([expect.stringContaining('older version continue: "old"')])
     await queue.enqueue('x')

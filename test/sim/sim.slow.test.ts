@@ -38,17 +38,6 @@ test(
 )
 
 test(
-  'a queue keeps its guarantees while its dispatchers fail',
-  async () => {
-    const { output, code } = await sim('--workload', 'queue', '--seeds', '2', '--jobs', '1')
-    if (code !== 0) throw new Error(output)
-    for (const count of ['(kill|pause|cut)Dispatcher', 'item results'])
-      expect(output).toMatch(new RegExp(`${count} +[1-9]`))
-  },
-  LIMIT_MS,
-)
-
-test(
   'work stays with slow processes, and leaves dead ones',
   async () => {
     const { output, code } = await sim('--workload', 'stalls', '--seeds', '6', '--jobs', '1')

@@ -30,7 +30,7 @@ export async function startSecuredCluster(size: number, commands: readonly strin
   const member = join(directory, 'members', 'localhost')
   const files = [`--cert-file=${member}/cert.pem`, `--key-file=${member}/key.pem`]
   const trust = ['--client-cert-auth', `--trusted-ca-file=${member}/ca.pem`]
-  const flags = ['--bcrypt-cost=4', '--initial-cluster-auth', ...files, ...trust]
+  const flags = ['--bcrypt-cost=4', '--initial-cluster-auth', '--isolate-users', ...files, ...trust]
   const cluster = await ProcessCluster.start(size, { tls, flags })
   const { endpoints } = cluster
   for (const line of commands) {

@@ -77,7 +77,7 @@ onServers((server) => {
     await Promise.all(all.flatMap((session, i) => [work(session, i), work(session, i + 1)]))
     expect(turns).toBe(60)
     expect(most).toBeLessThanOrEqual(4)
-    await expect(new Semaphore(all[0]!, 'pool', { limit: 5 }).acquire()).rejects.toBeInstanceOf(
+    await expect(new Semaphore(all[0]!, 'pool').acquire({ permits: 5 })).rejects.toBeInstanceOf(
       LimitError,
     )
     await close(all)

@@ -4,7 +4,7 @@
  */
 
 import { afterAll, afterEach, beforeAll, describe } from '@jest/globals'
-import type { Client } from '../../../client/index.js'
+import type { Client, ConnectOptions } from '../../../client/index.js'
 import { startCluster } from '../../../server/index.js'
 import { connectPatiently } from '../../support/client/patient.js'
 import {
@@ -19,7 +19,7 @@ import { findEtcd } from '../../support/tools/find-tool.js'
 export interface OnServer {
   readonly endpoints: readonly string[]
   /** Creates a client, which is closed after the test. */
-  client(): Client
+  client(options?: Partial<ConnectOptions>): Client
 }
 
 async function startOurs(): Promise<RunningCluster> {
@@ -32,8 +32,13 @@ async function startOurs(): Promise<RunningCluster> {
  * by a single skipped one.
  */
 export function onServers(tests: (server: OnServer) => void): void {
-  suite('on our server, with the pipeline', startOurs, 'auto', tests)
   suite('on our server, with unary calls', startOurs, 'off', tests)
+  onBothServers(tests)
+}
+
+/** Like {@link onServers}, for large tables: only etcd gets unary calls. */
+export function onBothServers(tests: (server: OnServer) => void): void {
+  suite('on our server, with the pipeline', startOurs, 'auto', tests)
   const etcd = findEtcd()
   describeWithTools({ etcd }, 'etcd', () =>
     suite('on etcd', () => ProcessCluster.start(1, { server: etcdServer(etcd!) }), 'auto', tests),
@@ -60,8 +65,8 @@ function suite(
       get endpoints() {
         return cluster.endpoints
       },
-      client() {
-        const client = connectPatiently({ endpoints: cluster.endpoints, pipeline })
+      client(options) {
+        const client = connectPatiently({ endpoints: cluster.endpoints, pipeline, ...options })
         clients.push(client)
         return client
       },

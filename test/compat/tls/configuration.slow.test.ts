@@ -4,9 +4,9 @@ import { createHash, X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { parseRevokedSerials } from '../../../server/host/tls/certificate-rules.js'
 import { resolveTlsConfig } from '../../../server/host/tls/config.js'
 import { warnAboutExposure } from '../../../server/host/tls/exposure.js'
+import { parseRevokedSerials } from '../../../server/host/tls/revocation-list.js'
 import type { ServerOptions } from '../../../server/index.js'
 import {
   canWrite,

@@ -170,6 +170,16 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
     },
     expiring: /\/(limit|bucket)$/,
   },
+  'a queue and a leader in a coordinator that stays open': {
+    async once(client, name) {
+      const app = getCoordinator(client)
+      const queue = app.queue(name)
+      await queue.enqueue(1)
+      await new Promise((resolve) => queue.consume(nothing).on('acked', resolve))
+      await Promise.all([queue.close(), app.lead(name, nothing).close()])
+    },
+    expiring: /\/seen\//,
+  },
   Queue: {
     async once(client, name) {
       const queue = new recipes.Queue(client, name)

@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { ConclaveModule, Cron, Leader } from 'conclave/nestjs'
-import { Registry } from 'conclave/recipes'
+import { Coordinator, Registry } from 'conclave/recipes'
 import { startTestCoordinator } from 'conclave/testing'
 
 const TCP = { options: { host: '127.0.0.1', port: 0 } }
@@ -47,7 +47,14 @@ async function run(client, service, start) {
     decorator(Worker.prototype, key, Object.getOwnPropertyDescriptor(Worker.prototype, key))
   class AppModule {}
   const register = { address: '127.0.0.1', port: 7000 }
-  const imports = [ConclaveModule.forRoot({ service, client, register })]
+  // Nest orders the hooks of a global module, and of those from which it injects, by other rules.
+  class SharedModule {}
+  const useFactory = () => ({ onModuleDestroy: () => events.add('destroyed') })
+  const providers = [{ provide: 'shared', inject: [Coordinator], useFactory }]
+  const imports = [
+    ConclaveModule.forRoot({ service, client, register }),
+    { module: SharedModule, global: true, providers },
+  ]
   Module({ imports, providers: [Worker] })(AppModule)
 
   const warn = (line) => warnings.push(String(line))

@@ -7,7 +7,7 @@ import { BOTH_WAYS, startMember, startService, type Version } from './versions.j
 
 type Add = (app: Coordinator) => Promise<unknown>
 
-/** Adds to a backlog on a new member until that refuses, and returns how often it succeeded. */
+/** Adds to a backlog until a new member refuses, works off its items, and returns their number. */
 async function fill(
   producer: Version,
   member: Version,
@@ -27,6 +27,8 @@ async function fill(
   })
   await app.lock('free', () => app.queue('other').enqueue('x'))
   expect((await app.queue('other').receive()).value).toBe('x')
+  for (let left = await app.queue('q').length(); left > 0; left--)
+    await (await app.queue('q').receive()).ack()
   return count
 }
 

@@ -3,6 +3,13 @@
 import type { Canary } from './canary.js'
 import { faultEvery, SHORT_LEASES } from './focus.js'
 
+const RESUMING = {
+  safetyMs: 10_000,
+  faults: {},
+  work: SHORT_LEASES,
+  weights: { resumedSessions: 10, registers: 1 },
+}
+
 /** Canaries in the client and its recipes. */
 export const CLIENT_CANARIES: readonly Canary[] = [
   {
@@ -35,6 +42,33 @@ export const CLIENT_CANARIES: readonly Canary[] = [
       faults: { cutClients: faultEvery(1_500, 3_000), pause: faultEvery(3_000, 2_000) },
     },
     seedsMax: 50,
+  },
+  {
+    name: 'resume-without-write',
+    description:
+      'A resumed key is not written again, so the late release of the dead process deletes it.',
+    patches: [
+      {
+        file: 'recipes/locks/lock-protocol.js',
+        find: 'await this.#takeOver(existing)',
+        replace: 'undefined',
+      },
+    ],
+    focus: RESUMING,
+    seedsMax: 10,
+  },
+  {
+    name: 'resume-keeps-waiter',
+    description: 'The key of a dead waiter stays on the resumed lease, and blocks the lock.',
+    patches: [
+      {
+        file: 'recipes/locks/left-keys.js',
+        find: 'await deleteLockKey(localLock, createRevision);',
+        replace: '',
+      },
+    ],
+    focus: RESUMING,
+    seedsMax: 10,
   },
   {
     name: 'client-watch-skips',

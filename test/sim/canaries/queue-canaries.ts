@@ -13,7 +13,7 @@ function createCanary(
   return { name, description, patches, workload: 'queue', seedsMax: 100 }
 }
 
-/** In this order, they break the rules Q1, Q4 and Q7 to Q11 of `queue-rules.ts`, and progress. */
+/** In this order, they break the rules Q1, Q4 and Q7 to Q14 of `queue-rules.ts`, and progress. */
 export const QUEUE_CANARIES: readonly Canary[] = [
   createCanary(
     'queue-orphan-deleted',
@@ -64,6 +64,45 @@ export const QUEUE_CANARIES: readonly Canary[] = [
     'worker/item-claim',
     "this.#createEndOps('cancelled', lease)",
     'this.#createReturnOps({ ...toUncountedRecord(this.attempt), isCancelled: undefined })',
+  ),
+  createCanary(
+    'queue-upsert-acknowledged',
+    'The worker of an upserted item acknowledges the new value with the old.',
+    'lookup/changes',
+    'isReplaced: true',
+    'isReplaced: false',
+  ),
+  {
+    name: 'queue-pause-missed',
+    description: 'Only the workers that start during a pause respect it.',
+    patches: [
+      {
+        file: 'recipes/queue/worker/claim-txn.js',
+        find: '[...offerConditions, isRunning]',
+        replace: 'offerConditions',
+      },
+      {
+        file: 'recipes/queue/worker/membership.js',
+        find: "events.at(-1).type === 'put'",
+        replace: 'false',
+      },
+    ],
+    workload: 'queue',
+    seedsMax: 100,
+  },
+  createCanary(
+    'queue-newest-trimmed',
+    'The dispatcher deletes the newest finished items instead of the oldest.',
+    'dispatcher/retention',
+    '.toArray().reverse()',
+    '.toArray()',
+  ),
+  createCanary(
+    'queue-page-skipped',
+    'A window that has dropped items does not read them again.',
+    'dispatcher/key-window',
+    'this.#cursor = dropped[0]',
+    'void dropped[0]',
   ),
   createCanary(
     'queue-recall-forgotten',

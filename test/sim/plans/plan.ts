@@ -79,6 +79,10 @@ export interface QueuePlan {
   readonly groupedShare: number
   /** The services start with the first, and sometimes set another. */
   readonly limits: readonly QueueLimits[]
+  /** The option `keep.done.count`; 0 for none. */
+  readonly keptCount: number
+  /** Number of keys that a dispatcher reads at a time; 0 for the default. */
+  readonly pageKeys: number
   /** How often a service is killed, closed, paused or cut off, and for how long. */
   readonly faults: FaultSettings
 }

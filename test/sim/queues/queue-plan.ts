@@ -69,6 +69,8 @@ export function drawQueuePlan(seed: number): Plan {
         forMs: random.pick([700, 1_500, 2_500]),
         rate: 1,
       },
+      keptCount: random.pick([0, 0, 2, 8]),
+      pageKeys: random.pick([0, 2, 2, 4]),
     },
   }
 }

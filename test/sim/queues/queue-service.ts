@@ -1,8 +1,9 @@
-/** A process that consumes a queue for as long as it lives, and enqueues, cancels and awaits items. */
+/** A process that consumes a queue for as long as it lives, and enqueues, changes and awaits items. */
 
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { type Consumer, ItemFailedError, Queue, type QueueItem } from '../../../recipes/index.js'
+import { shrinkWindows } from '../../../recipes/queue/dispatcher/window-sizes.js'
 import type {
   CancelRecord,
   DeliveryRecord,
@@ -18,11 +19,23 @@ import type { ServiceEnvironment } from '../runs/services.js'
 /** Name of the queue. */
 export const SERVICE_QUEUE = 'jobs'
 
-const CALLS = { enqueue: 20, run: 8, result: 4, cancel: 4, requeue: 2, limit: 1, resize: 1 }
+const CALLS = {
+  enqueue: 20,
+  run: 8,
+  result: 4,
+  cancel: 4,
+  upsert: 8,
+  pause: 2,
+  resume: 2,
+  requeue: 2,
+  limit: 1,
+  resize: 1,
+}
 /** Lengths of values. Up to 510 fit into the record of their item, as JSON. */
 const VALUE_LENGTHS = [0, 0, 0, 0, 0, 510, 511, 900]
 const HANDLERS_MAX = 4
 const DELAY_MS_MAX = 1_000
+const PAUSE_MS_MAX = 1_000
 
 /** One process. */
 export class QueueService {
@@ -37,7 +50,7 @@ export class QueueService {
   #count = 0
 
   constructor(name: string, environment: ServiceEnvironment<QueuePlan>) {
-    const { simulation, work, endpoints, material } = environment
+    const { simulation, work, endpoints, material, plan } = environment
     const random = simulation.fork(`service ${name}`)
     this.#environment = environment
     this.#random = random
@@ -46,11 +59,13 @@ export class QueueService {
       pipeline: random.chance(work.pipelineShare) ? 'auto' : 'off',
       sessionTtlSeconds: work.sessionTtlSeconds,
     })
+    if (plan.pageKeys) shrinkWindows(this.#client, plan.pageKeys)
     this.#queue = new Queue(this.#client, SERVICE_QUEUE, {
       owner: name,
       ttlSeconds: random.between(work.leaseTtlSecondsMin, work.leaseTtlSecondsMax),
       attemptsMax: QUEUE_ATTEMPTS_MAX,
       backoffMs: () => random.pick([0, 0, 50, 300]),
+      ...(plan.keptCount > 0 && { keep: { done: { count: plan.keptCount } } }),
     })
     this.#consumer = this.#queue
       .consume((item, signal) => this.#handle(item, signal), {
@@ -84,6 +99,14 @@ export class QueueService {
       },
       result: () => this.#withRecentItem((id) => this.#recordResult(id, queue.result(id))),
       cancel: () => this.#withRecentItem((id) => this.#cancel(id)),
+      upsert: () => this.#withRecentItem((id) => this.#upsert(id)),
+      pause: async () => {
+        await queue.pause()
+        await this.process.sleep(random.between(0, PAUSE_MS_MAX))
+        await queue.resume()
+      },
+      // The process that has paused the queue may have died.
+      resume: () => queue.resume(),
       requeue: () => (random.chance(0.7) ? queue.dead.requeueAll() : queue.dead.purgeAll()),
       limit: () => queue.setLimits(random.pick(plan.limits)),
       resize: async () => this.#consumer.setConcurrency(random.between(1, HANDLERS_MAX)),
@@ -140,6 +163,15 @@ export class QueueService {
     if (ids.length > 0) await use(this.#random.pick(ids))
   }
 
+  async #upsert(id: string): Promise<void> {
+    const { value, priority, delayMs } = this.#drawItem()
+    const record = { queue: SERVICE_QUEUE, id, value: JSON.stringify(value), isDone: false }
+    this.#environment.material.queues.upserts.push(record)
+    await this.#queue.upsert(id, value, { priority, delayMs })
+    record.isDone = true
+    this.#log(`upserted ${id}: ${value.trim()}`)
+  }
+
   async #cancel(id: string): Promise<void> {
     const record: CancelRecord = { queue: SERVICE_QUEUE, id }
     this.#environment.material.queues.cancels.push(record)
@@ -165,11 +197,15 @@ export class QueueService {
       id,
       attempt,
       token,
+      value: JSON.stringify(value),
       ack: undefined,
     }
     material.queues.deliveries.push(record)
     this.#log(`has ${id}, attempt ${attempt}, token ${token}`)
-    if (value !== getValue(id.includes('#') ? id : value.trim()))
+    const isUpserted = material.queues.upserts.some(
+      (one) => one.id === id && one.value === record.value,
+    )
+    if (!isUpserted && value !== getValue(id.includes('#') ? id : value.trim()))
       this.#report('queue Q1', `item ${id} has the value ${value}`)
     if (random.chance(0.05)) item.progress(token)
     // Slow handlers would only prolong the end of the run.

@@ -22,7 +22,7 @@ const CHECK_MS = 500
 /** Mean time until a service that has ended has a successor, in milliseconds. */
 const RESTART_MS = 500
 /** The folders that are empty once all items have ended and no dead letter is left. */
-const ITEM_FOLDERS = ['v2', 'at', 'value', 'active', 'waiting', 'status/group']
+const ITEM_FOLDERS = ['v2', 'live/item', 'at', 'value', 'active', 'waiting', 'status/group']
 
 /** The services of a run. */
 export class QueueServices implements Services {
@@ -83,7 +83,10 @@ export class QueueServices implements Services {
     }
   }
 
-  /** Waits until the queue is empty. An operator only purges dead letters, which may hold groups. */
+  /**
+   * Waits until the queue is empty, and keeps no more finished items than it should. An operator only
+   * ends a pause, and purges dead letters, which may hold groups.
+   */
   async checkProgress(): Promise<Violation | undefined> {
     const {
       simulation: { clock },
@@ -122,7 +125,10 @@ export class QueueServices implements Services {
 
   async #listUnfinished(client: Client): Promise<string[]> {
     const calls = [...this.#running].flatMap(({ calls }) => [...calls])
-    await new Queue(client, SERVICE_QUEUE).dead.purgeAll()
+    const queue = new Queue(client, SERVICE_QUEUE)
+    await Promise.all([queue.dead.purgeAll(), queue.resume()])
+    const { kvs } = await client.kv.getAll(`${SERVICE_QUEUE}/done/`, { keysOnly: true })
+    const surplus = kvs.slice(this.#environment.plan.keptCount)
     const reads = ITEM_FOLDERS.map((folder) =>
       op.get({ prefix: `${SERVICE_QUEUE}/${folder}/` }, { keysOnly: true }),
     )
@@ -130,7 +136,10 @@ export class QueueServices implements Services {
       .txn()
       .then(...reads)
       .commit()
-    return [...responses.flatMap(getKeyValues).map(({ keyString }) => keyString), ...calls]
+    return [
+      ...[...responses.flatMap(getKeyValues), ...surplus].map(({ keyString }) => keyString),
+      ...calls,
+    ]
   }
 
   async #findDispatcher(): Promise<QueueService | undefined> {

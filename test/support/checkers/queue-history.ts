@@ -14,11 +14,13 @@ interface ItemState {
   /** Its key, without the name of the queue. */
   key: string
   record: ItemRecord
+  /** As it is stored. */
+  readonly value: string | undefined
   /** Revision of the claim, or 0 if there is none. */
   token: number
   /** Whether the last claim found the item cancelled or without attempts, and so may only end it. */
   isEnding: boolean
-  /** Whether any of its records has been marked as cancelled. */
+  /** Whether it has been marked as cancelled since it got its value. */
   isCancelled: boolean
   readonly createRevision: number
   /** Revision of the last write. */
@@ -49,6 +51,10 @@ export interface ItemEvent extends Readonly<ItemState> {
     | 'removed'
   /** Whether the attempt may be repeated with the same number if its worker crashes. */
   readonly isRepeatable: boolean
+  /** Whether this change has given an item or a dead letter another value. */
+  readonly isOverwrite: boolean
+  /** Whether the queue is paused. */
+  readonly isPaused: boolean
   /** For a claim: earlier items that were skipped by the only consumer. */
   readonly passedOver: readonly string[]
   /** The stored limits. `rate` is the same object for as long as it is unchanged. */
@@ -86,6 +92,10 @@ class QueueReplayer {
   readonly #items = new Map<string, ItemState>()
   readonly #dead = new Map<string, ItemState>()
   readonly #workers = new Set<string>()
+  /** By id: the contents of `value/<id>`, and the value at the last event. */
+  readonly #storedValues = new Map<string, string | undefined>()
+  readonly #lastValues = new Map<string, string | undefined>()
+  #isPaused = false
   #limits: QueueLimits = {}
   #revision = 0
   /** Revision since which there has been at most one worker. */
@@ -102,8 +112,10 @@ class QueueReplayer {
     for (const [key, text] of changes) {
       const ending = key.slice(key.lastIndexOf('/') + 1)
       if (key === 'status/limits') this.#setLimits(JSON.parse(text ?? '{}'))
+      else if (key === 'live/paused') this.#isPaused = text !== null
+      else if (key.startsWith('value/')) this.#storedValues.set(ending, text ?? undefined)
       else if (key.startsWith('status/worker/')) this.#replayWorker(ending, text !== null)
-      else if (key.startsWith('v2/') && text !== null) {
+      else if (/^(v2|live\/item)\//.test(key) && text !== null) {
         const record: ItemRecord = JSON.parse(text)
         puts.push({ id: record.id ?? ending, key, record })
       }
@@ -147,10 +159,13 @@ class QueueReplayer {
   #put(put: Put, changes: Changes): void {
     const [{ id, key, record }, revision] = [put, this.#revision]
     const before = this.#items.get(id)
+    const value = record.text ?? this.#storedValues.get(id)
     const item: ItemState = {
       ...(before ?? { token: 0, isEnding: false, createRevision: revision }),
       ...put,
-      isCancelled: before?.isCancelled === true || record.isCancelled === true,
+      value,
+      isCancelled:
+        (before?.isCancelled === true && before.value === value) || record.isCancelled === true,
       changedAt: revision,
     }
     this.#items.set(id, item)
@@ -174,7 +189,18 @@ class QueueReplayer {
   #add(kind: ItemEvent['kind'], item: ItemState, passedOver: readonly string[] = []): void {
     const [revision, limits] = [this.#revision, this.#limits]
     const isRepeatable = this.#isRepeatable(item.record)
-    this.events.push({ ...item, revision, kind, isRepeatable, passedOver, limits })
+    const isOverwrite = kind !== 'created' && this.#lastValues.get(item.id) !== item.value
+    this.#lastValues.set(item.id, item.value)
+    this.events.push({
+      ...item,
+      isOverwrite,
+      isPaused: this.#isPaused,
+      revision,
+      kind,
+      isRepeatable,
+      passedOver,
+      limits,
+    })
   }
 
   #isRepeatable({ lastClaim, attempts }: ItemRecord): boolean {
@@ -192,10 +218,14 @@ class QueueReplayer {
   #findPassedOver(item: ItemState, changes: Changes): string[] {
     if (item.record.group !== undefined || this.#aloneSince >= item.changedAt) return []
     return [...this.#items.values()]
-      .filter((one) => one.key.startsWith('v2/ready/') && !changes.has(one.key))
+      .filter((one) => isReady(one) && !changes.has(one.key))
       .filter((one) => one.changedAt <= item.changedAt && goesBefore(one, item))
       .map((one) => one.id)
   }
+}
+
+function isReady({ key, record }: ItemState): boolean {
+  return key.startsWith('v2/ready/') || (key.startsWith('live/item/') && !record.delayMs)
 }
 
 function isSameClaim(before: ItemRecord, { worker, lastClaim }: ItemRecord): boolean {

@@ -49,13 +49,13 @@ export function checkConcurrency(events: readonly ItemEvent[], report: ReportVio
   }
 }
 
-/** Checks Q9. */
+/** Checks Q9. A claim that only ends its item starts no handler, and does not count. */
 export function checkRate(
   events: readonly ItemEvent[],
   { applied, driftMax, aheadMsMax }: QueueTiming,
   report: ReportViolation,
 ): void {
-  const claims = events.filter(({ kind }) => kind === 'claimed')
+  const claims = events.filter(({ kind, isEnding }) => kind === 'claimed' && !isEnding)
   for (const [i, { id, revision, limits }] of claims.entries()) {
     if (limits.rate === undefined) continue
     const { limit, intervalMs } = limits.rate

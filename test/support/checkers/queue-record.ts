@@ -15,6 +15,8 @@ export interface DeliveryRecord {
   readonly queue: string
   readonly id: string
   readonly attempt: number
+  /** As it is stored. */
+  readonly value?: string
   /** Create revision of the claim. */
   readonly token: number
   /**
@@ -24,6 +26,16 @@ export interface DeliveryRecord {
   ack: 'done' | 'lost' | undefined
   /** What the handler returned, or the message that it threw. Unique for each delivery. */
   output?: string
+}
+
+/** A call to `upsert`. */
+export interface UpsertRecord {
+  readonly queue: string
+  readonly id: string
+  /** As it is stored. Unique for each call. */
+  readonly value: string
+  /** Whether the call has succeeded. */
+  isDone: boolean
 }
 
 /** A call to `cancel`. */
@@ -50,6 +62,7 @@ export interface ResultRecord {
 export class QueueMaterial {
   readonly enqueues: EnqueueRecord[] = []
   readonly deliveries: DeliveryRecord[] = []
+  readonly upserts: UpsertRecord[] = []
   readonly cancels: CancelRecord[] = []
   readonly results: ResultRecord[] = []
 }

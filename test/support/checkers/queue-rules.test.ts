@@ -1,5 +1,5 @@
 /**
- * The queue checker detects each violation and accepts correct histories. Q1 to Q11 are the rules in
+ * The queue checker detects each violation and accepts correct histories. Q1 to Q14 are the rules in
  * queue-rules.ts.
  */
 
@@ -38,8 +38,8 @@ class Log {
     )
   }
 
-  ack(id: string): this {
-    return this.#step({}, this.#items.get(id)!.key)
+  ack(id: string, puts = {}): this {
+    return this.#step(puts, this.#items.get(id)!.key)
   }
 
   returnItem(id: string, attempts: number): this {
@@ -60,6 +60,10 @@ class Log {
 
   leave(id: string): this {
     return this.#step({}, `status/worker/${id}`)
+  }
+
+  delete(key: string): this {
+    return this.#step({}, key)
   }
 
   limit(limits: object): this {
@@ -272,5 +276,44 @@ describe('the queue checker', () => {
       .ack('a')
     expect(checked(log, [], [given('a', 3)], more)).toEqual([])
     expect(checked(log, [], [given('a', 6)], more)).toEqual(['queue Q11'])
+  })
+})
+
+describe('the rules for upserts, pauses and kept items', () => {
+  const upserts = [{ queue: 'q', id: 'a', value: 'new', isDone: true }]
+  const created = () => new Log().create('a', { text: 'old' })
+  const fresh = { text: 'new', attempts: 0, lastClaim: undefined }
+
+  test('Q12 wants each upsert applied once, and its value delivered', () => {
+    const check = (log: Log, ...all: DeliveryRecord[]) =>
+      checked(log, [enqueued('a')], all, { upserts })
+    const upserted = () => created().write('ready', ['a'], fresh).claim(1, 'a').ack('a')
+    expect(check(upserted(), { ...given('a', 4), value: 'new' })).toEqual([])
+    for (const rules of [
+      check(created()),
+      check(upserted(), { ...given('a', 4), value: 'old' }),
+      check(upserted().create('a', fresh), given('a', 4)),
+      check(created().claim(1, 'a').write('held', ['a'], fresh).ack('a'), given('a', 3)),
+      checked(upserted(), [], [given('a', 4)]),
+    ])
+      expect(rules).toEqual(['queue Q12'])
+  })
+
+  test('Q13 allows no claim during a pause', () => {
+    const paused = () => created().write('ready', [], {}, { 'live/paused': '' })
+    expect(checked(paused().claim(1, 'a'), [enqueued('a')], [])).toEqual(['queue Q13'])
+    expect(checked(paused().delete('live/paused').claim(1, 'a'), [enqueued('a')], [])).toEqual([])
+  })
+
+  test('Q14 wants the latest items kept', () => {
+    const claimed = () =>
+      new Log().create('a', { terms: { keep: { done: { count: 1 } } } }).claim(1, 'a')
+    const kept = () => claimed().ack('a', { 'done/a': '{"state":"done"}' })
+    const logs = [kept(), claimed().ack('a'), kept().delete('done/a')]
+    expect(logs.map((log) => checked(log, [], [given('a', 3)]))).toEqual([
+      [],
+      ['queue Q14'],
+      ['queue Q14'],
+    ])
   })
 })

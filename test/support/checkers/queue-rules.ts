@@ -17,7 +17,11 @@
  * - *Q8*: no claim exceeds the limit `concurrency`;
  * - *Q9*: no interval has more claims than the limit `rate`;
  * - *Q10*: a result is what the acknowledged attempt returned, or the last failure;
- * - *Q11*: a cancelled item is not delivered by a later claim.
+ * - *Q11*: a cancelled item is not delivered by a later claim;
+ * - *Q12*: an upsert is applied once, nothing else changes a value, and an item is not acknowledged
+ *   or given up before its last value was delivered;
+ * - *Q13*: no item is claimed during a pause;
+ * - *Q14*: with `keep.done`, a finished item is kept until enough later ones have finished.
  *
  * Two processes may work on one item at the same time while one of them is paused; only one can
  * acknowledge it (Q3).
@@ -26,6 +30,7 @@
 import type { ModelEvent } from '../model/model.js'
 import type { Violation } from './operation.js'
 import { type ItemEvent, replayQueue } from './queue-history.js'
+import { checkKeptItems } from './queue-kept.js'
 import { checkConcurrency, checkGroupOrder, checkRate } from './queue-limits.js'
 import type {
   CancelRecord,
@@ -35,14 +40,16 @@ import type {
   QueueTiming,
   ReportViolation,
   ResultRecord,
+  UpsertRecord,
 } from './queue-record.js'
+import { checkValues, hasUpsertedValue } from './queue-values.js'
 
 /**
  * Checks all rules. @param attemptsMax maximum number of attempts per item, the same for all
  * consumers. @returns the violations.
  */
 export function checkQueues(
-  { enqueues, deliveries, cancels, results }: QueueMaterial,
+  { enqueues, deliveries, upserts, cancels, results }: QueueMaterial,
   events: readonly ModelEvent[],
   attemptsMax: number,
   timing: QueueTiming,
@@ -52,7 +59,7 @@ export function checkQueues(
     const history = replayQueue(name, events, attemptsMax)
     const checker = new QueueChecker(name, history, attemptsMax)
     const isOwn = ({ queue }: { queue: string }) => queue === name
-    checker.checkItems()
+    checker.checkItems(upserts.filter(isOwn))
     checker.checkCancels(cancels.filter(isOwn))
     checker.checkEnqueues(enqueues.filter(isOwn))
     checker.checkDeliveries(deliveries.filter(isOwn))
@@ -60,6 +67,8 @@ export function checkQueues(
     checkGroupOrder(history, checker.report)
     checkConcurrency(history, checker.report)
     checkRate(history, timing, checker.report)
+    checkValues(history, upserts.filter(isOwn), deliveries.filter(isOwn), checker.report)
+    checkKeptItems(name, events, history, checker.report)
     return checker.violations
   })
 }
@@ -81,13 +90,14 @@ class QueueChecker {
     }
   }
 
-  /** Checks what follows from the log alone. */
-  checkItems(): void {
+  /** Checks what follows from the log. Only an upsert may create an item again. */
+  checkItems(upserts: readonly UpsertRecord[]): void {
     for (const [id, life] of this.#eventsById) {
       const created = life.filter(({ kind }) => kind === 'created')
-      if (created.length > 1) this.report('Q2', id, `was created ${created.length} times`)
+      const countMax = 1 + created.filter((one) => hasUpsertedValue(one, upserts)).length
+      if (created.length > countMax) this.report('Q2', id, `was created ${created.length} times`)
       const acked = life.filter(({ kind }) => kind === 'acked')
-      if (acked.length > 1) this.report('Q3', id, `was acknowledged ${acked.length} times`)
+      if (acked.length > countMax) this.report('Q3', id, `was acknowledged ${acked.length} times`)
       for (const [i, event] of life.entries()) this.#checkEvent(event, life[i - 1])
     }
   }
@@ -123,7 +133,10 @@ class QueueChecker {
         this.report('Q11', id, `was delivered to ${process} after it was cancelled`)
       else if (claim.isEnding || claim.record.attempts !== attempt)
         this.report('Q5', id, `was delivered to ${process} as attempt ${attempt}`)
-      const isAcked = life.some((event) => event.kind === 'acked' && event.token === token)
+      // After an upsert, the acknowledgement returns the item with its new value.
+      const own = life.filter((event) => event.token === token)
+      const end = own.some(({ isOverwrite }) => isOverwrite) ? 'returned' : 'acked'
+      const isAcked = own.some(({ kind }) => kind === end)
       if (ack === 'done' && !isAcked)
         this.report(
           'Q3',
@@ -169,10 +182,11 @@ class QueueChecker {
   ): void {
     for (const { id, askedMs, outcome, output } of records) {
       const life = this.#eventsById.get(id) ?? []
-      const isExplained = life.some(({ kind, token, isEnding, record }, i) => {
+      const isExplained = life.some(({ kind, token, isEnding, isCancelled, record }, i) => {
         const next = life[i + 1]
-        if (next?.kind === 'requeued' && applied[next.revision]!.atMs < askedMs) return false
-        if (outcome === 'cancelled') return kind === 'removed'
+        const isRenewed = next && (next.isOverwrite || ['requeued', 'created'].includes(next.kind))
+        if (isRenewed && applied[next.revision]!.atMs < askedMs) return false
+        if (outcome === 'cancelled') return kind === 'removed' || isCancelled
         if (outcome === 'lost') return kind === 'dead' && isEnding
         if (outcome === 'not-found')
           return ['acked', 'removed', 'purged'].includes(kind) && !record.terms?.keepsResult
@@ -199,7 +213,10 @@ class QueueChecker {
     // A worker removes the note of its claim, unless that stands for an earlier crash.
     if (kind === 'returned' && lastClaim && !isEnding && attempts < this.#attemptsMax)
       this.report('Q4', id, `was taken from a live worker ${at}`)
-    if ((kind === 'rewritten' || kind === 'returned') && ![0, 1].includes(earlier - attempts))
+    if (kind === 'claimed' && event.isPaused)
+      this.report('Q13', id, `was claimed ${at} during a pause`)
+    const expected = event.isOverwrite ? [0] : [earlier, earlier - 1]
+    if ((kind === 'rewritten' || kind === 'returned') && !expected.includes(attempts))
       this.report('Q5', id, `went from ${earlier} to ${attempts} attempts ${at}`)
     if (kind === 'claimed' && attempts !== earlier + (before?.isRepeatable || isEnding ? 0 : 1))
       this.report(

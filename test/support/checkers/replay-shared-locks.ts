@@ -21,8 +21,10 @@ interface LockKey {
 /** All keys under a name, oldest first, and the limit. */
 interface LockKeys {
   readonly claims: readonly LockKey[]
-  /** Value of `<name>/limit`. */
+  /** The last value of `<name>/limit` or `<name>/limit-option`. */
   readonly limit: number
+  /** Whether it is from `setLimit()`, and so replaces the options in the claims. */
+  readonly isFixed: boolean
 }
 
 /** Selects the keys that hold the lock. */
@@ -40,11 +42,12 @@ function selectReadersOrWriter({ claims }: LockKeys, name: string): LockKey[] {
 }
 
 /** The oldest keys hold their permits, as long as the sum is within the limit. */
-function selectWithinLimit({ claims, limit }: LockKeys): LockKey[] {
+function selectWithinLimit({ claims, limit, isFixed }: LockKeys): LockKey[] {
   let sum = 0
   return claims.filter(({ value }) => {
-    sum += (JSON.parse(value) as { permits: number }).permits
-    return sum <= limit
+    const claim = JSON.parse(value) as { permits: number; limit?: number }
+    sum += claim.permits
+    return sum <= (isFixed ? limit : (claim.limit ?? limit))
   })
 }
 
@@ -63,13 +66,16 @@ export function replaySharedLocks(
   // Maps keep insertion order, which here is the order of creation.
   const claims = new Map<string, LockKey>()
   let limit = 0
+  let isFixed = false
   const lockEvents = events.filter(({ kv }) => kv.key.startsWith(`${name}/`))
   for (const [i, { revision, type, kv }] of lockEvents.entries()) {
     const { key, lease } = kv
     const value = Buffer.from(kv.value ?? []).toString()
     const known = claims.get(key)
-    if (key === `${name}/limit`) limit = Number(value)
-    else if (type === EventType.DELETE) {
+    if (key.startsWith(`${name}/limit`)) {
+      limit = Number(value)
+      isFixed = key === `${name}/limit` && type !== EventType.DELETE && lease === 0n
+    } else if (type === EventType.DELETE) {
       const period = holdPeriods.get(known?.token ?? 0)
       if (period !== undefined) period.to = revision
       claims.delete(key)
@@ -80,7 +86,7 @@ export function replaySharedLocks(
       known.value = value
     }
     if (lockEvents[i + 1]?.revision === revision) continue
-    for (const claim of RULES[recipe]({ claims: [...claims.values()], limit }, name))
+    for (const claim of RULES[recipe]({ claims: [...claims.values()], limit, isFixed }, name))
       if (!holdPeriods.has(claim.token)) holdPeriods.set(claim.token, toHoldPeriod(claim, revision))
   }
   return holdPeriods

@@ -9,7 +9,7 @@
 import { sleep } from '../../../client/host/clock.js'
 import { type Log, silentLog } from '../../../client/host/log.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
-import { type Client, connect } from '../../../client/index.js'
+import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
 import type { WatchResponse } from '../../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { SeededRandom } from '../random.js'
@@ -80,7 +80,12 @@ export class RecipeSimulation {
    * @param pipeline `auto` sends the calls together on one stream. Faults then have no effect,
    *   because they apply to individual requests.
    */
-  worker(name: string, log: Log = silentLog, pipeline: 'auto' | 'off' = 'off'): Worker {
+  worker(
+    name: string,
+    log: Log = silentLog,
+    pipeline: 'auto' | 'off' = 'off',
+    options: ConnectOptions = {},
+  ): Worker {
     const clock = new WorkerClock(this.members.clock, this.members.network, name)
     const link = new FaultyTransport(clock.transport, clock)
     const client = connect({
@@ -90,6 +95,7 @@ export class RecipeSimulation {
       random: new SeededRandom(this.workers.length + 1),
       pipeline,
       log,
+      ...options,
     })
     const { calls, events } = link
     const injectFault = link.injectFault.bind(link)

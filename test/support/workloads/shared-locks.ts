@@ -151,10 +151,8 @@ class Semaphores extends SharedLocks {
     const limit = random.between(1, LIMIT_MAX)
     const semaphore = new Semaphore(session, name)
     const stored = await semaphore.limit(options)
-    if (stored === undefined) {
-      const first = new Semaphore(session, name, { limit })
-      return first.acquire(options)
-    }
+    if (stored === undefined || random.chance(0.3))
+      return new Semaphore(session, name, { limit }).acquire(options)
     if (random.chance(0.1)) await semaphore.setLimit(limit, { signal: options.signal })
     const request = { ...options, permits: random.between(1, stored) }
     return random.chance(0.3) ? semaphore.tryAcquire(request) : semaphore.acquire(request)

@@ -18,6 +18,7 @@ import { names } from './names.js'
 import { queue } from './queue.js'
 import { rawSessions } from './raw-sessions.js'
 import { registers } from './registers.js'
+import { resumedSessions } from './resumed-sessions.js'
 import { rwlock, semaphore } from './shared-locks.js'
 import { swaps } from './swaps.js'
 import { transactions } from './transactions.js'
@@ -49,6 +50,7 @@ export const WORKLOADS = {
   names,
   deploys,
   coordinators,
+  resumedSessions,
 } satisfies Record<string, WorkloadRow>
 
 /** Name of a workload. */

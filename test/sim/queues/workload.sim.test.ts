@@ -1,0 +1,21 @@
+/** Runs the queue workload of `npm run sim`. Needs `dist`: run `npm run build` first. */
+
+import { expect, test } from '@jest/globals'
+import { ROOT, runProgram } from '../../support/packed.js'
+
+/** The seeds need minutes of CPU time, and CI runs them with a low priority. */
+const LIMIT_MS = 3_600_000
+
+test(
+  'a queue keeps its guarantees while its dispatchers fail',
+  async () => {
+    const args = ['dist/test/sim/command/main.js', '--workload=queue', '--seeds=50', '--jobs=1']
+    const options = { cwd: ROOT, timeout: LIMIT_MS }
+    const { stdout, stderr, code } = await runProgram(process.execPath, args, options)
+    const output = stdout + stderr
+    if (code !== 0) throw new Error(output)
+    for (const count of ['(kill|pause|cut)Dispatcher', 'item results', 'items upserted'])
+      expect(output).toMatch(new RegExp(`${count} +[1-9]`))
+  },
+  LIMIT_MS,
+)
