@@ -1,4 +1,4 @@
-# Three members on this machine, with the names and ports of etcd's guides. See docs/proc.md.
+# Three members on this machine, with the names and ports of etcd's guides. See docs/reference/proc.md.
 #   npx --no conclave proc start
 
 etcd1: conclave server --name infra1 --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 --listen-peer-urls http://127.0.0.1:12380 --initial-advertise-peer-urls http://127.0.0.1:12380 --initial-cluster-token etcd-cluster-1 --initial-cluster 'infra1=http://127.0.0.1:12380,infra2=http://127.0.0.1:22380,infra3=http://127.0.0.1:32380' --initial-cluster-state new --log-format console

@@ -1,4 +1,4 @@
-// The ending of a test file's name selects its project; docs/test-suite.md says which to choose.
+// The ending of a test file's name selects its project; docs/internals/test-suite.md says which to choose.
 // swc compiles the sources, as ES modules.
 
 const FOLDERS = ['client', 'recipes', 'dashboard', 'server', 'cli', 'testing', 'examples', 'test']

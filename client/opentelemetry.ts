@@ -1,7 +1,7 @@
 /**
  * OpenTelemetry spans and metrics for all clients in this process, exported as
  * `conclave/opentelemetry`. Names follow OpenTelemetry's semantic conventions for database clients.
- * Values are never recorded, and keys only as the names of recipes. docs/monitoring.md lists the
+ * Values are never recorded, and keys only as the names of recipes. docs/operations/monitoring.md lists the
  * spans and metrics of recipes.
  *
  * | metric | unit | meaning |

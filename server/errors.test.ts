@@ -203,5 +203,5 @@ test.each<[failure: string, code: string, act: () => unknown, builtIn?: ErrorCon
   expect(error).toBeInstanceOf(ConclaveError)
   expect(error).toBeInstanceOf(builtIn)
   expect(error).toMatchObject({ code })
-  expect(readFileSync('docs/errors.md', 'utf8')).toContain(`\`${code}\``)
+  expect(readFileSync('docs/reference/errors.md', 'utf8')).toContain(`\`${code}\``)
 })

@@ -1,6 +1,6 @@
 /**
  * Checks the imports between folders, the use of system APIs, and file headers. See
- * `docs/architecture.md`.
+ * `docs/internals/architecture.md`.
  */
 
 import { readdirSync, readFileSync } from 'node:fs'

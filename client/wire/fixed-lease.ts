@@ -1,6 +1,6 @@
 /**
  * Marks a lease as fixed: its client does not intend to renew it, so a new leader need not extend
- * it. The mark is part of the id, which members of every version store alike. See docs/protocol.md.
+ * it. The mark is part of the id, which members of every version store alike. See docs/internals/protocol.md.
  */
 
 const MARK = 0x7f1cn

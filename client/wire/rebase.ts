@@ -1,6 +1,6 @@
 /**
  * Describes a compare-and-swap as a relative change, which the leader may apply to a newer value
- * than the one that the client knew. Other servers ignore the description. See docs/protocol.md.
+ * than the one that the client knew. Other servers ignore the description. See docs/internals/protocol.md.
  */
 
 /** Adds to an integer in decimal digits. */

@@ -1,4 +1,4 @@
-# One member on each machine; see docs/deployment/init.md.
+# One member on each machine; see docs/operations/deployment/init.md.
 name: conclave
 services:
   conclave:

@@ -1,5 +1,5 @@
 # Adds mutual TLS, users and backups to the manifests in base. `conclave init --for kubernetes` puts
-# this file beside them and the certificates; see docs/deployment/init.md.
+# this file beside them and the certificates; see docs/operations/deployment/init.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: conclave

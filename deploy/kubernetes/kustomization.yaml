@@ -1,4 +1,4 @@
-# A cluster of three members; see docs/deployment/kubernetes.md.
+# A cluster of three members; see docs/operations/deployment/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

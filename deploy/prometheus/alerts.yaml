@@ -1,4 +1,4 @@
-# Alerts for all jobs whose name starts with "conclave"; see docs/deployment/prometheus.md.
+# Alerts for all jobs whose name starts with "conclave"; see docs/operations/deployment/prometheus.md.
 groups:
   - name: conclave
     rules:

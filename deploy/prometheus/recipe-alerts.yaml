@@ -1,4 +1,4 @@
-# Alerts for services that use conclave/opentelemetry; see docs/monitoring.md.
+# Alerts for services that use conclave/opentelemetry; see docs/operations/monitoring.md.
 # Times have two names, because only some exporters add the unit.
 groups:
   - name: conclave-recipes

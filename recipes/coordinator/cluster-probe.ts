@@ -8,7 +8,7 @@ const PATHS_MAX = 16
 
 const ALARM_TEXTS: Readonly<Record<string, string>> = {
   NOSPACE:
-    'The cluster is out of space (alarm NOSPACE), and refuses locks, ticks and other writes. Delete keys or raise the quota; see docs/on-call.md.',
+    'The cluster is out of space (alarm NOSPACE), and refuses locks, ticks and other writes. Delete keys or raise the quota; see docs/operations/on-call.md.',
   CORRUPT:
     'The cluster has detected corrupt data (alarm CORRUPT), and refuses requests. Replace the member that `conclave alarm list` names.',
 }

@@ -1,6 +1,6 @@
 /**
  * The Pipeline service: one stream carries many calls from a client, and their responses in the
- * same order. See docs/protocol.md.
+ * same order. See docs/internals/protocol.md.
  */
 
 import { toRpcError } from '../../client/host/calls/failure.js'

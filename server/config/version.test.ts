@@ -9,9 +9,9 @@ test.each([
   ['package-lock.json', /"name": "conclave",\s+"version": "(.+)"/g],
   ['deploy/docker/Dockerfile', /conclave:([\d.]+)/g],
   ['deploy/kubernetes/kustomization.yaml', /newTag: (.+)/g],
-  ['docs/deployment/docker.md', /conclave:([\d.]+)/g],
-  ['docs/deployment/systemd.md', /conclave-([\d.]+)\.tgz/g],
-  ['docs/upgrade.md', /^This is version (\S+)\./gm],
+  ['docs/operations/deployment/docker.md', /conclave:([\d.]+)/g],
+  ['docs/operations/deployment/systemd.md', /conclave-([\d.]+)\.tgz/g],
+  ['docs/operations/upgrade.md', /^This is version (\S+)\./gm],
 ])('%s', (path, pattern) => {
   const versions = [...readFileSync(path, 'utf8').matchAll(pattern)].map(([, version]) => version)
   expect([...new Set(versions)]).toEqual([CONCLAVE_VERSION])

@@ -3,7 +3,7 @@
  * define in any version; and two in which conclave follows the older versions.
  *
  * Each rule converts a response from etcd to the one that conclave must send, but only where
- * its reason applies. All other differences are reported. `docs/divergence.md` names those that
+ * its reason applies. All other differences are reported. `docs/reference/divergence.md` names those that
  * programs may notice.
  */
 

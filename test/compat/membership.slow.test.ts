@@ -4,7 +4,7 @@
  *
  * Each scenario runs on both clusters; details that differ between any two clusters (ids, ports)
  * are replaced first. The tests also contain the expected responses, so that they work even if etcd
- * is not installed. Intended differences are described in docs/divergence.md and not compared.
+ * is not installed. Intended differences are described in docs/reference/divergence.md and not compared.
  */
 
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'

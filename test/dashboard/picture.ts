@@ -5,7 +5,7 @@ import { Queue } from '../../recipes/index.js'
 import { findRow, launchBrowser, openTab, waitForView } from '../support/dashboard/browser.js'
 import { Shop } from './shop.js'
 
-const PATH = 'docs/dashboard.png'
+const PATH = 'docs/operations/dashboard.png'
 /** Long enough for ages other than `now`. */
 const RUN_MS = 12_000
 

@@ -153,7 +153,7 @@ function createRuleTest(alert: string, isBad: boolean, unit = '_seconds') {
 
 test('every alert has inputs here and a row in the documentation', () => {
   expect(Object.keys(INPUTS)).toEqual(RULES.map(({ alert }) => alert))
-  const page = readFileSync('docs/deployment/prometheus.md', 'utf8')
+  const page = readFileSync('docs/operations/deployment/prometheus.md', 'utf8')
   const rows = [...page.matchAll(/^\| `(\w+)` \|.*\| (\d+) \| (\w+) \|$/gm)]
   expect(rows.map(([, alert, minutes, severity]) => [alert, `${minutes}m`, severity])).toEqual(
     RULES.map((rule) => [rule.alert, rule.for, rule.labels.severity]),

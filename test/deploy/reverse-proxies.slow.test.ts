@@ -1,4 +1,4 @@
-/** Runs nginx, HAProxy and Traefik with the settings in docs/reverse-proxies.md. */
+/** Runs nginx, HAProxy and Traefik with the settings in docs/operations/reverse-proxies.md. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,7 +20,7 @@ import { testWithTools } from '../support/skip.js'
 import { makeCertificates } from '../support/tools/certificates.js'
 import { findTool } from '../support/tools/find-tool.js'
 
-const PAGE = readFileSync('docs/reverse-proxies.md', 'utf8')
+const PAGE = readFileSync('docs/operations/reverse-proxies.md', 'utf8')
 const PUBLIC_HOST = /--allow-host=(\S+)/.exec(PAGE)![1]!
 const STREAM_MODULE = '/usr/lib/nginx/modules/ngx_stream_module.so'
 const openssl = findTool('openssl', 'OPENSSL_BIN')

@@ -1,5 +1,5 @@
 /**
- * Runs the commands and programs of docs/tutorial.md, from the installed package, on a laptop and
+ * Runs the commands and programs of docs/operations/tutorial.md, from the installed package, on a laptop and
  * three servers. Then renews certificates under load, and restores that cluster without its disks.
  */
 
@@ -24,7 +24,7 @@ import { type Background, createHosts, HOST_TOOLS, type Host } from './hosts.js'
 
 jest.setTimeout(300_000)
 
-const tutorial = readFileSync('docs/tutorial.md', 'utf8')
+const tutorial = readFileSync('docs/operations/tutorial.md', 'utf8')
 const readBlocks = (page: string, language: string) =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\\b.*\n([^]*?)^\`\`\``, 'gm'))].map(
     ([, text]) => text!,

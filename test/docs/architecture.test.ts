@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
 
-const page = readFileSync('docs/architecture.md', 'utf8')
+const page = readFileSync('docs/internals/architecture.md', 'utf8')
 
 test.each(['client', 'server', 'cli'])('has a row for each folder in %s', (layer) => {
   const cells = page.match(new RegExp(`^\\| \`${layer}/[^|]*`, 'gm'))!.join()

@@ -6,8 +6,8 @@ import { Command } from 'commander'
 import { addSnapshotCommands } from '../../cli/cluster/snapshot/commands.js'
 import { addClientCommands } from '../../cli/etcd/commands/client-commands.js'
 
-test('docs/commands.md lists every client command', async () => {
-  const page = await readFile('docs/commands.md', 'utf8')
+test('docs/reference/commands.md lists every client command', async () => {
+  const page = await readFile('docs/reference/commands.md', 'utf8')
   const rowOf = (name: string) => page.split('\n').find((line) => line.startsWith(`| \`${name}`))
   const program = new Command()
   addClientCommands(program, () => async () => {})

@@ -1,16 +1,17 @@
 /**
  * Compiles and runs every example in the documentation.
  *
- * Examples are the blocks marked `ts` or `js` in README.md, docs/*.md and docs/recipes/*.md; those
+ * Examples are the blocks marked `ts` or `js` in README.md and under docs/; those
  * marked `ts compile-only` are not run. They can use a `client`, and a coordinator named `app`,
  * without declaring them. Examples in the doc comments of public exports are only compiled. They can
  * use exports of the package and a `client` without declaring them.
  */
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { describe, expect, test } from '@jest/globals'
 import { ENTRY_POINTS, type Export, examplesIn, exportsOf } from '../support/docs/entry-points.js'
+import { pagesIn } from '../support/docs/pages.js'
 import { type Example, examplesOf, testExamples } from '../support/docs/run-examples.js'
 
 const root = resolve('.')
@@ -75,28 +76,15 @@ function withAssumed(example: Example): Example {
   return { ...example, code: missing.map(([, statement]) => statement).join('') + code }
 }
 
-const documents = [
-  'README.md',
-  'docs/getting-started.md',
-  'docs/testing-your-code.md',
-  'docs/frameworks.md',
-  'docs/inspecting.md',
-  'docs/dashboard.md',
-  'docs/members.md',
-  'docs/lock-service.md',
-  'docs/client.md',
-  'docs/embedding.md',
-  'docs/raft.md',
-  'docs/migrating.md',
-  ...readdirSync(join(root, 'docs/use-cases')).map((name) => `docs/use-cases/${name}`),
-  ...readdirSync(join(root, 'docs/recipes')).map((name) => `docs/recipes/${name}`),
-]
+/** Pages whose examples are the files of a project, which a test of its own builds and runs. */
+const PROJECTS = ['operations/tutorial', 'guide/nextjs', 'guide/serverless', 'guide/bun']
+
+const documents = ['README.md', ...pagesIn('docs')].filter(
+  (page) => !PROJECTS.some((name) => page === `docs/${name}.md`),
+)
 const commented = new Set([...exportsByEntryPoint.values()].flat().map(({ file }) => file))
 const examples = [
-  ...documents
-    .filter((name) => name.endsWith('.md'))
-    .flatMap(examplesOf)
-    .map(withAssumed),
+  ...documents.flatMap(examplesOf).map(withAssumed),
   ...[...commented].sort().flatMap(commentExamples),
 ]
 

@@ -3,12 +3,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path/posix'
 import { expect, test } from '@jest/globals'
+import { pagesIn } from '../support/docs/pages.js'
 
-const pagesIn = (folder: string): string[] =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.md'))
-    .map((path) => join(folder, path.replaceAll('\\', '/')))
-
+const SOURCE_FOLDERS = ['cli', 'client', 'dashboard', 'deploy', 'recipes', 'server', 'testing']
 const MANUAL = ['CONTRIBUTING.md', 'SECURITY.md', ...pagesIn('docs')]
 
 const readProse = (page: string): string =>
@@ -42,9 +39,28 @@ test('every link leads to a file, and every anchor to a heading', () => {
   expect(broken).toEqual([])
 })
 
-test('every page is in docs/README.md, or in the index of a folder that is', () => {
-  const listed = linksOf('docs/README.md').flatMap(({ path }) =>
-    path.endsWith('/README.md') ? [path, ...linksOf(path).map((link) => link.path)] : [path],
+/** Returns the pages that an index lists, directly or through the indexes of its subfolders. */
+function listedIn(index: string): string[] {
+  return linksOf(index).flatMap(({ path }) =>
+    path.endsWith('/README.md') && join(path, '../..') === dirname(index)
+      ? [path, ...listedIn(path)]
+      : [path],
   )
-  expect(MANUAL.filter((page) => page !== 'docs/README.md' && !listed.includes(page))).toEqual([])
+}
+
+test('the indexes lead to every page', () => {
+  const listed = ['docs/README.md', ...listedIn('docs/README.md')]
+  expect(MANUAL.filter((page) => !listed.includes(page))).toEqual([])
+})
+
+test('every page that a message, comment or settings file names exists', () => {
+  const files = SOURCE_FOLDERS.flatMap((folder) =>
+    readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile()),
+  )
+  const named = files.flatMap(
+    ({ parentPath, name }) =>
+      readFileSync(join(parentPath, name), 'utf8').match(/\bdocs\/[\w/-]+\.md/g) ?? [],
+  )
+  expect(named).not.toEqual([])
+  expect(named.filter((page) => !existsSync(page))).toEqual([])
 })

@@ -51,7 +51,9 @@ const ETCD_GATES = `
   .trim()
   .split(/\s+/)
 
-const manual = (await readFile('docs/flags.md', 'utf8')) + (await readFile('docs/tls.md', 'utf8'))
+const manual =
+  (await readFile('docs/reference/flags.md', 'utf8')) +
+  (await readFile('docs/operations/tls.md', 'utf8'))
 
 /** Returns a value that the flag accepts, and that does not stand for the default. */
 function getExample(name: string): string {

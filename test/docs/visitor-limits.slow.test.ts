@@ -1,4 +1,4 @@
-/** Runs the limits for each visitor in docs/frameworks.md, with two instances of each framework. */
+/** Runs the limits for each visitor in docs/reference/frameworks.md, with two instances of each framework. */
 
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -26,7 +26,7 @@ import { examplesOf } from '../support/docs/run-examples.js'
 type Options = { failOpen: boolean; timeoutMs: number }
 
 function findExample(library: string): string {
-  const examples = examplesOf('docs/frameworks.md').map(({ code }) => code)
+  const examples = examplesOf('docs/reference/frameworks.md').map(({ code }) => code)
   return examples.find((code) => code.includes('toVisitor') && code.includes(`'${library}'`))!
 }
 

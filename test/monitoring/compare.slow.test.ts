@@ -15,7 +15,7 @@ import {
 import { currentEtcd, describeWithCurrentEtcd } from '../support/tools/current-etcd.js'
 
 /** Patterns for the names in the documented table of absent metrics. */
-const ABSENT = readFileSync('docs/monitoring.md', 'utf8')
+const ABSENT = readFileSync('docs/operations/monitoring.md', 'utf8')
   .split('| Absent |')[1]!
   .split('\n\n')[0]!
   .split('\n')

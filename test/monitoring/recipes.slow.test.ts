@@ -205,7 +205,7 @@ test('the alerts use only metrics and labels that are emitted', async () => {
     const names = JSON.stringify(rule).match(/conclave_\w+/g)!
     const metric = names.find((name) => labelsByMetric.has(name))
     expect([metric, ...(labelsByMetric.get(metric!) ?? [])]).toEqual(expect.arrayContaining(names))
-    expect(readFileSync('docs/monitoring.md', 'utf8')).toContain(`| \`${rule.alert}\` |`)
+    expect(readFileSync('docs/operations/monitoring.md', 'utf8')).toContain(`| \`${rule.alert}\` |`)
   }
 })
 

@@ -1,6 +1,6 @@
 /**
  * Installs the packages into new projects outside the repository, with the commands of
- * `docs/installing.md`, and runs programs and test runners there.
+ * `docs/reference/installing.md`, and runs programs and test runners there.
  *
  * Needs `dist`: run `npm run build` first. Clones have the last commit, not the working files.
  */
@@ -83,7 +83,7 @@ async function createProject(): Promise<string> {
 
 /** Creates a project, and installs a package file with the command that the manual gives. */
 async function install(manager: Manager, name: string): Promise<string> {
-  const page = await readFile('docs/installing.md', 'utf8')
+  const page = await readFile('docs/reference/installing.md', 'utf8')
   const [, args] = new RegExp(`^${manager} (.*/${name}-\\d.*)`, 'm').exec(page)!
   const at = await createProject()
   await run(at, MANAGERS[manager]!, ...args!.split(' '))

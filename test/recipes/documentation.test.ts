@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
 
-const FOLDER = 'docs/recipes'
+const FOLDER = 'docs/reference/recipes'
 /** This example shows a service that runs until it is stopped. */
 const SERVICES = new Set(['node-cron.md 1'])
 

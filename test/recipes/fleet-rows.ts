@@ -10,7 +10,7 @@ type Bound = number | ((clientCount: number) => number)
 
 /** One use of a recipe by every client of a fleet. */
 export interface FleetRow {
-  /** Its page in docs/recipes, and after a comma what sets the row apart. */
+  /** Its page in docs/reference/recipes, and after a comma what sets the row apart. */
   readonly name: string
   readonly server?: 'etcd'
   readonly requests: Bound

@@ -40,12 +40,12 @@ describe.each(FLEET_ROWS)('$name', (row) => {
 })
 
 test('every recipe has a row, and its page says how its cost grows with processes', () => {
-  const pages = readdirSync('docs/recipes').filter(
+  const pages = readdirSync('docs/reference/recipes').filter(
     (file) => !/^(README|cron-expressions|queue-calls)/.test(file),
   )
   expect(new Set(FLEET_ROWS.map(({ name }) => `${name.split(',')[0]}.md`))).toEqual(new Set(pages))
   const readCost = (file: string) =>
-    readFileSync(`docs/recipes/${file}`, 'utf8')
+    readFileSync(`docs/reference/recipes/${file}`, 'utf8')
       .split(/^## /m)
       .find((part) => part.startsWith('Cost'))
   expect(

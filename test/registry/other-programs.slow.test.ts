@@ -1,4 +1,4 @@
-/** Runs CoreDNS, Traefik and Prometheus with the settings in docs/other-programs.md. */
+/** Runs CoreDNS, Traefik and Prometheus with the settings in docs/operations/other-programs.md. */
 
 import { Resolver } from 'node:dns/promises'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,7 @@ import { testWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
 import { createFolder, Program, startConclave } from './programs.js'
 
-const PAGE = readFileSync('docs/other-programs.md', 'utf8')
+const PAGE = readFileSync('docs/operations/other-programs.md', 'utf8')
 const NAMES = ['coredns', 'traefik', 'prometheus', 'python3'] as const
 const tools = Object.fromEntries(
   NAMES.map((name) => [name, findTool(name, `${name.toUpperCase()}_BIN`)]),

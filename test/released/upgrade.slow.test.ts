@@ -1,4 +1,4 @@
-/** The rolling upgrade from the released versions and the way back, as docs/upgrade.md has them. */
+/** The rolling upgrade from the released versions and the way back, as docs/operations/upgrade.md has them. */
 
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -53,7 +53,7 @@ export async function restoreCluster(
   given: string | undefined,
 ): Promise<void> {
   if (platform.members.some(({ config }) => config.walDir !== ''))
-    throw failure('restore by hand if ETCD_WAL_DIR is set: see docs/backup.md')
+    throw failure('restore by hand if ETCD_WAL_DIR is set: see docs/operations/backup.md')
   const local = given === undefined ? undefined : await readLocalBackup(given)
   const temporary = await mkdtemp(join(tmpdir(), 'conclave-'))
   const ended = new AbortController()
@@ -67,7 +67,7 @@ export async function restoreCluster(
         !(await hasAuthentication(file))
       )
         throw failure(
-          `${backup.name} has no authentication, so every client with a certificate could change all data. To restore it anyway, set ETCD_INITIAL_CLUSTER_AUTH=false for all members, and afterwards enable authentication: see docs/users.md`,
+          `${backup.name} has no authentication, so every client with a certificate could change all data. To restore it anyway, set ETCD_INITIAL_CLUSTER_AUTH=false for all members, and afterwards enable authentication: see docs/operations/users.md`,
         )
       await confirm(context, backup, signal)
       await new ClusterRestore(context, folder, platform).run(backup, file, signal)

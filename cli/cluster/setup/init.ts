@@ -156,7 +156,7 @@ async function addMember(context: CliContext, flags: InitFlags, text: string): P
   const folder = await ClusterFolder.open(dir)
   if (folder.info.platform === 'kubernetes')
     throw badArguments(
-      'on Kubernetes, a new pod needs no new files: see docs/deployment/kubernetes.md',
+      'on Kubernetes, a new pod needs no new files: see docs/operations/deployment/kubernetes.md',
     )
   const hosts = [...folder.info.endpoints.map(toHost), host]
   checkDistinct(hosts)

@@ -68,7 +68,7 @@ export async function writeRevocations(
       if (text.length <= TLS_FILE_BYTES_MAX) return text
       throw new CliError(
         ExitCode.ERROR,
-        `a member cannot read a revocation list of ${serials.size} entries: change the authority, as docs/tls.md describes`,
+        `a member cannot read a revocation list of ${serials.size} entries: change the authority, as docs/operations/tls.md describes`,
       )
     })
   if (!canInstall) return

@@ -7,7 +7,7 @@
  * member, is applied only once and gets the same answer (section 6.3 of Ongaro's thesis on Raft).
  *
  * Calls and answers are encoded as bytes, so that members can forward and store them unchanged. See
- * docs/protocol.md.
+ * docs/internals/protocol.md.
  *
  * Generated from proto/pipeline.proto by `npm run proto`; do not edit.
  */

@@ -3,7 +3,7 @@
  *
  * The result depends only on the text, the options and the time zone rules. Instants are
  * milliseconds since 1970-01-01T00:00Z, in the years 1970 to 2199. See
- * docs/recipes/cron-expressions.md.
+ * docs/reference/recipes/cron-expressions.md.
  */
 
 import {

@@ -22,7 +22,7 @@ afterEach(() => sim.stop())
 
 test('the reference shows the table', () => {
   const [head, , ...rows] = /^\| State .*?\n\n/ms
-    .exec(readFileSync('docs/recipes/queue-calls.md', 'utf8'))![0]
+    .exec(readFileSync('docs/reference/recipes/queue-calls.md', 'utf8'))![0]
     .trim()
     .split('\n')
     .map((line) =>

@@ -56,7 +56,7 @@ const LETTER: Row = {
   'dead.purge': 'delete',
 }
 
-/** The action for each state and call. docs/recipes/queue-calls.md shows it to users. */
+/** The action for each state and call. docs/reference/recipes/queue-calls.md shows it to users. */
 export const CALL_TABLE: Readonly<Record<ItemState, Row>> = {
   grouped: WAITING,
   delayed: WAITING,

@@ -52,7 +52,7 @@ export async function benchPeers(argv: readonly string[]): Promise<void> {
   const rows = ROWS.filter(({ group }) => groups.includes(group))
   process.stderr.write(`${cpus().length} cores, Node ${process.version}\n`)
   if (Number.parseInt(process.versions.node, 10) !== 24)
-    process.stderr.write('The figures in docs/benchmarks.md are from Node 24.\n')
+    process.stderr.write('The figures in docs/reference/benchmarks.md are from Node 24.\n')
   if (groups.includes('fleet')) process.stdout.write(await measureFleets(roundCount, seconds))
   const rounds: Rates[] = []
   while (rounds.length < roundCount) rounds.push(await measureRound(rows, seconds))

@@ -1,4 +1,4 @@
-/** A queue as docs/recipes/queue-calls.md describes it. Each method is one atomic change. */
+/** A queue as docs/reference/recipes/queue-calls.md describes it. Each method is one atomic change. */
 
 import type { Settings } from './plans.js'
 

@@ -1,5 +1,5 @@
 /**
- * Checks the guarantees of the pipeline (docs/protocol.md).
+ * Checks the guarantees of the pipeline (docs/internals/protocol.md).
  *
  * A write is found in the log by its request, because most requests are unique; repeats.ts checks
  * those that are not. The log replay (log-replay.ts) supplies the write's position in the session.

@@ -1,5 +1,5 @@
 /**
- * Model of pipeline sessions (docs/protocol.md). Each write in a session has a sequence number, and
+ * Model of pipeline sessions (docs/internals/protocol.md). Each write in a session has a sequence number, and
  * is executed once and in order.
  *
  * A session belongs to a lease. The model keeps the number of its last executed write, and the

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 
-const FOLDER = 'docs/recipes'
+const FOLDER = 'docs/reference/recipes'
 const NOT_RECIPES = new Set(['README.md', 'cron-expressions.md', 'queue-calls.md'])
 
 /** Permission to read or to write. `readwrite` on a page stands for one of each. */
