@@ -1,6 +1,6 @@
-/** Runs the examples of the pages in docs/use-cases that have no test file of their own. */
+/** Runs the examples in docs/reference/examples.md that have no test file of their own. */
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect, jest, test } from '@jest/globals'
 import { runProgram } from './run-program.js'
 
@@ -14,14 +14,11 @@ async function runExample(name: string): Promise<string> {
   return stdout
 }
 
-test('each use case has a page and an example of the same name', async () => {
+test('each example that the manual lists exists', async () => {
   const names = (await runExample('--help')).split(/[,\s]+/)
-  const pages = readdirSync('docs/use-cases').filter((page) => page !== 'README.md')
-  expect(pages).toHaveLength(9)
-  for (const name of pages.map((page) => page.replace('.md', ''))) {
-    expect(names).toContain(name)
-    expect(readFileSync(`docs/use-cases/${name}.md`, 'utf8')).toContain(`example -- ${name}\n`)
-  }
+  const listed = readFileSync('docs/reference/examples.md', 'utf8').match(/(?<=^\| \[`)[\w-]+/gm)!
+  expect(listed).toHaveLength(13)
+  expect(names).toEqual(expect.arrayContaining([...listed]))
   expect(names).toEqual(expect.arrayContaining(['registry', 'leader', 'cron']))
 })
 
