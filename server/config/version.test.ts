@@ -11,6 +11,7 @@ test.each([
   ['deploy/kubernetes/kustomization.yaml', /newTag: (.+)/g],
   ['docs/operations/deployment/docker.md', /conclave:([\d.]+)/g],
   ['docs/operations/deployment/systemd.md', /conclave-([\d.]+)\.tgz/g],
+  ['docs/guide/nestjs.md', /conclave-([\d.]+)\.tgz/g],
   ['docs/operations/upgrade.md', /^This is version (\S+)\./gm],
 ])('%s', (path, pattern) => {
   const versions = [...readFileSync(path, 'utf8').matchAll(pattern)].map(([, version]) => version)
