@@ -13,6 +13,9 @@ interface FetchHandler {
   onResponseError?(controller: null, error: unknown): void
 }
 
+/** Set where Next.js has wrapped `fetch`. Its wrapper drops a dispatcher that comes with a `Request`. */
+const NEXTJS_MARK = Symbol.for('next-patch')
+
 let hasDispatchers: boolean | undefined
 let mainGlobal: Record<symbol, HttpAgent> | undefined
 
@@ -28,11 +31,15 @@ export function fetchFromService(
   isStream: boolean,
 ): Promise<Response> {
   hasDispatchers ??= readsDispatcher()
-  return hasDispatchers ? fetchWithDispatcher(call, init) : fetchByAddress(call, init, isStream)
+  return (hasDispatchers ? fetchWithDispatcher : fetchByAddress)(call, init, isStream)
 }
 
 /** Calls `fetch` once, with the service's URL, so that it handles bodies and redirects itself. */
-async function fetchWithDispatcher(call: ServiceCall, init: RequestInit): Promise<Response> {
+async function fetchWithDispatcher(
+  call: ServiceCall,
+  init: RequestInit,
+  isStream: boolean,
+): Promise<Response> {
   const given = init.dispatcher as HttpAgent | undefined
   let failure: ConclaveError | undefined
   const dispatcher = {
@@ -46,8 +53,11 @@ async function fetchWithDispatcher(call: ServiceCall, init: RequestInit): Promis
       return true
     },
   }
+  const { request } = call
+  const options = { ...init, dispatcher: dispatcher as never }
   try {
-    return await fetch(call.request, { ...init, dispatcher: dispatcher as never })
+    if (!Reflect.get(globalThis, NEXTJS_MARK)) return await fetch(request, options)
+    return await fetch(request.url, { ...options, ...(await readOptions(request, isStream)) })
   } catch (error) {
     throw failure ?? error
   }
@@ -104,12 +114,9 @@ async function fetchByAddress(
   init: RequestInit,
   isStream: boolean,
 ): Promise<Response> {
-  const { url, method, headers, signal, integrity } = call.request
+  const { url, method } = call.request
   const { host, pathname, search } = new URL(url)
-  const body = isStream
-    ? call.request.body
-    : call.request.body && (await call.request.arrayBuffer())
-  const options = { ...init, method, headers, signal, integrity, body }
+  const options = { ...init, ...(await readOptions(call.request, isStream)) }
   let response!: Response
   await call.send(host, async ({ instance }) => {
     const isRepeatable = isSafeMethod(method)
@@ -124,4 +131,12 @@ async function fetchByAddress(
     }
   })
   return response
+}
+
+/** Returns the options with which `fetch` sends a request when it gets a URL instead of the `Request`. */
+async function readOptions(request: Request, isStream: boolean): Promise<RequestInit> {
+  const { method, headers, signal, integrity, cache } = request
+  // Node 20 cannot send an `ArrayBuffer` again after a redirect.
+  const body = isStream ? request.body : request.body && new Blob([await request.arrayBuffer()])
+  return { method, headers, signal, integrity, body, ...(cache !== 'default' && { cache }) }
 }

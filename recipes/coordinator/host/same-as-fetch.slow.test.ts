@@ -131,3 +131,24 @@ test('the server and the caller see the same as with the global fetch', async ()
     await client.kv.delete(`conclave/services/billing/dead-${seed}`)
   }
 }, 100_000)
+
+test('works with the fetch of Next.js, which drops the dispatcher of a Request', async () => {
+  const app = new Coordinator({ service: 'orders', client })
+  cleanups.push(() => app.close())
+  const host = `127.0.0.1:${await listen()}`
+  await client.kv.put('conclave/services/wrapped/live', JSON.stringify({ Addr: host }))
+  const [original, mark] = [fetch, Symbol.for('next-patch')]
+  const wrapper: typeof fetch = (input, init) =>
+    input instanceof Request ? Promise.reject(new Error('no dispatcher')) : original(input, init)
+  Object.assign(globalThis, { fetch: wrapper, [mark]: true })
+  cleanups.push(() => Object.assign(globalThis, { fetch: original, [mark]: false }))
+  const init = {
+    method: 'PUT',
+    body: 'ü',
+    headers: { 'x-tenant': 'a' },
+    cache: 'no-store',
+  } as const
+  const run = (send: typeof fetch, to: string) =>
+    observe(send(new Request(`http://${to}/?status=307&to=/next`, init)), to)
+  expect(await run(app.fetch, 'wrapped')).toEqual(await run(original, host))
+})
