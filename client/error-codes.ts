@@ -62,7 +62,7 @@ export const ADVICE = {
   internal: 'Unexpected error. Please report it as a bug.',
 
   // Recipes.
-  busy: 'Another caller holds the lock. Try again later, or raise waitMs.',
+  busy: 'Other callers hold the lock or the permits. Try again later, or raise waitMs.',
   lost: 'The lock, permit or leadership is lost. Stop the protected work and acquire it again.',
   'not-held': 'The lock, permit or leadership has already been released. Acquire it again.',
   taken: 'Another client holds the key. Wait until it is released.',

@@ -7,10 +7,10 @@ export { type CountDownOptions, Latch, type LatchOptions } from './barriers/latc
 export { Config, type ConfigOptions } from './config/config.js'
 export { ConfigTree, type ConfigTreeOptions } from './config/config-tree.js'
 export type { ConfigEvents } from './config/last-valid-value.js'
-export type { LockOptions } from './coordinator/acquire-lock.js'
 export { Coordinator, type CoordinatorHealth } from './coordinator/coordinator.js'
 export type { FetchOptions } from './coordinator/host/service-fetch.js'
 export type { Name } from './coordinator/keys.js'
+export type { LockOptions } from './coordinator/lock-options.js'
 export type { OnceOptions, OnceRun } from './coordinator/once.js'
 export type {
   CoordinatorConfigOptions,
@@ -38,6 +38,7 @@ export { Session } from './core/session/session.js'
 export type { SessionBase } from './core/session/session-runner.js'
 export { SessionSource } from './core/session/source.js'
 export type { WaitOptions } from './core/waiting/wait-context.js'
+export type { WaitLimitOptions } from './core/waiting/wait-limit.js'
 export { Counter, CounterOverflowError } from './counters/counter.js'
 export { Sequence, type SequenceOptions } from './counters/sequence.js'
 export { type WorkerIdHolder, type WorkerIdOptions, WorkerIds } from './counters/worker-id.js'
@@ -172,7 +173,13 @@ export { Queue } from './queue/queue.js'
 export type { KeepOptions, KeepRule } from './queue/store/keep.js'
 export type { QueueLimits } from './queue/store/limits.js'
 export type { InflightItem, QueueParticipant } from './queue/store/participants.js'
-export { type ConsumeOptions, Consumer, type ConsumerEvents } from './queue/worker/consumer.js'
+export {
+  type ConsumeOptions,
+  Consumer,
+  type ConsumerEvents,
+  type ItemFailedEvent,
+  type ItemLostEvent,
+} from './queue/worker/consumer.js'
 export { type ItemHandler, QueueItem } from './queue/worker/item.js'
 export type { NackOptions, RetryOptions as QueueRetryOptions } from './queue/worker/retry-rule.js'
 export type { RateLimit } from './rate-limiter/rate.js'

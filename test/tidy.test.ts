@@ -57,6 +57,7 @@ const TOP_FOLDERS = [
 /** The entries of recipes/queue, from the bottom up. */
 const QUEUE_LAYERS = [
   'errors.ts',
+  'cron-names.ts',
   'store',
   'legacy',
   'lookup',

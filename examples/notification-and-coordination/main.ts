@@ -19,7 +19,7 @@ await withWorkers(new URL('./worker.js', import.meta.url), async (client, start)
   console.log(`The barrier opens; ${killed.name} restarts and finds it open`)
   start(killed.name)
 
-  await finished.wait({ timeoutMs: 60_000 })
+  await finished.wait({ waitMs: 60_000 })
   console.log('All workers have finished:')
   for (const table of TABLES)
     console.log(`  ${table} ${(await client.kv.get(RESULTS + table))?.text()}`)

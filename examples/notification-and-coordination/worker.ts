@@ -8,7 +8,7 @@ const client = connect({ endpoints: endpoints.split(',') })
 const { barrier, finished } = openBatch(client)
 
 process.send?.('waits at the barrier')
-await barrier.wait({ timeoutMs: 60_000 })
+await barrier.wait({ waitMs: 60_000 })
 const day = await client.kv.get(DAY_KEY)
 await client.kv.put(RESULTS + table, `imported for ${day?.text()}`)
 await finished.countDown({ id: table })

@@ -13,6 +13,7 @@ import { chooseSessions, type SessionBase, SessionRunner } from '../core/session
 import { SessionSource } from '../core/session/source.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
+import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 
 /** Prefix of the marker keys. They show whether a `hold` was applied if its response was lost. */
 const MARKER_PREFIX = 'conclave/marks/barrier'
@@ -97,8 +98,8 @@ export class Barrier implements AsyncDisposable {
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `permission-denied`, ….
    * @throws {LostError} if the session was lost.
    */
-  wait(options: WaitOptions = {}): Promise<void> {
-    return this.#runWithWaitContext(options, async (waiting) => {
+  async wait(options: WaitLimitOptions = {}): Promise<void> {
+    return this.#runWithWaitContext(limitWait(options), async (waiting) => {
       for (;;) {
         let deleted = false
         const { token, revision } = await this.#readToken(waiting)

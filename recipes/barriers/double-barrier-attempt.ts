@@ -184,7 +184,8 @@ export class DoubleBarrierAttempt {
     if (this.#barrierKeys.hasEarlierRound(state, token) || !isAmongOldest)
       throw new BarrierFullError(name, count)
     const waitingCount = state.oldest.length
-    this.#waiting.setObstacle(`only ${waitingCount} of ${count} participants have arrived`)
+    const obstacle = `only ${waitingCount} of ${count} participants have arrived`
+    this.#waiting.setObstacle(waitingCount < count ? obstacle : undefined)
   }
 
   /** Starts the round. If the state has changed, returns the current state. */

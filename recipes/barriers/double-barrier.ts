@@ -7,8 +7,9 @@ import { deleteKey } from '../core/session/own-key.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
-import { WAIT_NAMES, WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
+import { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
+import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { DoubleBarrierAttempt, type EnteredRound } from './double-barrier-attempt.js'
 import { DoubleBarrierKeys, decodeParticipant } from './double-barrier-keys.js'
 
@@ -41,7 +42,7 @@ const WITHDRAW_TIMEOUT_MS = 1_000
  *
  * @example
  * const barrier = new DoubleBarrier(client, 'load-test', 3)
- * const round = await barrier.enter({ timeoutMs: 60_000 })
+ * const round = await barrier.enter({ waitMs: 60_000 })
  * console.log(`all three are here, in round ${round}`)
  * await barrier.leave()
  */
@@ -98,9 +99,11 @@ export class DoubleBarrier {
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`; `failed-precondition`: another
    *   participant uses a different count, or this session has already entered.
    */
-  async enter(options: WaitOptions = {}): Promise<number> {
-    this.#entered = await this.#sessionRunner.run(options, this.#label, (session, waiting) =>
-      this.#enter(session, waiting),
+  async enter(options: WaitLimitOptions = {}): Promise<number> {
+    this.#entered = await this.#sessionRunner.run(
+      limitWait(options),
+      this.#label,
+      (session, waiting) => this.#enter(session, waiting),
     )
     return this.#entered.round
   }
@@ -113,13 +116,12 @@ export class DoubleBarrier {
    * @throws {LostError} if the session was lost or this participant's key was deleted.
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`.
    */
-  async leave(options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+  async leave(options: WaitLimitOptions = {}): Promise<void> {
+    const wait = limitWait(options)
     const entered = this.#entered
     if (entered === undefined) throw new NotHeldError(this.#label)
-    const waiting = new WaitContext(entered.session, options, this.#label)
+    const waiting = new WaitContext(entered.session, wait, this.#label)
     this.#entered = undefined
-    waiting.setObstacle('other participants have not left')
     try {
       await waiting.race(this.#leave(entered, waiting), WITHDRAW_TIMEOUT_MS)
     } finally {
@@ -246,6 +248,7 @@ export class DoubleBarrier {
   }
 
   #waitForDeletion(keyOrRange: Uint8Array, revision: number, waiting: WaitContext): Promise<void> {
+    waiting.setObstacle('other participants have not left')
     return waitForChange(waiting, [{ keyOrRange, filters: ['no-put'] }], revision)
   }
 

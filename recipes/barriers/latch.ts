@@ -22,6 +22,7 @@ import {
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
+import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 
 /** Options for a {@link Latch}. */
 export interface LatchOptions {
@@ -57,7 +58,7 @@ const RETRY_MS = 100
  * @example
  * const latch = new Latch(client, 'imports/monday', 3, { id: 'part-1' })
  * await latch.countDown()
- * await latch.wait({ timeoutMs: 60_000 })
+ * await latch.wait({ waitMs: 60_000 })
  */
 export class Latch {
   readonly name: string
@@ -128,8 +129,8 @@ export class Latch {
    *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `failed-precondition`, ….
    */
-  wait(options: WaitOptions = {}): Promise<void> {
-    return this.#run(options, async (waiting) => {
+  async wait(options: WaitLimitOptions = {}): Promise<void> {
+    return this.#run(limitWait(options), async (waiting) => {
       const pass = () => this.#followCount(waiting)
       for await (const count of readAndWatch(this.#client, waiting.signal, pass, isTransient)) {
         if (count >= this.total) return

@@ -30,12 +30,12 @@ import { useHandle } from '../locks/lock-handle.js'
 import { type Lock, Mutex } from '../locks/mutex.js'
 import type { Semaphore } from '../locks/semaphore.js'
 import type { Topic, TopicOptions } from '../pubsub/pubsub.js'
+import { checkQueueOptionNames } from '../queue/cron-names.js'
 import type { Queue } from '../queue/queue.js'
 import type { RateLimiter } from '../rate-limiter/rate-limiter.js'
 import { checkOwn, type RunningHealthChecks } from '../registry/health.js'
 import type { Registration } from '../registry/registration.js'
 import { Registry } from '../registry/registry.js'
-import { acquireLock, checkLockOptions, type LockOptions } from './acquire-lock.js'
 import { ClosingCalls } from './closing-calls.js'
 import { ClusterProbe } from './cluster-probe.js'
 import { warnOfDuplicate } from './duplicates.js'
@@ -50,6 +50,7 @@ import {
   ONCE_SUFFIX,
   SHARED_SCOPE,
 } from './keys.js'
+import { checkLockOptions, type LockOptions, toLockWait } from './lock-options.js'
 import { LossRecorder } from './loss-recorder.js'
 import { NamedRecipes } from './named-recipes.js'
 import { checkOnceOptions, OnceCall, type OnceOptions, type OnceRun } from './once.js'
@@ -285,7 +286,7 @@ export class Coordinator implements AsyncDisposable {
     if (this.#refusesLocks) throw this.#createClosedError()
     this.#probe.addPath(path)
     const mutex = new Mutex(this.#sessions.forName(scope, path), path)
-    const lock = await acquireLock(mutex, options).catch(this.#rethrow)
+    const lock = await mutex.acquire(toLockWait(options)).catch(this.#rethrow)
     // Closing the session releases it.
     if (this.#refusesLocks) throw this.#createClosedError()
     if (work === undefined) return lock
@@ -365,7 +366,7 @@ export class Coordinator implements AsyncDisposable {
     name: Name,
     options: CoordinatorQueueOptions<Out, In> = {},
   ): Queue<Out, In, Result> {
-    checkOptionNames(options, QUEUE_NAMES)
+    checkQueueOptionNames(options, QUEUE_NAMES)
     const path = this.#usePath('queues', name)
     let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
     if (queue === undefined || queue.isClosed) {

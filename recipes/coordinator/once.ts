@@ -20,7 +20,7 @@ import { runOperation } from '../core/waiting/operation.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { findEnclosingLocks, runHolding } from '../locks/enclosing-locks.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
-import { acquireLock, checkLockOptions } from './acquire-lock.js'
+import { checkLockOptions, toLockWait } from './lock-options.js'
 import { decodeResult, encodeOmission, encodeResult } from './once-record.js'
 import type { ScopeOptions } from './options.js'
 import type { Owner } from './owner.js'
@@ -34,6 +34,8 @@ export interface OnceOptions extends ScopeOptions {
   readonly keepMs?: number
   /** How long to wait for another runner, in milliseconds; 0 does not wait. Default: no limit. */
   readonly waitMs?: number
+  /** @deprecated Use `waitMs`, which means the same. */
+  readonly timeoutMs?: number
   /** Aborting ends the wait with `cancelled`. It has no effect once this call runs the work. */
   readonly signal?: AbortSignal | undefined
 }
@@ -44,6 +46,7 @@ export interface OnceRun extends Pick<Lock, 'signal' | 'fencingToken' | 'guard'>
 const ONCE_NAMES: Known<keyof OnceOptions> = {
   keepMs: true,
   waitMs: true,
+  timeoutMs: true,
   signal: true,
   shared: true,
 }
@@ -112,7 +115,8 @@ export class OnceCall {
 
   async #getRecordOrLock(): Promise<string | Lock> {
     const isNested = findEnclosingLocks().some(({ key }) => key?.startsWith(`${this.#mutex.name}/`))
-    const { signal, waitMs = isNested ? NESTED_WAIT_MS : Number.POSITIVE_INFINITY } = this.#options
+    const defaultMs = isNested ? NESTED_WAIT_MS : Number.POSITIVE_INFINITY
+    const { signal, waitMs } = toLockWait(this.#options, defaultMs)
     const pending = new PendingWork(this.#client, this.#key)
     const { record, revision } = await pending.track(this.#read(signal))
     const found = record ?? (await this.#mutex.tryAcquire({ signal }))
@@ -120,7 +124,7 @@ export class OnceCall {
     const stop = new AbortController()
     const removeListener = signal && onAbort(signal, () => stop.abort(signal.reason))
     const watch = new AbortController()
-    const acquired = acquireLock(this.#mutex, { waitMs, signal: stop.signal })
+    const acquired = this.#mutex.acquire({ waitMs, signal: stop.signal })
     let first: string | Lock | undefined
     try {
       first = await Promise.race([acquired, this.#waitForRecord(revision, watch.signal)])

@@ -82,7 +82,7 @@ export interface JobOptions
     > {}
 
 /** Options for `Coordinator.queue`. The lease is that of the coordinator. */
-export type CoordinatorQueueOptions<Out, In = Out> = Omit<
+export type CoordinatorQueueOptions<Out = unknown, In = Out> = Omit<
   QueueOptions<Out, In>,
   keyof ReleaseOptions | 'ttlSeconds' | 'marginMs' | 'blockedMsMax' | 'owner'
 >
@@ -133,6 +133,10 @@ export const JOB_NAMES: Known<keyof JobOptions> = {
   windowMs: true,
   catchUpMax: true,
   recover: true,
+  attemptsMax: true,
+  backoffMinMs: true,
+  backoffMaxMs: true,
+  handlerTimeoutMs: true,
   retry: true,
   timeoutMs: true,
   jitterMs: true,

@@ -191,6 +191,11 @@ test('if a retention keeps the history, the error asks for a compaction', async 
 test("whenFull: 'wait' outlasts the client's timeout, and keeps the order", async () => {
   const queue = new Queue<string>(await start(), 'q')
   const { count } = await fill(() => queue.enqueue(VALUE))
+  for (const waitMs of [0, 700])
+    expect(await sim.failure(queue.enqueue(VALUE, { waitMs }))).toMatchObject({
+      code: 'deadline-exceeded',
+      timeoutReason: 'busy',
+    })
   const late = await sim.failure(queue.enqueue(VALUE, { whenFull: 'wait', timeoutMs: 2_000 }))
   expect(late.message).toContain('the queue is full')
   const calls = Promise.all([1, 2, 3].map((n) => queue.enqueue(n + VALUE, { whenFull: 'wait' })))

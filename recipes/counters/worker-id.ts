@@ -29,6 +29,8 @@ import {
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
 import { waitForChange } from '../core/waiting/wait-for-change.js'
+import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { acquireWithin } from '../locks/acquire-within.js'
 import { KeyOwnership } from '../locks/lock-protocol.js'
 import { Mutex } from '../locks/mutex.js'
 import { WorkerId } from './worker-id-handle.js'
@@ -131,12 +133,18 @@ export class WorkerIds {
    * Acquires the lowest free id, waiting for one if necessary.
    *
    * @throws {LostError} if the session was lost during the wait.
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `invalid-argument`, ….
+   * @throws {ConclaveError} `busy` or `unavailable` after `waitMs`; `cancelled`,
+   *   `invalid-argument`, ….
    */
-  acquire(options: WaitOptions = {}): Promise<WorkerId> {
-    return this.#runWithSession(options, async (session, waiting) => {
-      const id = await this.#acquireId(session, waiting, true)
-      return id!
+  async acquire(options: WaitLimitOptions = {}): Promise<WorkerId> {
+    const acquireId = async (session: Session, waiting: WaitContext) =>
+      (await this.#acquireId(session, waiting, true))!
+    return acquireWithin(options, {
+      label: this.#label,
+      acquire: (wait) => this.#runWithSession(wait, acquireId),
+      // Callers take turns even if there are enough ids for all of them.
+      confirm: async (waiting) =>
+        (await this.#findFreeId(waiting, false)) === undefined && waiting.obstacle !== undefined,
     })
   }
 
@@ -208,7 +216,8 @@ export class WorkerIds {
     let worker: WorkerId | undefined
     try {
       keySession = await this.#getKeySession(session, waiting)
-      const id = await this.#findFreeId(session, waiting, canWait)
+      const id = await this.#findFreeId(waiting, canWait)
+      waiting.setObstacle(undefined)
       if (id !== undefined)
         worker = await this.#claimId(session, keySession, id, lock.guard(), waiting)
       return worker
@@ -231,13 +240,8 @@ export class WorkerIds {
   }
 
   /** Returns the lowest free id. */
-  async #findFreeId(
-    session: Session,
-    waiting: WaitContext,
-    canWait: boolean,
-  ): Promise<number | undefined> {
-    const { client } = session
-    const { signal } = waiting
+  async #findFreeId(waiting: WaitContext, canWait: boolean): Promise<number | undefined> {
+    const { client, signal } = waiting
     for (;;) {
       const range = { prefix: this.#prefix }
       const { kvs, revision } = await client.kv.getAll(range, { keysOnly: true, signal })

@@ -10,6 +10,7 @@ import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-opti
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
+import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { LockAcquirer } from '../locks/lock-acquirer.js'
 import { KeyOwnership } from '../locks/lock-protocol.js'
 import { ElectionObserver } from './observer.js'
@@ -68,12 +69,15 @@ export class Election extends ElectionObserver {
   /**
    * Waits until this candidate becomes the leader. If the wait fails, it leaves the queue.
    *
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `permission-denied`, ….
+   * @throws {ConclaveError} `busy` or `unavailable` after `waitMs`; `cancelled`,
+   *   `permission-denied`, ….
    * @throws {LostError} if the session was lost or the candidate's key was deleted during the wait.
    */
-  async campaign(value: ElectionValue, options: WaitOptions = {}): Promise<Leadership> {
+  async campaign(value: ElectionValue, options: WaitLimitOptions = {}): Promise<Leadership> {
     checkBytes(value, 'value')
-    return new Leadership(await this.#acquirer.acquire(this.queue, { value }, options), this.name)
+    const isFree = () => this.queue.emptyCondition
+    const held = await this.#acquirer.acquireWithin(this.queue, isFree, { value }, options)
+    return new Leadership(held, this.name)
   }
 
   /**

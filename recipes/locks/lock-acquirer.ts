@@ -11,6 +11,8 @@ import {
   type WaitOptions,
   withClientTimeout,
 } from '../core/waiting/wait-context.js'
+import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { acquireWithin } from './acquire-within.js'
 import { releaseLostEnclosing, rethrowNamingOwnHold } from './enclosing-locks.js'
 import type { GrantPolicy, ResumableQueue } from './grant-policy.js'
 import { LeftKeys } from './left-keys.js'
@@ -41,6 +43,25 @@ export class LockAcquirer {
     this.#subject = subject
     this.#getLocalLock = getLocalLock
     this.#pending = new PendingWork(sessionRunner.client, subject.name)
+  }
+
+  /**
+   * Like {@link acquire}, with a caller's `waitMs`.
+   *
+   * @param getFreeCondition returns the condition on which nothing blocks a new key.
+   */
+  acquireWithin(
+    policy: GrantPolicy,
+    getFreeCondition: () => Compare,
+    request: AcquireRequest,
+    options: WaitLimitOptions,
+  ): Promise<KeyOwnership> {
+    return acquireWithin(options, {
+      label: this.#label,
+      acquire: (wait) => this.acquire(policy, request, wait),
+      tryAcquire: (wait) => this.tryAcquire(policy, [getFreeCondition()], request, wait),
+      readHolder: (read) => policy.readHolder(read),
+    })
   }
 
   /** Waits until the key is granted. */

@@ -303,7 +303,7 @@ export class LockAttempt {
 
   #toPosition(results: readonly OpResult[], token: number, revision: number): QueuePosition {
     const blockers = this.#policy.findBlockers(results, token)
-    this.#waiting.setObstacle(blockers?.reason)
+    this.#waiting.setObstacle(blockers?.watched.length ? blockers.reason : undefined)
     if (blockers !== undefined) this.#localLock.contention.setConfirmed(true)
     return { blockers, revision }
   }

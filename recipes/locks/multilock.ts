@@ -17,6 +17,8 @@ import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-opti
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
+import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { acquireWithin } from './acquire-within.js'
 import { useHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
 import { observeHold } from './lock-telemetry.js'
@@ -91,11 +93,21 @@ export class MultiLock {
    * Acquires all mutexes, waiting for earlier contenders. If the wait fails, releases the mutexes
    * that it has already acquired.
    *
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded` (`timeoutMs` covers the whole call),
-   *   `permission-denied`, ….
+   * @throws {ConclaveError} `busy` or `unavailable` after `waitMs`, which covers all mutexes together;
+   *   `cancelled`, `permission-denied`, ….
    * @throws {LostError} if the session was lost or a key deleted during the wait.
    */
-  async acquire(options: WaitOptions = {}): Promise<MultiLockHeld> {
+  async acquire(options: WaitLimitOptions = {}): Promise<MultiLockHeld> {
+    return acquireWithin(options, {
+      label: this.#label,
+      acquire: (wait) => this.#acquire(wait),
+      tryAcquire: (wait) => this.tryAcquire(wait),
+      readHolder: async (read) =>
+        (await Promise.all(this.#queues.map((queue) => queue.readHolder(read)))).find(Boolean),
+    })
+  }
+
+  #acquire(options: WaitOptions): Promise<MultiLockHeld> {
     return this.#sessionRunner.run(options, this.#label, async (session, waiting) => {
       const { signal } = waiting
       const allAtOnce = await this.#tryLockAll(session, waiting)
@@ -117,8 +129,8 @@ export class MultiLock {
   }
 
   /**
-   * Acquires all mutexes if they are free. Returns undefined otherwise. Throws the same errors as
-   * {@link acquire}.
+   * Acquires all mutexes if they are free. Returns undefined otherwise.
+   * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<MultiLockHeld | undefined> {
     return this.#sessionRunner.runWithClientTimeout(options, this.#label, (session, waiting) =>
@@ -134,7 +146,7 @@ export class MultiLock {
    */
   async using<T>(
     work: (locks: MultiLockHeld) => T | Promise<T>,
-    options: WaitOptions = {},
+    options: WaitLimitOptions = {},
   ): Promise<T> {
     checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)

@@ -7,7 +7,8 @@ import { checkHandler } from '../core/checks/values.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
-import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import type { WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { toHolder } from './key-descriptions.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle, useHandle } from './lock-handle.js'
@@ -106,17 +107,20 @@ export class Mutex {
    * not free, each call takes 1 more round trip, and the client sends its acquisitions one by one
    * for a second.
    *
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `permission-denied`, ….
+   * @throws {ConclaveError} `busy` or `unavailable` after `waitMs`; `cancelled`,
+   *   `permission-denied`, ….
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
-  async acquire(options: WaitOptions = {}): Promise<Lock> {
-    const held = await this.#acquirer.acquire(this.#queue, this.#createRequest(), options)
+  async acquire(options: WaitLimitOptions = {}): Promise<Lock> {
+    const queue = this.#queue
+    const isFree = () => queue.emptyCondition
+    const held = await this.#acquirer.acquireWithin(queue, isFree, this.#createRequest(), options)
     return new Lock(held, this.owner)
   }
 
   /**
    * Acquires the lock if it is free. Returns undefined if another client holds it or waits for it.
-   * Throws the same errors as {@link acquire}.
+   * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<Lock | undefined> {
     const freeConditions = [this.#queue.emptyCondition]
@@ -136,7 +140,7 @@ export class Mutex {
    * @throws {LostError} if the lock was lost before `work` finished successfully. Another holder
    *   may have been active at the same time.
    */
-  async using<T>(work: (lock: Lock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
+  async using<T>(work: (lock: Lock) => T | Promise<T>, options: WaitLimitOptions = {}): Promise<T> {
     checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)
   }
@@ -172,17 +176,17 @@ export class Lock extends LockHandle {}
  *
  * @param base usually a client.
  * @example
- * const held = await lock(client, 'reports/nightly', { timeoutMs: 5_000 })
+ * const held = await lock(client, 'reports/nightly', { waitMs: 5_000 })
  * console.log(held.fencingToken)
  * await held.release()
  */
 export async function lock(
   base: SessionBase,
   name: string,
-  options: WaitOptions & ReleaseOptions = {},
+  options: WaitLimitOptions & ReleaseOptions = {},
 ): Promise<Lock> {
   const mutex = new Mutex(chooseSessions(base, name, options), name)
-  checkOptionNames(options, { ...WAIT_NAMES, ...RELEASE_NAMES })
+  checkOptionNames(options, { ...WAIT_LIMIT_NAMES, ...RELEASE_NAMES })
   const { releaseOn: _, releaseDelayMs: __, ...waitOptions } = options
   return mutex.acquire(waitOptions)
 }

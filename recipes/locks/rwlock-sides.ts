@@ -1,11 +1,12 @@
 /** The read side and the write side of a read-write lock. */
 
-import type { KeyValue } from '../../client/index.js'
+import type { Compare, KeyValue } from '../../client/index.js'
 import { checkHandler, checkInternalCall } from '../core/checks/values.js'
 import { UpgradeError } from '../core/errors.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionRunner } from '../core/session/session-runner.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
+import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { type EnclosingLock, findEnclosingLocks } from './enclosing-locks.js'
 import type { GrantPolicy } from './grant-policy.js'
 import { LockAcquirer } from './lock-acquirer.js'
@@ -52,13 +53,13 @@ abstract class RWLockSide {
     return this.label
   }
 
-  protected enter(options: WaitOptions): Promise<KeyOwnership> {
-    return this.#acquirer.acquire(this.#policy, { value: this.owner }, options)
+  protected enter(options: WaitLimitOptions): Promise<KeyOwnership> {
+    const isFree = () => this.#createFreeCondition()
+    return this.#acquirer.acquireWithin(this.#policy, isFree, { value: this.owner }, options)
   }
 
   protected tryEnter(options: WaitOptions): Promise<KeyOwnership | undefined> {
-    const { noWritersCondition, queue } = this.keys
-    const freeCondition = this.#kind === 'read' ? noWritersCondition : queue.emptyCondition
+    const freeCondition = this.#createFreeCondition()
     return this.#acquirer.tryAcquire(this.#policy, [freeCondition], { value: this.owner }, options)
   }
 
@@ -66,6 +67,10 @@ abstract class RWLockSide {
     const policyOf = (kv: KeyValue) =>
       this.keys.kindOf(kv) === this.#kind ? this.#policy : undefined
     return (await this.#acquirer.resume(this.keys, policyOf, options))?.held
+  }
+
+  #createFreeCondition(): Compare {
+    return this.#kind === 'read' ? this.keys.noWritersCondition : this.keys.queue.emptyCondition
   }
 
   #slots(session: Session): Slots {
@@ -84,16 +89,18 @@ export class ReadSide extends RWLockSide {
    * Acquires the read lock, waiting for earlier writers. If the wait fails, the caller leaves the
    * queue.
    *
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `permission-denied`, ….
+   * @throws {ConclaveError} `busy` or `unavailable` after `waitMs`; `cancelled`,
+   *   `permission-denied`, ….
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
-  async acquire(options: WaitOptions = {}): Promise<ReadLock> {
+  async acquire(options: WaitLimitOptions = {}): Promise<ReadLock> {
     return new ReadLock(await this.enter(options), this.owner)
   }
 
   /**
    * Acquires the read lock if no writer holds the lock or waits for it. Returns undefined
-   * otherwise. Throws the same errors as {@link acquire}.
+   * otherwise.
+   * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<ReadLock | undefined> {
     const held = await this.tryEnter(options)
@@ -106,7 +113,10 @@ export class ReadSide extends RWLockSide {
    * @throws the error thrown by `work`.
    * @throws {LostError} if the lock was lost before `work` finished successfully.
    */
-  async using<T>(work: (lock: ReadLock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
+  async using<T>(
+    work: (lock: ReadLock) => T | Promise<T>,
+    options: WaitLimitOptions = {},
+  ): Promise<T> {
     checkHandler(work, 'work')
     const lock = await this.acquire(options)
     readSides.set(lock, this)
@@ -142,17 +152,19 @@ export class WriteSide extends RWLockSide {
    * leaves the queue.
    *
    * @throws {UpgradeError} if called inside `read.using` of the same lock.
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `permission-denied`, ….
+   * @throws {ConclaveError} `busy` or `unavailable` after `waitMs`; `cancelled`,
+   *   `permission-denied`, ….
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
-  async acquire(options: WaitOptions = {}): Promise<WriteLock> {
+  async acquire(options: WaitLimitOptions = {}): Promise<WriteLock> {
     this.#rejectUpgrade()
     return new WriteLock(await this.enter(options), this.owner)
   }
 
   /**
    * Acquires the write lock if it is free. Returns undefined if another caller holds the lock or
-   * waits for it. Throws the same errors as {@link acquire}.
+   * waits for it.
+   * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<WriteLock | undefined> {
     this.#rejectUpgrade()
@@ -167,7 +179,10 @@ export class WriteSide extends RWLockSide {
    * @throws the error thrown by `work`.
    * @throws {LostError} if the lock was lost before `work` finished successfully.
    */
-  async using<T>(work: (lock: WriteLock) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
+  async using<T>(
+    work: (lock: WriteLock) => T | Promise<T>,
+    options: WaitLimitOptions = {},
+  ): Promise<T> {
     checkHandler(work, 'work')
     return useHandle(await this.acquire(options), work)
   }

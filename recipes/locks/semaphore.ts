@@ -11,7 +11,9 @@ import { REQUEST_NAMES } from '../core/session/options.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
-import type { WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { acquireWithin } from './acquire-within.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { useHandle } from './lock-handle.js'
 import type { Participant } from './mutex.js'
@@ -44,13 +46,14 @@ export interface SemaphoreOptions extends ReleaseOptions {
 const OPTION_NAMES: Known<keyof SemaphoreOptions> = { limit: true, owner: true, ...RELEASE_NAMES }
 
 /** How many permits to acquire, and how long to wait for them. */
-export interface PermitOptions extends WaitOptions {
+export interface PermitOptions extends WaitLimitOptions {
   /** Number of permits to acquire. Default: 1. */
   readonly permits?: number
 }
 
 /** Names of the {@link PermitOptions}. */
-const PERMIT_NAMES: Known<keyof PermitOptions> = { permits: true, signal: true, timeoutMs: true }
+const PERMIT_NAMES: Known<keyof PermitOptions> = { permits: true, ...WAIT_LIMIT_NAMES }
+const TRY_NAMES = { permits: true, ...WAIT_NAMES } as const
 
 const limits = new DifferingOptions(
   'semaphore',
@@ -135,28 +138,36 @@ export class Semaphore {
    * queue.
    *
    * @throws {ConclaveError} `invalid-argument` (more permits than the limit), `cancelled`,
-   *   `deadline-exceeded`, `permission-denied`, ….
+   *   `busy` or `unavailable` after `waitMs`, `permission-denied`, ….
    * @throws {LimitError} if there is no limit, or the stored one is less than `permits`.
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
   async acquire(options: PermitOptions = {}): Promise<Permit> {
-    const claim = this.#claim(options)
+    const claim = this.#claim(options, PERMIT_NAMES)
     const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#option)
-    const held = await this.#acquirer.acquire(
-      policy,
-      { value: encodeClaim(claim) },
-      pickWaitOptions(options),
-    )
-    return new Permit(held, claim.owner, claim.permits)
+    const { permits } = claim
+    const { permits: _, ...limit } = options
+    return acquireWithin(limit, {
+      label: this.#label,
+      acquire: async (wait) => {
+        const held = await this.#acquirer.acquire(policy, { value: encodeClaim(claim) }, wait)
+        return new Permit(held, claim.owner, permits)
+      },
+      // A try takes one more round trip, which a caller that may queue does not need.
+      tryAcquire: limit.waitMs === 0 ? (wait) => this.tryAcquire({ ...wait, permits }) : undefined,
+      readHolder: (read) => policy.readHolder(read),
+    })
   }
 
   /**
-   * Acquires permits if they are free and no client is waiting. Returns undefined otherwise. Throws
-   * the same errors as {@link acquire}.
+   * Acquires permits if they are free and no client is waiting. Returns undefined otherwise.
+   * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
-  async tryAcquire(options: PermitOptions = {}): Promise<Permit | undefined> {
-    const claim = this.#claim(options)
-    const wait = pickWaitOptions(options)
+  async tryAcquire(
+    options: Pick<PermitOptions, 'permits'> & WaitOptions = {},
+  ): Promise<Permit | undefined> {
+    const claim = this.#claim(options, TRY_NAMES)
+    const { permits: _, ...wait } = options
     return this.#sessionRunner.runWithClientTimeout(
       wait,
       this.#label,
@@ -242,8 +253,8 @@ export class Semaphore {
     return new Slots(session, this.#keys.claimsName, this.#keys)
   }
 
-  #claim(options: PermitOptions): PermitClaim {
-    checkOptionNames(options, PERMIT_NAMES)
+  #claim(options: PermitOptions, names: Known<string>): PermitClaim {
+    checkOptionNames(options, names)
     const { permits = 1 } = options
     checkPermits(permits, 'permits')
     if (permits > (this.#option ?? LIMIT_MAX))
@@ -255,9 +266,4 @@ export class Semaphore {
       limits.record(this.#keys.client, this.name, `the limit ${limit}`)
     return { owner: this.owner, permits, limit }
   }
-}
-
-/** Returns only the options for the wait. */
-function pickWaitOptions({ signal, timeoutMs }: PermitOptions): WaitOptions {
-  return { signal, timeoutMs }
 }

@@ -5,12 +5,13 @@ import type { Known } from '../../client/internal.js'
 import type { SessionOptions } from '../core/session/options.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { ITEM_NAMES } from './producer/new-item.js'
 import type { KeepOptions } from './store/keep.js'
 import type { RetryOptions } from './worker/retry-rule.js'
 
 /** Options for a {@link Queue}. */
-export interface QueueOptions<Out, In = Out>
+export interface QueueOptions<Out = unknown, In = Out>
   extends RetryOptions,
     ReleaseOptions,
     Pick<SessionOptions, 'ttlSeconds' | 'marginMs' | 'blockedMsMax' | 'owner'> {
@@ -63,16 +64,23 @@ export const QUEUE_OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
 export interface EnqueueOptions extends WaitOptions {
   /**
    * Whether to fail or to wait for room, at `lengthMax` (`QueueFullError`) and when the store has
-   * no room for the queue (`no-space`). Default: `fail`.
+   * no room for the queue (`no-space`). Default: `fail`, or `wait` for an enqueue with `waitMs`.
    *
    * A call that does not wait for room and has no `timeoutMs` fails once the cluster has not
    * responded for the client's `timeoutMs`.
    */
   readonly whenFull?: 'fail' | 'wait'
+  /**
+   * How long to wait for room, in milliseconds; 0 does not wait. The call then fails with
+   * `deadline-exceeded`. Beside it, `timeoutMs` limits only how long the cluster may be silent.
+   * Default with `whenFull: 'wait'`: no limit.
+   */
+  readonly waitMs?: number | undefined
 }
 
 export const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = {
   whenFull: true,
+  waitMs: true,
   signal: true,
   timeoutMs: true,
 }
@@ -96,9 +104,9 @@ export const REPLACE_NAMES: Known<keyof ReplaceOptions> = {
 }
 
 /** Options for {@link Queue.claim}. */
-export interface ClaimOptions extends WaitOptions {
+export interface ClaimOptions extends WaitLimitOptions {
   /** Upper bound on the items, from 1 to 1000. Default: 1. */
   readonly max?: number
 }
 
-export const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, signal: true, timeoutMs: true }
+export const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, ...WAIT_LIMIT_NAMES }

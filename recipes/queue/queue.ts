@@ -16,6 +16,7 @@ import {
 import {
   checkInteger,
   checkList,
+  checkNotNegative,
   checkObject,
   checkOptionNames,
   describeValue,
@@ -39,6 +40,8 @@ import { withBusyLocks } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { startTimeLimit } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
+import { limitWait, WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { checkQueueOptionNames } from './cron-names.js'
 import { createClosedError } from './errors.js'
 import { LegacyQueue } from './legacy/legacy-queue.js'
 import { createLengthOps } from './lookup/locate.js'
@@ -101,7 +104,8 @@ const DEDUP_SECONDS_MAX = 86_400
  * worker has claimed. To detect this, use `item.fencingToken` or `item.guard()`.
  *
  * `Out` and `In` are the values as handlers get them and as producers pass them. `Result` is what
- * handlers return.
+ * handlers return. Without type arguments, all three are `unknown`. For several kinds of item, make
+ * `Out` a union with a field that names the kind, and switch on that field of `item.value`.
  *
  * If an operator deletes `<name>/value/<id>`, which holds a value of more than 512 bytes, the item
  * becomes a dead letter. If an operator deletes a worker's key under `<name>/status/worker/`, the
@@ -116,7 +120,7 @@ const DEDUP_SECONDS_MAX = 86_400
  * await consumer.close()
  * await mails.close()
  */
-export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
+export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDisposable {
   readonly client: Keyspace
   readonly name: string
   /** Items whose last attempt failed. */
@@ -164,7 +168,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    */
   constructor(client: Keyspace, name: string, options: QueueOptions<Out, In> = {}) {
     checkClient(client)
-    checkOptionNames(options, QUEUE_OPTION_NAMES)
+    checkQueueOptionNames(options, QUEUE_OPTION_NAMES)
     if (options.codec !== undefined) checkCodec(options.codec, ['encode', 'decode'])
     const { lengthMax, keep, dedupSeconds = DEDUP_SECONDS } = options
     if (lengthMax !== undefined) checkInteger(lengthMax, 'lengthMax', 1)
@@ -220,16 +224,15 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    *   cluster, with a coordinator's `outageMsMax`; `deadline-exceeded`, `cancelled`, ….
    */
   async enqueue(value: In, options: ItemOptions & EnqueueOptions = {}): Promise<string> {
-    checkOptionNames(options, ENQUEUE_ITEM_NAMES)
+    checkQueueOptionNames(options, ENQUEUE_ITEM_NAMES)
     const item = createNewItem(this.client, this.#defaults, value, options)
     return (await this.#enqueueOne(item, options))[0]!.id
   }
 
   #enqueueOne(item: NewItem, options: EnqueueOptions): Promise<Enqueued[]> {
-    const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
     this.#beginUse()
-    const send = () => this.#producer.enqueue([item], { signal, timeoutMs }, waitsForRoom)
+    const send = () => this.#producer.enqueue([item], options, waitsForRoom)
     return this.#trackEnqueue(traceEnqueue(this.name, [item], send), waitsForRoom)
   }
 
@@ -237,25 +240,38 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * Enqueues an item, and waits for its {@link result}. If its `id` is in use, it gets the result of
    * that item. If that item has ended and was not asked for a result, the new one runs.
    *
-   * @param options `timeoutMs` and `signal` end only the wait: the item still runs. Default: no limit.
+   * @param options `waitMs` and `signal` end only the wait: the item still runs. Default: no limit.
+   *   With `whenFull: 'wait'`, `waitMs` covers the waits for room and for the result together.
    * @throws {ConclaveError} `already-exists`: the id is a duplicate whose result has expired; and
    *   the errors of {@link enqueue} and of {@link result}.
    */
   async run(
     value: In,
-    options: Omit<ItemOptions, 'keepResult'> & EnqueueOptions = {},
+    options: Omit<ItemOptions, 'keepResult'> &
+      Pick<EnqueueOptions, 'whenFull'> &
+      WaitLimitOptions = {},
   ): Promise<Result> {
-    checkOptionNames(options, ENQUEUE_ITEM_NAMES)
-    const { signal, timeoutMs } = options
-    const getLeftMs = startTimeLimit(this.client, options)
-    const limit = () => ({ signal, timeoutMs: timeoutMs && Math.max(1, Math.ceil(getLeftMs())) })
+    checkQueueOptionNames(options, ENQUEUE_ITEM_NAMES)
+    const { signal, timeoutMs, waitMs, whenFull = 'fail' } = options
+    const getLeftMs = startTimeLimit(this.client, { timeoutMs: waitMs ?? timeoutMs })
+    const limit = (): WaitLimitOptions =>
+      waitMs === undefined
+        ? { signal, timeoutMs: timeoutMs && Math.max(1, Math.ceil(getLeftMs())) }
+        : { signal, waitMs: Math.max(0, Math.ceil(getLeftMs())) }
+    const enqueue = (one: NewItem, wait: WaitLimitOptions) =>
+      this.#enqueueOne(one, {
+        signal,
+        whenFull,
+        timeoutMs: limitWait(wait).timeoutMs,
+        waitMs: whenFull === 'wait' ? wait.waitMs : undefined,
+      })
     const item = createNewItem(this.client, this.#defaults, value, { ...options, keepResult: true })
-    for (let enqueuing = this.#enqueueOne(item, options); ; ) {
+    for (let enqueuing = enqueue(item, { signal, timeoutMs, waitMs }); ; ) {
       const { id, duplicate } = (await enqueuing)[0]!
       const end = await this.#waitForEnd(id, limit())
       if (end.outcome || !duplicate) return readResult(this.#keys, end) as Result
       checkRerun(this.#keys, end.found)
-      enqueuing = this.#enqueueOne({ ...item, ended: end.found }, { ...options, ...limit() })
+      enqueuing = enqueue({ ...item, ended: end.found }, limit())
     }
   }
 
@@ -269,17 +285,17 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    *   the item is done, but its result is not JSON or exceeds 64 KiB; `not-found`;
    *   `deadline-exceeded`; `closed`, ….
    */
-  async result(id: string, options: WaitOptions = {}): Promise<Result> {
+  async result(id: string, options: WaitLimitOptions = {}): Promise<Result> {
     checkSegment(id, 'id')
-    checkOptionNames(options, WAIT_NAMES)
     return readResult(this.#keys, await this.#waitForEnd(id, options, true)) as Result
   }
 
   /** @param afterChanges whether to wait first for this client's pending changes to the id. */
-  #waitForEnd(id: string, options: WaitOptions, afterChanges = false): Promise<ItemEnd> {
+  #waitForEnd(id: string, options: WaitLimitOptions, afterChanges = false): Promise<ItemEnd> {
+    const wait = limitWait(options)
     this.#beginUse()
     const info = { label: `the result of the item ${id} in the queue '${this.name}'` }
-    return runOperation(this.client, info, options, (waiting) => {
+    return runOperation(this.client, info, wait, (waiting) => {
       this.#resultWaits.add(waiting)
       return withBusyLocks(waiting, afterChanges ? [this.#keys.in('at', id)] : [], async () => {})
         .then(() => waitForEnd(this.#changer, id, waiting))
@@ -302,18 +318,14 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   ): Promise<Enqueued[]> {
     checkList(items, 'items', "[{ value: 'a' }]")
     checkOptionNames(options, ENQUEUE_NAMES)
-    const { signal, timeoutMs } = options
     const waitsForRoom = readWhenFull(options) === 'wait'
     this.#beginUse()
-    return this.#trackEnqueue(
-      this.#enqueueMany(items, { signal, timeoutMs }, waitsForRoom),
-      waitsForRoom,
-    )
+    return this.#trackEnqueue(this.#enqueueMany(items, { ...options }, waitsForRoom), waitsForRoom)
   }
 
   async #enqueueMany(
     items: readonly (ItemOptions & { readonly value: In })[],
-    options: WaitOptions,
+    options: EnqueueOptions,
     waitsForRoom: boolean,
   ): Promise<Enqueued[]> {
     const newItems: NewItem[] = []
@@ -324,7 +336,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
         ;[count, bytes] = [0, 0]
       }
       checkObject(item, `items[${i}]`, "{ value: 'a' }")
-      checkOptionNames(item, NEW_ITEM_NAMES)
+      checkQueueOptionNames(item, NEW_ITEM_NAMES)
       newItems.push(createNewItem(this.client, this.#defaults, item.value, item))
       bytes += newItems[i]!.record.bytes
     }
@@ -336,6 +348,9 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
    * Claims items, waiting until at least one is ready. Acknowledge or return each of them: an item
    * otherwise stays claimed for as long as the session lives.
    *
+   * While the queue has ready items that this caller does not get, as under a rate limit, a shorter
+   * `waitMs` lasts up to 2 s.
+   *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `closed`, `permission-denied`, ….
    */
   claim(options: ClaimOptions = {}): Promise<QueueItem<Out>[]> {
@@ -346,8 +361,8 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   }
 
   /** Claims one item. Otherwise the same as {@link claim}. */
-  async receive(options: WaitOptions = {}): Promise<QueueItem<Out>> {
-    checkOptionNames(options, WAIT_NAMES)
+  async receive(options: WaitLimitOptions = {}): Promise<QueueItem<Out>> {
+    checkOptionNames(options, WAIT_LIMIT_NAMES)
     const [item] = await this.claim(options)
     return item!
   }
@@ -447,7 +462,7 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
     options: Omit<ItemOptions, 'id'> & WaitOptions = {},
   ): Promise<void> {
     checkSegment(id, 'id')
-    checkOptionNames(options, { ...UPSERT_NAMES, ...WAIT_NAMES })
+    checkQueueOptionNames(options, { ...UPSERT_NAMES, ...WAIT_NAMES })
     this.#beginUse()
     const { signal, timeoutMs, ...rest } = options
     const item = createNewItem(this.client, this.#defaults, value, { ...rest, id })
@@ -604,7 +619,13 @@ export class Queue<Out, In = Out, Result = unknown> implements AsyncDisposable {
   }
 }
 
-function readWhenFull({ whenFull = 'fail' }: EnqueueOptions): 'fail' | 'wait' {
+function readWhenFull(options: EnqueueOptions): 'fail' | 'wait' {
+  const { waitMs, whenFull = waitMs === undefined ? 'fail' : 'wait' } = options
+  if (waitMs !== undefined) checkNotNegative(waitMs, 'waitMs')
+  if (waitMs && whenFull === 'fail')
+    throw invalidArgument(
+      `waitMs is ${waitMs}, but whenFull: 'fail' never waits for room. Pass only one of them.`,
+    )
   if (whenFull === 'fail' || whenFull === 'wait') return whenFull
   throw invalidArgument(`whenFull must be 'fail' or 'wait', not ${describeValue(whenFull)}.`)
 }

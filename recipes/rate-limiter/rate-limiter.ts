@@ -23,7 +23,14 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { withKeyedLock } from '../core/waiting/keyed-lock.js'
 import { type OperationInfo, runOperation } from '../core/waiting/operation.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import {
+  WAIT_NAMES,
+  WaitContext,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/wait-context.js'
+import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { acquireWithin } from '../locks/acquire-within.js'
 import { msPerToken, type RateLimit, resolveRate } from './rate.js'
 import { outdateRefusals, yieldSometimes } from './recent-refusals.js'
 import { type Demand, TokenBucket } from './token-bucket.js'
@@ -52,13 +59,14 @@ const OPTION_NAMES: Known<keyof RateLimiterOptions> = {
 }
 
 /** Options for {@link RateLimiter.acquire}. */
-export interface AcquireOptions extends WaitOptions {
+export interface AcquireOptions extends WaitLimitOptions {
   /** Number of permits, from 1 to `burst`. Default: 1. */
   readonly permits?: number
 }
 
 /** Names of the {@link AcquireOptions}. */
-const ACQUIRE_NAMES: Known<keyof AcquireOptions> = { permits: true, signal: true, timeoutMs: true }
+const ACQUIRE_NAMES: Known<keyof AcquireOptions> = { permits: true, ...WAIT_LIMIT_NAMES }
+const TAKE_NAMES = { permits: true, ...WAIT_NAMES } as const
 
 /** The answer of {@link RateLimiter.take}. */
 export interface RateLimitResult {
@@ -96,7 +104,7 @@ const POLL_INTERVAL_MS_MAX = 1_000
  *
  * @example
  * const mails = new RateLimiter(client, 'mails', { limit: 100, intervalMs: 60_000 })
- * await mails.acquire({ timeoutMs: 5_000 })
+ * await mails.acquire({ waitMs: 5_000 })
  */
 export class RateLimiter {
   readonly client: Keyspace
@@ -113,7 +121,10 @@ export class RateLimiter {
   #bucketTokens = 0
   /** Settles when the block that a `take` call has asked for has arrived. */
   #pendingBlock: Promise<unknown> | undefined
+  #counting: Promise<number> | undefined
   #isServing = false
+  /** Whether a request for the tokens of waiting calls is in flight. */
+  #isTaking = false
   /** Whether the bucket had too few tokens for the waiting calls when it was last read. */
   #isExhausted = false
   /** Ends when no `acquire` call waits any more. Undefined while none needs tokens. */
@@ -180,10 +191,34 @@ export class RateLimiter {
    * has written an invalid value to the key, calls fail with `invalid-value`.
    *
    * @throws {ConclaveError} `too-many-requests`: `waitersMax` calls are waiting;
-   *   `invalid-argument`: more permits than `burst`; `cancelled`, `deadline-exceeded`, ….
+   *   `invalid-argument`: more permits than `burst`; `busy` or `unavailable` after `waitMs`;
+   *   `cancelled`, ….
    */
   async acquire(options: AcquireOptions = {}): Promise<void> {
-    const { permits, wait } = this.#readOptions(options)
+    const { permits, wait } = this.#readOptions(options, ACQUIRE_NAMES)
+    const limit = { ...wait, waitMs: options.waitMs }
+    const tryAcquire = async (request: WaitOptions) =>
+      (await this.tryAcquire({ ...request, permits })) || undefined
+    await acquireWithin<unknown>(limit, {
+      label: `A permit from the rate limiter '${this.name}'`,
+      ownCode: 'too-many-requests',
+      acquire: (request) => this.#acquire(permits, request),
+      // A caller that may wait must not overtake the processes that wait already.
+      tryAcquire: limit.waitMs === 0 ? tryAcquire : undefined,
+      confirm: async () =>
+        (await this.#countForOverdue()) + this.#spare.count < permits && !this.#isTaking,
+    })
+  }
+
+  /** Counts the tokens for all calls whose `waitMs` is over, with one request at a time. */
+  #countForOverdue(): Promise<number> {
+    this.#counting ??= this.#bucket.count({}).finally(() => {
+      this.#counting = undefined
+    })
+    return this.#counting
+  }
+
+  async #acquire(permits: number, wait: WaitOptions): Promise<void> {
     if (permits > this.burst) await this.#checkBurst(permits, wait)
     const granted = this.#requests.enqueue(permits, wait)
     if (!this.#isServing) void this.#serve()
@@ -198,7 +233,7 @@ export class RateLimiter {
    * Acquires permits if they are available now. Returns false if they are not, or if an `acquire`
    * call on this object is waiting for them to accrue. Throws the same errors as {@link take}.
    */
-  tryAcquire(options: AcquireOptions = {}): Promise<boolean> {
+  tryAcquire(options: Pick<AcquireOptions, 'permits'> & WaitOptions = {}): Promise<boolean> {
     return this.take(options).then(({ granted }) => granted)
   }
 
@@ -209,8 +244,10 @@ export class RateLimiter {
    * @throws {ConclaveError} `outcome-unknown`: tokens may be lost; `invalid-argument`: more permits
    *   than `burst`; `cancelled`, `deadline-exceeded`, `unavailable`, ….
    */
-  async take(options: AcquireOptions = {}): Promise<RateLimitResult> {
-    const { permits, wait } = this.#readOptions(options)
+  async take(
+    options: Pick<AcquireOptions, 'permits'> & WaitOptions = {},
+  ): Promise<RateLimitResult> {
+    const { permits, wait } = this.#readOptions(options, TAKE_NAMES)
     if (permits > this.burst) await this.#checkBurst(permits, wait)
     const refusal = this.#findRefusal(permits, wait)
     if (refusal !== undefined) {
@@ -275,8 +312,8 @@ export class RateLimiter {
     return `${this.name}/waiters/`
   }
 
-  #readOptions(options: AcquireOptions) {
-    checkOptionNames(options, ACQUIRE_NAMES)
+  #readOptions(options: AcquireOptions, names: Known<string>) {
+    checkOptionNames(options, names)
     const { permits = 1, signal, timeoutMs } = options
     checkInteger(permits, 'permits', 1)
     return { permits, wait: { signal, timeoutMs } }
@@ -433,7 +470,12 @@ export class RateLimiter {
         : { minAfterConflict: PLENTY_TOKENS }
       const max = Math.max(wanted, missing)
       const demand = { min: 1, max, isWaiter: true, isAbandoned, also, ...terms, taken: 0, left: 0 }
-      await this.#bucket.take(demand)
+      this.#isTaking = true
+      try {
+        await this.#bucket.take(demand)
+      } finally {
+        this.#isTaking = false
+      }
       this.#spare.count += this.#recordAnswer(demand)
       if (also(demand.taken).length > 0) access.end(waiting, true)
     })

@@ -1,6 +1,16 @@
 /** Public API of `conclave/nestjs`: a module and decorators for NestJS applications. */
 
 export { Coordinator } from '../../coordinator/coordinator.js'
+export type { DeadLetter } from '../../queue/manage/dead-letters.js'
+export { Queue } from '../../queue/queue.js'
+export {
+  type ConsumeOptions,
+  Consumer,
+  type ConsumerEvents,
+  type ItemFailedEvent,
+  type ItemLostEvent,
+} from '../../queue/worker/consumer.js'
+export { QueueItem } from '../../queue/worker/item.js'
 export { ConsumerRegistry } from './consumer-registry.js'
 export { CronExpression } from './cron-expression.js'
 export type { CronOptions, CronTime } from './cron-job.js'

@@ -77,11 +77,9 @@ export const LOSS_CAUSES = {
     reason: `Its callback was still running ${span} after closing had aborted its signal.`,
     remedy: 'Make it return when its signal aborts, or raise closeTimeoutMs or drainMs.',
   }),
-  timeout: (span, kind) => ({
+  timeout: (span) => ({
     reason: `Its handler exceeded its time limit, and was still running after ${span}.`,
-    remedy: `Make it return when its signal aborts, or raise ${
-      kind === 'tick' ? "the job's timeoutMs" : 'handlerTimeoutMs'
-    }.`,
+    remedy: 'Make it return when its signal aborts, or raise handlerTimeoutMs.',
   }),
   replaced: (span) => ({
     reason: `A later run cancelled it, and its handler was still running after ${span}.`,

@@ -19,14 +19,15 @@ export interface BufferedWrite<Data> extends OperationInfo {
 /** The time limit, the order and the bound of such calls. */
 export class OutageBuffer {
   readonly #client: Keyspace
-  readonly #timeoutMs: number | undefined
+  /** How long the cluster may be silent, in milliseconds. Undefined: the client's limit. */
+  readonly timeoutMs: number | undefined
   readonly #limit: WaitingLimit
   readonly #lines = new Map<string, unknown>()
 
   /** @param outageMsMax a coordinator's option. Default: the client's `timeoutMs`. */
   constructor(client: Keyspace, outageMsMax?: number) {
     this.#client = client
-    this.#timeoutMs = outageMsMax && Math.max(outageMsMax, client.timeoutMs ?? 0)
+    this.timeoutMs = outageMsMax && Math.max(outageMsMax, client.timeoutMs ?? 0)
     this.#limit = new WaitingLimit(client)
   }
 
@@ -54,7 +55,7 @@ export class OutageBuffer {
         this.#limit.remove(waiting)
       }
     }
-    return runRequests(this.#client, write, options, run, this.#timeoutMs)
+    return runRequests(this.#client, write, options, run, this.timeoutMs)
   }
 
   #getLine<Data>({ line: name, countRound }: BufferedWrite<Data>): WriteLine<Data> {

@@ -1,9 +1,10 @@
 /** The time limit of calls that wait only for the cluster. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { getRunningClock } from '../../../client/internal.js'
+import { checkPositive, getRunningClock } from '../../../client/internal.js'
+import { findOutage } from '../retry/unanswered-requests.js'
 import { type OperationInfo, runOperation } from './operation.js'
-import type { WaitContext, WaitOptions } from './wait-context.js'
+import { findBlockLimit, type WaitContext, type WaitOptions } from './wait-context.js'
 
 /** When each client last got a response to such a call, on its running clock. */
 const respondedAtMs = new WeakMap<Keyspace, number>()
@@ -21,6 +22,7 @@ export function findLastResponseMs(client: Keyspace): number | undefined {
 /**
  * Runs an operation. Without `timeoutMs`, it times out when the cluster has not responded for the
  * client's `timeoutMs`. A call with many requests, or behind many other calls, may thus take longer.
+ * With a limit of its own for waiting on others, `timeoutMs` measures such silence too.
  *
  * @param timeoutMs takes the place of the client's.
  */
@@ -31,6 +33,16 @@ export function runRequests<T>(
   run: (waiting: WaitContext) => Promise<T>,
   timeoutMs = client.timeoutMs,
 ): Promise<T> {
+  if (findBlockLimit(options) !== undefined) {
+    const silenceMs = options.timeoutMs ?? timeoutMs ?? Number.POSITIVE_INFINITY
+    checkPositive(silenceMs, 'timeoutMs')
+    const getLeftMs = startTimeLimit(client, {}, silenceMs)
+    return runOperation(client, info, { ...options, timeoutMs: undefined }, (waiting) => {
+      const isIdle = () => waiting.obstacle !== undefined && !findOutage(client, silenceMs)
+      waiting.timeOutWhenDue(silenceMs, () => (isIdle() ? silenceMs : getLeftMs()))
+      return run(waiting)
+    })
+  }
   if (options.timeoutMs !== undefined || timeoutMs === undefined)
     return runOperation(client, info, options, run)
   return runOperation(client, info, options, (waiting) => {

@@ -35,10 +35,10 @@ export interface WaitOptions {
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * Maximum time to wait, in milliseconds. Fails with `deadline-exceeded`, whose `timeoutReason` is
-   * `busy` or `unavailable`. Default: no limit for calls that wait for others, such as `acquire`;
-   * the client's `timeoutMs` for calls that do not, such as `tryAcquire`. A blocked event loop
-   * extends the limit, so that the client can read what has arrived.
+   * How long the cluster has to complete the call, in milliseconds. Fails with `deadline-exceeded`,
+   * whose `timeoutReason` is `busy` or `unavailable`. Default: the client's `timeoutMs`, or no limit
+   * for calls such as `start` that wait for background work. A blocked event loop extends the limit,
+   * so that the client can read what has arrived.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -53,6 +53,28 @@ export function withClientTimeout<T extends WaitOptions>(client: Keyspace, optio
   // Invalid options are passed on, so that the check of the caller names them.
   if (typeof options !== 'object' || options === null || Array.isArray(options)) return options
   return options.timeoutMs === undefined ? { ...options, timeoutMs: client.timeoutMs } : options
+}
+
+/** A time limit that ends a wait only while others block it; see wait-limit.ts. */
+export interface BlockLimit {
+  readonly waitMs: number
+  /** Returns whether others really block the wait, for recipes whose obstacle does not prove that. */
+  readonly confirm?: ((waiting: WaitContext) => boolean | Promise<boolean>) | undefined
+}
+
+const BLOCK_LIMIT = Symbol('block limit')
+/** Bounds on the interval at which a wait beyond its `waitMs` looks for an obstacle. */
+const BLOCK_CHECK_MS_MIN = 5
+const BLOCK_CHECK_MS_MAX = 200
+
+/** Returns options whose wait also has this limit. */
+export function withBlockLimit<T extends WaitOptions>(options: T, limit: BlockLimit): T {
+  return { ...options, [BLOCK_LIMIT]: limit }
+}
+
+/** Returns the limit that {@link withBlockLimit} has added to the options. */
+export function findBlockLimit(options: WaitOptions): BlockLimit | undefined {
+  return (options as { readonly [BLOCK_LIMIT]?: BlockLimit })[BLOCK_LIMIT]
 }
 
 /** Contexts by their signal, to find the wait that a nested wait is part of. */
@@ -113,6 +135,24 @@ export class WaitContext {
     if (signal?.aborted) onAbort()
     else this.#listen(signal, timeoutMs, onAbort)
     if (outer !== undefined) this.#closers.push(outer.onEnd((error) => this.end(error)))
+    const limit = findBlockLimit(options)
+    if (limit !== undefined && Number.isFinite(limit.waitMs)) this.#timeOutWhenBlocked(limit)
+  }
+
+  /** Polls, because most obstacles are functions of a recipe's state, and announce no change. */
+  #timeOutWhenBlocked({ waitMs, confirm = () => true }: BlockLimit): void {
+    const check = async () => {
+      let isBlocked = typeof this.obstacle === 'string' && confirm(this)
+      // After a failed request, the limit for the cluster's response still applies.
+      if (typeof isBlocked !== 'boolean') isBlocked = await isBlocked.catch(() => false)
+      if (this.#isClosed || this.hasEnded) return
+      if (isBlocked) return this.timeOut(waitMs)
+      const overdueMs = this.#clock.now() - this.#startedAtMs - waitMs
+      const delayMs = Math.min(BLOCK_CHECK_MS_MIN + Math.ceil(overdueMs / 4), BLOCK_CHECK_MS_MAX)
+      timer = this.#clock.after(delayMs, () => void check())
+    }
+    let timer = this.#clock.after(waitMs, () => void check())
+    this.#closers.push(() => timer.cancel())
   }
 
   #listen(

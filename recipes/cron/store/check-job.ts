@@ -17,6 +17,7 @@ import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'
 import type { CronJob, JobAfter, JobRecord, NodeTags, RetryPolicy } from './job.js'
 import { type OverlapOption, toStoredSpelling } from './job.js'
+import { toStoredNames } from './stored-names.js'
 import { createTicks } from './ticks.js'
 
 /**
@@ -42,6 +43,10 @@ const JOB_NAMES: Known<keyof (CronJob & JobRecord)> = {
   windowMs: true,
   catchUpMax: true,
   recover: true,
+  attemptsMax: true,
+  backoffMinMs: true,
+  backoffMaxMs: true,
+  handlerTimeoutMs: true,
   retry: true,
   timeoutMs: true,
   jitterMs: true,
@@ -88,7 +93,7 @@ const OVERLAP_OPTIONS: readonly OverlapOption[] = [
  */
 export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly string[] } {
   checkJob(given)
-  const { dialect: _dialect, ...fields } = withOwnData(given)
+  const { dialect: _dialect, ...fields } = toStoredNames(withOwnData(given))
   const { overlap, recover } = given
   // The fields keep their order, since records are compared as text.
   const rest = {
@@ -190,6 +195,10 @@ function checkNumbers(job: CronJob): void {
   checkOptionalWhole(job.graceMs, 'graceMs', 0)
   checkOptionalWhole(job.windowMs, 'windowMs', 1)
   checkOptionalWhole(job.catchUpMax, 'catchUpMax', 1, CATCH_UP_MAX)
+  checkOptionalWhole(job.attemptsMax, 'attemptsMax', 1, ATTEMPTS_MAX)
+  checkOptionalWhole(job.backoffMinMs, 'backoffMinMs', 0)
+  checkOptionalWhole(job.backoffMaxMs, 'backoffMaxMs', 0)
+  checkOptionalWhole(job.handlerTimeoutMs, 'handlerTimeoutMs', 1)
   checkOptionalWhole(job.timeoutMs, 'timeoutMs', 1)
   checkOptionalWhole(job.jitterMs, 'jitterMs', 0)
   checkOptionalWhole(startMs, 'startMs', 0)

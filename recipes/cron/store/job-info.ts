@@ -1,10 +1,10 @@
 /** The state of a job, as `Cron.jobs` returns it. */
 
 import type { JobRecord } from './job.js'
-import { withRetryNames } from './job-record.js'
 import { computeCountedUpToMs } from './job-times.js'
 import type { LiveIndex } from './live-index.js'
 import type { LaneState, MarkerRecord, PauseRecord } from './records.js'
+import { withOptionNames } from './stored-names.js'
 
 /** An active run. */
 export interface RunningRun extends Omit<MarkerRecord, 'by'> {
@@ -67,5 +67,5 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
   const isOver = Object.values(counters).some(({ ticks }) => ticks >= runsMax)
   const nextMs = paused === undefined && !isOver ? job.ticks.next(lastMs) : undefined
   const nodes = index.placement.assign(job.value).eligible
-  return { job: withRetryNames(job.value), paused, nextMs, nodes, counters, running, waiting }
+  return { job: withOptionNames(job.value), paused, nextMs, nodes, counters, running, waiting }
 }

@@ -53,19 +53,3 @@ function toStoredRetry(retry: RetryPolicy): RetryPolicy {
     ...(backoffMaxMs !== undefined && { maxMs: backoffMaxMs }),
   }
 }
-
-/**
- * Returns a stored job whose retry policy has the current field names and those of the first
- * release.
- */
-export function withRetryNames(job: JobRecord): JobRecord {
-  const { retry } = job
-  if (retry === undefined) return job
-  const { attempts, minMs, maxMs } = retry
-  const named = {
-    ...(attempts !== undefined && { attemptsMax: attempts }),
-    ...(minMs !== undefined && { backoffMinMs: minMs }),
-    ...(maxMs !== undefined && { backoffMaxMs: maxMs }),
-  }
-  return { ...job, retry: { ...named, ...retry } }
-}

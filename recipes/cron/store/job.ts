@@ -60,7 +60,7 @@ export type OverlapPolicy =
  */
 export type CatchUp = 'skip' | 'one' | 'all'
 
-/** How a failed run is retried. */
+/** The retry options of a job as its record stores them, and as the older option `retry` takes them. */
 export interface RetryPolicy {
   /** Maximum number of attempts per run, from 1 to 1000. Default: no limit. */
   readonly attemptsMax?: number
@@ -163,9 +163,20 @@ export interface CronJob {
    * most once; `rerun` starts it again, so a tick runs at least once. Default: `mark-lost`.
    */
   readonly recover?: 'mark-lost' | 'rerun' | 'markLost'
-  /** How to retry a failed run. Default: no retries. */
+  /**
+   * Maximum number of attempts per run, from 1 to 1000. Default: 1, so a failed run is not retried;
+   * no limit if `backoffMinMs` or `backoffMaxMs` is set.
+   */
+  readonly attemptsMax?: number
+  /** Delay before the second attempt, in milliseconds. It doubles with each attempt. Default: 1000. */
+  readonly backoffMinMs?: number
+  /** Longest delay between two attempts, in milliseconds. Default: 60,000. */
+  readonly backoffMaxMs?: number
+  /** Time limit for one attempt, in milliseconds. After that, its signal aborts. Default: none. */
+  readonly handlerTimeoutMs?: number
+  /** @deprecated Use `attemptsMax`, `backoffMinMs` and `backoffMaxMs`. */
   readonly retry?: RetryPolicy
-  /** Time limit for a run, in milliseconds. After that, its signal aborts. Default: none. */
+  /** @deprecated Use `handlerTimeoutMs`. */
   readonly timeoutMs?: number
   /**
    * Delays each tick by up to this many milliseconds, but not beyond the next tick. The delay of a
@@ -212,7 +223,10 @@ export interface ScheduleChange {
   readonly delayMs?: number
 }
 
-/** A job as stored. */
+/**
+ * A job as stored. The record keeps the time limit in `timeoutMs` and the retry options in `retry`.
+ * A job from `Cron.jobs` also has them under their current names, which are not enumerable.
+ */
 export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
   readonly overlap?: OverlapPolicy
   readonly recover?: 'markLost' | 'rerun'

@@ -128,7 +128,7 @@ export interface StoredPause extends PauseRecord {
  * How a run ended.
  *
  * - `success`, `failure`: the handler returned, or threw in the last attempt.
- * - `timeout`: the run exceeded `timeoutMs`.
+ * - `timeout`: the run exceeded `handlerTimeoutMs`.
  * - `cancelled`: a later run replaced it, and it ended after its signal aborted.
  * - `terminated`: a later run replaced it immediately.
  * - `aborted`: its node was stopped, and the run ended after its signal aborted.

@@ -147,7 +147,7 @@ export class CronReporter {
 
   #reportSkipped(event: CronEvents['skipped']): void {
     if (this.#emit('skipped', event)) return
-    const text = `A run of the job '${event.job}' was skipped, because an earlier run had not ended, or the schedule changed while it waited. See the options overlap and timeoutMs.`
+    const text = `A run of the job '${event.job}' was skipped, because an earlier run had not ended, or the schedule changed while it waited. See the options overlap and handlerTimeoutMs.`
     this.#logProblem('job-skipped', event.job, text)
   }
 

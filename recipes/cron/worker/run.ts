@@ -4,7 +4,7 @@
  * A handler that ignores its signal is abandoned after {@link STOP_TIMEOUT_MS}. The run then ends,
  * even though the handler may still be active. Systems that check the fencing token reject its
  * requests once a later run has started. If the run is lost, another node records its end. Its
- * marker then stays until the handler returns or exceeds the job's `timeoutMs`, if the lease survives.
+ * marker then stays until the handler returns or exceeds the job's `handlerTimeoutMs`, if the lease survives.
  */
 
 import { setMaxListeners } from 'node:events'

@@ -35,7 +35,7 @@ import { type Change, ItemChanger } from './item-changer.js'
  * If the store is short of room, only the error's name, its code and 100 characters of its text are
  * stored. The consumer's events still have the whole error.
  */
-export interface DeadLetter<T> {
+export interface DeadLetter<T = unknown> {
   readonly id: string
   /** Undefined if the value was deleted or the codec rejects it. */
   readonly value: T | undefined
@@ -104,7 +104,7 @@ export function toDeadLetter<T>(
 }
 
 /** The dead letters of a queue: `queue.dead`. */
-export class DeadLetters<T> {
+export class DeadLetters<T = unknown> {
   readonly #client: Keyspace
   readonly #keys: QueueKeys
   readonly #changer: ItemChanger

@@ -43,7 +43,7 @@ export interface WaitingItem {
 }
 
 /** An item and its value, as `Queue.get` returns it. */
-export interface ItemReport<T, Result = unknown> extends WaitingItem {
+export interface ItemReport<T = unknown, Result = unknown> extends WaitingItem {
   /**
    * `delayed` is according to the caller's wall clock. A `ready` item may wait for its group or for a
    * limit. `done` and `cancelled` need the option `keep.done`, or a kept result.

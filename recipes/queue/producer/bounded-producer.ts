@@ -38,6 +38,7 @@ const RETRY_MS = 50
 /** A call that enqueues all of its items or none. */
 interface Call {
   readonly sequence: number
+  readonly waiting: WaitContext
   readonly items: readonly NewItem[]
   /** `sent`: a request may have enqueued its items. */
   state: 'waiting' | 'sent' | 'ended'
@@ -64,6 +65,8 @@ export class BoundedProducer {
   readonly #calls = new SortedList(bySequence)
   /** The calls that fail if the queue is full. */
   readonly #failingCalls = new SortedList(bySequence)
+  /** The calls of the current transaction. */
+  #batch: readonly Call[] = []
   #lastSequence = 0
   /** Upper bound on the calls in a transaction. Halved if the server has lower limits than usual. */
   #callsMax = ITEMS_PER_TXN
@@ -88,6 +91,11 @@ export class BoundedProducer {
     return busyProducers.get(this.#client, this.#id) ?? this
   }
 
+  /** Whether the queue is full, and the current transaction does not serve this caller. */
+  keepsWaiting(waiting: WaitContext): boolean {
+    return this.isFull && !this.#batch.some((call) => call.waiting === waiting)
+  }
+
   /** @param items at most {@link ITEMS_PER_TXN} and `lengthMax`, with different ids. */
   enqueue(items: readonly NewItem[], waiting: WaitContext, waits: boolean): Promise<Enqueued[]> {
     waiting.throwIfEnded()
@@ -101,6 +109,7 @@ export class BoundedProducer {
       const call: Call = {
         sequence: ++this.#lastSequence,
         items,
+        waiting,
         state: 'waiting',
         resolve: (results) => {
           end()
@@ -134,6 +143,7 @@ export class BoundedProducer {
     }
     this.#countedSequence = 0
     this.isFull = false
+    this.#batch = []
     busyProducers.delete(client, this.#id)
   }
 
@@ -141,6 +151,7 @@ export class BoundedProducer {
   async #step(): Promise<boolean> {
     let batch = this.#chooseBatch(this.#calls)
     if (batch.length === 0) batch = this.#chooseBatch(this.#failingCalls)
+    this.#batch = batch
     const failing = this.#failingCalls.first
     try {
       if (batch.length > 0) return await this.#send(batch)

@@ -7,7 +7,12 @@ import { findTurn } from '../../core/outage/write-line.js'
 import { withBusyLocks, withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { type OperationInfo, runOperation } from '../../core/waiting/operation.js'
 import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
-import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
+import {
+  type WaitContext,
+  type WaitOptions,
+  withBlockLimit,
+} from '../../core/waiting/wait-context.js'
+import type { WaitLimitOptions } from '../../core/waiting/wait-limit.js'
 import { explainFullStore } from '../errors.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 import { BoundedProducer } from './bounded-producer.js'
@@ -31,6 +36,8 @@ export class Producer {
   readonly #buffer: OutageBuffer | undefined
   /** Number of calls that wait for room in the store. */
   #waitingCalls = 0
+  /** Those of them that have no request in flight. */
+  readonly #refusedWaits = new WeakSet<WaitContext>()
 
   constructor(target: InsertTarget, lengthMax?: number, buffer?: OutageBuffer) {
     this.#buffer = buffer
@@ -52,7 +59,7 @@ export class Producer {
    */
   enqueue(
     items: readonly NewItem[],
-    options: WaitOptions,
+    { signal, timeoutMs, waitMs }: WaitLimitOptions,
     waitsForRoom: boolean,
   ): Promise<Enqueued[]> {
     const { client, keys } = this.#target
@@ -67,7 +74,17 @@ export class Producer {
       const enqueue = () => this.enqueueWithin(items, waiting, waitsForRoom)
       return withBusyLocks(waiting, names, () => (turn ? turn.then(enqueue) : enqueue()))
     }
-    if (waitsForRoom && bounded !== undefined) return runOperation(client, info, options, send)
+    let options = { signal, timeoutMs }
+    if (waitMs !== undefined) {
+      // Ending a call whose request is in flight would leave its outcome unknown.
+      const confirm = (waiting: WaitContext) =>
+        this.#refusedWaits.has(waiting) || bounded?.shared.keepsWaiting(waiting) === true
+      options = withBlockLimit(options, { waitMs, confirm })
+    }
+    if (waitsForRoom && bounded !== undefined)
+      return waitMs === undefined
+        ? runOperation(client, info, options, send)
+        : runRequests(client, info, options, send, this.#buffer?.timeoutMs)
     return this.runCall({ method: 'enqueue', items }, info, options, send)
   }
 
@@ -126,11 +143,13 @@ export class Producer {
     const { client, keys } = this.#target
     const retry = async () => {
       for (;;) {
+        this.#refusedWaits.delete(waiting)
         try {
           return await this.#send(batch, waiting, true)
         } catch (error) {
           if (!isNoRoom(error)) throw explainFullStore(error, keys.name)
         }
+        this.#refusedWaits.add(waiting)
         noteResponse(client)
         const delayMs = Math.min(NO_ROOM_RETRY_MS, (client.timeoutMs ?? NO_ROOM_RETRY_MS) / 2)
         await sleep(client.clock, applyJitter(delayMs, 'half', client.random), waiting.signal)
@@ -139,6 +158,7 @@ export class Producer {
     // Later calls may have to fail at once.
     findTurn(waiting)?.leave(true)
     this.#waitingCalls++
+    this.#refusedWaits.add(waiting)
     return withKeyedLock(waiting, keys.one('tail'), retry).finally(() => this.#waitingCalls--)
   }
 

@@ -35,6 +35,7 @@ import { PendingWork } from '../../core/pending/pending-work.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import { waitWithCloseTimeout } from '../../core/session/closing.js'
 import { STOP_TIMEOUT_MS } from '../../core/session/retained-keys.js'
+import { checkQueueOptionNames } from '../cron-names.js'
 import type { DeadLetter } from '../manage/dead-letters.js'
 import { measureWaitMs } from '../manage/queue-telemetry.js'
 import type { ClaimingConsumer, Delivery } from './demand.js'
@@ -70,19 +71,31 @@ const OPTION_NAMES: Known<keyof ConsumeOptions> = {
   signal: true,
 }
 
+/** The argument of a consumer's event `failed`. */
+export type ItemFailedEvent<T = unknown> = {
+  readonly item: QueueItem<T>
+  /** Why the attempt failed, usually what the handler has thrown. */
+  readonly error: unknown
+  /** Whether the item has become a dead letter, and is not retried. */
+  readonly dead: boolean
+}
+
+/** The argument of a consumer's event `lost`. */
+export type ItemLostEvent<T = unknown> = { readonly item: QueueItem<T>; readonly error: LostError }
+
 /**
  * Events of a {@link Consumer}. An error from a listener is logged, and has no other effect.
  *
  * `acked` and `failed` are emitted only if the handler has not settled the item itself.
  */
-export interface ConsumerEvents<T> extends RecoveryEvents {
+export interface ConsumerEvents<T = unknown> extends RecoveryEvents {
   /** An item was acknowledged. */
   readonly acked: QueueItem<T>
   /**
    * An attempt failed. The item is delivered again, unless `dead` is true. If a worker crashes in the
    * last attempt, the consumer that finds the item emits this, with an error of the code `lost`.
    */
-  readonly failed: { readonly item: QueueItem<T>; readonly error: unknown; readonly dead: boolean }
+  readonly failed: ItemFailedEvent<T>
   /**
    * An item became a dead letter in this process, for any reason: its handler failed, its worker
    * crashed, or the codec rejected its value. Without a listener, each one is logged.
@@ -92,7 +105,7 @@ export interface ConsumerEvents<T> extends RecoveryEvents {
    * The claim on an item was lost while its handler was running, for example because the lease
    * expired. The item is delivered again.
    */
-  readonly lost: { readonly item: QueueItem<T>; readonly error: LostError }
+  readonly lost: ItemLostEvent<T>
   /**
    * A request failed, for example with `no-space` or `permission-denied`. The consumer retries. It
    * stops only if its client has been closed.
@@ -120,7 +133,7 @@ export function readDrainMs(options: { readonly drainMs?: number }): number {
 }
 
 /** A running consumer, created by `Queue.consume`. */
-export class Consumer<T> implements AsyncDisposable {
+export class Consumer<T = unknown> implements AsyncDisposable {
   /**
    * Resolves when no more handlers will be started: with undefined after `close()`, or with the
    * error that stopped the consumer. Never rejects.
@@ -196,7 +209,7 @@ export class Consumer<T> implements AsyncDisposable {
     options: ConsumeOptions,
   ) {
     checkInternalCall(claimer instanceof ItemClaimer, 'Consumer', 'queue.consume()')
-    checkOptionNames(options, OPTION_NAMES)
+    checkQueueOptionNames(options, OPTION_NAMES)
     const { concurrency = 1, prefetch = 0, signal } = options
     const { handlerTimeoutMs = Number.POSITIVE_INFINITY } = options
     checkHandler(handler)

@@ -21,9 +21,11 @@ import { waitWithCloseTimeout } from '../../core/session/closing.js'
 import type { SessionOptions } from '../../core/session/options.js'
 import type { Session } from '../../core/session/session.js'
 import { SessionSource } from '../../core/session/source.js'
-import type { WaitOptions } from '../../core/waiting/wait-context.js'
+import type { WaitContext } from '../../core/waiting/wait-context.js'
+import { limitWait, type WaitLimitOptions } from '../../core/waiting/wait-limit.js'
 import { createClosedError } from '../errors.js'
 import { LegacyQueue } from '../legacy/legacy-queue.js'
+import { hasClaimableItem } from '../lookup/claimable.js'
 import { type DeadLetter, toDeadLetter } from '../manage/dead-letters.js'
 import { measureQueue } from '../manage/queue-telemetry.js'
 import { describeExhaustion } from '../store/attempts.js'
@@ -103,12 +105,20 @@ export class ItemClaimer<T> {
    *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `closed`, `permission-denied`, ….
    */
-  async claim(max: number, options: WaitOptions): Promise<QueueItem<T>[]> {
+  async claim(max: number, options: WaitLimitOptions): Promise<QueueItem<T>[]> {
     if (this.#controller.signal.aborted) throw createClosedError(this.name)
-    const granted = this.demand.request(max, options)
+    const wait = limitWait(options, (waiting) => this.#hasNothingToClaim(waiting))
+    const granted = this.demand.request(max, wait)
     this.#backOffController?.abort()
     this.update()
     return granted.finally(() => this.update())
+  }
+
+  async #hasNothingToClaim({ signal }: WaitContext): Promise<boolean> {
+    if (await hasClaimableItem(this.#client, this.#keys, { signal })) return false
+    // This worker's own claim may have taken the last item.
+    await this.#batcher?.running
+    return true
   }
 
   /** Called whenever the demand, the claims or the offers have changed. */

@@ -26,7 +26,7 @@ const ACK_NAMES: Known<'also' | 'result'> = { also: true, result: true }
  *   await item?.nack({ reason: error })
  * }
  */
-export class QueueItem<T> implements AsyncDisposable {
+export class QueueItem<T = unknown> implements AsyncDisposable {
   readonly value: T
   readonly id: string
   readonly priority: number
@@ -148,7 +148,7 @@ export class QueueItem<T> implements AsyncDisposable {
  * cancelled, when `handlerTimeoutMs` has elapsed, and when the consumer was closed and its `drainMs`
  * have elapsed.
  */
-export type ItemHandler<T, Result = unknown> = (
+export type ItemHandler<T = unknown, Result = unknown> = (
   item: QueueItem<T>,
   signal: AbortSignal,
 ) => Result | PromiseLike<Result>

@@ -1,0 +1,34 @@
+/** The options of `Coordinator.lock`. */
+
+import { checkNotNegative, checkOptionNames, type Known } from '../../client/internal.js'
+import { checkWaitMs, WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import type { ScopeOptions } from './options.js'
+
+/** Options for `Coordinator.lock`. */
+export interface LockOptions extends ScopeOptions {
+  /**
+   * How long to wait for other holders, in milliseconds; 0 does not wait. The cluster gets at least
+   * 2 s to respond. Default: 10,000.
+   */
+  readonly waitMs?: number
+  /** @deprecated Use `waitMs`, which means the same. */
+  readonly timeoutMs?: number
+  /** Aborting ends the wait with `cancelled`. It has no effect once the lock is held. */
+  readonly signal?: AbortSignal | undefined
+}
+
+const LOCK_NAMES: Known<keyof LockOptions> = { ...WAIT_LIMIT_NAMES, shared: true }
+
+const WAIT_MS = 10_000
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkLockOptions(options: LockOptions): void {
+  checkOptionNames(options, LOCK_NAMES)
+  checkWaitMs(options)
+  if (options.timeoutMs !== undefined) checkNotNegative(options.timeoutMs, 'timeoutMs')
+}
+
+/** Returns the options for `Mutex.acquire`. Either name of the wait fails with `busy`. */
+export function toLockWait(options: LockOptions, defaultMs = WAIT_MS): WaitLimitOptions {
+  return { waitMs: options.waitMs ?? options.timeoutMs ?? defaultMs, signal: options.signal }
+}

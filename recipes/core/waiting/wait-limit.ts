@@ -1,0 +1,64 @@
+/**
+ * The option `waitMs` of the calls that wait for other processes.
+ *
+ * A long wait is a plain time limit. A short one may be over before the cluster has responded, so it
+ * ends only when others are known to block the call, or when the cluster's own time is up.
+ */
+
+import {
+  checkNotNegative,
+  checkOptionNames,
+  describeValue,
+  invalidArgument,
+  type Known,
+} from '../../../client/internal.js'
+import { type BlockLimit, type WaitOptions, withBlockLimit } from './wait-context.js'
+
+/** Options for calls that wait for other processes, as for a lock, a barrier or an item. */
+export interface WaitLimitOptions extends WaitOptions {
+  /**
+   * How long to wait for other processes, in milliseconds. With 0, the call takes what is free or
+   * ready, and otherwise fails. The cluster gets at least 2 s to respond. Default: no limit.
+   *
+   * A call for a lock, permit, leadership or worker id then fails with `busy`, or with `unavailable`
+   * if the cluster did not respond. Other calls fail with `deadline-exceeded`, and have one of these
+   * two words as their `timeoutReason`.
+   */
+  readonly waitMs?: number | undefined
+  /** @deprecated Use `waitMs`. This limit includes round trips, and fails with `deadline-exceeded`. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** Names of the {@link WaitLimitOptions}. */
+export const WAIT_LIMIT_NAMES: Known<keyof WaitLimitOptions> = {
+  waitMs: true,
+  signal: true,
+  timeoutMs: true,
+}
+
+/** A cluster that responds within this time is not down, in milliseconds. */
+export const RESPONSE_MS = 2_000
+
+/** Checks `waitMs`, also against its older name. @throws {ConclaveError} `invalid-argument`. */
+export function checkWaitMs({ waitMs, timeoutMs }: WaitLimitOptions): void {
+  if (waitMs === undefined) return
+  checkNotNegative(waitMs, 'waitMs')
+  if (timeoutMs !== undefined && timeoutMs !== waitMs)
+    throw invalidArgument(
+      `waitMs is ${waitMs}, but its older name timeoutMs is ${describeValue(timeoutMs)}. Pass only waitMs.`,
+    )
+}
+
+/**
+ * Converts a caller's options to those of a `WaitContext`.
+ *
+ * @param confirm see {@link BlockLimit.confirm}.
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function limitWait(options: WaitLimitOptions, confirm?: BlockLimit['confirm']): WaitOptions {
+  checkOptionNames(options, WAIT_LIMIT_NAMES)
+  checkWaitMs(options)
+  const { signal, waitMs, timeoutMs = waitMs } = options
+  if (waitMs === undefined || waitMs >= RESPONSE_MS) return { signal, timeoutMs }
+  return withBlockLimit({ signal, timeoutMs: RESPONSE_MS }, { waitMs, confirm })
+}

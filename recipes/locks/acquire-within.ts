@@ -1,0 +1,65 @@
+/** Applies `waitMs` to an acquisition, with errors that tell other holders from a silent cluster. */
+
+import { ConclaveError, type ErrorCode, type Holder } from '../../client/index.js'
+import { hasCode, isTransient } from '../core/errors.js'
+import type { BlockLimit, WaitOptions } from '../core/waiting/wait-context.js'
+import { limitWait, RESPONSE_MS, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { describeHolder, type HolderReader } from '../core/waiting/wait-timeout.js'
+import { describeOwnHold } from './enclosing-locks.js'
+
+/** The ways to get a lock, permit, leadership or worker id. */
+export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
+  /** Subject of error messages, such as "The lock 'a'". */
+  readonly label: string
+  acquire(options: WaitOptions): Promise<T>
+  /**
+   * Returns undefined instead of waiting. A short wait starts with this, because callers that queued
+   * only to leave again would make a free lock look busy to each other.
+   */
+  readonly tryAcquire?: ((options: WaitOptions) => Promise<T | undefined>) | undefined
+  readonly readHolder?: HolderReader
+  /** A transient error that the recipe raises itself, and that does not mean `unavailable`. */
+  readonly ownCode?: ErrorCode
+}
+
+/**
+ * Acquires within the caller's limit. Without `waitMs`, the errors of `acquire` stay as they are.
+ *
+ * @throws {ConclaveError} `busy`, `unavailable`, `invalid-argument`, ….
+ */
+export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>): Promise<T> {
+  const wait = limitWait(options, how.confirm)
+  const { waitMs } = options
+  if (waitMs === undefined) return how.acquire(wait)
+  const acquired = waitMs < RESPONSE_MS ? acquireSoon(how, waitMs, wait) : how.acquire(wait)
+  return acquired.catch((error: unknown) => {
+    if (!isTransient(error) || (how.ownCode && hasCode(error, how.ownCode))) throw error
+    const { timeoutReason, heldBy, message } = error as ConclaveError
+    if (timeoutReason === 'busy') throw createBusyError(how.label, waitMs, heldBy)
+    throw new ConclaveError('unavailable', `${message} Check the endpoints and the cluster.`, {
+      cause: error,
+      timeoutReason: 'unavailable',
+    })
+  })
+}
+
+async function acquireSoon<T>(how: Acquisition<T>, waitMs: number, wait: WaitOptions): Promise<T> {
+  if (how.tryAcquire === undefined) return how.acquire(wait)
+  const request = { timeoutMs: RESPONSE_MS, signal: wait.signal }
+  const free = await how.tryAcquire(request)
+  if (free !== undefined) return free
+  try {
+    if (waitMs > 0) return await how.acquire(wait)
+  } catch (error) {
+    // A slow cluster has just refused the try, so it gets its full time to name the holder.
+    const isSlow = hasCode(error, 'deadline-exceeded') && error.timeoutReason !== 'busy'
+    if (!isSlow || how.readHolder === undefined) throw error
+  }
+  throw createBusyError(how.label, waitMs, await how.readHolder?.(request))
+}
+
+function createBusyError(label: string, waitMs: number, heldBy?: Holder): ConclaveError {
+  const advice = describeOwnHold(heldBy) ?? 'Try again later, or raise waitMs.'
+  const message = `${label} did not become free within ${waitMs} ms.${describeHolder(heldBy)} ${advice}`
+  return new ConclaveError('busy', message, { timeoutReason: 'busy', heldBy })
+}
