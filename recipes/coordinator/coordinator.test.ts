@@ -50,6 +50,23 @@ test('holds everything on one lease but its registration and its role in a queue
   expect(() => app.lead('x', () => {})).toThrow(/is closed/)
 })
 
+test('lockHolder names the holder of exactly that lock, and not its waiters', async () => {
+  const [{ app: a }, { app: b }] = [sim.createInstance('a'), sim.createInstance('b')]
+  const name = ['page', 'x/y']
+  const lock = await sim.settle(a.lock(name))
+  const next = b.lock(name)
+  await sim.run(100)
+  const { fencingToken } = lock
+  expect(await sim.settle(b.lockHolder(name))).toMatchObject({ owner: 'a', fencingToken })
+  expect(await sim.settle(b.lockHolder(['page', 'x']))).toBeUndefined()
+  expect(await sim.settle(b.lockHolder(name, { shared: true }))).toBeUndefined()
+
+  await sim.settle(lock.release())
+  expect(await sim.settle(a.lockHolder(name))).toMatchObject({ owner: 'b' })
+  await sim.settle(next.then((held) => held.release()))
+  expect(await sim.settle(a.lockHolder(name))).toBeUndefined()
+})
+
 test('closing a selector or a queue ends only that one', async () => {
   const { app } = sim.createInstance('a')
   const lock = await sim.settle(app.lock('x'))

@@ -1,7 +1,7 @@
 /** One object for a service: the recipes with one identity and one `close()`. */
 
 import { types } from 'node:util'
-import { type Client, ConclaveError, connect } from '../../client/index.js'
+import { type Client, ConclaveError, connect, type Holder } from '../../client/index.js'
 import {
   checkOptionNames,
   checkPositiveMs,
@@ -27,6 +27,7 @@ import type { JobHandler } from '../cron/worker/run-context.js'
 import { LeaderSelector } from '../leadership/leader-selector.js'
 import type { LeaderWork } from '../leadership/leader-term.js'
 import { useHandle } from '../locks/lock-handle.js'
+import { LockQueue } from '../locks/lock-queue.js'
 import { type Lock, Mutex } from '../locks/mutex.js'
 import type { Semaphore } from '../locks/semaphore.js'
 import type { Topic, TopicOptions } from '../pubsub/pubsub.js'
@@ -291,6 +292,23 @@ export class Coordinator implements AsyncDisposable {
     if (this.#refusesLocks) throw this.#createClosedError()
     if (work === undefined) return lock
     return this.#handlers.run(`the lock '${path}'`, () => useHandle(lock, work))
+  }
+
+  /**
+   * Reads who holds a lock, without acquiring it. The `owner` is the holder's `instance`.
+   *
+   * @returns undefined if the lock is free. The holder can change at any time after the read.
+   * @throws {ConclaveError} `unavailable` or `deadline-exceeded`: the cluster did not respond;
+   *   `cancelled`, `permission-denied`, `closed`, ….
+   */
+  async lockHolder(
+    name: Name,
+    options: ScopeOptions & WaitOptions = {},
+  ): Promise<Holder | undefined> {
+    checkOptionNames(options, { ...WAIT_NAMES, shared: true })
+    const { shared: _, ...request } = options
+    const path = `${this.#keys.locks}/${chooseScope(this.service, options)}/${encodeName(name)}`
+    return new LockQueue(this.client, path).readHolder(request).catch(this.#rethrow)
   }
 
   /**
