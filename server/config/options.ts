@@ -406,8 +406,8 @@ export const OPTIONS = {
   ),
   /**
    * History kept by automatic compaction: with `periodic`, a duration (`'5m'`, `'1h30m'`) or a
-   * number of hours; with `revision`, a number of revisions. Default `'0'`: no automatic
-   * compaction.
+   * number of hours; with `revision`, a number of revisions. Default `'0'`: history is not
+   * compacted by its age or length, only when it needs too much space.
    */
   autoCompactionRetention: text<string | number>(
     '0',
