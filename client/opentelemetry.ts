@@ -18,21 +18,21 @@ import type {
   Meter,
   MeterProvider,
   Span,
-  SpanKind,
   Tracer,
   TracerProvider,
 } from '@opentelemetry/api'
 import type { CallTrace } from './calls/call-trace.js'
 import type { ConnectionNotice, KeepAliveNotice, WatchNotice } from './calls/telemetry.js'
 import { checkFunction } from './checks.js'
+import { describeValue } from './describe-value.js'
 import { ConclaveError, invalidArgument } from './errors.js'
 import { nodeClock } from './host/clock-node.js'
 import { parseAddress } from './host/grpc/address.js'
 import { onCall, onNotice } from './host/runtime/channels.js'
 import { checkOptionsObject } from './kv/request-checks.js'
-import { SPAN_STATUS_ERROR } from './telemetry/activity-span.js'
+import { SPAN_KIND_CLIENT, SPAN_STATUS_ERROR } from './telemetry/activity-span.js'
 import { observeRecipes } from './telemetry/observe-recipes.js'
-import type { OpenTelemetryApi } from './telemetry/queue-traces.js'
+import { type OpenTelemetryApi, QueueTraces } from './telemetry/queue-traces.js'
 
 export type { OpenTelemetryApi }
 
@@ -47,11 +47,18 @@ export interface InstrumentOptions {
    * to 1 KiB of context from the global propagator to its handler. Default: handlers start a trace.
    */
   readonly api?: OpenTelemetryApi
+  /**
+   * How the spans of queues are named. Default: `conclave`.
+   *
+   * - `conclave`: `send <queue>` and `conclave.queue.handler`. Each queue adds a span name.
+   * - `messaging`: `send <queue>` and `process <queue>`, by OpenTelemetry's conventions for messaging.
+   *   Queues beyond the first 200 share the names `send` and `process`. Without `api`, the span of a
+   *   producer has the kind `CLIENT`.
+   */
+  readonly queueSpans?: 'conclave' | 'messaging'
 }
 
 const INSTRUMENTATION_NAME = 'conclave'
-/** The value of `SpanKind.CLIENT`, since only types are imported from OpenTelemetry. */
-const SPAN_KIND_CLIENT: SpanKind.CLIENT = 2
 
 /** Bucket boundaries in seconds, as OpenTelemetry's semantic conventions recommend. */
 const BOUNDARIES_SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10]
@@ -73,11 +80,11 @@ const BOUNDARIES_SECONDS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10]
  * })
  *
  * @returns a function that stops recording.
- * @throws {ConclaveError} `invalid-argument`: neither provider is set, or `api` is something else.
+ * @throws {ConclaveError} `invalid-argument`: neither provider is set, or an option is not valid.
  */
 export function instrument(options: InstrumentOptions): () => void {
   checkOptionsObject(options, 'instrument()')
-  const { tracerProvider, meterProvider, api } = options
+  const { tracerProvider, meterProvider, api, queueSpans = 'conclave' } = options
   if (tracerProvider === undefined && meterProvider === undefined)
     throw invalidArgument('instrument() needs a tracerProvider, a meterProvider or both.')
   if (tracerProvider !== undefined)
@@ -88,9 +95,14 @@ export function instrument(options: InstrumentOptions): () => void {
     throw invalidArgument(
       "The option api must be the whole module: import * as api from '@opentelemetry/api'.",
     )
+  if (queueSpans !== 'conclave' && queueSpans !== 'messaging')
+    throw invalidArgument(
+      `queueSpans must be 'conclave' or 'messaging', not ${describeValue(queueSpans)}.`,
+    )
   const tracer = tracerProvider?.getTracer(INSTRUMENTATION_NAME)
   const meter = meterProvider?.getMeter(INSTRUMENTATION_NAME)
-  const stops = [observeCalls(tracer, meter), observeRecipes(tracer, meter, api)]
+  const queues = tracer && new QueueTraces(tracer, api, queueSpans === 'messaging')
+  const stops = [observeCalls(tracer, meter), observeRecipes(tracer, meter, queues)]
   if (meter !== undefined) stops.push(...countNotices(meter))
   return () => {
     for (const stop of stops.splice(0)) stop()

@@ -5,6 +5,7 @@ import type {
   Attributes,
   Context,
   Span,
+  SpanKind,
   SpanOptions,
   SpanStatusCode,
   Tracer,
@@ -15,9 +16,13 @@ import type { Activity, ActivitySubject } from './recipe-observer.js'
 
 /** The value of `SpanStatusCode.ERROR`, since only types are imported from OpenTelemetry. */
 export const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2
+/** The value of `SpanKind.CLIENT`, since only types are imported from OpenTelemetry. */
+export const SPAN_KIND_CLIENT: SpanKind.CLIENT = 2
 
 /** What a span takes from the work that has caused its activity. */
 export interface SpanOrigin {
+  /** Replaces the name that the type of the activity gives. */
+  readonly name: string | undefined
   readonly options: SpanOptions
   readonly parent: Context | undefined
 }
@@ -44,7 +49,7 @@ export class ActivitySpan implements Activity {
 
   constructor(tracer: Tracer, subject: ActivitySubject, origin?: SpanOrigin) {
     this.#tracer = tracer
-    this.#name = `conclave.${subject.type}`
+    this.#name = origin?.name ?? `conclave.${subject.type}`
     // Background work does not belong to the request that happened to start its recipe.
     const root = !subject.type.startsWith('lock.')
     const attributes = { ...describe(subject), ...origin?.options.attributes }

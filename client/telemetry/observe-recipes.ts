@@ -4,7 +4,7 @@ import type { Meter, Tracer } from '@opentelemetry/api'
 import type { Clock } from '../host/clock.js'
 import { ActivitySpan } from './activity-span.js'
 import { MetricLabels } from './metric-labels.js'
-import { type OpenTelemetryApi, QueueTraces } from './queue-traces.js'
+import type { QueueTraces } from './queue-traces.js'
 import { RecipeGauges } from './recipe-gauges.js'
 import {
   type ActivitySubject,
@@ -20,10 +20,9 @@ const BOUNDARIES_SECONDS = [0.001, 0.005, 0.025, 0.1, 0.5, 1, 5, 15, 60, 300, 18
 export function observeRecipes(
   tracer: Tracer | undefined,
   meter: Meter | undefined,
-  api: OpenTelemetryApi | undefined,
+  queues: QueueTraces | undefined,
 ): () => void {
   const metrics = meter && new RecipeMetrics(meter)
-  const queues = tracer && new QueueTraces(tracer, api)
   const remove = addRecipeObserver({
     start(clock, subject) {
       const origin = subject.type === 'queue.handler' ? queues?.findOrigin(subject) : undefined

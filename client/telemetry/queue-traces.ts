@@ -10,7 +10,8 @@ import type {
   TraceAPI,
   Tracer,
 } from '@opentelemetry/api'
-import { markFailed, type SpanOrigin } from './activity-span.js'
+import { markFailed, SPAN_KIND_CLIENT, type SpanOrigin } from './activity-span.js'
+import { NAMES_MAX } from './metric-labels.js'
 import type { HandlerSubject, SendSubject, TraceFields } from './recipe-observer.js'
 
 /** The exports of `@opentelemetry/api` that carry a trace to another process. */
@@ -32,8 +33,13 @@ const TRACE_BYTES_MAX = 1024
 export class QueueTraces {
   readonly #tracer: Tracer
   readonly #api: OpenTelemetryApi | undefined
+  readonly #followsConventions: boolean
+  /** The queues that appear in the names of spans. */
+  readonly #namedQueues = new Set<string>()
 
-  constructor(tracer: Tracer, api: OpenTelemetryApi | undefined) {
+  /** @param followsConventions whether the names and kinds do. The attributes always follow them. */
+  constructor(tracer: Tracer, api: OpenTelemetryApi | undefined, followsConventions: boolean) {
+    this.#followsConventions = followsConventions
     this.#tracer = tracer
     this.#api = api
   }
@@ -43,8 +49,11 @@ export class QueueTraces {
     { name, count, getId }: SendSubject<T>,
     send: (trace: TraceFields | undefined) => Promise<T>,
   ): Promise<T> {
-    const options = { kind: SPAN_KIND_PRODUCER, attributes: describeOperation('send', name) }
-    return this.#tracer.startActiveSpan(`send ${name}`, options, async (span) => {
+    // The conventions reserve PRODUCER for a span whose context travels with the message.
+    const kind = this.#followsConventions && !this.#api ? SPAN_KIND_CLIENT : SPAN_KIND_PRODUCER
+    const spanName = this.#nameSpan('send', name) ?? `send ${name}`
+    const options = { kind, attributes: describeOperation('send', name) }
+    return this.#tracer.startActiveSpan(spanName, options, async (span) => {
       if (count !== 1) span.setAttribute('messaging.batch.message_count', count)
       const trace = this.#propagate((api) => {
         const fields = {}
@@ -72,9 +81,17 @@ export class QueueTraces {
       trace && this.#propagate((api) => api.propagation.extract(api.ROOT_CONTEXT, trace))
     const context = parent && this.#api?.trace.getSpanContext(parent)
     return {
+      name: this.#nameSpan('process', name),
       parent,
       options: context ? { ...options, root: false, links: [{ context }] } : options,
     }
+  }
+
+  /** Returns the name by the conventions, if they apply. Backends index spans by name, hence the bound. */
+  #nameSpan(operation: 'send' | 'process', queue: string): string | undefined {
+    if (!this.#followsConventions) return undefined
+    if (this.#namedQueues.size < NAMES_MAX) this.#namedQueues.add(queue)
+    return this.#namedQueues.has(queue) ? `${operation} ${queue}` : operation
   }
 
   /** A propagator that throws costs the trace, but must not stop the item. */

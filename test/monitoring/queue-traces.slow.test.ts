@@ -122,3 +122,27 @@ test('without the option api, an item stores no context', async () => {
   const tracerProvider = api.trace.getTracerProvider()
   expect(() => instrument({ tracerProvider, api: api.propagation as never })).toThrow('import * as')
 })
+
+test.each([
+  ['PRODUCER', api],
+  ['CLIENT', undefined],
+] as const)('the messaging conventions name 200 queues, and send as a %s', async (kind, given) => {
+  telemetry.stop()
+  telemetry = recordTelemetry({ api: given, queueSpans: 'messaging' })
+  await sim.settle(producer.run('x'))
+  const queues = Array.from({ length: 210 }, (_, i) => new Queue(producer.client, `tenant-${i}`))
+  await sim.settle(Promise.all(queues.map((queue) => queue.enqueue('x'))))
+  queues[209]!.consume(() => {})
+  await sim.settle(producer.run('x'))
+  await sim.run(1_000)
+  const names = [SEND, 'process mails', 'send tenant-198', 'send tenant-199', 'send', HANDLER]
+  expect(names.map((name) => ids(name).length)).toEqual([2, 2, 1, 0, 11, 0])
+  expect(telemetry.spans(SEND)[0]!.kind).toBe(api.SpanKind[kind])
+  expect(telemetry.spans('process')).toMatchObject([
+    { kind: api.SpanKind.CONSUMER, attributes: { 'messaging.destination.name': 'tenant-209' } },
+  ])
+})
+
+test('an unknown value of queueSpans is refused', () => {
+  expect(() => recordTelemetry({ queueSpans: true as never })).toThrow(/'conclave' or 'messaging'/)
+})

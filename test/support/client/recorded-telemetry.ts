@@ -28,7 +28,7 @@ export interface Measurement {
 }
 
 /** Starts recording, with OpenTelemetry's tracer and a meter that keeps each measurement. */
-export function recordTelemetry(options: Pick<InstrumentOptions, 'api'> = {}) {
+export function recordTelemetry(options: Pick<InstrumentOptions, 'api' | 'queueSpans'> = {}) {
   const exporter = new InMemorySpanExporter()
   const spanProcessors = [new SimpleSpanProcessor(exporter)]
   const tracerProvider = new BasicTracerProvider({ spanProcessors })
