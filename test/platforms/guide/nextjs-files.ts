@@ -5,6 +5,9 @@ import { SHOP } from './project.js'
 /** Sources by path. */
 export const NEXTJS_FILES = {
   'lib/shop.ts': SHOP,
+  'tsconfig.json': JSON.stringify({
+    compilerOptions: { strict: true, moduleResolution: 'bundler', paths: { '@/*': ['./*'] } },
+  }),
   // `agentUpgrade` would ask the npm registry for newer versions.
   'next.config.mjs': `export default {
     output: 'standalone',
@@ -24,7 +27,7 @@ export const NEXTJS_FILES = {
     }`,
   'app/page.tsx': `
     import { connection } from 'next/server'
-    import { app } from '../lib/conclave'
+    import { app } from '@/lib/conclave'
     export default async function Page() {
       await connection()
       const response = await app.fetch('http://billing/page')
@@ -32,7 +35,7 @@ export const NEXTJS_FILES = {
     }`,
   'app/inspect/route.ts': `
     import { ConclaveError } from 'conclave'
-    import { app } from '../../lib/conclave'
+    import { app } from '@/lib/conclave'
     export async function GET() {
       const error = await app.lock('a', () => app.lock('a', { waitMs: 0 }).catch((error) => error))
       const response = await app.fetch('http://billing/route', { method: 'POST', body: '!' })
@@ -44,8 +47,8 @@ export const NEXTJS_FILES = {
     }`,
   'app/later/route.ts': `
     import { after } from 'next/server'
-    import { app } from '../../lib/conclave'
-    import { charge } from '../../lib/shop'
+    import { app } from '@/lib/conclave'
+    import { charge } from '@/lib/shop'
     export async function POST(request: Request) {
       const { order } = await request.json()
       after(() => charge(order).then(() => app.queue('later').enqueue(order)))
