@@ -5,6 +5,7 @@ import { invalidArgument } from '../../client/internal.js'
 import { Inspector } from '../../recipes/inspect/inspector.js'
 import { findRevisionAt } from '../../recipes/inspect/kept-history.js'
 import type { Params } from './params.js'
+import type { SharedReads } from './queues/shared-reads.js'
 
 /** Timeout of each request to the cluster. */
 export const REQUEST_TIMEOUT_MS = 5_000
@@ -12,10 +13,11 @@ export const REQUEST_TIMEOUT_MS = 5_000
 /** By how much the clocks of dashboards and members may differ. */
 const SKEW_MS_MAX = 60_000
 
-/** The options of the dashboard that calls need. */
+/** The options of the dashboard that calls need, and what its visitors share. */
 export interface Settings {
   readonly isReadOnly: boolean
   readonly prefix: string
+  readonly sharedReads: SharedReads
 }
 
 /** The sender of a call. */

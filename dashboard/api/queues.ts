@@ -2,22 +2,19 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/core/errors.js'
-import { findRevisionAt, readKeptHistory } from '../../recipes/inspect/kept-history.js'
 import { readStatus } from '../../recipes/inspect/queue/stats.js'
+import { searchValues } from '../../recipes/inspect/queue/value-search.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import { countOf } from '../../recipes/inspect/wording.js'
 import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
+import { readQueueHistory } from './queues/history.js'
+import { SPANS_MS } from './queues/spans.js'
 
 /** Each has a value of up to 16 KiB. */
 const ITEMS_PER_PAGE = 20
 const ERRORS_PER_PAGE = 5
-const SAMPLED_MS = 15 * 60_000
-/** The samples are 2 to the power of this. */
-const SAMPLE_BITS = 5
-/** No further sample is read after this time. */
-const SAMPLING_MS_MAX = 750
 
 export const queries = {
   queues: (context: Context, params: Params) => context.inspector.queues(toPage(context, params)),
@@ -36,29 +33,43 @@ export const queries = {
   itemGroups: (context: Context, params: Params) =>
     context.inspector.itemGroups(...toList(context, params)),
 
-  deadLetters: (context: Context, params: Params) =>
-    context.inspector.deadLetters(...toList(context, params)),
+  deadLetters(context: Context, params: Params) {
+    const [queue, page] = toList(context, params)
+    return context.inspector.deadLetters(queue, { ...page, pattern: params.findText('pattern') })
+  },
 
   deadLetterErrors: (context: Context, params: Params) =>
     context.inspector.deadLetterErrors(...toList(context, params, ERRORS_PER_PAGE)),
 
-  /** States of a queue in the 15 minutes before the shown moment, oldest first. None on etcd. */
-  async queueSamples(context: Context, params: Params) {
-    const { client, prefix, request, nowMs } = context
-    const endMs = client.clock.now() + SAMPLING_MS_MAX
-    const { earliestMs } = await readKeptHistory(client, `${prefix}/`, request)
-    if (earliestMs === undefined) return []
-    const fromMs = Math.max(nowMs - SAMPLED_MS, earliestMs)
-    const samples = []
-    for (let i = 0; i < 2 ** SAMPLE_BITS && fromMs < nowMs; i++) {
-      // With its bits reversed, the count halves the gaps, so an early end leaves an even spread.
-      const bits = [...i.toString(2).padStart(SAMPLE_BITS, '0')].reverse().join('')
-      const share = Number.parseInt(bits, 2) / 2 ** SAMPLE_BITS
-      const atMs = Math.round(fromMs + share * (nowMs - fromMs))
-      samples.push(...(await readSample(context, params.text('path'), atMs)))
-      if (i > 0 && client.clock.now() > endMs) break
+  /** One step of a search by value. A later step passes `next` as `after`, and the same `revision`. */
+  async itemsContaining({ client, prefix, request, read, nowMs }: Context, params: Params) {
+    const keys = new QueueKeys(params.text('path'))
+    const present = new Reader(client, prefix, read)
+    // Any read tells the current revision.
+    await present.read(keys.one('live/paused'))
+    const revision = params.findInteger('revision') ?? present.revision
+    const reader = new Reader(client, prefix, {
+      ...request,
+      revision: revision || undefined,
+      atMs: nowMs,
+    })
+    try {
+      const step = await searchValues(reader, keys, params.text('search'), params.findText('after'))
+      return { ...step, revision: reader.revision, isPartial: reader.isPartial }
+    } catch (error) {
+      if (!hasCode(error, 'compacted')) throw error
+      const message = `The search began at revision ${revision}, which has been compacted. Search again.`
+      throw new ConclaveError('compacted', message)
     }
-    return samples.sort((a, b) => a.atMs - b.atMs)
+  },
+
+  queueHistory: (context: Context, params: Params) =>
+    readQueueHistory(context, new QueueKeys(params.text('path')), params.findInteger('span')),
+
+  /** For the pages of older versions: the states in the 15 minutes before the shown moment. */
+  async queueSamples(context: Context, params: Params) {
+    const keys = new QueueKeys(params.text('path'))
+    return (await readQueueHistory(context, keys, SPANS_MS[0])).samples.slice(0, -1)
   },
 }
 
@@ -151,22 +162,4 @@ async function open({ inspector, request }: Context, params: Params) {
   const exact = `./${params.text('path')}`
   const { name } = await inspector.queue(exact, request)
   return { name, queue: await inspector.openQueue(exact, request) }
-}
-
-/** Returns no sample for a time that the history lacks. A queue without keys is empty. */
-async function readSample(context: Context, path: string, atMs: number) {
-  const { client, request } = context
-  try {
-    const revision = await findRevisionAt(client, atMs, request)
-    const { depth, dead, oldestMs, workers } = await readQueue(
-      { ...context, read: { ...request, revision } },
-      `./${path}`,
-    )
-    return [{ atMs, depth, dead, oldestMs, workers }]
-  } catch (error) {
-    if (hasCode(error, 'not-found'))
-      return [{ atMs, depth: 0, dead: 0, oldestMs: undefined, workers: [] }]
-    if (hasCode(error, 'compacted')) return []
-    throw error
-  }
 }

@@ -15,6 +15,7 @@ import {
 import { DEFAULT_PREFIX } from '../../recipes/coordinator/keys.js'
 import { checkName } from '../../recipes/core/checks/names.js'
 import { SESSION_HEADER } from '../api/protocol.js'
+import { SharedReads } from '../api/queues/shared-reads.js'
 import { Admission } from './admission.js'
 import { ApiHandler, isQuery } from './api-handler.js'
 import { checkHost, checkOrigin } from './guards.js'
@@ -80,7 +81,11 @@ export function buildDashboard(options: DashboardOptions, isAnonymous: boolean):
   const { client, login, requireLogin = false, readOnly = false, prefix = DEFAULT_PREFIX } = options
   const hosts = (options.hosts ?? []).map((host) => host.toLowerCase())
   const visitors = new Visitors(client, login, requireLogin, isAnonymous)
-  const api = new ApiHandler(visitors, { isReadOnly: readOnly, prefix })
+  const api = new ApiHandler(visitors, {
+    isReadOnly: readOnly,
+    prefix,
+    sharedReads: new SharedReads(client.clock),
+  })
   const admission = new Admission(client.clock)
   const route = async (request: IncomingMessage, response: ServerResponse) => {
     if (!admission.acceptRequest(request, response)) return

@@ -80,6 +80,7 @@ const LIST_NAMES: Known<keyof InspectListOptions> = {
   filter: true,
 }
 const JOBS_NAMES = { ...LIST_NAMES, group: true } as const
+const DEAD_NAMES = { ...LIST_NAMES, pattern: true } as const
 const RELEASE_NAMES = { ...REQUEST_NAMES, fencingToken: true } as const
 
 const LIMIT = 50
@@ -233,15 +234,28 @@ export class Inspector {
     return this.#listIn(queue, options, listItems)
   }
 
-  /** Lists the dead letters of a queue, by id. Values of up to 16 KiB are included as text. */
+  /**
+   * Lists the dead letters of a queue, by id. Values of up to 16 KiB are included as text.
+   *
+   * @param options.pattern lists only the letters that {@link deadLetterErrors} counts under this
+   *   `pattern`. Default: all letters.
+   */
   async deadLetters(
     queue: string,
-    options: InspectListOptions = {},
+    options: InspectListOptions & { readonly pattern?: string | undefined } = {},
   ): Promise<InspectorPage<DeadLetter<string> & ShownValue>> {
-    return this.#listIn(queue, options, listDead)
+    const list = (reader: Reader, keys: QueueKeys, slice: Slice) => {
+      const { pattern } = options
+      if (pattern !== undefined && pattern !== '') checkNotEmpty(pattern, 'pattern')
+      return listDead(reader, keys, slice, pattern)
+    }
+    return this.#listIn(queue, options, list, DEAD_NAMES)
   }
 
-  /** Counts the first 10,000 dead letters of a queue by error, the most frequent first. */
+  /**
+   * Counts the first 10,000 dead letters of a queue by error, the most frequent first. Errors that
+   * differ only in ids and addresses count as one.
+   */
   async deadLetterErrors(
     queue: string,
     options: InspectListOptions = {},
@@ -291,10 +305,13 @@ export class Inspector {
     queue: string,
     options: InspectListOptions,
     list: (reader: Reader, keys: QueueKeys, slice: Slice) => Promise<Listed<T>>,
+    names?: Known<string>,
   ): Promise<InspectorPage<T>> {
     checkNotEmpty(queue, 'queue')
-    return this.#list(options, async (reader, slice) =>
-      list(reader, await new QueueReader(reader).resolve(queue), slice),
+    return this.#list(
+      options,
+      async (reader, slice) => list(reader, await new QueueReader(reader).resolve(queue), slice),
+      names,
     )
   }
 

@@ -47,17 +47,20 @@ export class Reader {
   /** The highest revision that a response has shown. */
   latestRevision = 0
   isPartial = false
+  readonly #atMs: number | undefined
   #readable: Promise<Span[]> | undefined
 
+  /** @param options.atMs the time to show, in milliseconds since 1970. Default: that of the revision. */
   constructor(
     client: Keyspace,
     prefix: string,
-    options: RequestOptions & { readonly revision?: number | undefined },
+    options: RequestOptions & { readonly revision?: number | undefined; readonly atMs?: number },
   ) {
     this.client = client
     this.prefix = prefix
     this.coordinatorKeys = new CoordinatorKeys(prefix)
     this.request = pickRequestOptions(options)
+    this.#atMs = options.atMs
     this.pastRevision = options.revision
     this.revision = options.revision ?? 0
   }
@@ -114,6 +117,7 @@ export class Reader {
 
   /** Like {@link readNowMs}, but undefined if the time of the requested revision is unknown. */
   async findNowMs(): Promise<number | undefined> {
+    if (this.#atMs !== undefined) return this.#atMs
     const past = this.pastRevision
     return past === undefined ? this.client.clock.wall() : (await this.readTimes([past])).get(past)
   }

@@ -132,7 +132,7 @@ export interface ShownValue {
 /** An item in a queue. */
 export interface QueuedItem extends WaitingItem, ShownValue {
   readonly state: 'ready' | 'delayed' | 'inflight'
-  /** By the producer's clock. On etcd, undefined for a requeued item or one of version 0.2. */
+  /** By the producer's clock. On etcd, undefined for an item that an older version wrote without a time. */
   readonly enqueuedMs: number | undefined
   /** The consumer that has claimed it. */
   readonly owner: string | undefined
@@ -166,9 +166,14 @@ export interface ItemGroupSummary {
   readonly heldBy: readonly string[]
 }
 
-/** The dead letters with one error. */
+/** The dead letters whose errors are equal, or differ only in ids and addresses. */
 export interface DeadLetterError {
+  /** Their error if all have the same one, or else `pattern`. */
   readonly error: string
+  /** Their error with placeholders such as `<id>` and `<mail>`. `deadLetters` takes it as an option. */
+  readonly pattern: string
+  /** The error of the latest of them. */
+  readonly example: string
   readonly count: number
   /** When the latest of them failed. */
   readonly lastMs: number

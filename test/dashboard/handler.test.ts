@@ -231,6 +231,26 @@ describe('with the option login', () => {
       expect((await logIn({ ...ROOT, password })).status).toBe(401)
   })
 
+  test("a visitor gets no values and no shared history beyond the user's rights", async () => {
+    const { url, root, anonymous, logIn } = await startWithLogin()
+    const path = 'conclave/queues/mails'
+    await new Queue(anonymous, path).enqueue('secret '.repeat(100), { group: 'a' })
+    await anonymous.auth.roles.grant('tenant', 'read', { prefix: `${path}/v2/` })
+    await root.auth.enable()
+    const ask = async (username: string, name: string) => {
+      const token = (await logIn({ username, password: `${username}-pw` })).data as string
+      return (await call(`${url}api/${name}?path=${path}&search=secret`, { token })).data
+    }
+    expect(await ask('reader', 'itemsContaining')).toMatchObject({ matches: [{ state: 'ready' }] })
+    expect(await ask('tenant', 'itemsContaining')).toMatchObject({
+      matches: [],
+      skipped: 1,
+      isPartial: true,
+    })
+    expect(await ask('reader', 'queueHistory')).not.toMatchObject({ samples: [] })
+    expect(await ask('tenant', 'queueHistory')).toMatchObject({ samples: [] })
+  })
+
   test('an action needs a login as soon as authentication is enabled', async () => {
     const { url, root } = await startWithLogin()
     expect((await call(`${url}api/locks`)).status).toBe(200)

@@ -14,8 +14,11 @@ import { describeShop } from './use-shop.js'
 describe.each(['conclave', 'etcd'])('on %s', (server) => {
   const isEtcd = server === 'etcd'
   describeShop('queues', { isEtcd, hasWorkers: false }, ({ shop, open }) => {
-    const createQueue = (name: string) => {
-      const queue = new Queue<string>(shop().client, `conclave/queues/${name}`, { attemptsMax: 1 })
+    const createQueue = (name: string, options = {}) => {
+      const queue = new Queue<string>(shop().client, `conclave/queues/${name}`, {
+        attemptsMax: 1,
+        ...options,
+      })
       cleanups.push(() => queue.close())
       return queue
     }
@@ -123,24 +126,89 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
         expect(await page.getByRole('button', { name: 'Requeue all' }).count()).toBe(0)
       })
 
-    test('fills the charts from the history, if the server records times', async () => {
+    test('counts errors that differ in an address as one, and searches values in every state', async () => {
+      const queue = createQueue('invitations', { keep: { done: {} } })
+      const start = async (id: string) => {
+        await queue.enqueue(`Jörg "${MARKUP}"`, { id })
+        return queue.receive()
+      }
+      const errors = {
+        first: '550 <ada@example.com> rejected',
+        second: '550 <bob@example.org> rejected',
+        third: '550 <eve@example.org> rejected as spam',
+        fourth: '421 <ada@example.com> rejected',
+      }
+      for (const [id, error] of Object.entries(errors))
+        await (await start(id)).nack({ reason: new Error(error) })
+      await (await start('sent')).ack()
+      await start('running')
+      await queue.enqueue('JÖRG "', { id: 'later', delayMs: 3_600_000 })
+      await queue.enqueueMany(
+        Array.from({ length: 20 }, (_, i) => ({ value: i ? 'jörg "' : 'Ada' })),
+      )
+      const { items } = await shop().inspector.deadLetterErrors('invitations')
+      expect(items).toMatchObject([
+        { count: 2, error: 'Error: 550 <mail> rejected' },
+        { count: 1, error: `Error: ${errors.fourth}` },
+        { count: 1 },
+      ])
+      const filtered = await shop().inspector.deadLetters('invitations', { filter: '421 <mail>' })
+      expect(filtered.items).toMatchObject([{ id: 'fourth' }])
+
+      const page = await open('queues?name=invitations')
+      await page.getByRole('link', { name: '550 <mail> rejected' }).click()
+      await page.getByRole('link', { name: 'Show all errors' }).waitFor()
+      await findRow(page, 'Dead letters', 'second').waitFor()
+      const ids = page.getByRole('region', { name: 'Dead letters' }).locator('tbody a')
+      expect(await ids.allTextContents()).toEqual(['first', 'second'])
+
+      await page.getByLabel('Search by value').fill('jÖrg "')
+      await page.keyboard.press('Enter')
+      await page.getByText('Searched 21 of 27 items').waitFor()
+      await press(page, 'Search further')
+      await page.getByText('Searched 27 of 27 items').waitFor()
+      for (const row of [
+        ['first', 'dead'],
+        ['running', 'in flight'],
+        ['later', 'delayed'],
+        ['sent', 'done'],
+      ])
+        await findRow(page, 'Matching values', ...row).waitFor()
+      expect(await findDefectsInAllLooks(page)).toEqual([])
+    })
+
+    test('opens with the past in its charts, as far as it is kept', async () => {
       const queue = createQueue('thumbnails')
-      await queue.enqueue('first')
-      const page = await open('queues?name=thumbnails')
       const readDepths = async () => {
         const { data } = await call(`${shop().dashboard.url}api/queueSamples?path=${queue.name}`)
         return (data as { depth: number }[]).map(({ depth }) => depth)
       }
-      if (isEtcd) {
-        await page.getByRole('img', { name: /Oldest item: Age \d/ }).waitFor()
-        expect(await readDepths()).toEqual([])
-      } else {
-        await page.getByRole('img', { name: /Oldest item: Age [1-9]\d*s/ }).waitFor()
-        await waitFor('a sample with the item', async () => (await readDepths()).includes(1))
-        expect((await readDepths())[0]).toBe(0)
-      }
-      await queue.enqueue('second')
-      await page.getByRole('img', { name: 'Depth: Items 2' }).waitFor()
+      const compact = async () =>
+        shop().client.kv.compact((await shop().client.kv.put('other', '')).revision)
+      // A short history has a sample for each second.
+      await compact()
+      await queue.enqueueMany(['a', 'b', 'c'].map((value) => ({ value })))
+      await waitFor(
+        'samples with the items',
+        async () => (await readDepths()).filter((depth) => depth === 3).length >= (isEtcd ? 1 : 3),
+      )
+      await (await queue.receive()).ack()
+      await queue.purge()
+      await queue.enqueue('d')
+      await waitFor('a later sample', async () => (await readDepths()).includes(1))
+      const page = await open('queues?name=thumbnails')
+      for (const name of [
+        /^Depth: Items 1.*Highest: Items 3/,
+        /Highest: Age [1-9]/,
+        /Highest: Done [0.]*[1-9]/,
+      ])
+        await page.getByRole('img', { name }).waitFor()
+      await page.getByLabel('Span of the charts').selectOption('Last 24 hours')
+      await queue.enqueue('e')
+      await page.getByRole('img', { name: /^Depth: Items 2.*Highest: Items 3/ }).waitFor()
+
+      await compact()
+      expect((await readDepths()).filter((depth) => depth !== 2)).toEqual([])
     })
   })
 })

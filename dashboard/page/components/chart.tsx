@@ -21,18 +21,30 @@ interface ChartProps {
   /** Oldest first. */
   samples: readonly Sample[]
   format?: (value: number) => string
+  /** The vertical axis reaches at least this value, unless all values are 0. Default: 1. */
+  topMin?: number
+  /** Marks each sample, for samples so far apart that the lines between them say little. */
+  hasDots?: boolean
 }
 
 const HEIGHT = 170
 
 /** A chart. Its legend shows the values under the pointer, or else the last ones. */
-export function Chart({ label, series, colors = [], samples, format = formatNumber }: ChartProps) {
+export function Chart({
+  label,
+  series,
+  colors = [],
+  samples,
+  format = formatNumber,
+  topMin = 1,
+  hasDots = false,
+}: ChartProps) {
   const element = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot | undefined>(undefined)
   useLayoutEffect(() => {
     const parent = element.current!
     const chart = new UPlot(
-      createOptions(parent, series, colors, format),
+      createOptions(parent, { series, colors, format, topMin, hasDots }),
       [[], ...series.map(() => [])],
       parent,
     )
@@ -45,7 +57,7 @@ export function Chart({ label, series, colors = [], samples, format = formatNumb
       observer.disconnect()
       chart.destroy()
     }
-  }, [theme.value, series.join()])
+  }, [theme.value, series.join(), hasDots])
   useLayoutEffect(() => {
     const lines = series.map((_, i) => samples.map(({ values }) => values[i] ?? null))
     plot.current!.setData([samples.map(({ atMs }) => atMs / 1_000), ...lines])
@@ -54,14 +66,22 @@ export function Chart({ label, series, colors = [], samples, format = formatNumb
     const value = samples.at(-1)?.values[i]
     return `${name} ${value === undefined ? 'unknown' : format(value)}`
   })
-  return <div ref={element} class="chart" role="img" aria-label={`${label}: ${last.join(', ')}`} />
+  const peaks = series.map(
+    (name, i) => `${name} ${format(Math.max(0, ...samples.map(({ values }) => values[i] ?? 0)))}`,
+  )
+  return (
+    <div
+      ref={element}
+      class="chart"
+      role="img"
+      aria-label={`${label}: ${last.join(', ')}. Highest: ${peaks.join(', ')}`}
+    />
+  )
 }
 
 function createOptions(
   parent: HTMLElement,
-  series: readonly string[],
-  colors: readonly number[],
-  format: (value: number) => string,
+  { series, colors, format, topMin, hasDots }: Required<Omit<ChartProps, 'label' | 'samples'>>,
 ): UPlot.Options {
   const style = getComputedStyle(parent)
   const color = (name: string) => style.getPropertyValue(`--${name}`)
@@ -82,10 +102,10 @@ function createOptions(
         // With fewer than two samples, the bounds that uPlot proposes are null or a day apart.
         range: ({ data: [times] }) => {
           const end = times.at(-1) ?? Date.now() / 1_000
-          return [Math.min(times[0] ?? end, end - 60), end]
+          return [Math.min(times[0] ?? end, end - 10), end]
         },
       },
-      y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] },
+      y: { range: (_, __, max) => [0, Math.max(topMin, max * 1.1) || 1] },
     },
     axes: [
       {
@@ -109,7 +129,7 @@ function createOptions(
         stroke: color(`series-${colors[i] ?? i % 5}`),
         fill: `${color(`series-${colors[i] ?? i % 5}`)}14`,
         width: 1.5,
-        points: { show: false },
+        points: { show: hasDots, size: 4 },
         value: toLegend(format),
       })),
     ],

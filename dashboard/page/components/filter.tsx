@@ -63,8 +63,12 @@ export function SearchInput({ label, text = '', toLink }: SearchInputProps) {
 }
 
 /** Returns what stands in for an empty page of a filtered list; undefined without a filter. */
-export function showNoMatch({ next }: { readonly next?: string | undefined }, param?: string) {
-  if (!getListParams(param).filter) return undefined
+export function showNoMatch(
+  { next }: { readonly next?: string | undefined },
+  param?: string,
+  isFiltered = Boolean(getListParams(param).filter),
+) {
+  if (!isFiltered) return undefined
   return (
     <Empty
       text={

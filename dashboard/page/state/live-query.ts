@@ -27,11 +27,13 @@ export interface Result<T> {
 }
 
 /** Options for {@link useQuery}. */
-export interface QueryOptions {
+export interface QueryOptions<T = unknown> {
   /** Always shows the present, and never the moment of the time slider. */
   readonly isPresent?: boolean
   /** Runs once, and again only after an action or a transient error. */
   readonly isOnce?: boolean
+  /** A query that would run once is repeated until its data passes this test. */
+  readonly isComplete?: (data: T) => boolean
   /** A fixed pause, for a query whose time is spent waiting and costs the cluster nothing. */
   readonly pauseMs?: number
 }
@@ -73,6 +75,7 @@ class LiveQuery {
     readonly params: Values,
     readonly isRepeated: boolean,
     readonly pauseMs: number | undefined,
+    readonly isComplete: (data: never) => boolean = () => true,
   ) {}
 
   start(): () => void {
@@ -104,7 +107,7 @@ class LiveQuery {
     this.receivedMs = Date.now()
     this.#costsMs = [...this.#costsMs.slice(-2), answer.costMs]
     this.result.value = answer
-    if (this.isRepeated) this.#schedule()
+    if (this.isRepeated || !this.isComplete(answer.data as never)) this.#schedule()
   }
 
   #schedule(): void {
@@ -148,12 +151,12 @@ export const freshness = computed(() => {
 export function useQuery<Name extends QueryName>(
   name: Name,
   params: Values = {},
-  { isPresent = false, isOnce = false, pauseMs }: QueryOptions = {},
+  { isPresent = false, isOnce = false, pauseMs, isComplete }: QueryOptions<Data<Name>> = {},
 ): Result<Data<Name>> {
   const moment = isPresent ? undefined : past.value
   const all = { ...params, ...moment }
   const live = useMemo(
-    () => new LiveQuery(name, all, !moment && !isOnce, pauseMs),
+    () => new LiveQuery(name, all, !moment && !isOnce, pauseMs, isComplete),
     [name + toSearch(all)],
   )
   useEffect(() => live.start(), [live])

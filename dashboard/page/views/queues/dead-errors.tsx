@@ -1,10 +1,11 @@
 /** The dead letters of a queue, counted by error. An error links to its letters. */
 
-import { getListParams, linkToFilter } from '../../components/filter.js'
+import { getListParams } from '../../components/filter.js'
 import { Name, When } from '../../components/inline.js'
 import { Card, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import { useQuery } from '../../state/live-query.js'
+import { linkWith } from '../../state/route.js'
 import { abbreviate, formatNumber } from '../../text/format.js'
 
 /** The card. */
@@ -17,12 +18,19 @@ export function DeadErrors({ path }: { path: string }) {
           <>
             <Table
               rows={page.items}
-              toKey={({ error }) => error}
+              toKey={({ pattern }) => pattern}
               columns={{
-                Error: ({ error }) => (
-                  <a href={linkToFilter(error, 'dead')}>
-                    <Name text={abbreviate(error) || 'unknown'} />
-                  </a>
+                Error: ({ error, pattern, example }) => (
+                  <>
+                    <a href={linkWith({ pattern, dead: undefined, deadFilter: undefined })}>
+                      <Name text={abbreviate(error) || 'unknown'} />
+                    </a>
+                    {example !== error && (
+                      <div class="muted">
+                        such as <Name text={abbreviate(example)} />
+                      </div>
+                    )}
+                  </>
                 ),
                 Latest: ({ lastMs }) => <When ms={lastMs || undefined} />,
                 '#Dead letters': ({ count }) => formatNumber(count),

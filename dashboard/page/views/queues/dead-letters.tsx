@@ -9,6 +9,7 @@ import { Card, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
+import { linkWith, route } from '../../state/route.js'
 import { abbreviate, countOf } from '../../text/format.js'
 import { ItemActions } from './item-parts.js'
 import { IdCell, ValueCell, ValueSection } from './item-value.js'
@@ -18,7 +19,10 @@ type DeadLetter = Data<'deadLetters'>['items'][number]
 /** The card. */
 export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
   const { path } = queue
-  const result = useQuery('deadLetters', { path, ...getListParams('dead') })
+  const { pattern } = route.value.params
+  const result = useQuery('deadLetters', { path, pattern, ...getListParams('dead') })
+  // The bulk actions would also change the letters that are hidden.
+  const isFiltered = pattern !== undefined || Boolean(getListParams('dead').filter)
   const opened = useSignal<DeadLetter | undefined>(undefined)
   const open = (letter?: DeadLetter) => {
     opened.value = letter
@@ -29,17 +33,27 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
       aside={
         <>
           <Filter param="dead" by="id, group or error" />
-          <BulkActions {...queue} />
+          {!isFiltered && <BulkActions {...queue} />}
         </>
       }
     >
+      {pattern !== undefined && (
+        <div class="padded row">
+          <span class="muted">
+            Only <Name text={abbreviate(pattern) || 'unknown errors'} />
+          </span>
+          <a class="button" href={linkWith({ pattern: undefined, dead: undefined })}>
+            Show all errors
+          </a>
+        </div>
+      )}
       <Loaded result={result}>
         {(page) => (
           <>
             <Table
               rows={page.items}
               toKey={({ id }) => id}
-              empty={showNoMatch(page, 'dead')}
+              empty={showNoMatch(page, 'dead', isFiltered)}
               columns={{
                 Id: (letter) => <IdCell {...letter} />,
                 Value: (letter) => <ValueCell {...letter} />,
@@ -71,8 +85,6 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
 }
 
 function BulkActions({ name, path, dead }: Data<'queue'>) {
-  // They would also change the letters that the filter hides.
-  if (getListParams('dead').filter) return null
   const [count, names] = [countOf(dead, 'dead letter'), [`./${path}`]]
   return (
     <>

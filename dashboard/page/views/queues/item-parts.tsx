@@ -18,11 +18,16 @@ const TONES = {
   cancelled: 'plain',
 } as const
 
+/** The state alone. */
+export function StateBadge({ state }: Pick<Item, 'state'>) {
+  return <Badge tone={TONES[state]}>{state === 'inflight' ? 'in flight' : state}</Badge>
+}
+
 /** The state, with its time or its consumer. */
 export function ItemState({ state, owner, dueMs, endedMs, ...item }: Item) {
   return (
     <>
-      <Badge tone={TONES[state]}>{state === 'inflight' ? 'in flight' : state}</Badge>{' '}
+      <StateBadge state={state} />{' '}
       {state === 'delayed' && (
         <>
           due <When ms={dueMs} />

@@ -16,12 +16,13 @@ import { ItemGroups } from './item-groups.js'
 import { Items } from './items.js'
 import { QueueCharts } from './queue-charts.js'
 import { describeAge, QueueState } from './queue-state.js'
+import { ValueSearch } from './value-search.js'
 
 /** The view. */
 export function QueueView({ name }: { name: string }) {
   const result = useQuery('queue', { name })
   const { data, error } = result
-  const { id } = route.value.params
+  const { id, search } = route.value.params
   return (
     <View
       title={data?.name ?? name.replace(/^\.\//, '')}
@@ -35,6 +36,11 @@ export function QueueView({ name }: { name: string }) {
               text={id}
               toLink={(text) => linkWith({ id: text || undefined })}
             />
+            <SearchInput
+              label="Search by value"
+              text={search}
+              toLink={(text) => linkWith({ search: text || undefined })}
+            />
             <PauseAction {...data} />
           </>
         )
@@ -45,6 +51,7 @@ export function QueueView({ name }: { name: string }) {
         {(queue, nowMs) => (
           <>
             {id && <FoundItem path={queue.path} id={id} />}
+            {search && <ValueSearch path={queue.path} search={search} />}
             <Facts
               facts={{
                 Depth: formatNumber(queue.depth),

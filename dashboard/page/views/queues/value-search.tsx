@@ -1,0 +1,104 @@
+/** Searches the values of a queue's items in every state. The visitor asks for each step. */
+
+import { useSignal } from '@preact/signals'
+import { Name } from '../../components/inline.js'
+import { Card, Empty, Loaded } from '../../components/layout.js'
+import { Table } from '../../components/table.js'
+import type { Data } from '../../state/api.js'
+import { useQuery } from '../../state/live-query.js'
+import { linkWith, past, toSearch } from '../../state/route.js'
+import { formatBytes, formatNumber } from '../../text/format.js'
+import { StateBadge } from './item-parts.js'
+import { IdCell } from './item-value.js'
+
+type Progress = Data<'itemsContaining'>
+
+interface SearchProps {
+  path: string
+  search: string
+}
+
+/** Upper bound on the matches that stay on the page. */
+const MATCHES_MAX = 500
+
+/** The card. */
+export function ValueSearch(props: SearchProps) {
+  const round = useSignal(0)
+  const aside = (
+    <>
+      <button type="button" class="button" onClick={() => round.value++}>
+        Search again
+      </button>
+      <a class="button" href={linkWith({ search: undefined })}>
+        Close
+      </a>
+    </>
+  )
+  return (
+    <Card title="Matching values" aside={aside}>
+      <Steps key={toSearch({ ...props, ...past.value, round: round.value })} {...props} />
+    </Card>
+  )
+}
+
+function Steps(props: SearchProps) {
+  const earlier = useSignal<Progress | undefined>(undefined)
+  const { next: after, revision } = earlier.value ?? {}
+  const result = useQuery('itemsContaining', { ...props, after, revision }, { isOnce: true })
+  return (
+    <Loaded result={result}>
+      {(step) => {
+        const all = addStep(earlier.value, step)
+        const resume = () => {
+          earlier.value = all
+        }
+        return (
+          <>
+            <Table
+              rows={all.matches}
+              toKey={({ id, state }) => `${state} ${id}`}
+              empty={<Empty text={all.next ? 'No match so far.' : 'No value matches.'} />}
+              columns={{
+                Id: ({ id }) => <IdCell id={id} />,
+                State: ({ state }) => <StateBadge state={state} />,
+                Value: ({ excerpt }) => (
+                  <code>
+                    <Name text={excerpt} />
+                  </code>
+                ),
+              }}
+            />
+            <div class="pager">
+              <span class="muted">
+                Searched {formatNumber(all.searched - all.skipped)} of {formatNumber(all.total)}{' '}
+                {all.total === 1 ? 'item' : 'items'} ({formatBytes(all.bytes)}).
+                {all.skipped > 0 &&
+                  ` Skipped ${formatNumber(all.skipped)} whose value was not kept or cannot be read.`}
+                {all.isPartial && ' You may not read some keys of this queue.'}
+                {all.matches.length === MATCHES_MAX &&
+                  ` The last ${MATCHES_MAX} matches are shown.`}
+              </span>
+              {all.next && (
+                <button type="button" class="button" onClick={resume}>
+                  Search further
+                </button>
+              )}
+            </div>
+          </>
+        )
+      }}
+    </Loaded>
+  )
+}
+
+function addStep(earlier: Progress | undefined, step: Progress): Progress {
+  if (earlier === undefined) return step
+  return {
+    ...step,
+    matches: [...earlier.matches, ...step.matches].slice(-MATCHES_MAX),
+    searched: earlier.searched + step.searched,
+    skipped: earlier.skipped + step.skipped,
+    bytes: earlier.bytes + step.bytes,
+    isPartial: earlier.isPartial || step.isPartial,
+  }
+}
