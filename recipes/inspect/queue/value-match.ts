@@ -18,8 +18,10 @@ export function createValueMatcher(text: string): (value: string) => string | un
 
 /** A backslash may start an escape of JSON, or stand for itself. */
 function listReadings(text: string): string[] {
-  const unescaped = text.replace(/(?:\\(?:u[\da-fA-F]{4}|["\\/bfnrt])){1,1000}/g, (escapes) =>
-    JSON.parse(`"${escapes}"`),
+  // One call of the parser takes many escapes, with the plain text between them.
+  const unescaped = text.replace(
+    /(?:\\(?:u[\da-fA-F]{4}|["\\/bfnrt])[ !#-[\]-\uffff]*){1,1000}/g,
+    (escapes) => JSON.parse(`"${escapes}"`),
   )
   return (unescaped === text ? [text] : [unescaped, text]).map((one) =>
     // Normalizing sorts each run of combining marks, in quadratic time.
