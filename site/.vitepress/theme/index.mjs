@@ -1,0 +1,10 @@
+/** VitePress's default theme, with diagrams and the colors of the dashboard. */
+
+import DefaultTheme from 'vitepress/theme'
+import { MermaidDiagram } from './mermaid-diagram.mjs'
+import './style.css'
+
+export default {
+  extends: DefaultTheme,
+  enhanceApp: ({ app }) => app.component('MermaidDiagram', MermaidDiagram),
+}
