@@ -25,6 +25,8 @@ export async function buildSite({ out, base, isOwnFolder }) {
   const list = listEntryPoints().map(({ text, link }) => `- [\`${text}\`](${link})\n`)
   appendFileSync(join(PAGES, toPagePath(API_HOME)), `\n## Entry points\n\n${list.join('')}`)
 
+  // VitePress links Vue into the node_modules of the current folder, unless Vue is there.
+  process.chdir(SITE)
   // VitePress empties its output folder, and `out` may contain files of the user.
   const outDir = join(WORK, 'html')
   await build(SITE, { base, outDir })

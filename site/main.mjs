@@ -23,7 +23,7 @@ const FLAGS = {
 async function main() {
   const { values } = parseArgs({ options: FLAGS })
   if (values.help) return console.log(USAGE)
-  const cwd = process.env.INIT_CWD ?? '.'
+  const cwd = process.env.INIT_CWD ?? process.cwd()
   const out = values.out ? resolve(cwd, values.out) : resolve(ROOT, 'dist/site')
   const base = `/${values.base ?? ''}/`.replace(/\/+/g, '/')
   installPackages()
