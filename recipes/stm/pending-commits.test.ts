@@ -130,3 +130,29 @@ describe('a state that another commit would leave', () => {
     expect(await sim.settle(revision)).toBe(kv!.modRevision)
   })
 })
+
+describe('a key that is written without being read', () => {
+  test('causes a conflict if another client puts it after a read from a pending commit', async () => {
+    const writing = stm(client, (tx) => tx.put('n', 1))
+    await flushPromises()
+    const overwrite = async (tx: Transaction) => {
+      await addOne(tx)
+      await other.kv.put('last', '"other"')
+      tx.put('last', 'own')
+    }
+    expect((await sim.failure(stm(client, overwrite, { attemptsMax: 1 }))).code).toBe('conflict')
+    await sim.settle(writing)
+    expect(await value('last')).toBe('other')
+  })
+
+  test('causes no conflict between the transactions of one client', async () => {
+    await sim.settle(other.kv.put('orders/5', '0'))
+    const order = async (tx: Transaction) => {
+      const next = await addOne(tx)
+      tx.put(`orders/${next}`, next)
+      tx.put('last', next)
+    }
+    await sim.settle(Promise.all(upTo(CALLERS).map(() => stm(client, order, { attemptsMax: 1 }))))
+    expect(await value('last')).toBe(CALLERS)
+  })
+})

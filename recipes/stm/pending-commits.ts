@@ -18,6 +18,8 @@ export interface KeyState {
 export interface PendingCommit {
   /** Number of the commit in the order in which the client sent them. */
   readonly position: number
+  /** A revision that the store had before the commit; 0 if none is known. */
+  readonly baseRevision: number
   /** Returns the state of a key if the commit succeeds; undefined if it is not known. */
   find(key: string): KeyState | undefined
 }
@@ -65,9 +67,9 @@ export class PendingCommits {
    * @param written keys that it writes.
    * @returns a function to call when the commit has settled.
    */
-  add(written: Iterable<string>, find: PendingCommit['find']): () => void {
+  add(written: Iterable<string>, baseRevision: number, find: PendingCommit['find']): () => void {
     const keys = [...written]
-    const commit = { position: ++this.#position, find }
+    const commit = { position: ++this.#position, baseRevision, find }
     for (const key of keys) this.#lastWriters.set(key, commit)
     return () => {
       for (const key of keys)
@@ -109,7 +111,8 @@ export class PendingCommits {
   }
 }
 
-function isComparable(state: KeyState | undefined): boolean {
+/** Whether a commit can check that a key has this state. */
+export function isComparable(state: KeyState | undefined): boolean {
   if (state === undefined) return false
   const { kv } = state
   return kv === undefined || kv.modRevision > 0 || kv.value.length <= COMPARED_VALUE_BYTES_MAX

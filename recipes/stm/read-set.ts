@@ -25,7 +25,12 @@ import {
 } from '../../client/index.js'
 import type { IsolationLevel } from './isolation.js'
 import { keyRange, keyToText } from './key-range.js'
-import type { KeyState, PendingCommit, PendingCommits } from './pending-commits.js'
+import {
+  isComparable,
+  type KeyState,
+  type PendingCommit,
+  type PendingCommits,
+} from './pending-commits.js'
 
 /** A key or a range to read. */
 export interface ReadTarget {
@@ -110,10 +115,10 @@ export class ReadSet {
 
   /**
    * Revision of the store at the first read. Undefined before that read, and at isolation levels
-   * that always read the latest revision.
+   * that always read the latest revision. For reads from a pending commit, it is a lower bound.
    */
   get revision(): number | undefined {
-    return this.#revision
+    return this.#revision ?? this.#assumed?.baseRevision
   }
 
   /**
@@ -166,6 +171,17 @@ export class ReadSet {
   /** Whether the key was read, by itself or in a range. */
   hasGuard(key: string): boolean {
     return this.#guards.has(key)
+  }
+
+  /**
+   * Treats the keys that the assumed commit determines as read. That commit's own writes are newer
+   * than {@link revision}, but are no conflict.
+   */
+  guardAssumed(keys: Iterable<string>): void {
+    for (const key of keys) {
+      const state = this.#assumed?.find(key)
+      if (state?.kv !== undefined && isComparable(state)) this.#guard(state.kv.key, state.kv)
+    }
   }
 
   /** Returns conditions that hold as long as nothing that was read has changed. */

@@ -357,7 +357,11 @@ class TransactionRunner<T> {
     const send = (spec: TransactionSpec) => this.#sendCommit(spec)
     const committing = this.#contention?.commit(transaction, contended, send) ?? send(transaction)
     const pending = this.#findPendingCommits()
-    const settle = pending?.add(writes.keys, (key) => writes.getState(key) ?? reads.getState(key))
+    const settle = pending?.add(
+      writes.keys,
+      reads.revision ?? 0,
+      (key) => writes.getState(key) ?? reads.getState(key),
+    )
     const position = pending?.position ?? 0
     try {
       return { ...(await committing), position }
@@ -376,6 +380,7 @@ class TransactionRunner<T> {
   }
 
   #createTransactionSpec(reads: ReadSet, writes: WriteSet): Omit<TransactionSpec, 'writes'> {
+    if (this.#level.guardsWrites) reads.guardAssumed(writes.keys)
     const conditions = reads.conditions()
     if (this.#level.guardsWrites && reads.revision !== undefined)
       conditions.push(...writes.conditions(reads.revision, (key) => reads.hasGuard(key)))
