@@ -68,7 +68,7 @@ export interface RetryPolicy {
    * Delay before the second attempt, in milliseconds. It doubles with each attempt. Default: 1000.
    */
   readonly backoffMinMs?: number
-  /** Longest delay, in milliseconds. Default: 60,000. */
+  /** Longest delay, in milliseconds. Default: 60,000, or `backoffMinMs` if that is greater. */
   readonly backoffMaxMs?: number
   /** @deprecated Use `attemptsMax`. */
   readonly attempts?: number
@@ -170,7 +170,10 @@ export interface CronJob {
   readonly attemptsMax?: number
   /** Delay before the second attempt, in milliseconds. It doubles with each attempt. Default: 1000. */
   readonly backoffMinMs?: number
-  /** Longest delay between two attempts, in milliseconds. Default: 60,000. */
+  /**
+   * Longest delay between two attempts, in milliseconds. Default: 60,000, or `backoffMinMs` if that
+   * is greater.
+   */
   readonly backoffMaxMs?: number
   /** Time limit for one attempt, in milliseconds. After that, its signal aborts. Default: none. */
   readonly handlerTimeoutMs?: number

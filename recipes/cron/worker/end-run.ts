@@ -119,7 +119,8 @@ function createRetry(
   if (retry === undefined || failures >= attemptsMax) return undefined
   if (outcome !== 'failure' && outcome !== 'timeout') return undefined
   if (isUnrecoverable(failure)) return undefined
-  const bounds = { minMs: retry.minMs ?? BACKOFF.minMs, maxMs: retry.maxMs ?? BACKOFF.maxMs }
+  const minMs = retry.minMs ?? BACKOFF.minMs
+  const bounds = { minMs, maxMs: retry.maxMs ?? Math.max(BACKOFF.maxMs, minMs) }
   const delayMs = computeBackoffMs(bounds, failures - 1, 'half', { next: () => draw })
   const dueMs = endedMs + Math.round(delayMs)
   const next = { ...toWaitingRun(open), attempt: open.attempt + 1, dueMs }

@@ -38,6 +38,17 @@ describe('a handler', () => {
     expect(sim.logged).toEqual([expect.stringMatching(/retried/), expect.stringMatching(/failed/)])
   })
 
+  test('that fails waits for a backoffMinMs above the default of backoffMaxMs', async () => {
+    let attempts = 0
+    const cron = sim.createUnheardCron('a').handle('work', () => Promise.reject(++attempts))
+    await sim.settle(cron.start())
+    await sim.settle(cron.put({ name: 'work', runInMs: 1, attemptsMax: 2, backoffMinMs: 140_000 }))
+    await sim.run(65_000)
+    expect(attempts).toBe(1)
+    await sim.run(80_000)
+    expect(attempts).toBe(2)
+  })
+
   test('that throws an UnrecoverableError is not retried', async () => {
     const job = { runsMax: 1, retry: { attemptsMax: 3 } }
     const history = await runJob(() => Promise.reject(new UnrecoverableError('no account')), job)
