@@ -11,6 +11,7 @@ import {
   type QueueItem,
   RWLock,
   Session,
+  WorkerIds,
 } from '../index.js'
 
 let sim: CoordinatorSimulation
@@ -95,6 +96,16 @@ describe('a blocked event loop', () => {
     expect([a.listAborted(), a.listRepeated()]).toEqual([lost, lost])
     expect(/first.*blocked for .*blockedMsMax/.test(sim.logged.join('\n'))).toBe(lost.length > 0)
   })
+})
+
+test('a worker id with a quarantine survives a block as its session does', async () => {
+  const { worker } = sim.createInstance('a')
+  const id = await sim.settle(
+    new WorkerIds(worker.client, 'ids', { quarantineMs: 1_000 }).acquire(),
+  )
+  await sim.block(worker, 30_000)
+  await sim.run(2_000)
+  expect([id.session.alive, id.held]).toEqual([true, true])
 })
 
 test('handlers that compute one after the other in one turn each get blockedMsMax', async () => {

@@ -233,10 +233,10 @@ export class WorkerIds {
    * quarantine.
    */
   async #getKeySession(session: Session, { signal }: WaitContext): Promise<Session> {
-    const { client, ttlSeconds, owner } = session
+    const { client, ttlSeconds, blockedMsMax, owner } = session
     if (this.#quarantineMs === 0) return session
     const seconds = 1.5 * (ttlSeconds + this.#quarantineMs / 1_000)
-    return Session.create(client, { ttlSeconds: Math.ceil(seconds), owner, signal })
+    return Session.create(client, { ttlSeconds: Math.ceil(seconds), blockedMsMax, owner, signal })
   }
 
   /** Returns the lowest free id. */

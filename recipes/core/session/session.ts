@@ -198,6 +198,11 @@ export class Session implements AsyncDisposable {
     return this.#renewal.binding?.releaseOn ?? 'expiry'
   }
 
+  /** @internal The option `blockedMsMax`, or its default. */
+  get blockedMsMax(): number {
+    return this.#renewal.blockedMsMax
+  }
+
   /** Whether the session is alive. False as soon as the clock has reached {@link aliveUntilMs}. */
   get alive(): boolean {
     this.#renewal.deadline.check()
