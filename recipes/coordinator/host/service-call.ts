@@ -12,7 +12,7 @@ import {
 } from '../../registry/host/http-attempt.js'
 import type { HttpServices } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
-import type { PickedInstance } from '../../registry/picked.js'
+import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
 import type { Service } from '../../registry/service.js'
 
 /** Delay before the instances are tried again, in milliseconds. */
@@ -91,7 +91,8 @@ export class ServiceCall {
         return
       }
       const { error, stage, isAbandoned, isRepeatable } = result
-      picked?.done(signal.aborted ? signal.reason : error)
+      if (signal.aborted) picked?.done(isTimeout(signal.reason) ? 'timeout' : CANCELLATION)
+      else picked?.done(error)
       if (stage === 'responding') throw error
       const mayRepeat = isAbandoned
         ? moves++ < MOVES_MAX

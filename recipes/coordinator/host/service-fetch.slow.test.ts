@@ -5,6 +5,7 @@ import { createServer, type RequestListener, type ServerResponse } from 'node:ht
 import { afterEach, expect, jest, test } from '@jest/globals'
 import type { Client } from '../../../client/index.js'
 import { useSingleMember } from '../../../test/support/client/use-single-member.js'
+import { ResponseHistory } from '../../registry/response-history.js'
 import { Coordinator } from '../coordinator.js'
 import { findLocalAddress } from './local-address.js'
 
@@ -80,6 +81,24 @@ test('close() names a request that outlasts its time limit, but not an unread bo
   expect(warn.mock.calls).toEqual([[expect.stringMatching(/request to 'nobody' is still pend/)]])
   warn.mockRestore()
   await unread.body!.cancel()
+})
+
+test.each([
+  ['The user has left.', true],
+  ['The request timed out.', false],
+])('after aborts with the reason "%s", the instance stays in use: %s', async (reason, stays) => {
+  let [controller, aborts] = [new AbortController(), 0]
+  await serve((_, reply) => reply.end())
+  await serve(() => controller.abort(new Error(reason)))
+  const app = create('orders')
+  // On a busy machine, the instance could seem to hang.
+  const hangs = jest.spyOn(ResponseHistory.prototype, 'recordCancellation').mockReturnValue(false)
+  for (let i = 0; i < 60 && aborts <= 6; i++) {
+    controller = new AbortController()
+    await app.fetch('http://billing', { signal: controller.signal }).catch(() => aborts++)
+  }
+  hangs.mockRestore()
+  expect(aborts > 6).toBe(stays)
 })
 
 test('a request that is refused goes to another instance', async () => {
