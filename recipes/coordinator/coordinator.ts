@@ -180,12 +180,7 @@ export class Coordinator implements AsyncDisposable {
     this.#workSessions = options.outageMsMax
       ? new SessionGroups(this.client, patient)
       : this.#sessions
-    // 'exit' is the registry's default, but only an explicit one warns if it has no effect.
-    const { releaseOn } = options
-    const release =
-      releaseOn === 'disconnect'
-        ? pickReleaseOptions(options)
-        : releaseOn === 'exit' && { releaseOn }
+    const release = pickReleaseOptions(options)
     this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
     this.#fetch = new ServiceFetch(this.#registry)
     // Libraries take a `fetch` as an option, and call it without its object.

@@ -109,6 +109,22 @@ describe('on a direct connection', () => {
     expect(await simulation.runUntilSettled(barrier.isHeld())).toBe(true)
   })
 
+  test.each([
+    [{}, false],
+    [{ releaseOn: 'expiry' }, true],
+    [{ releaseOn: 'exit', releaseDelayMs: 2_000 }, true],
+  ] as const)("a coordinator's registration follows %j", async (options, stays) => {
+    const { process, client } = await start({ members: 1 })
+    const app = new Coordinator({ service: 'killed', client, ...options })
+    const { key } = await simulation.runUntilSettled(
+      app.register({ address: '127.0.0.1', port: 1 }),
+    )
+    const { lease } = (await simulation.runUntilSettled(client.kv.get(key)))!
+    process.kill()
+    await simulation.run(1_000)
+    expect(simulation.leader!.member!.machine.lessor.has(lease)).toBe(stays)
+  })
+
   test('releaseDelayMs alone does not attach a barrier to a lease', async () => {
     const { client } = await start({ members: 1 })
     await simulation.runUntilSettled(new Barrier(client, 'barrier', { releaseDelayMs: 0 }).hold())
