@@ -10,7 +10,7 @@ import {
 import { type Failure, formatFailure } from '../core/failure-record.js'
 import { explainNoRoom } from '../core/no-room.js'
 
-/** The queue has `lengthMax` items. Nothing was enqueued. */
+/** The new items would take the queue above `lengthMax`. Nothing was enqueued. */
 export class QueueFullError extends ConclaveError {
   override readonly name = 'QueueFullError'
   declare readonly code: 'queue-full'
@@ -18,7 +18,7 @@ export class QueueFullError extends ConclaveError {
   constructor(name: string, lengthMax: number) {
     super(
       'queue-full',
-      `The queue '${name}' is full: it has ${lengthMax} items. Try again later, or set whenFull: 'wait'.`,
+      `The queue '${name}' is full: this call would exceed its lengthMax of ${lengthMax}. Try again later, or set whenFull: 'wait'.`,
     )
   }
 }

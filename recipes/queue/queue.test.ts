@@ -216,6 +216,13 @@ describe('a queue with lengthMax', () => {
     expect(await sim.settle(user.queue.length())).toBe(2)
   })
 
+  test('says that a batch does not fit', async () => {
+    const user = sim.createUser('a', { lengthMax: 2 })
+    await sim.enqueue(user, 'x')
+    const { message } = await sim.failure(user.queue.enqueueMany([{ value: 'y' }, { value: 'z' }]))
+    expect(message).toContain('would exceed its lengthMax of 2')
+  })
+
   test('makes producers wait until there is room', async () => {
     const user = sim.createUser('a', { lengthMax: 1 })
     await sim.enqueue(user, 'x')
