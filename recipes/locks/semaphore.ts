@@ -137,7 +137,7 @@ export class Semaphore {
    * Acquires permits, waiting for earlier requests. If the wait fails, the request leaves the
    * queue.
    *
-   * @throws {ConclaveError} `invalid-argument` (more permits than the limit), `cancelled`,
+   * @throws {ConclaveError} `invalid-argument` (more permits than the option `limit`), `cancelled`,
    *   `busy` or `unavailable` after `waitMs`, `permission-denied`, ….
    * @throws {LimitError} if there is no limit, or the stored one is less than `permits`.
    * @throws {LostError} if the session was lost or the key deleted during the wait.
