@@ -19,6 +19,8 @@ const SOURCES_MAX = 3 * NAMES_MAX
 /** The values of one collection, by gauge and attributes. */
 class Readings {
   readonly values = new Map<ObservableGauge, Map<Attributes, number>>()
+  /** The attributes of the queues whose read has failed. */
+  readonly unread = new Set<Attributes>()
 
   add(gauge: ObservableGauge, labels: Attributes, value: number | undefined): void {
     if (value !== undefined) this.#update(gauge, labels, (before) => before + value)
@@ -69,6 +71,10 @@ export class RecipeGauges {
     this.#dropClosedSources()
     // A source that cannot be read must not hide the others.
     await Promise.allSettled([...this.#sources.values()].map((each) => this.#read(each, readings)))
+    // An outage must not clear the alerts of a queue.
+    for (const [gauge, series] of this.#last.values)
+      for (const [labels, value] of series)
+        if (readings.unread.has(labels)) readings.raise(gauge, labels, value)
     // An SDK may repeat the last value of a series that is no longer observed, so alerts would stay.
     for (const [gauge, series] of this.#last.values)
       for (const labels of series.keys()) readings.add(gauge, labels, 0)
@@ -93,8 +99,13 @@ export class RecipeGauges {
     }
     // A consumer's reading includes the depth, which must not be added twice.
     if (source.type === 'producer' && this.#sources.has(`consumer ${source.name}`)) return
-    const reading = await source.read()
-    if (reading !== undefined) this.#addQueue(readings, this.#labels.ofQueue(source.name), reading)
+    const labels = this.#labels.ofQueue(source.name)
+    try {
+      const reading = await source.read()
+      if (reading !== undefined) this.#addQueue(readings, labels, reading)
+    } catch {
+      readings.unread.add(labels)
+    }
   }
 
   #addQueue(readings: Readings, labels: Attributes, reading: QueueReading): void {

@@ -135,6 +135,7 @@ test('a job shows that it is overdue before it starts, and then its lateness and
   expect(recorded('job.lateness')).toEqual(['0', '7'])
   expect(recorded('job.run.duration')).toEqual(['8 success', '0 failure'])
   expect(telemetry.spans('conclave.job.run')[1]!.status.message).toContain('no database')
+  expect(telemetry.spans('conclave.job.run')[1]!.attributes['error.type']).toBe('Error')
   expectParent('child', 'conclave.job.run')
 })
 
@@ -178,6 +179,30 @@ test('a consumer that has claimed nothing shows the age, also of a requeued dead
   new Queue(client, 'mails').consume(never)
   await sim.run(5_000)
   expect([await gauge('queue.ready'), await gauge('queue.age')]).toEqual([[1], [5]])
+})
+
+test('a handler that calls nack() has failed', async () => {
+  const queue = sim.createInstance('a').app.queue('mails', { attemptsMax: 1 })
+  queue.consume((item) => item.nack({ reason: new RangeError('bounced') }))
+  await sim.settle(queue.enqueue(1))
+  await sim.run(1_000)
+  const { status, attributes } = telemetry.spans('conclave.queue.handler')[0]!
+  expect(status).toEqual({ code: SpanStatusCode.ERROR, message: 'bounced' })
+  expect(attributes).toMatchObject({ 'conclave.outcome': 'failure', 'error.type': 'RangeError' })
+})
+
+test('the gauges of a queue keep their values in an outage, until its client closes', async () => {
+  const { worker } = sim.createInstance('a')
+  const queue = new Queue<number>(worker.client, 'mails')
+  queue.consume(never)
+  await sim.settle(queue.enqueueMany([{ value: 1 }, { value: 2 }]))
+  await sim.run(1_000)
+  expect(await gauge('queue.depth')).toEqual([2])
+  sim.cut(worker)
+  await sim.run(20_000)
+  expect([await gauge('queue.depth'), await gauge('queue.ready')]).toEqual([[2], [1]])
+  worker.client.close()
+  expect(await gauge('queue.depth')).toEqual([0])
 })
 
 test('the alerts use only metrics and labels that are emitted', async () => {

@@ -193,8 +193,8 @@ export class Run {
   }
 
   #endActivity(activity: Activity): void {
-    const { outcome, error = outcome } = this.createRecord()
-    if (outcome !== 'success') activity.fail(error)
+    const { outcome, failure, error = outcome } = this.createRecord()
+    if (outcome !== 'success') activity.fail({ ...(failure ?? { code: outcome }), message: error })
     activity.end(outcome)
   }
 

@@ -428,8 +428,9 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     const start = () => attempt.start(this.#handler)
     this.#gate.measure(() => runInCleanContext(() => activity?.run(start) ?? start()))
     const failure = await attempt.outcome
-    if (failure !== undefined) activity?.fail(failure.error)
-    activity?.end(failure === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')
+    const reported = failure ?? claim.nacked
+    if (reported !== undefined) activity?.fail(reported.error)
+    activity?.end(reported === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')
     try {
       await this.#endAttempt(attempt, failure)
       if (attempt.stopped !== undefined && claim.state === 'lost') await attempt.stopped

@@ -92,6 +92,8 @@ export class ItemClaim {
   readonly token: number
   /** Whether the consumer has stopped the handler. A failure then does not count. */
   isInterrupted = false
+  /** Set by `nack`, with its reason. */
+  nacked: { readonly error: unknown } | undefined
   /** Called when the item is lost or cancelled, before {@link signal} aborts. */
   onAbort: ((error: ConclaveError) => void) | undefined
   /** Delays the write that settles the item, until an aborted handler has stopped. */

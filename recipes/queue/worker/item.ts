@@ -119,6 +119,7 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
     const { delayMs, retry, reason = 'The handler returned the item without a reason.' } = options
     if (delayMs !== undefined) checkDelay(delayMs)
     if (retry !== undefined) checkBoolean(retry, 'retry')
+    if (this.held) this.#claim.nacked = { error: reason }
     if (!this.#claim.isInterrupted) return this.#rule.fail(this.#claim, { reason, delayMs, retry })
     await this.#claim.release()
     return false
