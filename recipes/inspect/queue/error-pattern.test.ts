@@ -18,7 +18,10 @@ test.each([
     '10.0.0.1:5432|10.0.3.17:443|::1:54321|[2001:db8::7]:80|::ffff:10.0.0.1:80|db-1.internal:5432|localhost:80',
   ],
   ['getaddrinfo ENOTFOUND *', 'example.com|db'],
-  ['GET *: 404', 'https://example.com/a?b=1|http://u:p@10.0.0.1:80/c'],
+  ['GET *: 404', 'https://example.com/a?b=c@d|http://u:p@Example.com:80/c|https://example.com'],
+  ['GET http://*/a', '10.0.0.1|u:p@10.0.0.2:80|[::1]:80'],
+  ['GET https://*.example/a', 'shard-1|shard-22'],
+  ['GET https://*.example/b', '9f86d081|0b9e4c1a-7f3d-4e2b-9a6c-1d2e3f4a5b6c'],
   [
     'lost *',
     '0b9e4c1a-7f3d-4e2b-9a6c-1d2e3f4a5b6c|507f1f77bcf86cd799439011|deadbeef|a1b2c3d|0x7ffe|7|4711|12345678|01ARZ3NDEKTSV4RRFFQ69G5FAV|V1StGXR8_Z5jdHi6B-myT|cus_NffrFeUfNV2Hib',
@@ -34,6 +37,7 @@ test.each([
 
 test.each([
   ['HTTP *', '404|500'],
+  ['GET https://*/7 failed', 'pay.example|mail.example|pay-1:8080|mail-1:8080'],
   ['HTTP/1.1 * for user 7', '404|500'],
   ['GET https://example.com/7 returned *', '404|500'],
   ['Could not load user: *', '404|500'],

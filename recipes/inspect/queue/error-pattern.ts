@@ -6,10 +6,11 @@
 
 const ID = '<id>'
 const ADDRESS = '<address>'
+const WHOLE_URL = /\b[a-z][a-z\d+]{0,20}:\/\/[^\s"'<>]*[^\s"'<>.,;:)]/gi
+const URL_HOST = /:\/\/(?:[^/?#]*@)?([\p{L}\d_.-]*)/u
 
 /** Parts that their form gives away, each with a text that it needs. Earlier ones contain later ones. */
 const FORMS: readonly (readonly [hint: string, form: RegExp, placeholder: string])[] = [
-  ['://', /\b[a-z][a-z\d+]{0,20}:\/\/[^\s"'<>]*[^\s"'<>.,;:)]/gi, '<url>'],
   [
     '@',
     /<?(?<![\p{L}\p{M}\d._%+-])(?:\p{L}')?[\p{L}\p{M}\d._%+-]+@[\p{L}\p{M}\d.-]*[\p{L}\p{M}\d]>?/gu,
@@ -46,10 +47,10 @@ const UNIT = /^ ?(?:%|(?:ms|s|seconds?|minutes?|bytes?|[kKMG]i?B)\b)/
 
 /**
  * Returns the error with `<id>`, `<mail>`, `<address>`, `<url>` and `<time>` in place of such parts.
- * Status codes and error codes stay.
+ * Status codes, error codes and the host names of URLs stay.
  */
 export function toErrorPattern(error: string): string {
-  let text = error
+  let text = error.includes('://') ? error.replace(WHOLE_URL, maskUrl) : error
   for (const [hint, form, placeholder] of FORMS)
     if (text.includes(hint)) text = text.replace(form, placeholder)
   return text.replace(CANDIDATE, (word, start: number) => {
@@ -57,6 +58,12 @@ export function toErrorPattern(error: string): string {
     const before = text.slice(Math.max(0, start - CONTEXT_CHARS), start)
     return maskWord(word, before, text.slice(end, end + CONTEXT_CHARS))
   })
+}
+
+/** Keeps a host name, which tells whose service has failed, but no IP address. */
+function maskUrl(url: string): string {
+  const host = URL_HOST.exec(url)![1]!
+  return /\p{L}/u.test(host) ? `<url>(${host.toLowerCase()})` : '<url>'
 }
 
 function maskWord(word: string, before: string, after: string): string {
