@@ -114,6 +114,8 @@ export interface QueueSummary {
    * been due, or the time is unknown. Long queues are sampled.
    */
   readonly oldestMs: number | undefined
+  /** Set if the queue has items, but none of the sampled ones has been due. */
+  readonly isNoneDue?: true
   /**
    * Set if at least half of the oldest items have failed and will be retried: the last error of one
    * of them. Items that are not yet due for their first attempt do not count.

@@ -177,6 +177,37 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       expect(await findDefectsInAllLooks(page)).toEqual([])
     })
 
+    test('shows no rate of 0 while it loads, no fraction of an item, and that none is due', async () => {
+      await createQueue('reminders').enqueue('a', { delayMs: 3_600_000 })
+      const page = await open('queues')
+      await page.route(/api\/queueHistory/, async (route) => {
+        const json = await (await route.fetch()).json()
+        const last = json.data.samples.at(-1)
+        const samples = [{ ...last, atMs: last.atMs - 5_000 }, last]
+        const data = { ...json.data, samples, gapsMs: [], isComplete: false }
+        samples[0].dead = 1
+        await route.fulfill({ json: { ...json, data } })
+      })
+      await page.evaluate(`window.labels = []
+        CanvasRenderingContext2D.prototype.fillText = function (text) {
+          if (this.canvas.closest('[aria-label^=Depth]') && text < 9) labels.push(text)
+        }
+        location.hash = '#/queues?name=reminders'`)
+      await page.getByRole('img', { name: /Highest: Items 1, Dead letters 1/ }).waitFor()
+      await page.waitForFunction(() => Reflect.get(globalThis, 'labels').length > 0)
+      const shown = {
+        rates: await page.getByRole('img', { name: /^Throughput/ }).getAttribute('aria-label'),
+        labels: new Set(await page.evaluate<string[]>('labels')),
+        ages: await page.getByText('none due').count(),
+      }
+      await page.unrouteAll({ behavior: 'ignoreErrors' })
+      expect(shown).toEqual({
+        rates: expect.stringContaining('Done unknown'),
+        labels: new Set(['0', '1']),
+        ages: 1,
+      })
+    })
+
     test('opens with the past in its charts, as far as it is kept', async () => {
       const queue = createQueue('thumbnails')
       const readDepths = async () => {

@@ -25,9 +25,12 @@ interface ChartProps {
   topMin?: number
   /** Marks each sample, for samples so far apart that the lines between them say little. */
   hasDots?: boolean
+  /** Marks only whole numbers on the vertical axis. */
+  isCount?: boolean
 }
 
 const HEIGHT = 170
+const WHOLE_STEPS = Array.from({ length: 12 }, (_, i) => [1, 2, 5].map((n) => n * 10 ** i)).flat()
 
 /** A chart. Its legend shows the values under the pointer, or else the last ones. */
 export function Chart({
@@ -38,13 +41,14 @@ export function Chart({
   format = formatNumber,
   topMin = 1,
   hasDots = false,
+  isCount = false,
 }: ChartProps) {
   const element = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot | undefined>(undefined)
   useLayoutEffect(() => {
     const parent = element.current!
     const chart = new UPlot(
-      createOptions(parent, { series, colors, format, topMin, hasDots }),
+      createOptions(parent, { series, colors, format, topMin, hasDots, isCount }),
       [[], ...series.map(() => [])],
       parent,
     )
@@ -81,7 +85,14 @@ export function Chart({
 
 function createOptions(
   parent: HTMLElement,
-  { series, colors, format, topMin, hasDots }: Required<Omit<ChartProps, 'label' | 'samples'>>,
+  {
+    series,
+    colors,
+    format,
+    topMin,
+    hasDots,
+    isCount,
+  }: Required<Omit<ChartProps, 'label' | 'samples'>>,
 ): UPlot.Options {
   const style = getComputedStyle(parent)
   const color = (name: string) => style.getPropertyValue(`--${name}`)
@@ -118,6 +129,7 @@ function createOptions(
       {
         ...axis,
         size: 64,
+        ...(isCount && { incrs: WHOLE_STEPS }),
         grid: { stroke: color('line'), width: 1 },
         values: (_, all) => all.map(format),
       },

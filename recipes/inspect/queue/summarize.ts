@@ -64,7 +64,9 @@ export async function summarizeQueues(
     })
     const isKnown = times.length > 0 && times.length === items.length
     const oldestMs = isKnown ? Math.min(...times) : undefined
-    return { ...queues[i]!.summary, oldestMs, error: findError(items) }
+    const { summary } = queues[i]!
+    const isNoneDue = summary.depth > 0 && items.length === 0
+    return { ...summary, oldestMs, ...(isNoneDue && { isNoneDue }), error: findError(items) }
   })
 }
 

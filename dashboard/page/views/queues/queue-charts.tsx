@@ -74,6 +74,7 @@ export function QueueCharts({ queue, nowMs }: { queue: Data<'queue'>; nowMs: num
             colors={[0, 2]}
             hasDots={!hasTimes}
             samples={plot(({ depth, dead }) => [depth, dead])}
+            isCount
           />
         </Card>
         <Card title="Age of the oldest item">
@@ -91,7 +92,7 @@ export function QueueCharts({ queue, nowMs }: { queue: Data<'queue'>; nowMs: num
             series={['Done', 'Failed']}
             colors={[0, 2]}
             hasDots={!hasTimes}
-            samples={plot(toRates)}
+            samples={plot(history.data?.isComplete === false ? toRatesSoFar : toRates)}
             format={(rate) => (rate < 1 ? `${Number(rate.toPrecision(2))}` : formatNumber(rate))}
             topMin={0}
           />
@@ -141,6 +142,11 @@ function addHistory(history: History | undefined, live: readonly Point[]): reado
 function toRates(after: State, before: State | undefined) {
   const rates = before && computeThroughput(before, after)
   return [rates?.ackedPerSecond, rates?.failedPerSecond]
+}
+
+/** An incomplete history lacks the work of consumers that have left, so 0 says nothing. */
+function toRatesSoFar(after: State, before: State | undefined) {
+  return toRates(after, before).map((rate) => rate || undefined)
 }
 
 function toSeconds(state: State): number | undefined {

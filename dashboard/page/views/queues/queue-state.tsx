@@ -4,7 +4,7 @@ import { Badge } from '../../components/inline.js'
 import type { Data } from '../../state/api.js'
 import { formatSpan } from '../../text/format.js'
 
-type Backlog = Pick<Data<'queue'>, 'depth' | 'oldestMs'>
+type Backlog = Pick<Data<'queue'>, 'depth' | 'oldestMs' | 'isNoneDue'>
 
 /** Whether items are being taken from a queue. */
 export function QueueState({ paused, consumers, depth, error }: Data<'queues'>['items'][number]) {
@@ -23,6 +23,7 @@ export function findAgeMs({ depth, oldestMs }: Backlog, nowMs: number): number |
 /** Formats the age of the oldest item. */
 export function describeAge(queue: Backlog, nowMs: number): string {
   if (queue.depth === 0) return 'none'
+  if (queue.isNoneDue) return 'none due'
   const ageMs = findAgeMs(queue, nowMs)
   return ageMs === undefined ? 'unknown' : formatSpan(ageMs)
 }
