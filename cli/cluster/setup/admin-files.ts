@@ -15,7 +15,7 @@ import {
 } from './cluster-folder.js'
 import type { Files } from './templates.js'
 import { formatVariables, toConnectionVariables } from './variables.js'
-import { readVariables } from './variables-file.js'
+import { readVariables, updateVariables } from './variables-file.js'
 
 /** Returns the endpoints for the machine with the folder. On Kubernetes, it forwards a port. */
 function listAdminEndpoints({ platform, endpoints }: ClusterInfo): readonly string[] {
@@ -36,6 +36,14 @@ export function createAdminScript(info: ClusterInfo, dir: string): Files {
     'export ',
   )
   return { 'admin/env.sh': `unset CONCLAVE_USER CONCLAVE_PASSWORD\n${exports}` }
+}
+
+/** Sets the endpoints in the script, and keeps the operator's other edits. @throws {CliError} */
+export function updateAdminScript(info: ClusterInfo, dir: string): Promise<void> {
+  const path = join(dir, 'admin', 'env.sh')
+  return existsSync(path)
+    ? updateVariables(path, { CONCLAVE_ENDPOINTS: listAdminEndpoints(info).join() }, 'export ')
+    : writeFiles(dir, createAdminScript(info, dir))
 }
 
 /** Creates `admin/` or its script if the operator has deleted them. @throws {CliError} */

@@ -160,13 +160,18 @@ test('--add writes a member that joins the remaining ones', async () => {
   expect((await add('c')).stderr).toContain('occurs twice')
   expect(readAll(join(folder, 'members/c'))).toEqual(before)
   rmSync(join(folder, 'members/c'), { recursive: true })
+  const script = `${read(folder, 'admin/env.sh')}alias c=conclave\n`
+  writeFileSync(join(folder, 'admin/env.sh'), script)
   expect((await add('d')).stdout).toContain('member add d --peer-urls https://d:2380')
   const { initialCluster, initialClusterState } = readConfig(folder, 'd')
   expect([Object.keys(initialCluster), initialClusterState]).toEqual([['a', 'b', 'd'], 'existing'])
   expect(
     readCertificate(folder, 'members/d').verify(readCertificate(folder, 'authority').publicKey),
   ).toBe(true)
-  expect(read(folder, 'admin/env.sh')).toContain('https://a:2379,https://b:2379,https://d:2379\n')
+  expect(read(folder, 'admin/env.sh')).toBe(script.replace('//c:2379', '//d:2379'))
+  rmSync(join(folder, 'admin/env.sh'))
+  await add('e')
+  expect(read(folder, 'admin/env.sh')).toContain('https://b:2379,https://d:2379,https://e:2379\n')
 })
 
 test('renew replaces all certificates and nothing else, and the old authority accepts them', async () => {

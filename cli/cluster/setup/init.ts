@@ -8,7 +8,7 @@ import type { Action, CliContext } from '../../core/cli-context.js'
 import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { isDnsLabel } from '../../core/input/dns-label.js'
 import { withFileErrors } from '../snapshot/file-errors.js'
-import { createAdminScript, issueAdminFiles } from './admin-files.js'
+import { createAdminScript, issueAdminFiles, updateAdminScript } from './admin-files.js'
 import {
   AUTHORITY_VALID_MS,
   ClusterFolder,
@@ -93,7 +93,8 @@ async function createCluster(context: CliContext, flags: InitFlags): Promise<voi
     'authority/cert.pem': authority.cert,
     'authority/key.pem': authority.key,
     ...inFolder('admin', issueAdminFiles(plan.validMs, authority)),
-    ...createEndpointFiles(info, dir),
+    ...createInfoFile(info),
+    ...createAdminScript(info, dir),
     ...(namespace === undefined ? createSshFiles(plan) : createKubernetesFiles(plan, machines)),
   })
   // With an empty list from the start, a revocation restarts no member.
@@ -137,12 +138,8 @@ function createSshFiles(plan: ClusterPlan): Files {
   return Object.assign({ 'platform.sh': readTemplate('cluster/ssh.sh') }, ...members)
 }
 
-/** Returns the files that list the endpoints. */
-function createEndpointFiles(info: ClusterInfo, dir: string): Files {
-  return {
-    'cluster.json': `${JSON.stringify(info, undefined, 2)}\n`,
-    ...createAdminScript(info, dir),
-  }
+function createInfoFile(info: ClusterInfo): Files {
+  return { 'cluster.json': `${JSON.stringify(info, undefined, 2)}\n` }
 }
 
 /** Writes the files of a member that joins those whose folders exist. */
@@ -167,8 +164,9 @@ async function addMember(context: CliContext, flags: InitFlags, text: string): P
   const name = toMemberName(host)
   const files = createMachineFiles(plan, host, 'existing')
   await createFolder(join(dir, 'members', name), files)
-  await writeFiles(dir, createEndpointFiles(info, dir))
+  await writeFiles(dir, createInfoFile(info))
   await distributeRevocations(folder)
+  await updateAdminScript(info, dir)
   context.print([
     `Wrote ${join(dir, 'members', name)}, with the default settings. Add the member, and start it:`,
     `  (. ${quote(join(dir, 'admin', 'env.sh'))} && conclave member add ${name} --peer-urls ${quote(toUrl(host, 2380))})`,

@@ -15,8 +15,8 @@ export async function readVariables(path: string): Promise<Variables> {
   return parseVariables(await readText(path))
 }
 
-/** Sets variables where they stand, or at the end. All other text stays. @throws {CliError} */
-export function updateVariables(path: string, values: Variables): Promise<void> {
+/** Sets variables where they stand, or at the end after `prefix`. Other text stays. @throws {CliError} */
+export function updateVariables(path: string, values: Variables, prefix = ''): Promise<void> {
   return updateFile(path, async () => {
     const text = await readText(path)
     const stored = parseVariables(text)
@@ -28,7 +28,7 @@ export function updateVariables(path: string, values: Variables): Promise<void> 
       changes.has(name) ? start + quote(changes.get(name)!) : all,
     )
     const missing = Object.fromEntries([...changes].filter(([name]) => !(name in stored)))
-    const result = replaced.replace(/[^\n]$/, '$&\n') + formatVariables(missing)
+    const result = replaced.replace(/[^\n]$/, '$&\n') + formatVariables(missing, prefix)
     return (await readFile(path)).includes('\r\n') ? result.replaceAll('\n', '\r\n') : result
   })
 }
