@@ -16,3 +16,9 @@ test.each([
   const { stdout } = await runInProcess([prefix, '--help'])
   expect(stdout).toMatch(new RegExp(`^Usage: conclave ${command} `))
 })
+
+test('a prefix of server fails, because it starts no member', async () => {
+  const { code, stderr } = await runInProcess(['serv'])
+  expect(stderr).toContain("'server' must be the first word, in full")
+  expect(code).not.toBe(0)
+})

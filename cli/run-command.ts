@@ -87,17 +87,13 @@ function createProgram(
     .command('server')
     .usage('[flags]')
     .description("Start one member (with etcd's flags; see conclave server --help)")
+    .action(() => refuseInexactCall('server'))
   program
     .command('proc')
     .usage('[flags] <check|start|run|help>')
     .description('Run the processes of a Procfile (like goreman; see conclave proc help)')
     .argument('[words...]')
-    .action(() => {
-      throw new CliError(
-        ExitCode.BAD_ARGUMENTS,
-        "'proc' must be the first word, in full: put all flags after it",
-      )
-    })
+    .action(() => refuseInexactCall('proc'))
   program
     .command('up')
     .usage('[options] [-- <program> [args...]]')
@@ -132,6 +128,14 @@ function createProgram(
   addUiCommand(program, run)
   addToolCommands(program, run)
   return program
+}
+
+/** `start.ts` runs these commands itself, if their name is the first word. */
+function refuseInexactCall(name: 'server' | 'proc'): never {
+  throw new CliError(
+    ExitCode.BAD_ARGUMENTS,
+    `'${name}' must be the first word, in full: put all flags after it`,
+  )
 }
 
 /** Adds `completion` and `options`, which describe the command line. */
