@@ -72,6 +72,33 @@ async function takeStoreDown(ms: number, meanwhile = () => {}): Promise<void> {
   await sim.run(25_000)
 }
 
+test.each([
+  [12_000, 'open'],
+  [30_000, 'open'],
+  [12_000, 'closing'],
+  [16_000, 'closing'],
+])('an outage of %i ms costs a returned item no attempt, if its queue is %s', async (ms, state) => {
+  const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+  const queue = a.app.queue('q')
+  const ends: (() => void)[] = []
+  const attempts: number[] = []
+  const handle = ({ attempt }: QueueItem) =>
+    ends.length < 2 ? new Promise<void>((end) => ends.push(end)) : void attempts.push(attempt)
+  queue.consume(handle, { concurrency: 2 })
+  await sim.settle(queue.enqueueMany([{ value: 1 }, { value: 2 }]))
+  await sim.until('both handlers', () => ends.length === 2)
+  b.app.queue('q').consume(handle)
+  await sim.run(1_000)
+  // The second handler keeps the worker's key, so the worker itself returns the first item.
+  a.app.client.clock.after(10_000, () => {
+    ends[0]!()
+    if (state === 'closing') void queue.close({ drainMs: 0 })
+  })
+  await takeStoreDown(ms)
+  expect(attempts[0]).toBe(1)
+  for (const end of ends) end()
+})
+
 describe('a blocked event loop', () => {
   test('loses nothing but the registration, and is logged', async () => {
     const a = await startPair()

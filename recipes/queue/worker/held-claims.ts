@@ -89,22 +89,19 @@ export class HeldClaims {
   /** Forgets a claim that has ended. Takes its attempt back if it was interrupted. */
   remove(claim: ItemClaim, isInterrupted: boolean): void {
     if (this.#claims.get(claim.id) === claim) this.#claims.delete(claim.id)
-    if (claim.membership.signal.aborted && !this.#isClosed) void this.#returnWhenStopped(claim)
-    if (!isInterrupted) return
     const { membership, id, attempt, record } = claim
     if (this.#isClosed) {
-      this.abandon(membership, id, attempt)
+      if (isInterrupted) this.abandon(membership, id, attempt)
       return
     }
-    const { interruptions = 0 } = record
-    if (
-      interruptions >=
-      (membership.session === this.#stalledSession ? STALLS_MAX : INTERRUPTIONS_MAX)
-    )
-      return
+    const interruptions = (record.interruptions ?? 0) + 1
+    const countMax = membership.session === this.#stalledSession ? STALLS_MAX : INTERRUPTIONS_MAX
+    const refund = isInterrupted && interruptions <= countMax ? { interruptions } : undefined
+    if (membership.signal.aborted) void this.#returnWhenStopped(claim, refund)
+    if (refund === undefined) return
     // The item stays claimed, and the backoff applies, so that the handler has time to stop.
     const delay = createDelay(this.#client, this.#rule.getDelayMs(record))
-    this.#refund(membership, id, attempt, { ...delay, interruptions: interruptions + 1 })
+    this.#refund(membership, id, attempt, { ...delay, ...refund })
   }
 
   /** Marks the claims of a session as lost. */
@@ -152,8 +149,11 @@ export class HeldClaims {
   /**
    * Returns a lost item once its handler has stopped. The dispatcher would do that only when the
    * worker's key is gone, which other handlers may retain for long.
+   *
+   * @param refund changes for the record, if the attempt must not count. The write that takes it back
+   *   may still be waiting, or may have given up because the queue has closed.
    */
-  async #returnWhenStopped(claim: ItemClaim): Promise<void> {
+  async #returnWhenStopped(claim: ItemClaim, refund?: Partial<ItemRecord>): Promise<void> {
     const [{ client, keys }, { session, key }] = [this.#queue, claim.membership]
     const { renewalEnded, retained } = session
     if (session.alive || renewalEnded.aborted) return
@@ -166,8 +166,12 @@ export class HeldClaims {
       const item = parseItem(keys, kv ?? undefined)
       if (item?.createRevision !== claim.token) return
       const getDelayMs = (record: ItemRecord) => this.#rule.getDelayMs(record)
-      if (!(await this.#commit(item, createOrphanOps(client, keys, item, getDelayMs))))
-        await write()
+      const record =
+        refund && hasCounted(item.record, claim.attempt)
+          ? { ...toUncountedRecord({ ...claim.attempt, record: item.record }), ...refund }
+          : item.record
+      const ops = createOrphanOps(client, keys, { ...item, record }, getDelayMs)
+      if (!(await this.#commit(item, ops))) await write()
     }
     // After a rejection, the item waits for the dispatcher.
     if (!shouldStop())
@@ -188,9 +192,8 @@ export class HeldClaims {
       const found = (await locateItems(createKeyReader(client, {}), keys, [id]))[0]!
       const { item } = found
       if (item === undefined || item.folder === 'legacy') return
-      const { worker, lastClaim } = item.record
-      const isCounted =
-        lastClaim !== undefined && lastClaim.nonce === attempt.record.lastClaim?.nonce
+      const { worker } = item.record
+      const isCounted = hasCounted(item.record, attempt)
       if ((worker ?? membership.id) !== membership.id || !(isCounted || (worker && unclaims)))
         return
       // The handler of a cancelled item may still run, and the attempt no longer matters.
@@ -241,4 +244,9 @@ export class HeldClaims {
     this.#writes.add(write)
     void write.then(() => this.#writes.delete(write))
   }
+}
+
+/** Whether the record still counts this attempt. */
+function hasCounted({ lastClaim }: ItemRecord, attempt: PlannedAttempt): boolean {
+  return lastClaim !== undefined && lastClaim.nonce === attempt.record.lastClaim?.nonce
 }
