@@ -36,6 +36,7 @@ test.each<[MemberOptions, number, number]>([
   [{ autoCompactionRetention: '' }, 0, 0],
   [{ autoCompactionRetention: '0h' }, 0, 0],
   [{ autoCompactionMode: 'revision', autoCompactionRetention: '1000' }, 0, 1000],
+  [{ autoCompactionMode: 'revision', autoCompactionRetention: '5000000' }, 0, 5_000_000],
   [{ autoCompactionMode: 'revision' }, 0, 0],
   [{ autoCompactionMode: 'revision', autoCompactionRetention: '0h' }, 0, 0],
 ])('with %j, automatic compaction keeps %d ms or %d revisions', (options, ms, revisions) => {

@@ -113,7 +113,8 @@ function resolveRetention(mode: Settings['autoCompactionMode'], retention: strin
   // In mode `revision`, etcd takes the nanoseconds of a duration as the number of revisions to
   // keep, and therefore never compacts anything. Reject durations instead.
   const isMisplacedDuration = mode === 'revision' && !isPlain && ms !== 0
-  if (isMisplacedDuration || !(ms >= 0 && ms < DURATION_MS_MAX)) {
+  const isInRange = mode === 'revision' || (ms >= 0 && ms < DURATION_MS_MAX)
+  if (isMisplacedDuration || !isInRange) {
     const accepted =
       mode === 'periodic' ? 'a duration such as 5m, or a number of hours' : 'a number of revisions'
     throw new ConfigError(`\`autoCompactionRetention\` must be ${accepted}, not '${text}'`)
