@@ -67,6 +67,18 @@ test('lockHolder names the holder of exactly that lock, and not its waiters', as
   expect(await sim.settle(a.lockHolder(name))).toBeUndefined()
 })
 
+test('the signal of a leader whose callback throws aborts before its successor starts', async () => {
+  const [{ app: a }, { app: b }] = [sim.createInstance('a'), sim.createInstance('b')]
+  const events: string[] = []
+  a.lead('x', ({ signal }) => {
+    signal.addEventListener('abort', () => events.push(`a is ${signal.reason.code}`))
+    if (events.length === 0) b.lead('x', () => events.push('b leads'))
+    throw new Error('half started')
+  })
+  await sim.until('the successor', () => events.includes('b leads'))
+  expect(events).toEqual(['a is cancelled', 'b leads'])
+})
+
 test('closing a selector or a queue ends only that one', async () => {
   const { app } = sim.createInstance('a')
   const lock = await sim.settle(app.lock('x'))

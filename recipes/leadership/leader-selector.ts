@@ -403,6 +403,7 @@ export class LeaderSelector implements AsyncDisposable {
       return term.lost
     } catch (error) {
       if (leadership.leads) activity?.fail(error)
+      term.fail(error)
       throw error
     } finally {
       leadership.signal.removeEventListener('abort', emitLoss)

@@ -15,8 +15,8 @@ export type LeaderWork = (term: LeaderTerm) => unknown
 /** A period of leadership. Passed to the callback of a `LeaderSelector`. */
 export class LeaderTerm {
   /**
-   * Aborts when the leadership is lost (with a {@link LostError}) or the selector stops
-   * (`cancelled`).
+   * Aborts when the leadership is lost (with a {@link LostError}) or, with `cancelled`, when the
+   * selector stops or the callback throws.
    */
   readonly signal: AbortSignal
   /**
@@ -64,6 +64,12 @@ export class LeaderTerm {
   /** Changes the published value; see `Leadership.proclaim`. */
   proclaim(value: ElectionValue): Promise<void> {
     return this.#leadership.proclaim(value)
+  }
+
+  /** @internal Aborts the signal, so that work which a failed callback has started ends too. */
+  fail(cause: unknown): void {
+    const message = 'The leader callback has failed, so this process resigns.'
+    this.#controller.abort(new ConclaveError('cancelled', message, { cause }))
   }
 
   /** @internal Stops listening to the signals of the leadership and the selector. */
