@@ -98,7 +98,7 @@ export const SERVICE_SCENARIOS: Scenarios = {
     await up
     expect(service.pick().hostPort).toBe('127.0.0.1:8080')
   },
-  async 'registry: find a name with capitals or non-ASCII letters through a URL'({
+  async 'registry: find a name with capitals or non-ASCII letters through an HTTP URL'({
     user,
     root,
     name,
