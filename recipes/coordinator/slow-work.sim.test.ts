@@ -125,13 +125,13 @@ describe('a blocked event loop', () => {
   })
 })
 
-test('a worker id with a quarantine survives a block as its session does', async () => {
+test('a worker id with a quarantine survives a block, and minutes without other calls', async () => {
   const { worker } = sim.createInstance('a')
   const id = await sim.settle(
     new WorkerIds(worker.client, 'ids', { quarantineMs: 1_000 }).acquire(),
   )
   await sim.block(worker, 30_000)
-  await sim.run(2_000)
+  await sim.run(130_000)
   expect([id.session.alive, id.held]).toEqual([true, true])
 })
 

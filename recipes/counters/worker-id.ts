@@ -103,7 +103,9 @@ export class WorkerIds {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: SessionBase, name: string, options: WorkerIdOptions = {}) {
-    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
+    // An id with a quarantine is on a second lease, so its session would seem idle.
+    const closesWhenIdle = !options?.quarantineMs
+    const sessionRunner = new SessionRunner(chooseSessions(base, name, options, closesWhenIdle))
     checkOptionNames(options, OPTION_NAMES)
     const { bits = BITS, quarantineMs = 0 } = options
     checkName(name)
