@@ -1,6 +1,7 @@
 /** Reads a bounded part of a queue's folders. */
 
 import type { KeyValue } from '../../../client/index.js'
+import { nextTurn } from '../../../client/internal.js'
 import { compareStrings } from '../../core/sorted-list.js'
 import type { Prefix } from '../../queue/store/keys.js'
 import { type Listed, type Slice, toListed } from '../catalog.js'
@@ -44,7 +45,7 @@ export async function scanFolders<T>(
       let sliceEndMs = clock.now() + SLICE_MS
       for (const kv of kvs) {
         if (clock.now() > sliceEndMs) {
-          await new Promise<void>((resolve) => clock.soon(resolve))
+          await nextTurn(clock)
           sliceEndMs = clock.now() + SLICE_MS
         }
         const item = pick(kv)
