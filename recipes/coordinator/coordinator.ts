@@ -290,7 +290,7 @@ export class Coordinator implements AsyncDisposable {
   }
 
   /**
-   * Reads who holds a lock, without acquiring it. The `owner` is the holder's `instance`.
+   * Reads a lock's holder, without acquiring the lock. The `owner` is the holder's `instance`.
    *
    * @returns undefined if the lock is free. The holder can change at any time after the read.
    * @throws {ConclaveError} `unavailable` or `deadline-exceeded`: the cluster did not respond;
@@ -302,7 +302,7 @@ export class Coordinator implements AsyncDisposable {
   ): Promise<Holder | undefined> {
     checkOptionNames(options, { ...WAIT_NAMES, shared: true })
     const { shared: _, ...request } = options
-    const path = `${this.#keys.locks}/${chooseScope(this.service, options)}/${encodeName(name)}`
+    const path = this.#toPath('locks', name, options)
     return new LockQueue(this.client, path).readHolder(request).catch(this.#rethrow)
   }
 
@@ -599,11 +599,15 @@ export class Coordinator implements AsyncDisposable {
 
   /** Returns the path for a name, and adds it to the probe. Without `scope`, the path has none. */
   #usePath(folder: keyof CoordinatorKeys, name: Name, scope?: ScopeOptions): string {
-    const parent = scope ? `/${chooseScope(this.service, scope)}` : ''
-    const path = `${this.#keys[folder]}${parent}/${encodeName(name)}`
+    const path = this.#toPath(folder, name, scope)
     this.#owner.checkOpen()
     this.#probe.addPath(path)
     return path
+  }
+
+  #toPath(folder: keyof CoordinatorKeys, name: Name, scope?: ScopeOptions): string {
+    const parent = scope ? `/${chooseScope(this.service, scope)}` : ''
+    return `${this.#keys[folder]}${parent}/${encodeName(name)}`
   }
 
   /** Describes the background work that has stopped, or that the cluster keeps refusing. */
