@@ -10,9 +10,9 @@ import {
 } from '../../../client/index.js'
 import { pickRequestOptions } from '../../../client/internal.js'
 import { hasCode } from '../../core/errors.js'
+import { Slices } from '../../core/slices.js'
 import type { CronKeys } from './keys.js'
 import { type IndexedJob, LiveIndex } from './live-index.js'
-import { Slices } from './slices.js'
 
 /** Upper bound on the keys of a group, without its history. A job that has run has two. */
 const KEYS_MAX = 1_000_000

@@ -1,10 +1,10 @@
 /** Reports the runs of jobs, the ticks that do not run, and the runs that are overdue. */
 
 import { type Activity, recipeTelemetry } from '../../../client/internal.js'
+import { Slices } from '../../core/slices.js'
 import type { JobRecord } from '../store/job.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import type { OpenRunRecord } from '../store/records.js'
-import { Slices } from '../store/slices.js'
 import { computeStartMs } from '../store/ticks.js'
 import type { ClaimContext } from './claim-context.js'
 import { findNextDueMs } from './decide.js'

@@ -8,10 +8,10 @@
 import type { Keyspace, WatchEvent } from '../../../client/index.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { keepWatching } from '../../core/retry/read-and-watch.js'
+import { Slices } from '../../core/slices.js'
 import type { CronKeys, KeyParts } from '../store/keys.js'
 import { LiveIndex } from '../store/live-index.js'
 import { readGroup } from '../store/read-group.js'
-import { Slices } from '../store/slices.js'
 
 /** Receives changes to the index, and failures. */
 export interface ViewListener {

@@ -6,11 +6,11 @@
  */
 
 import { compare, type Keyspace, op } from '../../../client/index.js'
+import { Slices } from '../../core/slices.js'
 import type { JobRecord } from '../store/job.js'
 import type { CronKeys, LaneId } from '../store/keys.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import type { LaneState } from '../store/records.js'
-import { Slices } from '../store/slices.js'
 import type { ClaimContext } from './claim-context.js'
 import type { OwnJobs } from './own-jobs.js'
 

@@ -3,7 +3,7 @@
 import type { Clock } from '../../../client/index.js'
 import { Fifo } from '../../../client/internal.js'
 import { takeBreak } from '../../core/loop-break.js'
-import { Slices } from '../store/slices.js'
+import { Slices } from '../../core/slices.js'
 
 /** A task. If it returns a promise, it is pending until the promise settles. Must not fail. */
 export type Task = () => Promise<void> | void

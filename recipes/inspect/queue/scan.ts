@@ -1,7 +1,7 @@
 /** Reads a bounded part of a queue's folders. */
 
 import type { KeyValue } from '../../../client/index.js'
-import { nextTurn } from '../../../client/internal.js'
+import { Slices } from '../../core/slices.js'
 import { compareStrings } from '../../core/sorted-list.js'
 import type { Prefix } from '../../queue/store/keys.js'
 import { type Listed, type Slice, toListed } from '../catalog.js'
@@ -13,8 +13,6 @@ const SCANNED_KEYS_MAX = 10_000
 /** As much as one scan reads. */
 export const WHOLE_SCAN: Slice = { limit: SCANNED_KEYS_MAX, after: undefined }
 const REQUEST_KEYS = 500
-/** The event loop gets a turn after `pick` has run for this long, in milliseconds. */
-const SLICE_MS = 5
 
 /** Reads what else is needed to pick among the keys of one response. */
 export type Prepare = (kvs: readonly KeyValue[], revision: number) => Promise<void>
@@ -34,7 +32,6 @@ export async function scanFolders<T>(
   // Items move between the folders, so all reads are at one revision.
   const revision = reader.pastRevision ?? reader.latestRevision
   const first = folders.findIndex(({ prefix }) => after?.startsWith(prefix))
-  const { clock } = reader.client
   const items: T[] = []
   let [last, scanned] = [after, 0]
   for (const { prefix } of folders.slice(Math.max(0, first)))
@@ -42,12 +39,9 @@ export async function scanFolders<T>(
       const span = toSpan(prefix, last?.startsWith(prefix) ? last.slice(prefix.length) : undefined)
       const { kvs } = await reader.read(toKeyRange(span), { limit: size, revision, keysOnly })
       await prepare?.(kvs, revision)
-      let sliceEndMs = clock.now() + SLICE_MS
+      const slices = new Slices(reader.client.clock)
       for (const kv of kvs) {
-        if (clock.now() > sliceEndMs) {
-          await nextTurn(clock)
-          sliceEndMs = clock.now() + SLICE_MS
-        }
+        if (slices.count()) await slices.next()
         const item = pick(kv)
         if (++scanned > SCANNED_KEYS_MAX || (item !== undefined && items.length === limit))
           return { items, next: last }

@@ -1,7 +1,7 @@
 /** Divides long work into slices, so that timers and network I/O run in between. */
 
-import type { Clock } from '../../../client/index.js'
-import { nextTurn } from '../../../client/internal.js'
+import type { Clock } from '../../client/index.js'
+import { nextTurn } from '../../client/internal.js'
 
 /** A slice ends after this time, in milliseconds, or after this many items. */
 const SLICE_MS = 4
