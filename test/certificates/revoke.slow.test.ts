@@ -1,34 +1,20 @@
 /** `conclave certs revoke`, with members that read their files from the cluster's folder. */
 
-import { once } from 'node:events'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
-import { connect as connectHttp2 } from 'node:http2'
 import { expect, test } from '@jest/globals'
-import { cleanups } from '../support/cleanups.js'
 import { OperatedFolder } from '../support/operated-folder.js'
 import { testWithTools } from '../support/skip.js'
 import { runOpenssl } from '../support/tools/certificates.js'
 import { findTool } from '../support/tools/find-tool.js'
+import { isServed, openConnection } from '../support/tools/is-served.js'
 
 const MEMBER = 'members/localhost'
 const openssl = findTool('openssl', 'OPENSSL_BIN')
 
 type Tls = ReturnType<OperatedFolder['copyTls']>
 
-/** Opens a connection. `isServed` says whether the member has responded on it. */
-async function open(url: string, tls: Tls) {
-  const session = connectHttp2(url, tls).on('error', () => {})
-  cleanups.push(() => session.destroy())
-  const closed = new Promise<false>((resolve) => session.once('close', () => resolve(false)))
-  const served = once(session, 'remoteSettings').then(
-    () => true,
-    () => false,
-  )
-  return { session, closed, isServed: await Promise.race([served, closed]) }
-}
-
 const listServed = (url: string, copies: readonly Tls[]) =>
-  Promise.all(copies.map(async (tls) => (await open(url, tls)).isServed))
+  Promise.all(copies.map((tls) => isServed(url, tls)))
 
 test.each([
   ['admin', 'clientUrls'],
@@ -48,8 +34,8 @@ test.each([
     const server = await folder.startMember()
     const url = server[urls][0]!
     const [old, other] = [
-      await open(url, copies[0]!),
-      await open(server.clientUrls[0]!, folder.copyTls('credentials/other')),
+      await openConnection(url, copies[0]!),
+      await openConnection(server.clientUrls[0]!, folder.copyTls('credentials/other')),
     ]
     expect(old.isServed).toBe(true)
     await folder.run('certs', 'revoke', holder)

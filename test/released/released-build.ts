@@ -10,12 +10,13 @@ import type { ServerProgram } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import type { Tool } from '../support/tools/command-run.js'
 
-/** The released commits. The first two are version 0.1.0, the third is 0.2.0, the fourth 0.3.0. */
+/** The released commits. The first two are version 0.1.0, and the others 0.2.0, 0.3.0 and 0.4.0. */
 export const RELEASES = {
   first: 'ce6282c',
   second: 'a67ecdd5',
   third: 'd486bc8c',
   fourth: '4f916773',
+  fifth: 'fa22500e',
 } as const
 
 /** Where the command starts: from 0.4 on, in 0.2 and 0.3, and in 0.1. A later main.js needs a bundle. */
@@ -68,4 +69,8 @@ async function compile(commit: string, directory: string): Promise<void> {
   const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
   const entryPoints = files.filter((path) => path.endsWith('.ts'))
   await build({ absWorkingDir: directory, entryPoints, outdir: 'dist', target: 'node20' })
+  const script = join(directory, 'scripts/renewal-thread.mjs')
+  if (!existsSync(script)) return
+  const program = `(await import('${pathToFileURL(script)}')).writeRenewalThread(process.cwd())`
+  execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd: directory })
 }

@@ -38,8 +38,8 @@ async function expectBothToClose(path: string): Promise<void> {
 test('beside a copy of this version', () => expectBothToClose('dist/recipes/index.js'))
 
 describeReleased('beside a released copy', () => {
-  test('of version 0.3', async () => {
-    await buildRelease(RELEASES.fourth)
-    await expectBothToClose(`dist/released/${RELEASES.fourth}/dist/recipes/index.js`)
+  test.each([RELEASES.fourth, RELEASES.fifth])('of %s', async (commit) => {
+    await buildRelease(commit)
+    await expectBothToClose(`dist/released/${commit}/dist/recipes/index.js`)
   })
 })

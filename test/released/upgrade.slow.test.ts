@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
+import { sampleCases } from '../support/depth.js'
 import { CheckedLoad } from '../support/processes/checked-load.js'
 import {
   OUR_COMMAND,
@@ -55,7 +56,8 @@ describeReleased('a released version and this one', () => {
     await load!.waitForWrites()
   }
 
-  test.each(Object.values(RELEASES))(
+  const [newest, ...older] = Object.values(RELEASES).reverse()
+  test.each([newest!, ...sampleCases(older, 1)])(
     '%s: replace each other one member at a time, under load',
     async (commit) => {
       const released = (await buildRelease(commit)).server
@@ -79,6 +81,7 @@ describeReleased('a released version and this one', () => {
     [RELEASES.second, 'SIGKILL'],
     [RELEASES.third, 'SIGKILL'],
     [RELEASES.fourth, 'SIGKILL'],
+    [RELEASES.fifth, 'SIGKILL'],
   ] as const)('%s: a directory with users opens whole after %s', async (commit, signal) => {
     await start(1, (await buildRelease(commit)).server, ['--bcrypt-cost=4'])
     const lease = await client.lease.grant(3_600)

@@ -2,8 +2,9 @@
 
 import { expect, test } from '@jest/globals'
 import type { Coordinator } from '../../../recipes/index.js'
+import { sampleCases } from '../../support/depth.js'
 import { describeReleased } from '../released-build.js'
-import { BOTH_WAYS, startMember, startService, type Version } from './versions.js'
+import { listBothWays, startMember, startService, type Version } from '../versions.js'
 
 type Add = (app: Coordinator) => Promise<unknown>
 
@@ -33,12 +34,13 @@ async function fill(
 }
 
 describeReleased('a producer is refused as in 0.3, while locks and other queues go on', () => {
-  test.each<[string, 'auto' | 'off', Add]>([
+  const cases: [string, 'auto' | 'off', Add][] = [
     ['items with a key for the value', 'auto', (app) => app.queue('q').enqueue('x'.repeat(600))],
     ['messages', 'off', (app) => app.topic('t').publish('x'.repeat(2_000))],
-  ])('%s, pipeline: %s', async (_, pipeline, add) => {
+  ]
+  test.each(sampleCases(cases, 1))('%s, pipeline: %s', async (_, pipeline, add) => {
     const released = await fill('0.3', '0.3', pipeline, add)
-    for (const [producer, member] of BOTH_WAYS) {
+    for (const [producer, member] of listBothWays('0.3')) {
       const count = await fill(producer, member, pipeline, add)
       // Within 5%: a member only estimates the size of a backlog.
       expect({ producer, share: count / released }).toEqual({

@@ -12,7 +12,7 @@ import { run } from '../../support/tools/command-run.js'
 import { findTool } from '../../support/tools/find-tool.js'
 import { runInProcess } from '../../support/tools/own-command.js'
 import { describeReleased } from '../released-build.js'
-import { runConclave } from './versions.js'
+import { runConclave } from '../versions.js'
 
 const kubectl = findTool('kubectl', 'KUBECTL_BIN')
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8')

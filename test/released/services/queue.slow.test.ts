@@ -1,10 +1,10 @@
-/** Version 0.3 and this one read each other's queues, and work on one queue together. */
+/** A released version and this one read each other's queues, and work on one queue together. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Queue, QueueOptions } from '../../../recipes/index.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { BOTH_WAYS, getServer, startService, type Version } from './versions.js'
+import { BOTH_WAYS, getServer, startService, type Version } from '../versions.js'
 
 const HOUR_MS = 3_600_000
 /** Too large for the record of an item, so it has its own key. */

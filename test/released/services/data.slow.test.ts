@@ -1,4 +1,4 @@
-/** Version 0.3 and this one open each other's data directories, and restore each other's backups. */
+/** A released version and this one open each other's data directories, and restore each other's backups. */
 
 import { rm } from 'node:fs/promises'
 import { describe, expect, test } from '@jest/globals'
@@ -12,7 +12,7 @@ import {
   startMember,
   startService,
   type Version,
-} from './versions.js'
+} from '../versions.js'
 
 /** Stores data with the features of 0.3, and returns all keys. None expires during a test. */
 async function write(version: Version, cluster: ProcessCluster): Promise<StoredKey[]> {

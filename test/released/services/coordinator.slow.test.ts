@@ -1,9 +1,9 @@
-/** Version 0.3 and this one share `once`, and the other methods that `Coordinator` got in 0.3. */
+/** A released version and this one share `once`, and the other methods that `Coordinator` got in 0.3. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { BOTH_WAYS, getServer, startService } from './versions.js'
+import { BOTH_WAYS, getServer, startService } from '../versions.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
