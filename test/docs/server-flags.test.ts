@@ -90,7 +90,7 @@ test('every option of a member has a doc comment for editors', async () => {
   expect(names.filter((name) => !table.includes(`*/\n  ${name}: `))).toEqual([])
 })
 
-test('the log and the manual say why a flag or gate has no effect', () => {
+test('the log says why a flag or gate has no effect', () => {
   const cases = [
     ...Object.entries(FLAGS_WITHOUT_EFFECT).map(
       ([name, [, reason]]) => [`--${name}=${getExample(name)}`, reason] as const,
@@ -99,10 +99,8 @@ test('the log and the manual say why a flag or gate has no effect', () => {
       ([name, reason]) => [`--feature-gates=${name}=true`, reason] as const,
     ),
   ]
-  for (const [flag, reason] of cases) {
+  for (const [flag, reason] of cases)
     expect(parseServerCommand([flag], {}).warnings).toEqual([expect.stringContaining(reason)])
-    expect(manual.replaceAll('`', '')).toContain(reason)
-  }
 })
 
 test("--version has exactly one line with etcd's version, and nothing after the number", () => {

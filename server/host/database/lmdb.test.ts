@@ -1,5 +1,6 @@
 /** Detection of damaged LMDB files. */
 
+import { execFile } from 'node:child_process'
 import {
   copyFileSync,
   mkdtempSync,
@@ -9,8 +10,10 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
 import { afterAll, describe, expect, test } from '@jest/globals'
+import { build } from 'esbuild'
 import { LmdbDatabases } from './lmdb.js'
 import { checkDatabase } from './lmdb-check.js'
 
@@ -32,6 +35,22 @@ async function createDatabase(entries: number, size = 700): Promise<string> {
   await database.write([...Array(entries).keys()].map((n) => entry(n, size)))
   await database.close()
   return path
+}
+
+/** Returns what a read throws. LMDB prints to its process's stderr when it meets a damaged page. */
+async function readInProcess(path: string, key: string): Promise<string> {
+  const program = `import { LmdbDatabases } from './server/host/database/lmdb.ts'
+    const database = await new LmdbDatabases().open(${JSON.stringify(path)}, ['a', 'b'])
+    try { database.get('a', '${key}') } catch (error) { console.log(error.message) }
+    await database.close()`
+  const stdin = { contents: program, resolveDir: resolve('.') }
+  const { outputFiles } = await build({
+    ...{ stdin, bundle: true, write: false },
+    ...{ format: 'esm', platform: 'node', packages: 'external' },
+  })
+  const running = promisify(execFile)(process.execPath, ['--input-type=module'])
+  running.child.stdin!.end(outputFiles[0]!.text)
+  return (await running).stdout
 }
 
 /** LMDB takes the page size of the system: 16 KiB on Apple's processors, and mostly 4 KiB elsewhere. */
@@ -67,9 +86,7 @@ describe('a database file is rejected if it is', () => {
     }
     writeFileSync(path, content)
     await expect(checkDatabase(path, true)).rejects.toThrow(`${path} is damaged`)
-    const database = await databases.open(path, ['a', 'b'])
-    expect(() => database.get('a', 'k150')).toThrow(`${path} is damaged`)
-    await database.close()
+    expect(await readInProcess(path, 'k150')).toContain(`${path} is damaged`)
   })
 
   test.each([0, 100, PAGE, PAGE + 904, 2 * PAGE, 5 * PAGE - 480, 65_536])(

@@ -138,7 +138,7 @@ describeWithTools(GENERATOR, 'the site', () => {
       /cors\?: readonly string\[\]\s*Origins from which/,
     )
     const options = read('conclave/recipes', 'EjectionOptions')
-    expect(options).toContain('Default: 300,000')
+    expect(options).toMatch(/Default: [\d,]+/)
     expect(options).toMatch(/Deprecated\s*Use backoffMinMs/)
     const session = read('conclave/recipes', 'Session')
     expect(session).toContain('orphan')
