@@ -24,19 +24,35 @@ const defaults = {
   transform: createTransform(true),
 }
 
+/** Tests of the tools that other tests use. Only a full run has them. */
+const TOOL_TESTS = [
+  '**/test/support/**',
+  '**/test/sim/{command,faults,plans}/**',
+  '**/test/sim/canaries/found.*',
+  '**/test/sim/runs/{banned-globals,run-plan}.*',
+  '**/test/bench/{main,report,peers/servers}.*',
+  '**/test/raft/mistakes.*',
+  '**/test/commands/npm-scripts.*',
+]
+const skipped = process.env.TEST_DEPTH === 'full' ? [] : TOOL_TESTS.map((glob) => `!${glob}`)
+
 export default {
   projects: [
-    { ...defaults, displayName: 'quick', testMatch: ['**/*.test.ts', '!**/*.{sim,slow}.test.ts'] },
+    {
+      ...defaults,
+      displayName: 'quick',
+      testMatch: ['**/*.test.ts', '!**/*.{sim,slow}.test.ts', ...skipped],
+    },
     {
       ...defaults,
       displayName: 'sim',
-      testMatch: ['**/*.sim.test.ts'],
+      testMatch: ['**/*.sim.test.ts', ...skipped],
       setupFilesAfterEnv: ['<rootDir>/test/support/jest/long-timeout.mjs'],
     },
     {
       ...defaults,
       displayName: 'slow',
-      testMatch: ['**/*.slow.test.ts'],
+      testMatch: ['**/*.slow.test.ts', ...skipped],
       testEnvironment: '<rootDir>/test/support/jest/environment.mjs',
       transform: createTransform('inline'),
     },

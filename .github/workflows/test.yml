@@ -1,4 +1,4 @@
-# Runs the README's command for the quick tests. `.ci/run` runs all tests, on Linux.
+# Runs the README's command on three systems, and `.ci/run` on Debian: in full weekly and for tags.
 name: Test
 
 on:
@@ -6,6 +6,8 @@ on:
     branches: [main]
     tags: ['v*']
   pull_request:
+  schedule:
+    - cron: '17 3 * * 0'
   workflow_dispatch:
 
 permissions:
@@ -37,3 +39,29 @@ jobs:
           cache: npm
       - run: npm ci
       - run: npm test
+
+  ci:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container:
+      image: buildpack-deps:bookworm
+      # Some tests create network namespaces and mount file systems.
+      options: --privileged
+    env:
+      DEPTH: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'full' || '' }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - uses: dtolnay/rust-toolchain@stable
+      - uses: mamba-org/setup-micromamba@v2
+      - run: apt-get update && apt-get install -y maven openjdk-17-jdk-headless python3-venv
+      - run: git config --global --add safe.directory '*'
+      - run: .ci/run ${DEPTH:+"$DEPTH"}

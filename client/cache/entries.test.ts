@@ -1,7 +1,7 @@
 /** Compares `CacheEntries` with a plain map after random changes. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { KeyValue } from '../kv/key-value.js'
 import { CacheEntries } from './entries.js'
 
@@ -49,6 +49,5 @@ test('lookups and lists match a sorted map after random changes', () => {
       expect(entries.list('\xa0', '\xb8')).toEqual(sorted('\xa0', '\xb8'))
     }),
     // Any fixed seed: every run tests the same steps.
-    { seed: 11 },
   )
 })

@@ -6,6 +6,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { cleanups } from '../../test/support/cleanups.js'
+import { listSeeds } from '../../test/support/depth.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { startTestCluster, type TestCluster } from '../../testing/index.js'
 import { type Client, ConclaveError, connect, op, type WatchEvent } from '../index.js'
@@ -167,7 +168,7 @@ async function runScenario(seed: number): Promise<void> {
 }
 
 describe('while members fail and the history is compacted', () => {
-  for (const seed of [1, 2, 3, 4])
+  for (const seed of listSeeds(1, 4))
     test(`a watch misses no event and a cache equals the store, seed ${seed}`, async () => {
       await runScenario(seed)
     })

@@ -1,7 +1,7 @@
 /** Tests key ranges, and how failures become `ConclaveError`s. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { ConclaveError } from '../errors.js'
 import { RpcError, Status } from '../wire/status.js'
 import { prefixEnd, toRange, toRangeOrPrefix } from './range.js'

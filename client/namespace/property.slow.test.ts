@@ -7,8 +7,8 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { type Cluster, startCluster } from '../../server/index.js'
+import fc from '../../test/support/fast-check.js'
 import {
   type Client,
   type Compare,

@@ -7,7 +7,6 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import Long from 'long'
 import protobuf from 'protobufjs'
 import {
@@ -19,6 +18,7 @@ import {
   root,
   toComparable,
 } from '../../test/support/bytes/reflection.js'
+import fc from '../../test/support/fast-check.js'
 import { DEPTH_MAX, encodeBytes, encodeLarge, InvalidMessage } from './codec.js'
 import * as kv from './generated/kv.js'
 import { ConfState } from './generated/raft.js'

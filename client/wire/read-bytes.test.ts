@@ -1,7 +1,7 @@
 /** Compares the views that the codecs create with those of protobufjs. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { Reader, readBytes } from './codec.js'
 
 function tryRead(source: Uint8Array, read: (reader: Reader) => Uint8Array) {

@@ -1,7 +1,7 @@
 /** Different names never share or nest keys. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { encodeName } from './keys.js'
 
 const unit = fc.constantFrom('a', '/', ',', '%', '@', '2', 'F', 'C', '\ud800', '\udc00', '\ufffd')
@@ -12,7 +12,7 @@ const name = fc.array(fc.string({ unit, minLength: 1, maxLength: 3 }), {
 
 test('different names are stored as different segments that cron accepts', () => {
   const names = new Map<string, string>()
-  for (const parts of fc.sample(name, { seed: 1, numRuns: 5_000 })) {
+  for (const parts of fc.sample(name, { numRuns: 5_000 })) {
     const segment = Buffer.from(encodeName(parts)).toString()
     const text = JSON.stringify(parts)
     if (/[/@]/.test(segment)) throw new Error(`${text} has the segment ${segment}`)

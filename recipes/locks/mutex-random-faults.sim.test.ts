@@ -12,6 +12,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { op } from '../../client/index.js'
+import { listSeeds } from '../../test/support/depth.js'
 import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,
@@ -20,7 +21,6 @@ import {
 } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { type Lock, Mutex, Session } from '../index.js'
 
-const SEEDS = 12
 const OTHER_LOCKS = 17
 /** How long faults are injected. */
 const FAULTS_MS = 60_000
@@ -186,7 +186,7 @@ async function readWrittenTokens(sim: RecipeSimulation): Promise<number[]> {
 }
 
 describe('mutexes with random faults', () => {
-  test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))('seed %i', async (seed) => {
+  test.each(listSeeds(2, 12))('seed %i', async (seed) => {
     const sim = await RecipeSimulation.start()
     try {
       const faults = new RandomFaultTest(sim, seed)

@@ -1,7 +1,7 @@
 /** Rendezvous hashing: published test vectors, shares, and moved keys. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { RendezvousOrder, rendezvous } from '../index.js'
 import { xxh64, xxh64OfPair } from './xxh64.js'
 

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
 import { runInBatches } from '../../test/support/batches.js'
+import { IS_FULL } from '../../test/support/depth.js'
 import { ProcessCluster } from '../../test/support/processes/process-cluster.js'
 import { SortedList } from '../core/sorted-list.js'
 import { type ItemHandler, Queue, UnrecoverableError } from '../index.js'
@@ -45,39 +46,40 @@ function consume(queue: Queue<number>, count: number, handler: ItemHandler<numbe
   })
 }
 
-test.each<[string, (queue: Queue<number>, count: number) => Promise<unknown>]>([
-  [
-    'callers',
-    async (queue, count) => {
-      await Promise.all(range(count).map(({ value }) => queue.enqueue(value)))
-      await Promise.all(range(count).map(async () => (await queue.receive()).ack()))
-    },
-  ],
-  [
-    'delayed items',
-    async (queue, count) => {
-      await queue.enqueueMany(range(count).map((item) => ({ ...item, delayMs: 100 })))
-      await queue.inspect()
-      await consume(queue, count)
-    },
-  ],
-  [
-    'dead letters',
-    async (queue, count) => {
-      await queue.enqueueMany(range(count))
-      await consume(queue, count, () => Promise.reject(new UnrecoverableError()))
-      expect([await queue.dead.requeueAll(), await queue.purge()]).toEqual([count, count])
-    },
-  ],
-])('ten times the %s cost about ten times as much', async (name, run) => {
-  const costs = []
-  for (const count of [300, 3_000]) {
-    await using queue = new Queue<number>(client, `${name} ${count}`, { lengthMax: count })
-    costs.push(await measure(() => run(queue, count)))
-  }
-  expect(costs[1]!.requests / costs[0]!.requests).toBeLessThan(12)
-  expect(costs[1]!.cpu / costs[0]!.cpu).toBeLessThan(20)
-})
+if (IS_FULL)
+  test.each<[string, (queue: Queue<number>, count: number) => Promise<unknown>]>([
+    [
+      'callers',
+      async (queue, count) => {
+        await Promise.all(range(count).map(({ value }) => queue.enqueue(value)))
+        await Promise.all(range(count).map(async () => (await queue.receive()).ack()))
+      },
+    ],
+    [
+      'delayed items',
+      async (queue, count) => {
+        await queue.enqueueMany(range(count).map((item) => ({ ...item, delayMs: 100 })))
+        await queue.inspect()
+        await consume(queue, count)
+      },
+    ],
+    [
+      'dead letters',
+      async (queue, count) => {
+        await queue.enqueueMany(range(count))
+        await consume(queue, count, () => Promise.reject(new UnrecoverableError()))
+        expect([await queue.dead.requeueAll(), await queue.purge()]).toEqual([count, count])
+      },
+    ],
+  ])('ten times the %s cost about ten times as much', async (name, run) => {
+    const costs = []
+    for (const count of [300, 3_000]) {
+      await using queue = new Queue<number>(client, `${name} ${count}`, { lengthMax: count })
+      costs.push(await measure(() => run(queue, count)))
+    }
+    expect(costs[1]!.requests / costs[0]!.requests).toBeLessThan(12)
+    expect(costs[1]!.cpu / costs[0]!.cpu).toBeLessThan(20)
+  })
 
 test('taking the first item costs the same in a backlog of 200,000', async () => {
   const takeAll = (count: number) => {
@@ -89,24 +91,25 @@ test('taking the first item costs the same in a backlog of 200,000', async () =>
   expect((await measure(() => takeAll(200_000))).cpu / short.cpu).toBeLessThan(5)
 })
 
-test('queues that come and go leave no heap, and only keys that expire', async () => {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
-  const useQueues = async (prefix: string, count: number) => {
-    await runInBatches(count, async (i) => {
-      await using queue = new Queue<number>(client, `names/${prefix}${i}`, { lengthMax: 5 })
-      await queue.enqueue(i)
-      await consume(queue, 1)
-    })
-    collect()
-    // Optimized code adds about 1.5 MB meanwhile, and V8 drops unused bytecode at any time.
-    const code = getHeapCodeStatistics()
-    const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size
-    return process.memoryUsage().heapUsed - codeBytes
-  }
-  const before = await useQueues('warm', 500)
-  expect((await useQueues('more', 2_000)) - before).toBeLessThan(2_000 * 1_000)
-  const leases = new Set((await client.kv.getAll('names/')).kvs.map(({ lease }) => lease))
-  expect(leases.has(0n)).toBe(false)
-  expect(leases.size).toBeLessThan(5)
-})
+if (IS_FULL)
+  test('queues that come and go leave no heap, and only keys that expire', async () => {
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc') as () => void
+    const useQueues = async (prefix: string, count: number) => {
+      await runInBatches(count, async (i) => {
+        await using queue = new Queue<number>(client, `names/${prefix}${i}`, { lengthMax: 5 })
+        await queue.enqueue(i)
+        await consume(queue, 1)
+      })
+      collect()
+      // Optimized code adds about 1.5 MB meanwhile, and V8 drops unused bytecode at any time.
+      const code = getHeapCodeStatistics()
+      const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size
+      return process.memoryUsage().heapUsed - codeBytes
+    }
+    const before = await useQueues('warm', 500)
+    expect((await useQueues('more', 2_000)) - before).toBeLessThan(2_000 * 1_000)
+    const leases = new Set((await client.kv.getAll('names/')).kvs.map(({ lease }) => lease))
+    expect(leases.has(0n)).toBe(false)
+    expect(leases.size).toBeLessThan(5)
+  })

@@ -1,8 +1,8 @@
 /** Balancers: policies, ejection and health. */
 
 import { beforeEach, describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
+import fc from '../../test/support/fast-check.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { Balancer, type BalancerOptions, type PickOptions } from './balancer.js'
 import { createInstance, type Instance, type NewInstance } from './instance.js'
@@ -413,7 +413,6 @@ test('picks come from the best group, whatever the order of changes', () => {
         }
       },
     ),
-    { seed: 1 },
   )
 })
 

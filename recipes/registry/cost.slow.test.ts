@@ -5,6 +5,7 @@ import { type Client, connect, op } from '../../client/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { collectGarbage, measureCpuMs, measureHeapGrowth } from '../../test/support/cost.js'
+import { IS_FULL } from '../../test/support/depth.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { checkAll, type PickPolicy, Registry } from '../index.js'
 import { Balancer } from './balancer.js'
@@ -54,14 +55,15 @@ async function deploy(count: number): Promise<void> {
   await registry.close()
 }
 
-test('a rolling deploy of 10,000 instances costs a view ten times as much as one of 1,000', async () => {
-  await deploy(500)
-  const [small, large] = [
-    await measureCpuMs(() => deploy(1_000)),
-    await measureCpuMs(() => deploy(10_000)),
-  ]
-  expect(large / small).toBeLessThan(RATIO_MAX)
-})
+if (IS_FULL)
+  test('a rolling deploy of 10,000 instances costs a view ten times as much as one of 1,000', async () => {
+    await deploy(500)
+    const [small, large] = [
+      await measureCpuMs(() => deploy(1_000)),
+      await measureCpuMs(() => deploy(10_000)),
+    ]
+    expect(large / small).toBeLessThan(RATIO_MAX)
+  })
 
 function createBalancer(policy: PickPolicy) {
   const deps = { clock: new VirtualClock(), random: new SeededRandom(1) }
@@ -84,27 +86,30 @@ function churn(balancer: Balancer, count: number, changes: number, firstId = 0):
   }
 }
 
-test.each<PickPolicy>(['weighted-round-robin', 'round-robin', 'random', 'least-pending'])(
-  'with %s, a change and a pick cost about the same among 1,000 and 10,000 instances',
-  async (policy) => {
-    const cost = (count: number) => measureCpuMs(() => churn(createBalancer(policy), count, 30_000))
-    const [small, large] = [await cost(1_000), await cost(10_000)]
-    expect(large / small).toBeLessThan(4)
-  },
-)
+if (IS_FULL)
+  test.each<PickPolicy>(['weighted-round-robin', 'round-robin', 'random', 'least-pending'])(
+    'with %s, a change and a pick cost about the same among 1,000 and 10,000 instances',
+    async (policy) => {
+      const cost = (count: number) =>
+        measureCpuMs(() => churn(createBalancer(policy), count, 30_000))
+      const [small, large] = [await cost(1_000), await cost(10_000)]
+      expect(large / small).toBeLessThan(4)
+    },
+  )
 
-test('a balancer keeps nothing of 100,000 instances that came and went', async () => {
-  const balancer = createBalancer('weighted-round-robin')
-  const growth = await measureHeapGrowth(async () => {
-    // The empty table of a WeakMap keeps the size that it reached between two collections.
-    for (let firstId = 0; firstId < 100_000; firstId += 10_000) {
-      churn(balancer, 10, 10_000, firstId)
-      await collectGarbage()
-    }
+if (IS_FULL)
+  test('a balancer keeps nothing of 100,000 instances that came and went', async () => {
+    const balancer = createBalancer('weighted-round-robin')
+    const growth = await measureHeapGrowth(async () => {
+      // The empty table of a WeakMap keeps the size that it reached between two collections.
+      for (let firstId = 0; firstId < 100_000; firstId += 10_000) {
+        churn(balancer, 10, 10_000, firstId)
+        await collectGarbage()
+      }
+    })
+    expect(growth).toBeLessThan(1_000_000)
+    expect(balancer.size).toBe(10)
   })
-  expect(growth).toBeLessThan(1_000_000)
-  expect(balancer.size).toBe(10)
-})
 
 test('views that the program has dropped close, unless they have listeners', async () => {
   const registry = new Registry(client, 'services')

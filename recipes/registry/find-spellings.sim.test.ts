@@ -1,7 +1,7 @@
 /** The search for service names in another case. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { findSpellings } from './find-spellings.js'
 import { Registry } from './registry.js'
@@ -31,7 +31,6 @@ test('finds the services that a search of all names finds', async () => {
         expect(found).toEqual(expected.sort().slice(0, 2))
       },
     ),
-    { seed: 1 },
   )
 })
 

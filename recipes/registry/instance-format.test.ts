@@ -1,7 +1,7 @@
 /** The stored format of instances, and the format that Go programs write. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { createInstance, type Instance, type NewInstance } from './instance.js'
 import { readInstance, writeInstance } from './instance-format.js'
 

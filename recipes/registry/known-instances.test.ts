@@ -1,7 +1,7 @@
 /** The instances that a client sees, and the protection against losing all of them at once. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { createInstance } from './instance.js'
 import { KnownInstances } from './known-instances.js'
 

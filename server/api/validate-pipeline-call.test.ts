@@ -1,9 +1,9 @@
 /** Tests which writes in a pipeline are multi-key or kept decoded, and which reads are local. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { encodeBytes, type Init } from '../../client/wire/codec.js'
 import { PipelineCall } from '../../client/wire/generated/pipeline.js'
+import fc from '../../test/support/fast-check.js'
 import { compare, del, op, put, txn } from '../../test/support/model/requests.js'
 import { CheckedTxns } from '../state/kv/checked-txns.js'
 import { decodeCall } from '../state/pipeline/apply-pipeline.js'

@@ -1,8 +1,8 @@
 /** Tests that values are parsed and formatted as in Go. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { goDurationMs } from '../../client/options/go-values.js'
+import fc from '../../test/support/fast-check.js'
 import {
   formatDuration,
   parseBool,

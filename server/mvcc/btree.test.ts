@@ -1,7 +1,7 @@
 /** Tests the B+ tree against a sorted array. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { BTree } from './btree.js'
 
 interface Item {

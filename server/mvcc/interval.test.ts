@@ -1,7 +1,7 @@
 /** Tests the conversion of etcd's `key` and `range_end` to an interval. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { contains, decodeKey, encodeKey, isPoint, toInterval, toPointInterval } from './interval.js'
 
 const bytes = fc.uint8Array({ minLength: 1, maxLength: 4 })

@@ -1,13 +1,13 @@
 /** Tests that a range read in slices has the same result as one read in a single turn. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import {
   RangeRequest,
   RangeResponse,
   SortOrder,
   SortTarget,
 } from '../../client/wire/generated/rpc.js'
+import fc from '../../test/support/fast-check.js'
 import { between, line, StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { decodeKey } from './interval.js'
 import { encodeRange } from './large-range.js'

@@ -1,8 +1,8 @@
 /** Tests that counting keys at a past revision is exact, and does not visit every key. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { RangeRequest } from '../../client/wire/generated/rpc.js'
+import fc from '../../test/support/fast-check.js'
 import { StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { type KeyEntry, KeyIndex } from './key-index.js'
 import { encodeRange } from './large-range.js'

@@ -1,9 +1,9 @@
 /** Tests the options of range requests, such as limits, sort orders and filters. */
 
 import { beforeAll, describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import type { Init } from '../../client/wire/codec.js'
 import { RangeRequest, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
+import fc from '../../test/support/fast-check.js'
 import { line, StoreSimulation, text } from '../../test/support/mvcc/store-simulation.js'
 import { canLimitEarly, executeRange, RangePages } from './range-query.js'
 

@@ -1,9 +1,9 @@
 /** Tests that backend keys and records have the same format as etcd's. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { encodeBytes } from '../../client/wire/codec.js'
 import { KeyValue } from '../../client/wire/generated/kv.js'
+import fc from '../../test/support/fast-check.js'
 import {
   decodeRecord,
   decodeRecordWithoutValue,

@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import {
   ALL,
   between,

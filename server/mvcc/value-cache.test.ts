@@ -1,7 +1,7 @@
 /** Tests that the value cache respects its limit and never returns stale values. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { ALL, StoreSimulation } from '../../test/support/mvcc/store-simulation.js'
 import { KeyEntry } from './key-index.js'
 import type { StoredKv } from './stored-kv.js'

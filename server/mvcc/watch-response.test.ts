@@ -1,9 +1,9 @@
 /** Tests the encoding of watch events and responses. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { EventType } from '../../client/wire/generated/kv.js'
 import { WatchResponse } from '../../client/wire/generated/rpc.js'
+import fc from '../../test/support/fast-check.js'
 import { encodeKey } from './interval.js'
 import type { StoredKv } from './stored-kv.js'
 import {

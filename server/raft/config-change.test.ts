@@ -1,8 +1,8 @@
 /** Configuration changes: a table of single changes, and random sequences. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { ConfigChange, type ConfState, Kind } from '../../client/wire/generated/raft.js'
+import fc from '../../test/support/fast-check.js'
 import { changeConfig, createConfState } from './config-change.js'
 
 const { ADD_VOTER, ADD_LEARNER, REMOVE, UPDATE } = Kind

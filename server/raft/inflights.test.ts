@@ -1,7 +1,7 @@
 /** The window of unacknowledged append messages, compared with a list. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { Inflights } from './inflights.js'
 
 describe('window', () => {

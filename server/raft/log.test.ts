@@ -1,8 +1,8 @@
 /** The in-memory log, and which of its entries are durable. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { type Entry, EntryType } from '../../client/wire/generated/raft.js'
+import fc from '../../test/support/fast-check.js'
 import { RaftLog } from './log.js'
 
 const NO_LIMIT = Number.POSITIVE_INFINITY

@@ -1,7 +1,7 @@
 /** Majorities, compared with simple implementations. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { majorityIndex, majorityOf, majorityVote, type VoteResult } from './quorum.js'
 
 /** Tries every value and counts the voters that have reached it. */

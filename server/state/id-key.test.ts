@@ -1,7 +1,7 @@
 /** Tests the backend keys for ids and numbers. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { idKey, numberKey } from './id-key.js'
 
 const number = fc.oneof(fc.nat(), fc.maxSafeNat())

@@ -1,8 +1,8 @@
 /** The backend's reads and commits, compared with a plain Map. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import type { Clock, Timer } from '../../client/host/clock.js'
+import fc from '../../test/support/fast-check.js'
 import type {
   Database,
   DatabaseReader,

@@ -1,7 +1,7 @@
 /** CRC-32C, compared with the RFC's values and with a bitwise implementation. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { crc32c } from './crc32c.js'
 
 /** Computes the CRC bit by bit. */

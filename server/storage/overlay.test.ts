@@ -1,7 +1,7 @@
 /** Overlays return uncommitted writes in key order. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { Overlay } from './overlay.js'
 
 const write = fc.record({

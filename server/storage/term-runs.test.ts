@@ -1,7 +1,7 @@
 /** TermRuns returns the terms of the log's entries. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { TermRuns } from './term-runs.js'
 
 test('returns the term of every entry after overwrites and compactions', () => {

@@ -4,6 +4,7 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
+import { FIRST_SEED, listSeeds } from '../../test/support/depth.js'
 import { type CorruptionOutcome, corruptWal } from '../../test/support/disk/corrupt-wal.js'
 import {
   simulateWalCrashes,
@@ -11,7 +12,7 @@ import {
 } from '../../test/support/disk/simulate-wal-crashes.js'
 
 /** Number of simulated logs. Each is opened by six processes in turn, most of which crash. */
-const SEEDS = Number(process.env['SEEDS'] ?? 1000)
+const SEEDS = listSeeds(200, 1_000).length
 const TIMEOUT_MS = 1_200_000 + SEEDS * 60
 
 /** Runs one simulation per seed until one finds a violation, and returns its description. */
@@ -19,7 +20,7 @@ async function findViolation(
   count: number,
   options: WalCrashOptions = {},
 ): Promise<string | undefined> {
-  for (let seed = 1; seed <= count; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
     const violation = await simulateWalCrashes(seed, options)
     if (violation !== undefined) return violation
   }
@@ -32,7 +33,7 @@ async function corruptMany(
   closeFirst: boolean,
 ): Promise<Map<CorruptionOutcome, number>> {
   const outcomes = new Map<CorruptionOutcome, number>()
-  for (let seed = 1; seed <= count; seed++) {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
     const outcome = await corruptWal(seed, closeFirst)
     outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
   }

@@ -1,7 +1,7 @@
 /** Encoding and decoding of log records. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../test/support/fast-check.js'
 import { crc32c } from './crc32c.js'
 import {
   RECORD_HEADER_BYTES,

@@ -5,13 +5,14 @@
  */
 
 import { describe, expect } from '@jest/globals'
+import { byDepth, FIRST_SEED, IS_FULL } from '../support/depth.js'
 import { testWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { type RunResult, runDifferential } from './differential-run.js'
 import { knownDifferences } from './known-differences.js'
 
-/** These seeds need every rule for a known difference that is not rare. */
-const [FIRST_SEED, SEQUENCES] = [400, 300]
+/** The seeds of the full run need every rule for a known difference that is not rare. */
+const [FROM, SEQUENCES] = byDepth<[number, number]>([FIRST_SEED, 40], [400, 300])
 const TIMEOUT_MS = 15 * 60_000
 
 const etcd = findEtcd()
@@ -22,10 +23,10 @@ describe('compared with etcd', () => {
     `${SEQUENCES} sequences get the same responses`,
     async () => {
       if (etcd === undefined) throw new Error('no etcd: set ETCD_BIN or put etcd on the PATH')
-      const result = await runDifferential({ etcd, from: FIRST_SEED, seeds: SEQUENCES })
+      const result = await runDifferential({ etcd, from: FROM, seeds: SEQUENCES })
       expect(result.differences.map(({ report }) => report).join('\n\n')).toBe('')
       expect(result.sequences).toBe(SEQUENCES)
-      expectFullCoverage(result)
+      if (IS_FULL) expectFullCoverage(result)
     },
     TIMEOUT_MS,
   )

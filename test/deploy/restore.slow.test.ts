@@ -22,6 +22,7 @@ import {
 } from '../support/deploy/stand-in-cluster.js'
 import { createKubernetes } from '../support/deploy/stand-in-kubernetes.js'
 import { createMachines } from '../support/deploy/stand-in-machines.js'
+import { IS_FULL } from '../support/depth.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { findTool } from '../support/tools/find-tool.js'
@@ -103,10 +104,11 @@ async function loseHostMidway(cluster: StandInCluster): Promise<void> {
 }
 
 describeWithTools(STAND_IN_TOOLS, 'a restore on machines', () => {
-  test.each(isExhaustive ? ['systemd', 'compose'] : ['systemd'])(
-    'leaves the old or the restored cluster and all data, whichever step fails under %s',
-    async (platform) => failEachStep(await start(platform)),
-  )
+  if (IS_FULL)
+    test.each(isExhaustive ? ['systemd', 'compose'] : ['systemd'])(
+      'leaves the old or the restored cluster and all data, whichever step fails under %s',
+      async (platform) => failEachStep(await start(platform)),
+    )
 
   test('keeps the old cluster if backups are hidden, a host is lost, or no member starts', async () => {
     const cluster = await start('compose')

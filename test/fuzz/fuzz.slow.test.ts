@@ -3,10 +3,11 @@
  */
 
 import { afterAll, expect, test } from '@jest/globals'
+import { byDepth, FIRST_SEED } from '../support/depth.js'
 import { fuzz } from './fuzz.js'
 import { targets } from './targets.js'
 
-/** Number of random cases for each target, which take about three seconds on a slow machine. */
+/** Number of random cases for each target in a full run, which take about three seconds on a slow machine. */
 const CASES: Readonly<Record<string, number>> = {
   codec: 10_000,
   wal: 2000,
@@ -20,7 +21,6 @@ const CASES: Readonly<Record<string, number>> = {
   peer: 60,
   certificate: 5000,
 }
-const SEED = 1
 
 afterAll(async () => {
   for (const target of targets) await target.close?.()
@@ -29,7 +29,8 @@ afterAll(async () => {
 test.each(targets.map((target) => [target.name, target.about, target] as const))(
   '%s: %s',
   async (name, _about, target) => {
-    const { cases, failure } = await fuzz(target, SEED, { cases: CASES[name] ?? 100 })
+    const limit = { cases: (CASES[name] ?? 100) / byDepth(10, 1) }
+    const { cases, failure } = await fuzz(target, FIRST_SEED, limit)
     const reported = failure && [
       failure.origin,
       failure.error.message,

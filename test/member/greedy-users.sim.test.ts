@@ -5,11 +5,10 @@ import { type Client, compare, op } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { Coordinator } from '../../recipes/index.js'
 import { SpaceAlarm } from '../../server/member/space/space-alarm.js'
+import { listSeeds } from '../support/depth.js'
 import { SeededRandom } from '../support/random.js'
 import { UsersSimulation } from '../support/simulated-cluster/users-simulation.js'
 
-const FIRST_SEED = Number(process.env['GREEDY_FROM'] ?? 0)
-const SEED_COUNT = Number(process.env['GREEDY_SEEDS'] ?? 2)
 const SECONDS = 20
 
 interface Write {
@@ -56,7 +55,7 @@ afterEach(() => {
   return sim.stop()
 })
 
-test.each(Array.from({ length: SEED_COUNT }, (_, i) => FIRST_SEED + i))('seed %i', async (seed) => {
+test.each(listSeeds(1, 2))('seed %i', async (seed) => {
   const random = new SeededRandom(seed)
   const [memberCount, userCount] = seed % 2 === 0 ? [3, 1] : [1, 5]
   const raise = jest.spyOn(SpaceAlarm.prototype, 'raise')

@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals'
 import type { Init } from '../../client/wire/codec.js'
 import type { PipelineAnswer, PipelineCall } from '../../client/wire/generated/pipeline.js'
 import { Lease } from '../../client/wire/methods.js'
+import { listSeeds } from '../support/depth.js'
 import { SeededRandom } from '../support/random.js'
 import {
   ClusterSimulation,
@@ -115,7 +116,7 @@ async function injectFault({ sim, random, machine }: ResumingClient): Promise<vo
   } else await sim.run(random.next() * 500)
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+test.each(listSeeds(2, 8))(
   'every write is applied once and in order, and reads see earlier writes (seed %i)',
   async (seed) => {
     const random = new SeededRandom(seed)

@@ -11,6 +11,7 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
+import { byDepth } from '../support/depth.js'
 import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
@@ -169,14 +170,15 @@ describeWithTools(REGISTRY, 'installing', () => {
       expect(await readdir(join(clone, 'node_modules'))).not.toContain('typescript')
     })
 
-    test.each([
-      ['a link', '../conclave'],
-      ['a git URL', `git+file://${ROOT}`],
-    ])("%s runs the README's program", async (_, source) => {
-      const at = await createProject()
-      await run(at, 'npm', 'install', source)
-      await expectReadmeProgramToWork(at)
-    })
+    const link = ['a link', '../conclave']
+    test.each(byDepth([link], [link, ['a git URL', `git+file://${ROOT}`]]))(
+      "%s runs the README's program",
+      async (_, source) => {
+        const at = await createProject()
+        await run(at, 'npm', 'install', source!)
+        await expectReadmeProgramToWork(at)
+      },
+    )
   })
 
   describe('conclave with npm', () => {

@@ -1,10 +1,12 @@
 /** A short round of `npm run chaos`, with TLS between the members. */
 
 import { expect, test } from '@jest/globals'
+import { byDepth, FIRST_SEED } from '../support/depth.js'
 import { runChaosRound } from './chaos/chaos-round.js'
 
-const SEED = 7
-const SECONDS = 20
+/** The seed of the full run draws several kinds of faults. */
+const SEED = byDepth(FIRST_SEED, 7)
+const SECONDS = byDepth(10, 20)
 
 test('histories stay correct while processes and links fail', async () => {
   const report = await runChaosRound({
@@ -15,5 +17,5 @@ test('histories stay correct while processes and links fail', async () => {
   })
   expect(report.violations).toEqual([])
   expect(report.outcomes['ok']).toBeGreaterThan(0)
-  expect(Object.keys(report.faults).length).toBeGreaterThan(2)
+  expect(Object.keys(report.faults).length).toBeGreaterThan(byDepth(0, 2))
 }, 300_000)

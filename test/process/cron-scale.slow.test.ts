@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import { Cron } from '../../recipes/index.js'
+import { IS_FULL } from '../support/depth.js'
 import { ROOT, runNode } from '../support/packed.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
@@ -15,13 +16,14 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-test('removed jobs leave nothing on the heap', async () => {
-  const program = 'dist/test/process/cron/removed-jobs.js'
-  const args = ['--expose-gc', '--no-opt', program, ...cluster.endpoints]
-  const { stdout, stderr, code } = await runNode(args, ROOT)
-  expect({ stderr, code }).toEqual({ stderr: '', code: 0 })
-  expect(Number.parseFloat(stdout)).toBeLessThan(30)
-})
+if (IS_FULL)
+  test('removed jobs leave nothing on the heap', async () => {
+    const program = 'dist/test/process/cron/removed-jobs.js'
+    const args = ['--expose-gc', '--no-opt', program, ...cluster.endpoints]
+    const { stdout, stderr, code } = await runNode(args, ROOT)
+    expect({ stderr, code }).toEqual({ stderr: '', code: 0 })
+    expect(Number.parseFloat(stdout)).toBeLessThan(30)
+  })
 
 test('3000 due jobs start, end and are aborted a few hundred at a time', async () => {
   const JOBS = 3_000
@@ -60,17 +62,18 @@ test('3000 due jobs start, end and are aborted a few hundred at a time', async (
   client.close()
 })
 
-test('ten times the jobs cost no more CPU time per run', async () => {
-  const measure = async (count: number) => {
-    const program = `
+if (IS_FULL)
+  test('ten times the jobs cost no more CPU time per run', async () => {
+    const measure = async (count: number) => {
+      const program = `
       import { manyJobs } from './dist/test/bench/recipes/many-jobs.js'
       import { createScenarioContext } from './dist/test/bench/recipes/scenario.js'
       const { context, close } = createScenarioContext(${JSON.stringify(cluster.endpoints)}, '${count}/', 1)
       console.log(JSON.stringify((await manyJobs(${count})(context)).notes))
       close()`
-    const { stdout, stderr } = await runNode(['--input-type=module', '-e', program], ROOT)
-    expect(stderr).toBe('')
-    return JSON.parse(stdout)['CPU µs/run'] as number
-  }
-  expect((await measure(20_000)) / (await measure(2_000))).toBeLessThan(1.5)
-})
+      const { stdout, stderr } = await runNode(['--input-type=module', '-e', program], ROOT)
+      expect(stderr).toBe('')
+      return JSON.parse(stdout)['CPU µs/run'] as number
+    }
+    expect((await measure(20_000)) / (await measure(2_000))).toBeLessThan(1.5)
+  })

@@ -4,9 +4,11 @@
  */
 
 import { expect, test } from '@jest/globals'
+import { byDepth, FIRST_SEED } from '../support/depth.js'
 import { runMarkerRound } from './exactly-once/run-marker-round.js'
 
-const SEED = 13
+/** The seed of the full run draws several kinds of faults. */
+const SEED = byDepth(FIRST_SEED, 13)
 
 test.each([
   ['with the pipeline, every acknowledged write is applied once and in order', 'require', 20],
@@ -14,11 +16,11 @@ test.each([
 ] as const)(
   '%s',
   async (_guarantee, pipeline, seconds) => {
-    const report = await runMarkerRound({ seed: SEED, seconds, pipeline })
+    const report = await runMarkerRound({ seed: SEED, seconds: byDepth(8, seconds), pipeline })
     expect(report.violations).toEqual([])
     expect(report.duplicates).toBe(0)
     expect(report.outcomes['acknowledged']).toBeGreaterThan(100)
-    expect(Object.keys(report.faults).length).toBeGreaterThan(2)
+    expect(Object.keys(report.faults).length).toBeGreaterThan(byDepth(0, 2))
   },
   300_000,
 )

@@ -11,6 +11,7 @@ import { answerTooLarge, etcdErrors } from '../../client/wire/etcd-errors.js'
 import { CompareTarget, SortOrder, SortTarget } from '../../client/wire/generated/rpc.js'
 import { KV, Lease, Watch } from '../../client/wire/methods.js'
 import { Mutex } from '../../recipes/index.js'
+import { IS_FULL } from '../support/depth.js'
 import { scrape } from '../support/processes/monitored-cluster.js'
 import {
   COMMAND,
@@ -137,67 +138,71 @@ test(
   TIMEOUT_MS,
 )
 
-test(
-  'a write whose ranges return more than the heap holds is applied, also after a restart',
-  async () => {
-    await restart(LONG_REQUESTS)
-    const keys = 200 * HEAP_MIB
-    await fill(0n, keys)
-    const withReads = (key: string, reads: number) => ({
-      success: [
-        { requestPut: { key: Buffer.from(key) } },
-        ...Array(reads).fill({ requestRange: ALL }),
-      ],
-    })
-    // A response of up to 16 MiB is always returned.
-    const fitting = Math.floor(160_000 / keys)
-    const { responses } = await channel.call(KV.txn, withReads('a', fitting))
-    const lengths = responses.slice(1).map(({ responseRange }) => responseRange!.kvs.length)
-    expect(lengths).toEqual(Array(fitting).fill(keys))
-    await expect(channel.call(KV.txn, withReads('b', 127))).rejects.toThrow(answerTooLarge.text)
+if (IS_FULL)
+  test(
+    'a write whose ranges return more than the heap holds is applied, also after a restart',
+    async () => {
+      await restart(LONG_REQUESTS)
+      const keys = 200 * HEAP_MIB
+      await fill(0n, keys)
+      const withReads = (key: string, reads: number) => ({
+        success: [
+          { requestPut: { key: Buffer.from(key) } },
+          ...Array(reads).fill({ requestRange: ALL }),
+        ],
+      })
+      // A response of up to 16 MiB is always returned.
+      const fitting = Math.floor(160_000 / keys)
+      const { responses } = await channel.call(KV.txn, withReads('a', fitting))
+      const lengths = responses.slice(1).map(({ responseRange }) => responseRange!.kvs.length)
+      expect(lengths).toEqual(Array(fitting).fill(keys))
+      await expect(channel.call(KV.txn, withReads('b', 127))).rejects.toThrow(answerTooLarge.text)
 
-    const client = connect({ endpoints: cluster.endpoints, env: {}, timeoutMs: TIMEOUT_MS })
-    const commit = (key: string, reads: number) =>
-      client
-        .txn()
-        .then(op.put(key, ''), ...Array(reads).fill(op.get({ prefix: 'k' })))
-        .commit()
-    try {
-      await commit('c', fitting)
-      await expect(commit('d', 127)).rejects.toMatchObject({ code: 'answer-too-large' })
-    } finally {
-      client.close()
-    }
-    await restart(LONG_REQUESTS)
-    const written = { key: Buffer.from('a'), rangeEnd: Buffer.from('e'), countOnly: true }
-    expect((await channel.call(KV.range, written)).count).toBe(4)
-  },
-  TIMEOUT_MS,
-)
+      const client = connect({ endpoints: cluster.endpoints, env: {}, timeoutMs: TIMEOUT_MS })
+      const commit = (key: string, reads: number) =>
+        client
+          .txn()
+          .then(op.put(key, ''), ...Array(reads).fill(op.get({ prefix: 'k' })))
+          .commit()
+      try {
+        await commit('c', fitting)
+        await expect(commit('d', 127)).rejects.toMatchObject({ code: 'answer-too-large' })
+      } finally {
+        client.close()
+      }
+      await restart(LONG_REQUESTS)
+      const written = { key: Buffer.from('a'), rangeEnd: Buffer.from('e'), countOnly: true }
+      expect((await channel.call(KV.range, written)).count).toBe(4)
+    },
+    TIMEOUT_MS,
+  )
 
-test(
-  'a full member sorts and compares all its keys, for several clients at once',
-  async () => {
-    await restart(LONG_REQUESTS)
-    await fill(0n)
-    const sorted = (sortTarget: SortTarget) => ({
-      ...ALL,
-      sortTarget,
-      sortOrder: SortOrder.DESCEND,
-      limit: 1,
-    })
-    const { MOD, CREATE, KEY, VALUE } = SortTarget
-    const reads = [MOD, CREATE, KEY, VALUE].map((target) => channel.call(KV.range, sorted(target)))
-    const compare = [{ ...ALL, target: CompareTarget.VALUE, value: Buffer.from('value') }]
-    const compares = [1, 2, 3].map(() => channel.call(KV.txn, { compare }))
-    for (const { kvs } of await Promise.all(reads)) expect(kvs).toHaveLength(1)
-    for (const { succeeded } of await Promise.all(compares)) expect(succeeded).toBe(true)
-    const success = [{ requestRange: sorted(VALUE) }, { requestDeleteRange: { key: ALL.key } }]
-    const { responses } = await channel.call(KV.txn, { compare, success })
-    expect(responses[0]!.responseRange!.kvs).toHaveLength(1)
-  },
-  TIMEOUT_MS,
-)
+if (IS_FULL)
+  test(
+    'a full member sorts and compares all its keys, for several clients at once',
+    async () => {
+      await restart(LONG_REQUESTS)
+      await fill(0n)
+      const sorted = (sortTarget: SortTarget) => ({
+        ...ALL,
+        sortTarget,
+        sortOrder: SortOrder.DESCEND,
+        limit: 1,
+      })
+      const { MOD, CREATE, KEY, VALUE } = SortTarget
+      const reads = [MOD, CREATE, KEY, VALUE].map((target) =>
+        channel.call(KV.range, sorted(target)),
+      )
+      const compare = [{ ...ALL, target: CompareTarget.VALUE, value: Buffer.from('value') }]
+      const compares = [1, 2, 3].map(() => channel.call(KV.txn, { compare }))
+      for (const { kvs } of await Promise.all(reads)) expect(kvs).toHaveLength(1)
+      for (const { succeeded } of await Promise.all(compares)) expect(succeeded).toBe(true)
+      const success = [{ requestRange: sorted(VALUE) }, { requestDeleteRange: { key: ALL.key } }]
+      const { responses } = await channel.call(KV.txn, { compare, success })
+      expect(responses[0]!.responseRange!.kvs).toHaveLength(1)
+    },
+    TIMEOUT_MS,
+  )
 
 test(
   'a lease whose keys fill the heap can be revoked',
@@ -211,26 +216,27 @@ test(
   TIMEOUT_MS,
 )
 
-test(
-  'a client takes more locks with distinct names than the heap can hold',
-  async () => {
-    const client = connect({ endpoints: cluster.endpoints, env: {} })
-    // Long names fill the heap sooner.
-    const prefix = 'locks/'.padEnd(IS_FULL_SCALE ? 0 : 4_000, 'x')
-    let [next, refusals] = [0, 0]
-    const takeLocks = async () => {
-      while (next < LOCKS) {
-        const mutex = new Mutex(client, `${prefix}${next++}`)
-        while (!(await isAccepted(mutex.using(async () => {})))) {
-          refusals++
-          await waitForSpace()
+if (IS_FULL)
+  test(
+    'a client takes more locks with distinct names than the heap can hold',
+    async () => {
+      const client = connect({ endpoints: cluster.endpoints, env: {} })
+      // Long names fill the heap sooner.
+      const prefix = 'locks/'.padEnd(IS_FULL_SCALE ? 0 : 4_000, 'x')
+      let [next, refusals] = [0, 0]
+      const takeLocks = async () => {
+        while (next < LOCKS) {
+          const mutex = new Mutex(client, `${prefix}${next++}`)
+          while (!(await isAccepted(mutex.using(async () => {})))) {
+            refusals++
+            await waitForSpace()
+          }
         }
       }
-    }
-    await Promise.all(Array.from({ length: 256 }, takeLocks)).finally(() => client.close())
-    const metrics = await scrape(member.endpoint)
-    expect(metrics['etcd_mvcc_put_total']).toBeGreaterThanOrEqual(LOCKS)
-    if (IS_FULL_SCALE) expect(refusals).toBe(0)
-  },
-  TIMEOUT_MS,
-)
+      await Promise.all(Array.from({ length: 256 }, takeLocks)).finally(() => client.close())
+      const metrics = await scrape(member.endpoint)
+      expect(metrics['etcd_mvcc_put_total']).toBeGreaterThanOrEqual(LOCKS)
+      if (IS_FULL_SCALE) expect(refusals).toBe(0)
+    },
+    TIMEOUT_MS,
+  )

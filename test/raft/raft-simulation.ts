@@ -297,8 +297,11 @@ export function runRaftSimulation(
     return new RaftSimulation(seed, options).run()
   } catch (error) {
     const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
-    throw new Error(`RAFT_SEED=${seed} npm run jest -- test/raft/simulation # ${reason}`, {
-      cause: error,
-    })
+    throw new Error(
+      `TEST_SEED=${seed} TEST_SEEDS=1 npm run jest -- test/raft/simulation # ${reason}`,
+      {
+        cause: error,
+      },
+    )
   }
 }

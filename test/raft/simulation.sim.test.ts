@@ -1,17 +1,11 @@
-/**
- * Runs many seeds of the Raft simulation.
- *
- * `RAFT_SEEDS=5000` runs 5,000 seeds, `RAFT_SEED=123` runs only seed 123, and `RAFT_FIRST=40000`
- * starts with seed 40,000.
- */
+/** Runs many seeds of the Raft simulation. */
 
 import { describe, expect, test } from '@jest/globals'
+import { listSeeds } from '../support/depth.js'
 import { runRaftSimulation } from './raft-simulation.js'
 
-const only = process.env['RAFT_SEED']
-const count = Number(process.env['RAFT_SEEDS'] ?? 200)
-const first = Number(only ?? process.env['RAFT_FIRST'] ?? 1)
-const last = only === undefined ? first + count - 1 : first
+const SEEDS = listSeeds(40, 200)
+const [first, last] = [SEEDS[0]!, SEEDS.at(-1)!]
 
 /** Time limit per seed on a slow machine, in milliseconds. */
 const SEED_MS_MAX = 2_000

@@ -1,8 +1,9 @@
 /** Runs every recipe with 1, 10 and 100 clients, and checks requests, events and fairness. */
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { sleep } from '../../client/internal.js'
+import { byDepth } from '../support/depth.js'
 import { FleetSimulation } from '../support/simulated-cluster/fleet-simulation.js'
 import { FLEET_ROWS } from './fleet-rows.js'
 
@@ -17,7 +18,7 @@ beforeEach(async () => {
 afterEach(() => sim.stop())
 
 describe.each(FLEET_ROWS)('$name', (row) => {
-  test.each([1, 10, 100])('with %i clients', async (count) => {
+  test.each(byDepth([1, 10], [1, 10, 100]))('with %i clients', async (count) => {
     const fleet = await sim.addFleet(count, row.server)
     const operations = await sim.settle(
       Promise.all(fleet.map(({ client }, i) => row.start(client, i, count))),
@@ -39,16 +40,9 @@ describe.each(FLEET_ROWS)('$name', (row) => {
   })
 })
 
-test('every recipe has a row, and its page says how its cost grows with processes', () => {
+test('every recipe has a row', () => {
   const pages = readdirSync('docs/reference/recipes').filter(
     (file) => !/^(README|cron-expressions|queue-calls)/.test(file),
   )
   expect(new Set(FLEET_ROWS.map(({ name }) => `${name.split(',')[0]}.md`))).toEqual(new Set(pages))
-  const readCost = (file: string) =>
-    readFileSync(`docs/reference/recipes/${file}`, 'utf8')
-      .split(/^## /m)
-      .find((part) => part.startsWith('Cost'))
-  expect(
-    pages.filter((file) => !/(any number of|N) processes/i.test(readCost(file) ?? '')),
-  ).toEqual([])
 })

@@ -1,6 +1,5 @@
 /**
  * Replicas in the deterministic simulation, with crashes, power loss, pauses and partitions.
- * `REPLICA_SEEDS` sets the number of seeds.
  */
 
 import { afterEach, expect, test } from '@jest/globals'
@@ -8,10 +7,11 @@ import type { ConclaveError } from '../../client/errors.js'
 import type { Replica } from '../../server/replica/index.js'
 import { RunningReplica } from '../../server/replica/running-replica.js'
 import { toApplication } from '../../server/replica/state-machine.js'
+import { listSeeds } from '../support/depth.js'
 import { type Machine, Simulation } from '../support/simulator/simulation.js'
 import { Journal } from './journal.js'
 
-const SEEDS = Array.from({ length: Number(process.env.REPLICA_SEEDS ?? 8) }, (_, i) => i + 1)
+const SEEDS = listSeeds(2, 8)
 
 let simulation: Simulation
 let nodes: Map<Machine, { replica: Replica<string, number>; journal: Journal }>

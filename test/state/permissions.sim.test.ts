@@ -13,6 +13,7 @@ import { contains } from '../../server/mvcc/interval.js'
 import { findRejection } from '../../server/state/auth/authorize.js'
 import { callEffects, type Effect } from '../../server/state/auth/effects.js'
 import { describeValue } from '../support/checkers/describe-value.js'
+import { byDepth, listSeeds } from '../support/depth.js'
 import type { Call } from '../support/model/call.js'
 import { CallGenerator, DEFAULT_KEYS } from '../support/model/generate.js'
 import { Model } from '../support/model/model.js'
@@ -23,15 +24,15 @@ import { AuthBed } from '../support/state/auth-bed.js'
 import { MachineBed } from '../support/state/machine-bed.js'
 import { findTouchedKeys, listReturnedKeys, PROBE_KEYS, type TouchedKeys } from './touched-keys.js'
 
-const SEEDS = 200
+const SEEDS = listSeeds(40, 200)
 const REQUESTS_PER_SEED = 250
 const USERS = ['alice', 'bob']
 const ROLES = ['r1', 'r2', 'r3']
 const ACCESSES = ['read', 'write'] as const
 
-test('effects and verdicts of 50,000 random requests match the model', async () => {
+test('effects and verdicts of random requests match the model', async () => {
   const counts = new Map<string, number>()
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of SEEDS) {
     const bed = await MachineBed.open()
     const trial = new Trial(seed, new AuthBed(bed))
     for (let i = 0; i < REQUESTS_PER_SEED; i++) {
@@ -42,7 +43,7 @@ test('effects and verdicts of 50,000 random requests match the model', async () 
   }
   const rare = ['range', 'put', 'deleteRange', 'txn', 'leaseRevoke', 'compaction']
     .flatMap((kind) => [`${kind} allowed`, `${kind} denied`])
-    .filter((outcome) => (counts.get(outcome) ?? 0) < 50)
+    .filter((outcome) => (counts.get(outcome) ?? 0) < byDepth(1, 50))
   expect(rare).toEqual([])
 })
 

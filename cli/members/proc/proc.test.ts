@@ -1,7 +1,7 @@
 /** Tests how `conclave proc` reads Procfiles, `.env` files and flags. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { createProcSession } from '../../../test/support/processes/proc-session.js'
 import { POSIX, testWithTools } from '../../../test/support/skip.js'
 import { applyEnvFile } from './env-file.js'
@@ -69,7 +69,6 @@ test('a command can be continued at any space', () => {
         { name: 'a', command: parts.join(' ') },
       ])
     }),
-    { seed: 1 },
   )
 })
 
@@ -91,7 +90,6 @@ describe('.env', () => {
         const text = `A="${value.replace(/["\\$]/g, '\\$&')}"\nB=1`
         expect(applyEnvFile(text, {})).toEqual({ A: value, B: '1' })
       }),
-      { seed: 1 },
     )
   })
 })

@@ -1,7 +1,7 @@
 /** The list against a Set. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { type Link, LinkedList } from './linked-list.js'
 
 test('keeps the same values as a Set, even if a value is removed twice', () => {
@@ -23,6 +23,5 @@ test('keeps the same values as a Set, even if a value is removed twice', () => {
       expect([...list.drain()]).toEqual([...set])
       expect(list.first).toBeUndefined()
     }),
-    { seed: 1 },
   )
 })

@@ -1,7 +1,7 @@
 /** Concurrent calls that share a transaction end as they would with one transaction each. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import type { RequestFault } from '../../../test/support/simulated-cluster/recipe-simulation.js'
 import { SessionSimulation } from '../../../test/support/simulated-cluster/session-simulation.js'
 import { type Lock, Mutex, RateLimiter, Sequence, Session } from '../../index.js'
@@ -68,7 +68,7 @@ test('equal and nested names on two sessions get the same locks as without mergi
     await release([blocker])
     await sim.run(1_000)
   })
-  await fc.assert(property, { seed: 1, numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
 })
 
 test('a lock that is held delays only its own caller, and merging pauses', async () => {

@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { expressions, type GeneratedExpression, Scan } from './brute-force.test.fixture.js'
 import { type DstRule, parseSchedule } from './schedule.js'
 

@@ -1,8 +1,8 @@
 /** What expressions mean, and the errors for invalid ones. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { ConclaveError } from '../../../client/index.js'
+import fc from '../../../test/support/fast-check.js'
 import { parseSchedule, type ScheduleOptions } from './schedule.js'
 
 /**

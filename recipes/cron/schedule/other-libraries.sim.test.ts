@@ -6,8 +6,8 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
 import { CronExpressionParser } from 'cron-parser'
 import { Cron } from 'croner'
-import fc from 'fast-check'
 import { createTask } from 'node-cron'
+import fc from '../../../test/support/fast-check.js'
 import { expressions, type GeneratedExpression, PLAIN } from './brute-force.test.fixture.js'
 import { parseSchedule, type ScheduleOptions } from './schedule.js'
 

@@ -1,7 +1,7 @@
 /** Properties that every schedule must have, and the limits of schedules. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { expressions } from './brute-force.test.fixture.js'
 import { parseSchedule, type Schedule, type ScheduleOptions } from './schedule.js'
 

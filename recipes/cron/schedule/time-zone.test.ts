@@ -1,7 +1,7 @@
 /** Dates and time zones, compared with those of JavaScript. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { civilFromDays, daysFromCivil, daysInMonth, weekdayOfDays } from './civil-time.js'
 import { getTimeZone } from './time-zone.js'
 

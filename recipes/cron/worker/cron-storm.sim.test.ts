@@ -7,6 +7,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { checkCron } from '../../../test/support/checkers/cron-rules.js'
+import { byDepth, listSeeds } from '../../../test/support/depth.js'
 import { SeededRandom } from '../../../test/support/random.js'
 import {
   type CronNode,
@@ -14,9 +15,7 @@ import {
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import type { RequestFault } from '../../../test/support/simulated-cluster/recipe-simulation.js'
 
-const SEEDS = Number(process.env['CRON_STORM_SEEDS'] ?? 2)
-const FIRST_SEED = Number(process.env['CRON_STORM_FIRST'] ?? 1)
-const FAULT_PERIOD_MS = 300_000
+const FAULT_PERIOD_MS = byDepth(100_000, 300_000)
 const RECOVERY_PERIOD_MS = 30_000
 const STEP_MS_MAX = 3_000
 const FAULTS: readonly RequestFault[] = ['answerLost', 'arrivesLate', 'held']
@@ -113,7 +112,7 @@ class FaultInjector {
 }
 
 describe('cron with random faults', () => {
-  test.each(Array.from({ length: SEEDS }, (_, i) => FIRST_SEED + i))('seed %i', async (seed) => {
+  test.each(listSeeds(1, 2))('seed %i', async (seed) => {
     const sim = await CronSimulation.start(3)
     try {
       const faults = new FaultInjector(sim, seed)

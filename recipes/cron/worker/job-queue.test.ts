@@ -1,7 +1,7 @@
 /** The order in which jobs are examined. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { JobQueue } from './job-queue.js'
 
 const FOREVER = Number.POSITIVE_INFINITY
@@ -24,7 +24,7 @@ test('jobs wake in the order of the times that were set last', () => {
     expect(takeAll(queue, wallMs).map((name) => times.get(name))).toEqual(due)
     expect(queue.nextWakeMs).toBe(Math.min(...[...times.values()].filter((ms) => ms > wallMs)))
   })
-  fc.assert(property, { seed: 1, numRuns: 300 })
+  fc.assert(property, { numRuns: 300 })
 })
 
 test('a due job does not wait for a pass over all jobs, which reaches each job once', () => {

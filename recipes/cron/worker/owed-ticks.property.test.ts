@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import type { CronJob, JobRecord } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
 import { createPauseRecord } from '../store/pause-record.js'
@@ -161,6 +161,6 @@ test('every due tick runs exactly once, and no other tick runs', () => {
         expect(implementation.started).toEqual(model.started)
       }
     }),
-    { numRuns: 1_000, seed: 21 },
+    { numRuns: 1_000 },
   )
 })

@@ -1,7 +1,7 @@
 /** Compares `OrderedMap` with a sorted Map. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import type { KeyRange } from './database.js'
 import { OrderedMap } from './ordered-map.js'
 

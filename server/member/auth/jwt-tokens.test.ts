@@ -1,7 +1,6 @@
 /** Tests which JSON web tokens a member accepts, and how often it verifies them. */
 
 import { afterAll, beforeEach, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import {
@@ -10,6 +9,7 @@ import {
   JwtFiles,
   makeToken,
 } from '../../../test/support/auth/jwt-files.js'
+import fc from '../../../test/support/fast-check.js'
 import { AuthBed } from '../../../test/support/state/auth-bed.js'
 import { MachineBed } from '../../../test/support/state/machine-bed.js'
 import type { JwtKeys } from '../../host/auth/jwt.js'
@@ -110,7 +110,7 @@ test('rejects a token that is truncated or changed at any position', async () =>
       expect(await identify(changed)).toBe(changed === token ? 'ann' : INVALID)
     },
   )
-  await fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })
 
 test('rejects a token after its user got a new password, was deleted or was created again', async () => {

@@ -4,9 +4,9 @@ import { createPrivateKey } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { afterAll, expect, jest, test } from '@jest/globals'
-import fc from 'fast-check'
 import { silentLog } from '../../../client/host/log.js'
 import { JwtFiles, makeToken } from '../../../test/support/auth/jwt-files.js'
+import fc from '../../../test/support/fast-check.js'
 import { SIGN_METHODS } from '../../host/auth/jwt.js'
 import { loadJwtKeys } from '../../host/auth/jwt-jose.js'
 import { loadTokenSettings } from './token-settings.js'
@@ -108,5 +108,5 @@ test('random options without a key fail with a configuration error', async () =>
   const property = fc.asyncProperty(fc.array(part), (parts) =>
     expect(load(`jwt${parts.join('')}`)).rejects.toMatchObject({ code: 'CONFIG_INVALID' }),
   )
-  await fc.assert(property, { seed: 1, numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })

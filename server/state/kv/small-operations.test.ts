@@ -1,7 +1,6 @@
 /** Checks that the short paths for a few keys give the same results as the general ones. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { encodeBytes, type Init } from '../../../client/wire/codec.js'
 import {
   Compare,
@@ -10,6 +9,7 @@ import {
   RequestOp,
   type TxnResponse,
 } from '../../../client/wire/generated/rpc.js'
+import fc from '../../../test/support/fast-check.js'
 import { bytesOf, del, op, put, txn } from '../../../test/support/model/requests.js'
 import { type BedOptions, MachineBed } from '../../../test/support/state/machine-bed.js'
 import { executeRangeSteps, executeSmallRange } from '../../mvcc/range-query.js'
@@ -18,7 +18,7 @@ import { type StoredKv, toWire } from '../../mvcc/store.js'
 import { encodeAnswer, TxnAnswerEncoder } from '../pipeline/pipeline-answer.js'
 import { compareHolds, smallCompareHolds } from './compare.js'
 
-const RUNS = { seed: 1, numRuns: 40 }
+const RUNS = { numRuns: 40 }
 const LEASE = 5n
 
 const name = fc.nat(25).map((at) => String.fromCharCode(0x61 + at))

@@ -1,7 +1,7 @@
 /** Tests the heap of deadlines against a plain set. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import fc from '../../../test/support/fast-check.js'
 import { createHeapNode, DeadlineHeap, type HeapNode } from './deadline-heap.js'
 
 describe('deadline heap', () => {

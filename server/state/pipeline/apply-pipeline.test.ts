@@ -1,7 +1,6 @@
 /** Tests how a session's batches of writes are applied. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { answerTooLarge } from '../../../client/wire/etcd-errors.js'
 import { Command } from '../../../client/wire/generated/command.js'
@@ -14,6 +13,7 @@ import {
   type TxnRequest,
 } from '../../../client/wire/generated/rpc.js'
 import { Status } from '../../../client/wire/status.js'
+import fc from '../../../test/support/fast-check.js'
 import { compare, del, op, put, range, txn } from '../../../test/support/model/requests.js'
 import { MachineBed } from '../../../test/support/state/machine-bed.js'
 import { SessionBed } from '../../../test/support/state/session-bed.js'

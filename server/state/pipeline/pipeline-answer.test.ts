@@ -1,11 +1,11 @@
 /** Tests the encoding of answers, which are the responses to calls in a pipeline. */
 
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { encodeBytes, type Init } from '../../../client/wire/codec.js'
 import { answerTooLarge } from '../../../client/wire/etcd-errors.js'
 import type { KeyValue } from '../../../client/wire/generated/kv.js'
 import { PipelineAnswer } from '../../../client/wire/generated/pipeline.js'
+import fc from '../../../test/support/fast-check.js'
 import { SESSION_ANSWERS_BYTES_MAX } from '../../config/limits.js'
 import { encodeAnswer, encodePutAnswer } from './pipeline-answer.js'
 

@@ -4,9 +4,9 @@
  */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
 import { encodeBytes } from '../../../client/wire/codec.js'
 import { PipelineCall } from '../../../client/wire/generated/pipeline.js'
+import fc from '../../../test/support/fast-check.js'
 import { CallGenerator } from '../../../test/support/model/generate.js'
 import { SeededRandom } from '../../../test/support/random.js'
 import { MachineBed } from '../../../test/support/state/machine-bed.js'

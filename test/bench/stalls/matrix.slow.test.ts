@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { type SecuredCluster, startSecuredCluster } from '../../support/cluster-folder.js'
+import { sampleCases } from '../../support/depth.js'
 import { freeze, takeDown, WorkerPair } from './matrix.js'
 
 const TEST_MS = 240_000
@@ -42,10 +43,7 @@ test(
   TEST_MS,
 )
 
-test.each([
-  ['frozen', freeze],
-  ['down', takeDown],
-])(
+test.each(sampleCases(Object.entries({ frozen: freeze, down: takeDown }), 1))(
   'work stays while all members are %s, and counts with outageMsMax',
   async (name, disturb) => {
     const both = [await startPair(name), await startPair(`${name}-patient`, 60_000)]

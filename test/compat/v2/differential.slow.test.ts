@@ -1,13 +1,14 @@
-/** Sends the same v2 requests to etcd 3.4 and to conclave. `V2_SEEDS` sets the number of seeds. */
+/** Sends the same v2 requests to etcd 3.4 and to conclave. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { listSeeds } from '../../support/depth.js'
 import { SeededRandom } from '../../support/random.js'
 import { describeWithTools } from '../../support/skip.js'
 import { findTool } from '../../support/tools/find-tool.js'
 import { call, hideTimes, open, startCompared } from './v2-client.js'
 
 const etcd = findTool('etcd', 'ETCD_V2_BIN')
-const SEEDS = Array.from({ length: Number(process.env['V2_SEEDS'] ?? 2) }, (_, i) => i + 1)
+const SEEDS = listSeeds(1, 2)
 const HEADERS = ['content-type', 'x-etcd-index', 'allow']
 
 /** Returns a function that draws a request, given the current index. */

@@ -8,6 +8,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
+import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster } from '../../support/processes/process-cluster.js'
 import { type RecipeUse, USES } from './uses.js'
 
@@ -68,7 +69,7 @@ async function measureCallers(call: () => Promise<unknown>, callers: number) {
   return { requests: (countRequests() - requests) / callers, cpuUs: user / callers }
 }
 
-describe.each(Object.entries(USES))('%s', (recipe, use) => {
+describe.each(sampleCases(Object.entries(USES), 3))('%s', (recipe, use) => {
   beforeEach(() => {
     client = connect({ endpoints: cluster.endpoints, timeoutMs: 60_000, namespace: `${recipe}/` })
   })

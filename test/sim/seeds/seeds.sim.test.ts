@@ -9,6 +9,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, describe, expect, test } from '@jest/globals'
+import { sampleCases } from '../../support/depth.js'
 import { readPlan, type StoredPlan } from '../command/plan-file.js'
 import { SeedProcess } from '../command/seed-process.js'
 
@@ -20,7 +21,7 @@ describe('stored plans', () => {
   const seedProcess = new SeedProcess({ program })
   afterAll(() => seedProcess.kill())
 
-  for (const file of files) {
+  for (const file of sampleCases(files, 1)) {
     const stored: StoredPlan = JSON.parse(readFileSync(join(directory, file), 'utf8'))
 
     test(`${file}: ${stored.description}`, async () => {

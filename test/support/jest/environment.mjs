@@ -3,6 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runInContext } from 'node:vm'
 import { TestEnvironment } from 'jest-environment-node'
+import { disableStorages, listStorages } from './async-storages.mjs'
+import './code-cache.mjs'
+import { startCpuTime } from './cpu-time.mjs'
 
 /**
  * Each read of a global in Jest's sandbox is a slow call into Node, unless it is declared as a
@@ -18,6 +21,13 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
   #handlesBefore = []
   #hasFailed = false
   #hasFinished = false
+  #storagesBefore = []
+  #recordCpuTime
+
+  constructor(config, context) {
+    super(config, context)
+    this.#recordCpuTime = startCpuTime(context.testPath)
+  }
 
   async setup() {
     await super.setup()
@@ -25,7 +35,9 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
     this.#handlesBefore = process.getActiveResourcesInfo()
   }
 
-  handleTestEvent({ name }) {
+  handleTestEvent({ name, test }) {
+    if (name === 'test_start') this.#storagesBefore = listStorages()
+    if (name === 'test_done' && !test.concurrent) disableStorages(this.#storagesBefore)
     if (['error', 'hook_failure', 'test_fn_failure'].includes(name)) this.#hasFailed = true
     if (name === 'run_finish') this.#hasFinished = true
   }
@@ -35,6 +47,8 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
     const isPassing = this.#hasFinished && !this.#hasFailed
     const leaked = isPassing ? await findLeakedHandles(this.#handlesBefore) : []
     await super.teardown()
+    disableStorages()
+    this.#recordCpuTime()
     if (leaked.length > 0)
       throw new Error(`The tests left these open: ${leaked.join(', ')}. Close what they start.`)
   }

@@ -8,6 +8,11 @@ const FIRST = [
   'test/recipes/fleet.sim.test.ts',
   'test/sim/seeds/seeds.sim.test.ts',
   'test/sim/queues/workload.sim.test.ts',
+  'test/sim/canaries/found.sim.test.ts',
+  'test/sim/sim.sim.test.ts',
+  'test/bench/stalls/matrix.slow.test.ts',
+  'test/deploy/docker.slow.test.ts',
+  'recipes/adapters/peer-versions.slow.test.ts',
 ].map((path) => resolve(import.meta.dirname, '../../..', path))
 
 export default class PrioritySequencer extends Sequencer {

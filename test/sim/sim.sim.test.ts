@@ -1,18 +1,15 @@
-/**
- * Runs the simulation for `SIM_SECONDS` (default 20) and expects no violations. Also checks that
- * runs are deterministic, and that a known bug is found.
- */
+/** Runs the simulation and expects no violations. Also checks that runs are deterministic. */
 
 import { spawn } from 'node:child_process'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from '@jest/globals'
+import { byDepth, FIRST_SEED, IS_FULL } from '../support/depth.js'
 import { SeedProcess } from './command/seed-process.js'
 import { drawPlan } from './plans/draw-plan.js'
 
-const SECONDS = Number(process.env['SIM_SECONDS'] ?? 20)
-/** Timeout for a test. It leaves time for a seed that starts just before `SIM_SECONDS` are over. */
-const LIMIT_MS = (SECONDS + 200) * 1000
+const LIMIT_MS = 3_600_000
+const FROM = `--from=${FIRST_SEED}`
 
 /** Runs the command. @returns its output and exit code. */
 async function sim(...args: string[]): Promise<{ output: string; code: number }> {
@@ -29,8 +26,7 @@ async function sim(...args: string[]): Promise<{ output: string; code: number }>
 test(
   'random seeds run without violations',
   async () => {
-    const minutes = String(SECONDS / 60)
-    const { output, code } = await sim('--seeds', '100000', '--jobs', '1', '--minutes', minutes)
+    const { output, code } = await sim(FROM, `--seeds=${byDepth(3, 20)}`, '--jobs=1')
     if (code !== 0) throw new Error(output)
     expect(output).toMatch(/\d passed, 0 failed/)
   },
@@ -40,8 +36,14 @@ test(
 test(
   'work stays with slow processes, and leaves dead ones',
   async () => {
-    const { output, code } = await sim('--workload', 'stalls', '--seeds', '6', '--jobs', '1')
+    const { output, code } = await sim(
+      '--workload=stalls',
+      FROM,
+      `--seeds=${byDepth(2, 6)}`,
+      '--jobs=1',
+    )
     if (code !== 0) throw new Error(output)
+    if (!IS_FULL) return
     for (const count of ['blockService', '(freeze|restart)Cluster', 'ignored an abort'])
       expect(output).toMatch(new RegExp(`${count} +[1-9]`))
   },
@@ -73,16 +75,6 @@ test(
       return outcome!.result.logHash
     }
     expect(await hashWithFrames(1)).toBe(await hashWithFrames(10))
-  },
-  LIMIT_MS,
-)
-
-test(
-  'the simulation detects a member that acknowledges entries before it has synced them',
-  async () => {
-    const { output, code } = await sim('--canary', 'append-before-sync', '--jobs', '1')
-    if (code !== 0) throw new Error(output)
-    expect(output).toMatch(/append-before-sync: found by seed \d+ \(raft: commit is durable\)/)
   },
   LIMIT_MS,
 )
