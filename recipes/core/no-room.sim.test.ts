@@ -6,6 +6,7 @@ import type { Keyspace } from '../../client/index.js'
 import type { MemberOptions } from '../../server/config/config.js'
 import { SpaceAlarm } from '../../server/member/space/space-alarm.js'
 import { Store } from '../../server/mvcc/store.js'
+import { sampleCases } from '../../test/support/depth.js'
 import { ClusterSimulation } from '../../test/support/simulated-cluster/cluster-simulation.js'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
 import { Cron, Mutex, Queue, Topic } from '../index.js'
@@ -114,7 +115,7 @@ test('values cannot grow without limit, but can shrink and be removed', async ()
   expect(await sim.settle(queue.purge())).toBe(30)
 })
 
-test.each([10, 500, 40_000])(
+test.each(sampleCases([10, 500, 40_000], 1))(
   'a full queue of %i-byte items is drained and refilled',
   async (bytes) => {
     const queue = new Queue<string>(await start(), 'q')

@@ -1,6 +1,7 @@
 /** A restore gives the same state as a replay of the log, or no state that a member accepts. */
 
 import { describe, expect, test } from '@jest/globals'
+import { sampleCases } from '../../test/support/depth.js'
 import { FaultDisk } from '../../test/support/disk/fault-disk.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { withCommitFaults } from '../../test/support/simulator/fault-databases.js'
@@ -89,23 +90,26 @@ describe('an unfinished restore is refused by a member, and can be repeated', ()
     return isEmpty ? 'empty' : 'refused'
   }
 
-  test.each(['kill', 'crash'] as const)('after a %s at any disk call', async (end) => {
-    const outcomes = new Set<string>()
-    for (let seed = 0, isFinished = false; !isFinished; seed++) {
-      const [disk, databases] = [new FaultDisk({ seed }), new MemoryDatabases()]
-      const bed = new RestoreBed(disk, databases)
-      let pointsLeft = end === 'kill' ? seed : Math.floor(seed / 3)
-      disk.onPoint = () => pointsLeft-- === 0 && disk[end]()
-      isFinished = (await Promise.race([disk.ended, bed.restore(backup)])) !== undefined
-      disk.onPoint = undefined
-      disk[end]()
-      databases.crash()
-      const outcome = await recover(bed)
-      if (isFinished) expect(outcome).toBe('complete')
-      outcomes.add(outcome)
-    }
-    expect([...outcomes]).toEqual(['empty', 'refused', 'complete'])
-  })
+  test.each(sampleCases(['kill', 'crash'] as const, 1))(
+    'after a %s at any disk call',
+    async (end) => {
+      const outcomes = new Set<string>()
+      for (let seed = 0, isFinished = false; !isFinished; seed++) {
+        const [disk, databases] = [new FaultDisk({ seed }), new MemoryDatabases()]
+        const bed = new RestoreBed(disk, databases)
+        let pointsLeft = end === 'kill' ? seed : Math.floor(seed / 3)
+        disk.onPoint = () => pointsLeft-- === 0 && disk[end]()
+        isFinished = (await Promise.race([disk.ended, bed.restore(backup)])) !== undefined
+        disk.onPoint = undefined
+        disk[end]()
+        databases.crash()
+        const outcome = await recover(bed)
+        if (isFinished) expect(outcome).toBe('complete')
+        outcomes.add(outcome)
+      }
+      expect([...outcomes]).toEqual(['empty', 'refused', 'complete'])
+    },
+  )
 
   test.each([1, 2, 3])('if the disk is full at commit %i', async (failing) => {
     const bed = new RestoreBed()

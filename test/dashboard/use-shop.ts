@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect } from '@jest/globals'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { cleanups } from '../support/cleanups.js'
 import { CHROMIUM, launchBrowser, openTab } from '../support/dashboard/browser.js'
+import { sampleCases } from '../support/depth.js'
 import { etcdServer } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
@@ -44,8 +45,8 @@ export function describeShop(
   })
 }
 
-/** Declares a group of tests twice: on our server, and on etcd. */
+/** Declares a group of tests on our server, and on etcd. A short run takes one of the two. */
 export function describeShops(title: string, declare: (bed: ShopBed) => void): void {
-  describeShop(`${title} on conclave`, {}, declare)
-  describeShop(`${title} on etcd`, { isEtcd: true }, declare)
+  for (const server of sampleCases(['conclave', 'etcd'], 1))
+    describeShop(`${title} on ${server}`, { isEtcd: server === 'etcd' }, declare)
 }

@@ -13,6 +13,7 @@ import { KV, Maintenance, Watch } from '../../client/wire/methods.js'
 import type { MemberOptions } from '../../server/config/config.js'
 import { LmdbDatabases } from '../../server/host/database/lmdb.js'
 import { MemoryDatabases } from '../../server/host/database/memory.js'
+import { sampleCases } from '../support/depth.js'
 import {
   ClusterSimulation,
   type MemberMachine,
@@ -205,10 +206,15 @@ describe('automatic compaction', () => {
     expect(machine!.member!.sizes.usedBytes).toBeLessThan(150_000)
   })
 
-  test.each([
-    ['slowly', 5_000, 5 * MINUTE_MS],
-    ['faster than the limit allows for five minutes', 100, 2_000],
-  ])('maxHistoryBytes bounds history that grows %s', async (_, everyMs, keptMs) => {
+  test.each(
+    sampleCases<[string, number, number]>(
+      [
+        ['slowly', 5_000, 5 * MINUTE_MS],
+        ['faster than the limit allows for five minutes', 100, 2_000],
+      ],
+      1,
+    ),
+  )('maxHistoryBytes bounds history that grows %s', async (_, everyMs, keptMs) => {
     const maxHistoryBytes = 100_000
     const leader = await start(3, { quotaBackendBytes: -1, maxHistoryBytes })
     for (let i = 0; i < 50; i++) await sim.put(leader, `live/${i}`, 'x'.repeat(5_000))

@@ -18,6 +18,7 @@ import {
   type Transaction,
   WorkerIds,
 } from '../../recipes/index.js'
+import { sampleCases } from '../support/depth.js'
 import { RecipeSimulation } from '../support/simulated-cluster/recipe-simulation.js'
 
 const CALLERS = 200
@@ -189,7 +190,7 @@ function countRequests(client: Client): number {
 }
 
 describe.each(['auto', 'off'] as const)("with pipeline: '%s'", (pipeline) => {
-  describe.each(['one object', 'an object each'])('and %s', (objects) => {
+  describe.each(sampleCases(['one object', 'an object each'], 1))('and %s', (objects) => {
     test.each(CALLS)('%s takes at most %d requests per call', async (_, requestsMax, run) => {
       const { client } = sim.worker('a', undefined, pipeline)
       await sim.settle(client.kv.put('connected', ''))

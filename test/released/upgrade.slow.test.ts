@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
-import { sampleCases } from '../support/depth.js'
+import { byDepth } from '../support/depth.js'
 import { CheckedLoad } from '../support/processes/checked-load.js'
 import {
   OUR_COMMAND,
@@ -56,8 +56,7 @@ describeReleased('a released version and this one', () => {
     await load!.waitForWrites()
   }
 
-  const [newest, ...older] = Object.values(RELEASES).reverse()
-  test.each([newest!, ...sampleCases(older, 1)])(
+  test.each(Object.values(RELEASES).slice(byDepth(-1, 0)))(
     '%s: replace each other one member at a time, under load',
     async (commit) => {
       const released = (await buildRelease(commit)).server

@@ -50,31 +50,35 @@ test(
   LIMIT_MS,
 )
 
-test(
-  'a seed has the same event log in two processes',
-  async () => {
-    // Every tenth seed runs twice.
-    const { output, code } = await sim('--seeds', '2', '--from', '20', '--jobs', '2')
-    if (code !== 0) throw new Error(output)
-    expect(output).toMatch(/2 passed, 0 failed, 1 run twice/)
-  },
-  LIMIT_MS,
-)
+if (IS_FULL)
+  test(
+    'a seed has the same event log in two processes',
+    async () => {
+      // Every tenth seed runs twice.
+      const { output, code } = await sim('--seeds', '2', '--from', '20', '--jobs', '2')
+      if (code !== 0) throw new Error(output)
+      expect(output).toMatch(/2 passed, 0 failed, 1 run twice/)
+    },
+    LIMIT_MS,
+  )
 
-test(
-  'the event log does not depend on the stack traces of failed handlers',
-  async () => {
-    const drawn = drawPlan(11)
-    const work = { ...drawn.work, weights: { ...drawn.work.weights, deploys: 100 } }
-    const program = pathToFileURL('dist/test/sim/command/worker.js')
-    const hashWithFrames = async (frames: number) => {
-      const worker = new SeedProcess({ program, execArgv: [`--stack-trace-limit=${frames}`] })
-      const outcome = await worker.run({ subject: { plan: { ...drawn, work, safetyMs: 10_000 } } })
-      worker.kill()
-      expect(outcome!.result.violation).toBeUndefined()
-      return outcome!.result.logHash
-    }
-    expect(await hashWithFrames(1)).toBe(await hashWithFrames(10))
-  },
-  LIMIT_MS,
-)
+if (IS_FULL)
+  test(
+    'the event log does not depend on the stack traces of failed handlers',
+    async () => {
+      const drawn = drawPlan(11)
+      const work = { ...drawn.work, weights: { ...drawn.work.weights, deploys: 100 } }
+      const program = pathToFileURL('dist/test/sim/command/worker.js')
+      const hashWithFrames = async (frames: number) => {
+        const worker = new SeedProcess({ program, execArgv: [`--stack-trace-limit=${frames}`] })
+        const outcome = await worker.run({
+          subject: { plan: { ...drawn, work, safetyMs: 10_000 } },
+        })
+        worker.kill()
+        expect(outcome!.result.violation).toBeUndefined()
+        return outcome!.result.logHash
+      }
+      expect(await hashWithFrames(1)).toBe(await hashWithFrames(10))
+    },
+    LIMIT_MS,
+  )

@@ -12,6 +12,7 @@ import {
 } from '../../../recipes/cron/store/call-table.js'
 import { Cron, type CronJob } from '../../../recipes/index.js'
 import { MemberClock } from '../../../testing/member-clock.js'
+import { sampleCases } from '../../support/depth.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { onBothServers } from './on-servers.js'
 
@@ -97,7 +98,7 @@ onBothServers((server) => {
     return { cron, handler, started, signals, read, readRevision, probe, finish }
   }
 
-  describe.each(NAMES)('%s', (call) => {
+  describe.each(sampleCases(NAMES, 3))('%s', (call) => {
     const cells = Object.entries(JOB_CALLS[call]) as [JobState, JobEffect][]
     test.each(cells)('on a job that is %s: %s', async (state, effect) => {
       const { cron, handler, started, signals, read, readRevision, probe, finish } =

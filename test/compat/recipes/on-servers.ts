@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeAll, describe } from '@jest/globals'
 import type { Client, ConnectOptions } from '../../../client/index.js'
 import { startCluster } from '../../../server/index.js'
 import { connectPatiently } from '../../support/client/patient.js'
+import { IS_FULL } from '../../support/depth.js'
 import {
   etcdServer,
   ProcessCluster,
@@ -32,7 +33,8 @@ async function startOurs(): Promise<RunningCluster> {
  * by a single skipped one.
  */
 export function onServers(tests: (server: OnServer) => void): void {
-  suite('on our server, with unary calls', startOurs, 'off', tests)
+  // In a short run, etcd covers the unary calls.
+  if (IS_FULL) suite('on our server, with unary calls', startOurs, 'off', tests)
   onBothServers(tests)
 }
 

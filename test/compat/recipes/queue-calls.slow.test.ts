@@ -8,6 +8,7 @@ import {
   type ItemCall,
   type ItemState,
 } from '../../../recipes/queue/lookup/call-table.js'
+import { sampleCases } from '../../support/depth.js'
 import { onServers } from './on-servers.js'
 
 const X = { id: 'x', group: 'g' }
@@ -68,48 +69,56 @@ function listExpected(state: ItemState, call: ItemCall): string[] {
 }
 
 onServers((server) =>
-  describe.each(Object.keys(CALL_TABLE) as ItemState[])('for an id that is %s', (state) => {
-    test.each(Object.keys(CALLS) as ItemCall[])('%s follows the table', async (call) => {
-      const [client, name, action] = [server.client(), `${state}-${call}`, CALL_TABLE[state][call]]
-      const queue = new Queue<string>(client, name, { ttlSeconds: 60 })
-      const readRevision = async () => (await client.kv.getAll({ prefix: 'none' })).revision
-      const claimed = await prepare(queue, state)
-      const [from, watchCount] = [await readRevision(), client.metrics().watch.opened]
+  describe.each(sampleCases(Object.keys(CALL_TABLE) as ItemState[], 3))(
+    'for an id that is %s',
+    (state) => {
+      test.each(Object.keys(CALLS) as ItemCall[])('%s follows the table', async (call) => {
+        const [client, name, action] = [
+          server.client(),
+          `${state}-${call}`,
+          CALL_TABLE[state][call],
+        ]
+        const queue = new Queue<string>(client, name, { ttlSeconds: 60 })
+        const readRevision = async () => (await client.kv.getAll({ prefix: 'none' })).revision
+        const claimed = await prepare(queue, state)
+        const [from, watchCount] = [await readRevision(), client.metrics().watch.opened]
 
-      let hasReturned = false
-      const calling = CALLS[call](queue).finally(() => {
-        hasReturned = true
-      })
-      if (call !== 'run') expect(await calling).toBe(action !== undefined)
-      while (!hasReturned && client.metrics().watch.opened === watchCount) await readRevision()
+        let hasReturned = false
+        const calling = CALLS[call](queue).finally(() => {
+          hasReturned = true
+        })
+        if (call !== 'run') expect(await calling).toBe(action !== undefined)
+        while (!hasReturned && client.metrics().watch.opened === watchCount) await readRevision()
 
-      const revisions = Array.from(
-        { length: (await readRevision()) - from + 1 },
-        (_, i) => from + i,
-      )
-      const versions = new Set(
-        await Promise.all(revisions.map((one) => describeId(client, name, one))),
-      )
-      const isSame = !action || action === 'await' || (action === 'abort' && state === 'cancelling')
-      expect(versions.size).toBe(isSame ? 1 : 2)
-
-      if (claimed) await finish(claimed)
-      expect(claimed?.signal.aborted ?? false).toBe(action === 'abort' || state === 'cancelling')
-      const wasLetter = state === 'dead' || state === 'holding'
-      expect(await queue.dead.purge('x')).toBe(wasLetter && isSame)
-      await queue.changeDelay('x', 0)
-      for (const value of listExpected(state, call)) {
-        const item = await queue.receive()
-        expect(item).toMatchObject({ value, group: 'g', attempt: 1 })
-        await finish(item)
-      }
-      expect(await queue.length()).toBe(0)
-      if (call === 'run')
-        expect(await calling).toBe(
-          action === 'add' || action === 'overwrite' ? 'new' : wasLetter ? 'item-failed' : 'old',
+        const revisions = Array.from(
+          { length: (await readRevision()) - from + 1 },
+          (_, i) => from + i,
         )
-      if (action === 'delete' || action === 'abort') expect(await CALLS.enqueue(queue)).toBe(true)
-      await queue.close()
-    })
-  }),
+        const versions = new Set(
+          await Promise.all(revisions.map((one) => describeId(client, name, one))),
+        )
+        const isSame =
+          !action || action === 'await' || (action === 'abort' && state === 'cancelling')
+        expect(versions.size).toBe(isSame ? 1 : 2)
+
+        if (claimed) await finish(claimed)
+        expect(claimed?.signal.aborted ?? false).toBe(action === 'abort' || state === 'cancelling')
+        const wasLetter = state === 'dead' || state === 'holding'
+        expect(await queue.dead.purge('x')).toBe(wasLetter && isSame)
+        await queue.changeDelay('x', 0)
+        for (const value of listExpected(state, call)) {
+          const item = await queue.receive()
+          expect(item).toMatchObject({ value, group: 'g', attempt: 1 })
+          await finish(item)
+        }
+        expect(await queue.length()).toBe(0)
+        if (call === 'run')
+          expect(await calling).toBe(
+            action === 'add' || action === 'overwrite' ? 'new' : wasLetter ? 'item-failed' : 'old',
+          )
+        if (action === 'delete' || action === 'abort') expect(await CALLS.enqueue(queue)).toBe(true)
+        await queue.close()
+      })
+    },
+  ),
 )

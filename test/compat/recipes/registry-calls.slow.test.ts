@@ -10,6 +10,7 @@ import {
   type RegistrationEffect,
   type RegistrationState,
 } from '../../../recipes/registry/call-table.js'
+import { sampleCases } from '../../support/depth.js'
 import { onBothServers } from './on-servers.js'
 
 const INSTANCE = { name: 'orders', id: 'a', address: '127.0.0.1', port: 80 }
@@ -96,7 +97,7 @@ onBothServers((server) => {
     return { registry, registration, send, read, report, idle, [Symbol.asyncDispose]: close }
   }
 
-  describe.each(STATES)('an instance that is %s', (state) => {
+  describe.each(sampleCases(STATES, 2))('an instance that is %s', (state) => {
     const cells = Object.entries(REGISTRATION_CALLS[state]) as [
       RegistrationCall,
       RegistrationEffect,

@@ -21,6 +21,7 @@ import { loadMemberTls } from '../../../server/host/tls/member-tls.js'
 import { createReloadingContext } from '../../../server/host/tls/reloading-context.js'
 import type { ServerOptions } from '../../../server/index.js'
 import { TcpGateway } from '../../../server/proxy/host/tcp-gateway.js'
+import { sampleCases } from '../../support/depth.js'
 import { RunningCommand, run } from '../../support/tools/command-run.js'
 import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
 import { findTool } from '../../support/tools/find-tool.js'
@@ -163,23 +164,28 @@ describeTls('certificates', (certificates) => {
     await expectGateway(files, reason)
   }
 
-  test.each(Object.entries(ACCEPTED))('are accepted with %s, unless invalid', async (_, form) => {
-    const files = writer.write(form)
-    await expectEverywhere(files)
-    for (const [, reason, invalid] of writer.writeInvalid(form))
-      await expectEverywhere(invalid, reason)
-    const crl = certificates.revoke('form', [files.own]).derFile
-    await expectIncoming(files, /revoked/, { clientCrlFile: crl, peerCrlFile: crl })
-    const connector = await loadConnector({
-      peerTrustedCaFile: files.ca.certFile,
-      peerCrlFile: crl,
-    })
-    const open = (url: string) => new Http2Transport(connector).connect(url, {})
-    expect(await findRefusal(files, open)).toMatch(/revoked/)
-  })
+  test.each(sampleCases(Object.entries(ACCEPTED), 4))(
+    'are accepted with %s, unless invalid',
+    async (_, form) => {
+      const files = writer.write(form)
+      await expectEverywhere(files)
+      for (const [, reason, invalid] of writer.writeInvalid(form))
+        await expectEverywhere(invalid, reason)
+      const crl = certificates.revoke('form', [files.own]).derFile
+      await expectIncoming(files, /revoked/, { clientCrlFile: crl, peerCrlFile: crl })
+      const connector = await loadConnector({
+        peerTrustedCaFile: files.ca.certFile,
+        peerCrlFile: crl,
+      })
+      const open = (url: string) => new Http2Transport(connector).connect(url, {})
+      expect(await findRefusal(files, open)).toMatch(/revoked/)
+    },
+  )
 
-  test.each(Object.entries(REFUSED))('are refused with %s', (name, [reason, form]) =>
-    (name.includes('SHA-1') ? expectOutgoing : expectEverywhere)(writer.write(form), reason),
+  test.each(sampleCases(Object.entries(REFUSED), 4))(
+    'are refused with %s',
+    (name, [reason, form]) =>
+      (name.includes('SHA-1') ? expectOutgoing : expectEverywhere)(writer.write(form), reason),
   )
 
   test.each([
@@ -279,12 +285,15 @@ describeTls('certificates', (certificates) => {
       return hasData.finally(() => etcdctl.signal('SIGKILL'))
     }
 
-    test.each(Object.entries(ACCEPTED))('are accepted with %s', async (_, form) => {
+    test.each(sampleCases(Object.entries(ACCEPTED), 4))('are accepted with %s', async (_, form) => {
       expect(await isAccepted(writer.write(form))).toBe(true)
     })
 
-    test.each(Object.entries(REFUSED))('are refused with %s', async (_, [, form]) => {
-      expect(await isAccepted(writer.write(form))).toBe(false)
-    })
+    test.each(sampleCases(Object.entries(REFUSED), 4))(
+      'are refused with %s',
+      async (_, [, form]) => {
+        expect(await isAccepted(writer.write(form))).toBe(false)
+      },
+    )
   })
 })

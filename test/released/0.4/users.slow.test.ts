@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
+import { sampleCases } from '../../support/depth.js'
 import { isServed } from '../../support/tools/is-served.js'
 import { FolderCluster } from '../folder-cluster.js'
 import { describeReleased } from '../released-build.js'
@@ -22,7 +23,7 @@ async function countUntilRefused(call: (i: number) => Promise<unknown>): Promise
 }
 
 describeReleased('a secured cluster', () => {
-  describe.each(listBothWays('0.4'))('passes from %s to %s', (from, to) => {
+  describe.each(sampleCases(listBothWays('0.4'), 1))('passes from %s to %s', (from, to) => {
     test("with a user's limits, what it has used, and the owners of leases", async () => {
       const cluster = await FolderCluster.start(from)
       const connectAs = (user: string) => {

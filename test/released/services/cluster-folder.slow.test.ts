@@ -3,12 +3,13 @@
 import { expect, test } from '@jest/globals'
 import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
+import { sampleCases } from '../../support/depth.js'
 import { FolderCluster } from '../folder-cluster.js'
 import { describeReleased } from '../released-build.js'
 import { RELEASED, type Version } from '../versions.js'
 
 describeReleased('the folder of a released cluster', () => {
-  test.each(RELEASED)(
+  test.each(sampleCases(RELEASED, 1))(
     '%s: serves through an upgrade, a renewal and new permissions',
     async (old) => {
       const cluster = await FolderCluster.start(old)
