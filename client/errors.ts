@@ -163,8 +163,10 @@ export function createError(code: AdvisedCode, options?: ConclaveErrorOptions): 
  * @param reason the signal's `reason`.
  */
 export function createAbortError(reason: unknown, outcomeUnknown = false): ConclaveError {
-  const isLate = readProperty(reason, 'name') === 'TimeoutError'
-  return createError(isLate ? 'deadline-exceeded' : 'cancelled', { cause: reason, outcomeUnknown })
+  const options = { cause: reason, outcomeUnknown }
+  if (readProperty(reason, 'name') !== 'TimeoutError') return createError('cancelled', options)
+  const message = 'The signal of the call timed out before a response arrived. Give it more time.'
+  return new ConclaveError('deadline-exceeded', message, options)
 }
 
 function fromRpcError(error: RpcError, intent: Intent): ConclaveError {

@@ -10,6 +10,7 @@ export type { ConfigEvents } from './config/last-valid-value.js'
 export { Coordinator, type CoordinatorHealth } from './coordinator/coordinator.js'
 export type { FetchOptions } from './coordinator/host/service-fetch.js'
 export type { Name } from './coordinator/keys.js'
+export type { HeldLocks } from './coordinator/lock-all.js'
 export type { LockOptions } from './coordinator/lock-options.js'
 export type { OnceOptions, OnceRun } from './coordinator/once.js'
 export type {
@@ -127,6 +128,7 @@ export {
   Semaphore,
   type SemaphoreOptions,
 } from './locks/semaphore.js'
+export type { HandlerTimeoutOptions } from './locks/use-lock.js'
 export { type GroupChange, type GroupEvents, GroupMember } from './membership/group-member.js'
 export { GroupMembership, type GroupOptions } from './membership/group-membership.js'
 export type { AbsenceReason } from './membership/key-reconciler.js'

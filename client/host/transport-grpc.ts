@@ -27,6 +27,7 @@ import {
   GrpcClientStream,
 } from './grpc/calls.js'
 import { backgroundRunningClock } from './grpc/clocks.js'
+import { recordConnection } from './grpc/connected-hosts.js'
 import { PlainCredentials, TlsCredentials } from './grpc/credentials.js'
 import { watchSocket } from './grpc/lifeline-socket.js'
 import { destroyWhenSilent } from './grpc/ping-timeout.js'
@@ -56,6 +57,7 @@ export class GrpcTransport implements Transport {
     const { target, secure, host, port } = parseAddress(address)
     const { keepAliveIntervalMs: intervalMs, keepAliveTimeoutMs: timeoutMs } = options
     const onSocket = (socket: Socket, secured = socket) => {
+      recordConnection(host, socket.remoteAddress)
       options.onConnected?.(watchSocket(socket, 'client'))
       if (IS_NODE && intervalMs !== undefined && timeoutMs !== undefined)
         destroyWhenSilent(secured, intervalMs + timeoutMs, () => opened.hasCalls)

@@ -8,6 +8,7 @@ import { SharedStream, type SharedStreamListener } from '../connection/shared-st
 import { ConclaveError, createError } from '../errors.js'
 import { measureBlockedMs } from '../host/blocked-time.js'
 import type { Timer } from '../host/clock.js'
+import type { WaitingKeys } from '../host/renewal/waiting-keys.js'
 import { throwLater } from '../typed-events.js'
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../wire/generated/rpc.js'
 import { Lease } from '../wire/methods.js'
@@ -55,6 +56,8 @@ export interface KeepAlive extends AsyncDisposable {
    * first response, if the TTL is not known.
    */
   readonly aliveUntilMs: number | undefined
+  /** @internal Set while a thread renews the lease during blocks. */
+  readonly waitingKeys?: WaitingKeys | undefined
   /** Stops the renewal. The lease is not revoked. Idempotent. */
   close(): void
   /** Same as `close`, for `await using`. */
@@ -127,8 +130,13 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
   }
 
   /** Starts renewing a lease. The first renewal is sent at once. */
-  add(id: bigint, granted: LeaseTiming | undefined, listener: RenewalListener): KeepAlive {
-    const renewal = new Renewal(this, this.#connection.clock, id, granted, listener)
+  add(
+    id: bigint,
+    granted: LeaseTiming | undefined,
+    listener: RenewalListener,
+    keyPrefix: Uint8Array = new Uint8Array(),
+  ): KeepAlive {
+    const renewal = new Renewal(this, this.#connection.clock, id, granted, listener, keyPrefix)
     const sameLease = this.#renewals.get(id)
     if (sameLease === undefined) this.#renewals.set(id, new Set([renewal]))
     else sameLease.add(renewal)
@@ -277,6 +285,7 @@ class Renewal implements KeepAlive {
   readonly #hub: KeepAliveHub
   readonly #clock: Connection['clock']
   readonly #listener: RenewalListener
+  readonly #keyPrefix: Uint8Array
   /** TTL in milliseconds; undefined until it is known. */
   #ttlMs: number | undefined
   /** When the last acknowledged renewal, or the grant, was sent. */
@@ -294,7 +303,9 @@ class Renewal implements KeepAlive {
     id: bigint,
     granted: LeaseTiming | undefined,
     listener: RenewalListener,
+    keyPrefix: Uint8Array,
   ) {
+    this.#keyPrefix = keyPrefix
     this.#hub = hub
     this.#clock = clock
     this.id = id
@@ -310,6 +321,10 @@ class Renewal implements KeepAlive {
     const ownMs = this.#confirmedSentAtMs + this.#ttlMs
     const times = this.#hub.threadLeases.getTimes(this)
     return times === undefined || times.isGone ? ownMs : Math.max(ownMs, times.threadAliveUntilMs)
+  }
+
+  get waitingKeys(): WaitingKeys | undefined {
+    return this.#hub.threadLeases.getWaitingKeys(this)
   }
 
   /** Whether a request is pending. */
@@ -381,7 +396,11 @@ class Renewal implements KeepAlive {
     const blockedMsMax = this.#listener.isPipeline ? 'longest' : (this.#listener.blockedMsMax ?? 0)
     const aliveUntilMs = this.#confirmedSentAtMs + ttlMs
     const { threadLeases, address } = this.#hub
-    threadLeases.set(this, { id: this.id, ttlMs, aliveUntilMs, blockedMsMax }, address)
+    threadLeases.set(
+      this,
+      { id: this.id, ttlMs, aliveUntilMs, blockedMsMax, keyPrefix: this.#keyPrefix },
+      address,
+    )
   }
 
   #notify(call: () => void): void {

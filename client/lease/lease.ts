@@ -50,9 +50,16 @@ export class LeaseClient {
   readonly #connection: Connection
   readonly #calls: Calls
   readonly #hub: KeepAliveHub
+  readonly #keyPrefix: Uint8Array | undefined
 
   /** @internal Created by the client. */
-  constructor(connection: Connection, calls: Calls, hub = new KeepAliveHub(connection)) {
+  constructor(
+    connection: Connection,
+    calls: Calls,
+    hub = new KeepAliveHub(connection),
+    keyPrefix?: Uint8Array,
+  ) {
+    this.#keyPrefix = keyPrefix
     this.#connection = connection
     this.#calls = calls
     this.#hub = hub
@@ -62,8 +69,8 @@ export class LeaseClient {
    * @internal Returns a lease client that sends its calls through a namespace, and shares the
    *   renewal stream of this one.
    */
-  withCalls(calls: Calls): LeaseClient {
-    return new LeaseClient(this.#connection, calls, this.#hub)
+  withCalls(calls: Calls, keyPrefix?: Uint8Array): LeaseClient {
+    return new LeaseClient(this.#connection, calls, this.#hub, keyPrefix)
   }
 
   /**
@@ -174,7 +181,7 @@ export class LeaseClient {
         throw invalidArgument(
           `The lease must be one returned by lease.grant(), or its id, not ${describeValue(lease)} whose ${name} is ${describeValue(lease[name])}.`,
         )
-    return this.#hub.add(id, lease, listener)
+    return this.#hub.add(id, lease, listener, this.#keyPrefix)
   }
 
   /** @internal Asks the members to revoke a lease when this process ends. */

@@ -3,12 +3,15 @@
 import type { Connection } from '../connection/connection.js'
 import type { Renewer } from '../host/renewal/renewal-thread.js'
 import { SharedLeaseTimes } from '../host/renewal/shared-times.js'
+import { WaitingKeys } from '../host/renewal/waiting-keys.js'
 
 /** A lease as the event loop knows it. Times are in milliseconds. */
 export interface LoopLease {
   readonly id: bigint
   readonly ttlMs: number
   readonly aliveUntilMs: number
+  /** The namespace in which the lease is used. */
+  readonly keyPrefix: Uint8Array
   /** `longest`: the longest limit that another lease of the client has had; starts no thread. */
   readonly blockedMsMax: number | 'longest'
 }
@@ -18,6 +21,7 @@ interface Entry {
   lease: LoopLease
   /** Undefined until the thread has the lease. */
   times?: SharedLeaseTimes
+  waiting?: WaitingKeys
 }
 
 /** The leases of one client that the thread renews, each under the object that owns it. */
@@ -39,6 +43,11 @@ export class ThreadLeases {
     return this.#entries.get(owner)?.times
   }
 
+  /** Returns the keys that the thread withdraws in a block; undefined if it does not renew the lease. */
+  getWaitingKeys(owner: object): WaitingKeys | undefined {
+    return this.#entries.get(owner)?.waiting
+  }
+
   /** Adds a lease, or records that the loop has renewed it on the endpoint `address`. */
   set(owner: object, lease: LoopLease, address: string): void {
     if (lease.blockedMsMax === 0) return
@@ -50,6 +59,8 @@ export class ThreadLeases {
     this.#sendTarget(address)
     if (entry.times && hasSameTtl) entry.times.loopAliveUntilMs = lease.aliveUntilMs
     else this.#sendLease(entry)
+    // After a block, the next renewal is overdue.
+    entry.waiting?.notify()
   }
 
   delete(owner: object): void {
@@ -71,11 +82,19 @@ export class ThreadLeases {
 
   #sendLease(entry: Entry): void {
     if (this.#renewer === undefined) return
-    const { id, ttlMs, aliveUntilMs, blockedMsMax: limit } = entry.lease
+    const { id, ttlMs, aliveUntilMs, keyPrefix, blockedMsMax: limit } = entry.lease
     entry.times ??= new SharedLeaseTimes()
     entry.times.loopAliveUntilMs = aliveUntilMs
+    entry.waiting ??= new WaitingKeys(() => this.#sendLease(entry))
     const blockedMsMax = limit === 'longest' ? this.#longestMs : limit
-    this.#renewer.setLease(entry.key, { id, ttlMs, blockedMsMax, memory: entry.times.memory })
+    this.#renewer.setLease(entry.key, {
+      id,
+      ttlMs,
+      blockedMsMax,
+      keyPrefix,
+      memory: entry.times.memory,
+      waiting: entry.waiting.pages,
+    })
   }
 
   #sendTarget(first: string): void {

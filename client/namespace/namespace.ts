@@ -76,7 +76,7 @@ export class Namespace implements Keyspace {
     this.#calls = new NamespacedCalls(deps.calls, keys)
     const expiry = { leases: deps.ttlLeases, prefix: toKeyText(keys.bytes) }
     this.kv = new KvClient(this.#calls, new NamespacedStreams(deps.streams, keys), expiry)
-    this.lease = deps.lease.withCalls(this.#calls)
+    this.lease = deps.lease.withCalls(this.#calls, Uint8Array.from(keys.bytes))
     const feeds: FeedSourceProvider = (requireLeader) =>
       new NamespacedFeeds(deps.feeds(requireLeader), keys)
     this.#watch = new WatchClient(deps.connection, this.#calls, feeds)

@@ -15,6 +15,7 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
+import type { Owner } from '../core/owner.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import { KeyedLock } from '../core/waiting/keyed-lock.js'
@@ -55,6 +56,7 @@ const UPDATE_TRIES_MAX = 64
 export class Config<T> extends LastValidValue<T> {
   readonly key: string
   readonly #codec: ValueCodec<T>
+  #leaveOwner: (() => void) | undefined
   /** The last key-value pair that was valid. */
   readonly #valid: { kv?: KeyValue }
 
@@ -66,7 +68,12 @@ export class Config<T> extends LastValidValue<T> {
    * @param key must not be empty or end in `/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, key: string, options: ConfigOptions<T> = {}) {
+  constructor(
+    client: Keyspace,
+    key: string,
+    options: ConfigOptions<T> = {},
+    /** @internal */ owner?: Owner,
+  ) {
     checkClient(client)
     checkName(key, 'The key of a configuration')
     checkOptionNames(options, OPTION_NAMES)
@@ -89,6 +96,21 @@ export class Config<T> extends LastValidValue<T> {
     this.key = key
     this.#codec = codec
     this.#valid = valid
+    this.#leaveOwner = owner?.add({
+      named: { path: key, recipe: this, options },
+      listProblems: () => [this.describeReadRefusal()],
+      // A configuration that the program closes counts as read.
+      waitUntilReady: (signal) =>
+        this.ready({ signal }).catch((error) => this.#leaveOwner && Promise.reject(error)),
+      end: () => this.close(),
+    })
+  }
+
+  /** Stops watching the store. Idempotent. */
+  override close(): void {
+    super.close()
+    this.#leaveOwner?.()
+    this.#leaveOwner = undefined
   }
 
   /**

@@ -11,13 +11,13 @@ import {
 } from '../../client/index.js'
 import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
+import { exemptCaller } from '../core/callbacks/context.js'
 import { isPromise } from '../core/checks/promises.js'
 import {
   createFailureReporter,
   type FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { BackOff } from '../core/retry/back-off.js'
 

@@ -35,7 +35,7 @@ export class ClosingCalls {
   end(): void {
     this.#isEnded = true
     this.#handBack()
-    warnOfTasks(this.#client, this.#list())
+    warnOfTasks(this.#client, this.#list(), ', or raise closeTimeoutMs')
   }
 
   #list(): Task[] {

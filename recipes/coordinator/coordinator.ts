@@ -6,19 +6,16 @@ import {
   checkOptionNames,
   checkPositiveMs,
   checkString,
+  invalidArgument,
   messageOf,
-  nextTurn,
   recognizeCopies,
   TtlLeases,
 } from '../../client/internal.js'
 import type { Config } from '../config/config.js'
 import { checkHandler } from '../core/checks/values.js'
-import { hasCode } from '../core/errors.js'
 import { OutageBuffer } from '../core/outage/outage-buffer.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
-import { waitForAbort } from '../core/retry/abort.js'
-import { lendSessions } from '../core/session/lent-sessions.js'
-import { DEFAULT_TTL_SECONDS, OUTAGE_MS_MAX, pickSessionOptions } from '../core/session/options.js'
+import { Owner } from '../core/owner.js'
+import { DEFAULT_TTL_SECONDS, pickSessionOptions } from '../core/session/options.js'
 import { pickReleaseOptions } from '../core/session/release-options.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { Cron } from '../cron/cron.js'
@@ -26,18 +23,18 @@ import { type CronJob, DEFAULTS } from '../cron/store/job.js'
 import type { JobHandler } from '../cron/worker/run-context.js'
 import { LeaderSelector } from '../leadership/leader-selector.js'
 import type { LeaderWork } from '../leadership/leader-term.js'
-import { useHandle } from '../locks/lock-handle.js'
 import { LockQueue } from '../locks/lock-queue.js'
 import { type Lock, Mutex } from '../locks/mutex.js'
-import type { Semaphore } from '../locks/semaphore.js'
+import { Semaphore } from '../locks/semaphore.js'
+import { useLock } from '../locks/use-lock.js'
 import type { Topic, TopicOptions } from '../pubsub/pubsub.js'
 import { checkQueueOptionNames } from '../queue/cron-names.js'
 import type { Queue } from '../queue/queue.js'
 import type { RateLimiter } from '../rate-limiter/rate-limiter.js'
-import { checkOwn, type RunningHealthChecks } from '../registry/health.js'
+import { checkOwn } from '../registry/health.js'
 import type { Registration } from '../registry/registration.js'
 import { Registry } from '../registry/registry.js'
-import { ClosingCalls } from './closing-calls.js'
+import { Closing, type ClosingDependencies } from './closing.js'
 import { ClusterProbe } from './cluster-probe.js'
 import { warnOfDuplicate } from './duplicates.js'
 import { findLocalAddress } from './host/local-address.js'
@@ -51,6 +48,7 @@ import {
   ONCE_SUFFIX,
   SHARED_SCOPE,
 } from './keys.js'
+import { type HeldLocks, lockAll } from './lock-all.js'
 import { checkLockOptions, type LockOptions, toLockWait } from './lock-options.js'
 import { LossRecorder } from './loss-recorder.js'
 import { NamedRecipes } from './named-recipes.js'
@@ -63,7 +61,6 @@ import {
   type CoordinatorQueueOptions,
   type CoordinatorSemaphoreOptions,
   checkCoordinatorOptions,
-  checkSameOptions,
   chooseScope,
   JOB_NAMES,
   type JobOptions,
@@ -81,12 +78,7 @@ import {
   readListenAddress,
 } from './own-registration.js'
 import { OwnServers } from './own-servers.js'
-import { OwnedQueue } from './owned-queue.js'
-import { OwnedSemaphore } from './owned-recipes.js'
-import type { Owner } from './owner.js'
-import { RunningCallbacks } from './running-callbacks.js'
 import { SessionGroups } from './session-groups.js'
-import { type Drain, shutDown } from './shutdown.js'
 import { Startup } from './startup.js'
 
 /** Result of {@link Coordinator.health}. */
@@ -132,34 +124,20 @@ export class Coordinator implements AsyncDisposable {
   readonly version: string
   readonly prefix: string
   readonly #keys: CoordinatorKeys
-  readonly #ownsClient: boolean
   readonly #closeTimeoutMs: number
   readonly #sessions: SessionGroups
-  /** For items, ticks and `once`. The same as {@link #sessions} without `outageMsMax`. */
-  readonly #workSessions: SessionGroups
+  readonly #owner: Owner
   readonly #registry: Registry
   readonly #fetch: ServiceFetch
   readonly #startup: Startup
   readonly #probe: ClusterProbe
-  readonly #handlers: RunningCallbacks
-  readonly #leaders = new Map<string, LeaderSelector>()
-  readonly #crons = new Map<string, Cron>()
-  readonly #queues = new Map<string, OwnedQueue<unknown, never>>()
-  readonly #owner: Owner
   readonly #named: NamedRecipes
-  readonly #closeListeners = new Set<() => void>()
   readonly #servers: OwnServers
-  readonly #losses: LossRecorder
+  readonly #resultLeases: TtlLeases
+  readonly #closingDeps: ClosingDependencies
   readonly #forgetIdentity: () => void
-  readonly #drained = new AbortController()
-  readonly #closeCalled = new AbortController()
-  #healthChecks: RunningHealthChecks | undefined
   #stopListening: (() => void) | undefined
-  #closing: Promise<void> | undefined
-  #isClosingOnSignal = false
-  #refusesLocks = false
-  #refusesRequests = false
-  #isClosed = false
+  #closing: Closing | undefined
 
   /** @throws {ConclaveError} `invalid-argument`. */
   constructor(options: CoordinatorOptions) {
@@ -171,15 +149,13 @@ export class Coordinator implements AsyncDisposable {
     this.prefix = options.prefix ?? DEFAULT_PREFIX
     this.client =
       client ?? connect({ ...options.clientOptions, ...(endpoints !== undefined && { endpoints }) })
-    this.#ownsClient = client === undefined
     this.#closeTimeoutMs = options.closeTimeoutMs ?? CLOSE_TIMEOUT_MS
     this.#keys = new CoordinatorKeys(this.prefix)
     const session = { ...pickSessionOptions(options), owner: this.instance }
-    this.#sessions = new SessionGroups(this.client, session)
-    const patient = { ...session, [OUTAGE_MS_MAX]: options.outageMsMax }
-    this.#workSessions = options.outageMsMax
-      ? new SessionGroups(this.client, patient)
-      : this.#sessions
+    const { outageMsMax } = options
+    this.#sessions = new SessionGroups(this.client, this.prefix, session, outageMsMax)
+    const buffer = outageMsMax ? new OutageBuffer(this.client, outageMsMax) : undefined
+    this.#owner = new Owner(this.client, service, this.#sessions.get, buffer)
     const release = pickReleaseOptions(options)
     this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
     this.#fetch = new ServiceFetch(this.#registry)
@@ -189,11 +165,19 @@ export class Coordinator implements AsyncDisposable {
     const { services, locks, leaders, cron } = this.#keys
     const ownPaths = [services, locks, leaders, cron].map((path) => `${path}/${service}`)
     this.#probe = new ClusterProbe(this.client, [this.prefix, ...ownPaths])
-    this.#handlers = new RunningCallbacks(this.client.log)
-    this.#owner = this.#createOwner(options)
     this.#named = new NamedRecipes(this.#owner)
-    this.#servers = new OwnServers(this.client)
-    this.#losses = new LossRecorder(this.client, `${this.#keys.once}/${service}`, this.instance)
+    this.#servers = new OwnServers(this.#owner)
+    this.#resultLeases = new TtlLeases(this.client)
+    this.#owner.add({ leave: () => this.#startup.close(), end: () => this.#fetch.close() })
+    this.#closingDeps = {
+      ...{ prefix: this.prefix, registry: this.#registry, sessions: this.#sessions },
+      losses: new LossRecorder(this.client, `${this.#keys.once}/${service}`, this.instance),
+      fetches: this.#fetch.pending,
+      onClosed: () => {
+        if (client === undefined) this.client.close()
+        this.#stopListening?.()
+      },
+    }
     this.#forgetIdentity = warnOfDuplicate(this.client, options)
   }
 
@@ -216,14 +200,15 @@ export class Coordinator implements AsyncDisposable {
       this.#servers.add(options)
       const listening = await readListenAddress(this.client, options)
       const address = listening.address ?? (await findLocalAddress(this.client.endpoints))
-      this.#checkNotClosing()
+      this.#owner.checkBefore('draining')
       const registration = this.#registry.add({
         ...{ name: this.service, id: this.instance, version: this.version },
         ...{ ...listening, address },
         ...(weight !== undefined && { weight }),
         ...(metadata !== undefined && { metadata }),
       })
-      if (health) this.#healthChecks = checkOwn(registration, health, healthOptions)
+      const checks = health && checkOwn(registration, health, healthOptions)
+      if (checks) this.#owner.add({ leave: () => checks.close() })
       const registered = registration.start({}).catch(async (error) => {
         if (!this.closed) await registration.close()
         throw error
@@ -250,19 +235,18 @@ export class Coordinator implements AsyncDisposable {
    *   responding; `invalid-argument`; `closed`. Otherwise the errors of the global `fetch`.
    */
   async fetch(input: string | URL | Request, options: FetchOptions = {}): Promise<Response> {
-    if (this.#refusesRequests) {
-      // An uncaught error would end the process before the leases are revoked.
-      await this.#closing
-      throw this.#createClosedError()
-    }
-    return this.#fetch.fetch(input, options).catch(this.#rethrow)
+    const owner = this.#owner
+    if (owner.hasReached('finishing')) return owner.rethrow(owner.createClosedError())
+    return this.#fetch.fetch(input, options).catch(owner.rethrow)
   }
 
   /**
-   * Acquires a lock, calls `work`, and releases the lock. Locks are not reentrant.
+   * Acquires a lock, calls `work`, and releases the lock. Locks are not reentrant. A list such as
+   * `['order', 7]` is one name; {@link lockAll} takes several locks.
    *
    * @throws {ConclaveError} `busy`: another caller, named in `heldBy`, holds it after `waitMs`;
-   *   `unavailable`: the cluster did not respond; `cancelled`, `permission-denied`, `closed`, ….
+   *   `unavailable`: the cluster did not respond; `deadline-exceeded`: `work` has exceeded
+   *   `handlerTimeoutMs`; `cancelled`, `permission-denied`, `closed`, ….
    * @throws {LostError} if the lock was lost before `work` finished successfully.
    */
   lock<T>(name: Name, work: (lock: Lock) => T | Promise<T>, options?: LockOptions): Promise<T>
@@ -277,16 +261,37 @@ export class Coordinator implements AsyncDisposable {
     const work = typeof second === 'function' ? second : undefined
     const options = (typeof second === 'function' ? third : second) ?? {}
     checkLockOptions(options)
-    const scope = chooseScope(this.service, options)
-    const path = `${this.#keys.locks}/${scope}/${encodeName(name)}`
-    if (this.#refusesLocks) throw this.#createClosedError()
-    this.#probe.addPath(path)
-    const mutex = new Mutex(this.#sessions.forName(scope, path), path)
-    const lock = await mutex.acquire(toLockWait(options)).catch(this.#rethrow)
-    // Closing the session releases it.
-    if (this.#refusesLocks) throw this.#createClosedError()
-    if (work === undefined) return lock
-    return this.#handlers.run(`the lock '${path}'`, () => useHandle(lock, work))
+    if (work === undefined && options.handlerTimeoutMs !== undefined)
+      throw invalidArgument(
+        'handlerTimeoutMs needs a callback, as in app.lock(name, work, { handlerTimeoutMs }).',
+      )
+    const owner = this.#owner
+    const path = this.#usePath('locks', name, options)
+    const mutex = new Mutex(owner.getSessions('lock', path), path)
+    const acquire = () => owner.acquire(() => mutex.acquire(toLockWait(options)))
+    return work === undefined ? acquire() : useLock(acquire, work, options, owner)
+  }
+
+  /**
+   * Acquires the locks of all names, calls `work`, and releases them. Each excludes {@link lock} with
+   * that name. Two calls cannot deadlock, whatever the order of their names. `waitMs` covers the wait
+   * for all locks. If the wait fails, none stays held.
+   *
+   * @param names up to 128 names. One that is repeated counts once.
+   * @throws the same errors as {@link lock}.
+   * @example
+   * const app = new Coordinator({ service: 'bank' })
+   * await app.lockAll([['account', 7], ['account', 3]], () => console.log('moving money'))
+   */
+  async lockAll<T>(
+    names: readonly Name[],
+    work: (locks: HeldLocks) => T | Promise<T>,
+    options: LockOptions = {},
+  ): Promise<T> {
+    checkHandler(work, 'work')
+    checkLockOptions(options)
+    const toPath = (name: Name) => this.#usePath('locks', name, options)
+    return lockAll(this.#owner, names, toPath, work, options)
   }
 
   /**
@@ -303,12 +308,13 @@ export class Coordinator implements AsyncDisposable {
     checkOptionNames(options, { ...WAIT_NAMES, shared: true })
     const { shared: _, ...request } = options
     const path = this.#toPath('locks', name, options)
-    return new LockQueue(this.client, path).readHolder(request).catch(this.#rethrow)
+    return new LockQueue(this.client, path).readHolder(request).catch(this.#owner.rethrow)
   }
 
   /**
    * Calls `work` whenever this instance becomes the leader. The instance leads until `term.signal`
-   * aborts, even if `work` returns earlier. If `work` throws, it resigns and campaigns again.
+   * aborts, even if `work` returns earlier. If `work` throws, it resigns and campaigns again. So it does
+   * if `work` has read that signal, and still runs `stopTimeoutMs` after the abort.
    *
    * @throws {ConclaveError} `invalid-argument`; `already-exists`; `closed`.
    */
@@ -316,25 +322,16 @@ export class Coordinator implements AsyncDisposable {
     checkHandler(work, 'work')
     checkOptionNames(options, LEAD_NAMES)
     const { shared: _, ...rest } = options
-    const scope = chooseScope(this.service, options)
-    const path = `${this.#keys.leaders}/${scope}/${encodeName(name)}`
-    const sessions = this.#sessions.forName(scope, path)
-    const selector = new LeaderSelector(this.client, path, lendSessions(rest, sessions))
-    if (!this.#mayStart()) return selector
-    if (this.#leaders.get(path)?.isClosed === false)
+    const path = this.#toPath('leaders', name, options)
+    const selector = new LeaderSelector(this.client, path, rest, this.#owner)
+    if (!this.#owner.mayStart()) return selector
+    if (this.#owner.find(path) !== undefined)
       throw new ConclaveError(
         'already-exists',
         `This instance already campaigns for '${path}'. Close that selector, or use another name.`,
       )
-    this.#leaders.set(path, selector)
     this.#probe.addPath(path)
-    selector.start(async (term) => {
-      await this.#handlers.run(`the leader '${path}'`, () => work(term))
-      await waitForAbort(term.signal)
-    })
-    void selector.waitUntilClosed().then(() => {
-      if (this.#leaders.get(path) === selector) this.#leaders.delete(path)
-    })
+    selector.start(work)
     return selector
   }
 
@@ -362,9 +359,7 @@ export class Coordinator implements AsyncDisposable {
           'already-exists',
           `This instance already schedules a job '${job.name}'. Give each job its own name.`,
         )
-      const label = `the job '${job.name}'`
-      const stored = cron.declare(job, (run) => this.#handlers.run(label, () => handler(run)))
-      await this.#startup.track(`The job '${job.name}'`, stored)
+      await this.#startup.track(`The job '${job.name}'`, cron.declare(job, handler))
       return cron
     })
   }
@@ -380,16 +375,7 @@ export class Coordinator implements AsyncDisposable {
     options: CoordinatorQueueOptions<Out, In> = {},
   ): Queue<Out, In, Result> {
     checkQueueOptionNames(options, QUEUE_NAMES)
-    const path = this.#usePath('queues', name)
-    let queue = this.#queues.get(path) as OwnedQueue<Out, In> | undefined
-    if (queue === undefined || queue.isClosed) {
-      const forget = () => this.#queues.get(path) === queue && this.#queues.delete(path)
-      const owner = { ...this.#owner, mayStart: () => this.#mayStart(), forget }
-      const sessions = this.#workSessions.forQueue(path)
-      queue = new OwnedQueue(this.client, path, lendSessions(options, sessions), owner)
-      this.#queues.set(path, queue as OwnedQueue<unknown, never>)
-    } else checkSameOptions(`The queue '${path}'`, queue.options, options)
-    return queue as Queue<Out, In> as Queue<Out, In, Result>
+    return this.#named.getQueue(this.#usePath('queues', name), options)
   }
 
   /**
@@ -407,8 +393,9 @@ export class Coordinator implements AsyncDisposable {
    * @throws the error thrown by this call's `work`.
    * @throws {LostError} if the lease was lost before the result was known to be stored.
    * @throws {ConclaveError} `invalid-value`: the work is done, but its result is not JSON or exceeds
-   *   1 MiB; `busy`: the instance in `heldBy` still runs it after `waitMs`; `unavailable`,
-   *   `cancelled`, `permission-denied`, `closed`, ….
+   *   1 MiB; `busy`: the instance in `heldBy` still runs it after `waitMs`; `deadline-exceeded`: `work`
+   *   has exceeded `handlerTimeoutMs`, and no result is stored; `unavailable`, `cancelled`,
+   *   `permission-denied`, `closed`, ….
    */
   async once<T>(
     name: Name,
@@ -417,12 +404,13 @@ export class Coordinator implements AsyncDisposable {
   ): Promise<T> {
     checkHandler(work, 'work')
     checkOnceOptions(options)
-    this.#owner.checkMayHold()
+    const owner = this.#owner
+    if (owner.hasReached('releasing')) return owner.rethrow(owner.createClosedError())
     const path = this.#usePath('locks', name, options) + ONCE_SUFFIX
-    const sessions = this.#workSessions.forName(chooseScope(this.service, options), path)
-    const mutex = new Mutex(sessions, path)
+    const mutex = new Mutex(owner.getSessions('once', path), path)
     const key = this.#usePath('once', name, options)
-    return new OnceCall(this.#owner, mutex, key, options).run(work) as Promise<T>
+    const call = new OnceCall(owner, this.#resultLeases, mutex, key, options)
+    return call.run(work).catch(owner.rethrow) as Promise<T>
   }
 
   /**
@@ -437,8 +425,7 @@ export class Coordinator implements AsyncDisposable {
     checkOptionNames(options, SEMAPHORE_NAMES)
     const { shared: _, ...rest } = options
     const path = this.#usePath('semaphores', name, options)
-    const sessions = this.#sessions.forName(chooseScope(this.service, options), path)
-    return new OwnedSemaphore(this.#owner, sessions, path, rest)
+    return new Semaphore(this.#owner.getSessions('permit', path), path, rest, this.#owner)
   }
 
   /**
@@ -490,12 +477,14 @@ export class Coordinator implements AsyncDisposable {
    */
   async ready(options: WaitOptions = {}): Promise<void> {
     checkOptionNames(options, WAIT_NAMES)
-    this.#checkNotClosing()
-    await this.#startup.waitUntilReady(options, async (signal) => {
-      await this.#sessions.own.get({ signal })
-      await this.#probe.read({ signal })
-      await Promise.all(this.#named.configs.map((config) => config.waitUntilRead(signal)))
-    })
+    this.#owner.checkBefore('draining')
+    await this.#startup
+      .waitUntilReady(options, async (signal) => {
+        await this.#sessions.own.get({ signal })
+        await this.#probe.read({ signal })
+        await Promise.all(this.#owner.parts.map((part) => part.waitUntilReady?.(signal)))
+      })
+      .catch(this.#owner.rethrow)
   }
 
   /**
@@ -532,7 +521,7 @@ export class Coordinator implements AsyncDisposable {
   closeOnSignals(): this {
     if (this.closed) return this
     this.#stopListening ??= closeOnSignals(() => {
-      this.#isClosingOnSignal = true
+      this.#owner.isClosingOnSignal = true
       return this.close()
     })
     return this
@@ -555,9 +544,7 @@ export class Coordinator implements AsyncDisposable {
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     checkOptionNames(options, { timeoutMs: true })
     const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#closeTimeoutMs, 'timeoutMs')
-    this.#startClosing(timeoutMs)
-    this.#closeCalled.abort()
-    if (!this.#handlers.includesCaller) await exemptCaller(this.#closing!)
+    await this.#startClosing(timeoutMs).finish()
   }
 
   /**
@@ -565,8 +552,7 @@ export class Coordinator implements AsyncDisposable {
    * Locks and `fetch` go on working until `close()` is called, within the same time limit.
    */
   async drain(): Promise<void> {
-    this.#startClosing(this.#closeTimeoutMs)
-    if (!this.#handlers.includesCaller) await exemptCaller(waitForAbort(this.#drained.signal))
+    await this.#startClosing(this.#closeTimeoutMs).waitUntilDrained()
   }
 
   /** @internal Lets closing end the connections of a server that its framework stops. */
@@ -578,29 +564,10 @@ export class Coordinator implements AsyncDisposable {
     return this.close()
   }
 
-  #createOwner({ outageMsMax }: CoordinatorOptions): Owner {
-    return {
-      client: this.client,
-      ttlLeases: new TtlLeases(this.client),
-      buffer: outageMsMax ? new OutageBuffer(this.client, outageMsMax) : undefined,
-      handlers: this.#handlers,
-      checkMayHold: () => {
-        if (this.#refusesLocks) throw this.#createClosedError()
-      },
-      checkOpen: () => {
-        if (this.#isClosed) throw this.#createClosedError()
-      },
-      onClosed: (listener) => {
-        this.#closeListeners.add(listener)
-        return () => this.#closeListeners.delete(listener)
-      },
-    }
-  }
-
   /** Returns the path for a name, and adds it to the probe. Without `scope`, the path has none. */
   #usePath(folder: keyof CoordinatorKeys, name: Name, scope?: ScopeOptions): string {
     const path = this.#toPath(folder, name, scope)
-    this.#owner.checkOpen()
+    this.#owner.checkBefore('closed')
     this.#probe.addPath(path)
     return path
   }
@@ -614,123 +581,39 @@ export class Coordinator implements AsyncDisposable {
   #listProblems(): string[] {
     const { registrations } = this.#registry
     const { failure } = this.#startup
-    const parts = [
-      ...registrations,
-      ...this.#leaders.values(),
-      ...this.#crons.values(),
-      ...this.#named.configs,
-    ]
     const isUnhealthy = registrations.some(({ instance }) => instance.status === 'down')
     return [
       failure && messageOf(failure),
-      ...parts.map(({ problem }) => problem),
-      ...[...this.#queues.values()].flatMap(({ problems }) => problems),
+      ...registrations.map(({ problem }) => problem),
+      ...this.#owner.parts.flatMap((part) => part.listProblems?.() ?? []),
       isUnhealthy ? 'The health check of the instance fails.' : undefined,
     ].filter((problem) => problem !== undefined)
   }
 
-  #startClosing(timeoutMs: number): void {
+  #startClosing(timeoutMs: number): Closing {
     this.#forgetIdentity()
-    this.#closing ??= Promise.resolve().then(() => this.#close(timeoutMs))
-  }
-
-  async #close(timeoutMs: number): Promise<void> {
-    this.#servers.startClosing()
-    this.#startup.close()
-    this.#healthChecks?.close()
-    const drainWork: Drain = (drainMs) =>
-      Promise.all([
-        ...[...this.#crons.values()].map((cron) => cron.close({ drainMs })),
-        ...[...this.#queues.values()].map((queue) => queue.drain(drainMs)),
-      ])
-    const calls = new ClosingCalls(this.client, this.prefix)
-    const fetches = this.#fetch.pending
-    const parts = {
-      registry: this.#registry,
-      drains: [...this.#servers.drains, drainWork],
-      leaders: [...this.#leaders.values()],
-      afterDrain: async () => {
-        await calls.wait('listener')
-        this.#drained.abort()
-        await waitForAbort(this.#closeCalled.signal)
-        await calls.wait()
-      },
-      refuseLocks: () => {
-        this.#refusesLocks = true
-      },
-      handlers: this.#handlers,
-      refuseRequests: () => {
-        this.#refusesRequests = true
-      },
-      requests: {
-        waitUntilIdle: () => fetches.waitUntilIdle().then(() => calls.wait()),
-        get labels() {
-          return fetches.labels
-        },
-      },
-      closeQueues: () => [...this.#queues.values()].map((queue) => queue.close({ drainMs: 0 })),
-      sessions: [this.#sessions, this.#workSessions],
-    }
-    const endMs = this.client.clock.now() + timeoutMs
-    await shutDown(this.client, parts, timeoutMs)
-    await this.#losses.close(endMs - this.client.clock.now())
-    calls.end()
-    // Node prints warnings in a later tick, and the process is about to exit.
-    if (this.#isClosingOnSignal) await nextTurn(this.client.clock)
-    this.#isClosed = true
-    for (const listener of this.#closeListeners) listener()
-    this.#servers.end()
-    this.#handlers.forgetCallers()
-    this.#fetch.close()
-    if (this.#ownsClient) this.client.close()
-    this.#stopListening?.()
+    this.#closing ??= new Closing(this.#owner, this.#closingDeps, timeoutMs)
+    return this.#closing
   }
 
   /** If closing interrupts a start, it fails only afterwards, so that no uncaught error ends the closing. */
   async #start<T>(start: () => Promise<T>): Promise<T> {
     try {
-      this.#checkNotClosing()
+      this.#owner.checkBefore('draining')
       return await start()
     } catch (error) {
       if (!this.closed) throw error
       await this.close()
-      throw this.#createClosedError()
+      throw this.#owner.createClosedError()
     }
-  }
-
-  /** After a signal, the program may still be starting, and cannot know that it should not. */
-  #mayStart(): boolean {
-    if (this.#isClosingOnSignal) return false
-    this.#checkNotClosing()
-    return true
   }
 
   #getCron(scope: string): Cron {
-    let cron = this.#crons.get(scope)
-    if (cron === undefined) {
-      const node = scope === SHARED_SCOPE ? `${this.service}:${this.instance}` : this.instance
-      const path = `${this.#keys.cron}/${scope}`
-      const sessions = this.#workSessions.forName(scope, path)
-      const options = lendSessions({ node, prefix: this.#keys.cron }, sessions)
-      cron = new Cron(this.client, scope, options)
-      this.#probe.addPath(path)
-      this.#crons.set(scope, cron)
-    }
-    return cron
-  }
-
-  #checkNotClosing(): void {
-    if (this.closed) throw this.#createClosedError()
-  }
-
-  /** If closing has ended a call, its error names the coordinator and not one of its parts. */
-  readonly #rethrow = (error: unknown): never => {
-    throw hasCode(error, 'closed') && this.closed ? this.#createClosedError() : error
-  }
-
-  #createClosedError(): ConclaveError {
-    const message = `The coordinator of '${this.service}' is closed. Create a new one.`
-    return new ConclaveError('closed', message)
+    const path = `${this.#keys.cron}/${scope}`
+    const node = scope === SHARED_SCOPE ? `${this.service}:${this.instance}` : this.instance
+    const known = this.#owner.find(path)?.recipe as Cron | undefined
+    this.#probe.addPath(path)
+    return known ?? new Cron(this.client, scope, { node, prefix: this.#keys.cron }, this.#owner)
   }
 }
 recognizeCopies({ Coordinator })

@@ -1,11 +1,19 @@
 /** The options of `Coordinator.lock`. */
 
-import { checkNotNegative, checkOptionNames, type Known } from '../../client/internal.js'
+import {
+  checkNotNegative,
+  checkOptionNames,
+  checkPositive,
+  invalidArgument,
+  type Known,
+  readProperty,
+} from '../../client/internal.js'
 import { checkWaitMs, WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import type { HandlerTimeoutOptions } from '../locks/use-lock.js'
 import type { ScopeOptions } from './options.js'
 
-/** Options for `Coordinator.lock`. */
-export interface LockOptions extends ScopeOptions {
+/** Options for `Coordinator.lock` and `Coordinator.lockAll`. */
+export interface LockOptions extends ScopeOptions, HandlerTimeoutOptions {
   /**
    * How long to wait for other holders, in milliseconds; 0 does not wait. The cluster gets at least
    * 2 s to respond. Default: 10,000.
@@ -17,13 +25,23 @@ export interface LockOptions extends ScopeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const LOCK_NAMES: Known<keyof LockOptions> = { ...WAIT_LIMIT_NAMES, shared: true }
+const LOCK_NAMES: Known<keyof LockOptions> = {
+  ...WAIT_LIMIT_NAMES,
+  shared: true,
+  handlerTimeoutMs: true,
+}
 
 const WAIT_MS = 10_000
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkLockOptions(options: LockOptions): void {
+  if (readProperty(options, 'mode') !== undefined)
+    throw invalidArgument(
+      "Unknown option 'mode': this lock is always exclusive. shared: true is no read lock either, but shares the name with other services. For readers and writers, use new RWLock(app.client, name).",
+    )
   checkOptionNames(options, LOCK_NAMES)
+  if (options.handlerTimeoutMs !== undefined)
+    checkPositive(options.handlerTimeoutMs, 'handlerTimeoutMs')
   checkWaitMs(options)
   if (options.timeoutMs !== undefined) checkNotNegative(options.timeoutMs, 'timeoutMs')
 }

@@ -1,12 +1,13 @@
-/** Keeps the limiters, configurations and topics of a coordinator, so that calls by name share them. */
+/** Keeps the queues, limiters, configurations and topics of a coordinator, so that calls by name share them. */
 
 import { describeValue } from '../../client/internal.js'
-import type { Config, ConfigOptions } from '../config/config.js'
-import type { Topic, TopicOptions } from '../pubsub/pubsub.js'
-import type { RateLimiter, RateLimiterOptions } from '../rate-limiter/rate-limiter.js'
+import { Config, type ConfigOptions } from '../config/config.js'
+import type { Owner } from '../core/owner.js'
+import { Topic, type TopicOptions } from '../pubsub/pubsub.js'
+import type { QueueOptions } from '../queue/options.js'
+import { Queue } from '../queue/queue.js'
+import { RateLimiter, type RateLimiterOptions } from '../rate-limiter/rate-limiter.js'
 import { checkSameOptions } from './options.js'
-import { OwnedConfig, OwnedLimiter, OwnedTopic } from './owned-recipes.js'
-import type { Owner } from './owner.js'
 
 /** Upper bound on the objects that are kept although a new one would work too. */
 const RECENT_MAX = 1_000
@@ -16,18 +17,11 @@ const BLOCKS_MAX = 100_000
 /** The objects of one coordinator. All methods throw `invalid-argument` for invalid options. */
 export class NamedRecipes {
   readonly #owner: Owner
-  /** Objects whose options later calls rely on, by path. */
-  readonly #kept = new Map<string, { readonly options: object }>()
   readonly #recent = new Map<string, object>()
   readonly #blocks = new Map<string, object>()
 
   constructor(owner: Owner) {
     this.#owner = owner
-  }
-
-  /** The open configurations. */
-  get configs(): OwnedConfig<unknown>[] {
-    return [...this.#kept.values()].filter((one) => one instanceof OwnedConfig)
   }
 
   /** Each call brings its rate, which may change with a customer's plan. */
@@ -36,36 +30,42 @@ export class NamedRecipes {
     const terms = [limit, intervalMs, burst, blockSize, waitersMax].map((one) => describeValue(one))
     const id = `${path}/${terms}`
     return getRecent(this.#recent, RECENT_MAX, id, () => {
-      const limiter = new OwnedLimiter(this.#owner, path, options)
+      const limiter = new RateLimiter(this.#owner.client, path, options, this.#owner)
       if (blockSize !== undefined && blockSize > 1)
         limiter.shareSpareTokens((own) => getRecent(this.#blocks, BLOCKS_MAX, id, () => own))
       return limiter
     })
   }
 
+  getQueue<Out, In, Result>(path: string, options: QueueOptions<Out, In>): Queue<Out, In, Result> {
+    const owner = this.#owner
+    return this.#find('queue', path, options) ?? new Queue(owner.client, path, options, owner)
+  }
+
   getConfig<T>(key: string, options: ConfigOptions<T>): Config<T> {
-    const create = () => new OwnedConfig(this.#owner, key, options, () => this.#kept.delete(key))
-    return this.#getKept('configuration', key, options, create)
+    const owner = this.#owner
+    return (
+      this.#find('configuration', key, options) ?? new Config(owner.client, key, options, owner)
+    )
   }
 
+  /** A topic with options is kept, since later calls rely on them. */
   getTopic<Out, In>(path: string, options: TopicOptions<Out, In>): Topic<Out, In> {
-    const create = () => new OwnedTopic(this.#owner, path, options)
-    const hasOptions = Object.values(options).some((value) => value !== undefined)
-    return hasOptions || this.#kept.has(path)
-      ? this.#getKept('topic', path, options, create)
-      : getRecent(this.#recent, RECENT_MAX, path, create)
+    const owner = this.#owner
+    const kept = this.#find<Topic<Out, In>>('topic', path, options)
+    if (kept !== undefined) return kept
+    const create = () => new Topic(owner.client, path, options, owner)
+    if (Object.values(options).every((value) => value === undefined))
+      return getRecent(this.#recent, RECENT_MAX, path, create)
+    const recipe = create()
+    owner.add({ named: { path, recipe, options } })
+    return recipe
   }
 
-  #getKept<T extends { readonly options: object }>(
-    noun: string,
-    path: string,
-    options: object,
-    create: () => T,
-  ): T {
-    const kept = (this.#kept.get(path) as T | undefined) ?? create()
-    checkSameOptions(`The ${noun} '${path}'`, kept.options, options)
-    this.#kept.set(path, kept)
-    return kept
+  #find<T>(noun: string, path: string, options: object): T | undefined {
+    const found = this.#owner.find(path)
+    if (found?.options) checkSameOptions(`The ${noun} '${path}'`, found.options, options)
+    return found?.recipe as T | undefined
   }
 }
 

@@ -11,22 +11,30 @@
  */
 
 import { ConclaveError, type Keyspace, op, type WatchEvent } from '../../client/index.js'
-import { checkOptionNames, checkPositive, type Known, sleep } from '../../client/internal.js'
+import {
+  checkOptionNames,
+  checkPositive,
+  type Known,
+  sleep,
+  type TtlLeases,
+} from '../../client/internal.js'
 import { hasCode, isTransient, LostError } from '../core/errors.js'
+import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort } from '../core/retry/abort.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
-import { findEnclosingLocks, runHolding } from '../locks/enclosing-locks.js'
+import { isCallerTimeout } from '../core/waiting/wait-timeout.js'
+import { findEnclosingLocks } from '../locks/enclosing-locks.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
+import type { HandlerTimeoutOptions } from '../locks/use-lock.js'
 import { checkLockOptions, toLockWait } from './lock-options.js'
 import { decodeResult, encodeOmission, encodeResult } from './once-record.js'
 import type { ScopeOptions } from './options.js'
-import type { Owner } from './owner.js'
 
 /** Options for `Coordinator.once`. */
-export interface OnceOptions extends ScopeOptions {
+export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
   /**
    * How long the result is remembered after the work has finished, in milliseconds. It may stay a
    * sixteenth and 3 s longer. Default: until its key is deleted.
@@ -40,7 +48,7 @@ export interface OnceOptions extends ScopeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** What the work of `Coordinator.once` gets. `signal` aborts when another instance may take over. */
+/** What the work of `Coordinator.once` gets. `signal` aborts before another instance may take over. */
 export interface OnceRun extends Pick<Lock, 'signal' | 'fencingToken' | 'guard'> {}
 
 const ONCE_NAMES: Known<keyof OnceOptions> = {
@@ -49,6 +57,7 @@ const ONCE_NAMES: Known<keyof OnceOptions> = {
   timeoutMs: true,
   signal: true,
   shared: true,
+  handlerTimeoutMs: true,
 }
 
 /** Default wait of a call from its own work, which may be waiting for that call, in milliseconds. */
@@ -68,14 +77,16 @@ export function checkOnceOptions(options: OnceOptions): void {
 export class OnceCall {
   readonly #owner: Owner
   readonly #client: Keyspace
+  readonly #leases: TtlLeases
   readonly #mutex: Mutex
   readonly #key: string
   readonly #options: OnceOptions
 
   /** @param key of the result. */
-  constructor(owner: Owner, mutex: Mutex, key: string, options: OnceOptions) {
+  constructor(owner: Owner, leases: TtlLeases, mutex: Mutex, key: string, options: OnceOptions) {
     this.#owner = owner
     this.#client = owner.client
+    this.#leases = leases
     this.#mutex = mutex
     this.#key = key
     this.#options = options
@@ -85,32 +96,25 @@ export class OnceCall {
   async run(work: (run: OnceRun) => unknown): Promise<unknown> {
     const found = await this.#getRecordOrLock().catch((error) => this.#rethrow(error))
     if (typeof found === 'string') return decodeResult(this.#key, found)
-    // Closing the session releases the lock.
-    this.#owner.checkMayHold()
-    const lock = found
+    const lock = this.#owner.admit(found)
     lock.reportAs({ kind: 'once', name: this.#key })
-    const { handlers } = this.#owner
-    const label = `the lock '${this.#mutex.name}'`
-    return handlers.run(label, async () => {
-      try {
-        let record = await this.#readAsHolder(lock)
-        if (record === undefined) {
-          const { signal, fencingToken, activity } = lock
-          const start = () =>
-            runHolding(lock, () => work({ signal, fencingToken, guard: () => lock.guard() }))
-          const value = await handlers.run(label, () => (activity ? activity.run(start) : start()))
-          const full = encodeResult(lock, value)
-          lock.retain().markReturned()
-          record = await this.#store(lock, full).finally(() => lock.stopRetaining())
-        }
-        return decodeResult(this.#key, record)
-      } catch (error) {
-        if (lock.held) lock.activity?.fail(error)
-        throw error
-      } finally {
-        await releaseQuietly(lock)
+    const callback = lock.retain({ owner: this.#owner, timeoutMs: this.#options.handlerTimeoutMs })
+    try {
+      let record = await this.#readAsHolder(lock)
+      if (record === undefined) {
+        const { signal, fencingToken } = lock
+        const run = { signal, fencingToken, guard: () => lock.guard() }
+        record = await this.#store(lock, encodeResult(lock, await callback.run(() => work(run))))
       }
-    })
+      return decodeResult(this.#key, record)
+    } catch (error) {
+      if (lock.held) callback.failSpan(error)
+      throw error
+    } finally {
+      callback.stopRetaining()
+      await releaseQuietly(lock)
+      callback.end()
+    }
   }
 
   async #getRecordOrLock(): Promise<string | Lock> {
@@ -207,7 +211,7 @@ export class OnceCall {
         .else(op.get(key))
         .commit(request)
     const result = await (Number.isFinite(keepMs)
-      ? this.#owner.ttlLeases.write(key, keepMs, request, put)
+      ? this.#leases.write(key, keepMs, request, put)
       : put(0n))
     return result.succeeded || result.responses[0].kvs[0]?.text() === record
   }
@@ -223,7 +227,7 @@ export class OnceCall {
   }
 
   #rethrow(error: unknown): never {
-    if (hasCode(error, 'closed')) this.#owner.checkMayHold()
+    if (isCallerTimeout(error, this.#options.signal) && !this.#client.connectionError) throw error
     if (!isTransient(error) || hasCode(error, 'busy') || hasCode(error, 'unavailable')) throw error
     const message = `Could not check whether '${this.#key}' has run. ${(error as Error).message}`
     throw new ConclaveError('unavailable', message, { cause: error, timeoutReason: 'unavailable' })

@@ -39,7 +39,7 @@ export interface CoordinatorOptions extends ReleaseOptions {
   readonly ttlSeconds?: number
   /**
    * How long locks, permits, leaderships, ticks, items and `once` stay with this process while its
-   * event loop is blocked, in milliseconds. Default: 60,000, or 0 if `ttlSeconds` is set.
+   * event loop is blocked, in milliseconds. Default: 60,000, or 0 if `ttlSeconds` is below 10.
    */
   readonly blockedMsMax?: number
   /**

@@ -1,25 +1,26 @@
 /** Shuts down the servers of this process when its coordinator closes. */
 
 import type { Keyspace } from '../../client/index.js'
+import type { Owner } from '../core/owner.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { ServerConnections } from './host/server-connections.js'
 import type { ClosableServer, RegisterOptions } from './own-registration.js'
-import type { Drain } from './shutdown.js'
 
 /** Interval at which connections that have become idle are closed, in milliseconds. */
 const IDLE_CHECK_MS = 50
 
 /** The servers of one coordinator. */
 export class OwnServers {
-  /** Close the servers, and wait for their requests. */
-  readonly drains: Drain[] = []
+  readonly #owner: Owner
   readonly #client: Keyspace
   readonly #connections = new Map<unknown, ServerConnections | undefined>()
   /** Whether the option `idle` has settled. Undefined without that option. */
   #isIdle: boolean | undefined
 
-  constructor(client: Keyspace) {
-    this.#client = client
+  constructor(owner: Owner) {
+    this.#owner = owner
+    this.#client = owner.client
+    owner.add({ leave: () => this.#startClosing(), end: () => this.#end() })
   }
 
   /** Takes care of a server's connections. Its framework makes it stop listening. */
@@ -32,26 +33,27 @@ export class OwnServers {
   add({ server, idle }: RegisterOptions): void {
     if (server !== undefined) {
       this.track(server)
-      this.drains.push((drainMs) => this.#drain(server, drainMs))
+      this.#owner.add({ drain: (drainMs) => this.#drain(server, drainMs) })
     }
     if (idle === undefined) return
     this.#isIdle = false
-    this.drains.push(async () => {
+    const drain = async () => {
       try {
         await idle()
       } finally {
         this.#isIdle = true
       }
-    })
+    }
+    this.#owner.add({ drain })
   }
 
   /** Asks clients to leave. The servers still take requests. */
-  startClosing(): void {
+  #startClosing(): void {
     for (const one of this.#connections.values()) void one?.close(() => this.#isIdle)
   }
 
   /** Destroys the connections that stopped servers still have. */
-  end(): void {
+  #end(): void {
     for (const one of this.#connections.values()) one?.end()
   }
 

@@ -4,41 +4,51 @@ import type { Keyspace } from '../../client/index.js'
 import { runInCleanContext, sleep } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import { DEFAULT_GROUP, getLeaseGroup, getQueueLeaseGroup } from '../core/session/lease-groups.js'
-import type { SessionOptions } from '../core/session/options.js'
+import type { SessionOptions, SourceTerms } from '../core/session/options.js'
+import type { Work } from '../core/session/retained-keys.js'
 import type { Session } from '../core/session/session.js'
 import { SessionSource } from '../core/session/source.js'
 import { SHARED_SCOPE } from './keys.js'
 
-/** Session sources with the same options, which close together. Each gets a lease on first use. */
+const OUTLASTS_OUTAGES = new Set<Work['kind']>(['item', 'tick', 'once'])
+
+/** The session sources of a coordinator, which close together. Each gets a lease on first use. */
 export class SessionGroups {
-  /** For the service's own names. */
+  /** For the service's own locks, permits and leaders. */
   readonly own: SessionSource
+  readonly #prefix: string
   readonly #options: SessionOptions
+  readonly #outageMsMax: number
   readonly #sources = new Map<string, SessionSource>()
-  #closesAtMs: number | undefined
   #isClosed = false
 
   /** @throws {ConclaveError} `invalid-argument`. */
-  constructor(client: Keyspace, options: SessionOptions) {
+  constructor(client: Keyspace, prefix: string, options: SessionOptions, outageMsMax = 0) {
     this.own = new SessionSource(client, options)
+    this.#prefix = prefix
     this.#options = options
+    this.#outageMsMax = outageMsMax
     this.#sources.set(DEFAULT_GROUP, this.own)
   }
 
-  /** Returns the source for a recipe in the service's own scope or in the shared one. */
-  forName(scope: string, path: string): SessionSource {
-    return scope === SHARED_SCOPE ? this.#get(getLeaseGroup(this.own.client, path), path) : this.own
-  }
-
-  /** Returns the source for a queue. */
-  forQueue(path: string): SessionSource {
-    return this.#get(getQueueLeaseGroup(this.own.client, path), path)
-  }
-
-  /** Calls {@link SessionSource.retainUntil} on all sources, also on later ones. */
-  retainUntil(closesAtMs: number): void {
-    this.#closesAtMs = closesAtMs
-    for (const source of this.#sources.values()) source.retainUntil(closesAtMs)
+  /** Returns the source for a recipe. With `outageMsMax`, items, ticks and `once` have their own. */
+  readonly get = (kind: Work['kind'], path: string): SessionSource => {
+    if (this.#isClosed) return this.own
+    const { client } = this.own
+    const isShared = path.includes(`/${SHARED_SCOPE}`, this.#prefix.length)
+    const named = isShared ? getLeaseGroup(client, path) : DEFAULT_GROUP
+    const group = kind === 'item' ? getQueueLeaseGroup(client, path) : named
+    const outageMsMax = OUTLASTS_OUTAGES.has(kind) ? this.#outageMsMax : 0
+    const id = outageMsMax > 0 ? `patient ${group}` : group
+    let source = this.#sources.get(id)
+    if (source === undefined) {
+      source =
+        group === DEFAULT_GROUP
+          ? new SessionSource(client, this.#options, { outageMsMax })
+          : new RevocableSource(client, this.#options, { outageMsMax }, path)
+      this.#sources.set(id, source)
+    }
+    return source
   }
 
   /** Calls {@link SessionSource.abort} on all sources. */
@@ -52,17 +62,6 @@ export class SessionGroups {
     this.#isClosed = true
     return [...this.#sources.values()].map((source) => source.close())
   }
-
-  #get(group: string, path: string): SessionSource {
-    if (this.#isClosed) return this.own
-    let source = this.#sources.get(group)
-    if (source === undefined) {
-      source = new RevocableSource(this.own.client, this.#options, path)
-      if (this.#closesAtMs !== undefined) source.retainUntil(this.#closesAtMs)
-      this.#sources.set(group, source)
-    }
-    return source
-  }
 }
 
 /** A source for names whose permission an operator may revoke while the service runs. */
@@ -70,8 +69,8 @@ class RevocableSource extends SessionSource {
   readonly #path: string
 
   /** @param path of any recipe in the group. */
-  constructor(client: Keyspace, options: SessionOptions, path: string) {
-    super(client, options)
+  constructor(client: Keyspace, options: SessionOptions, terms: SourceTerms, path: string) {
+    super(client, options, terms)
     this.#path = path
   }
 

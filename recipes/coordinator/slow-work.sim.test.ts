@@ -25,7 +25,7 @@ type Callback = (run: { readonly signal: AbortSignal }) => unknown
 
 const STARTS = {
   item: (app, work) => app.queue('q', { attemptsMax: 2 }).consume((_, signal) => work({ signal })),
-  leader: (app, work) => app.lead('x', work),
+  leader: (app, work) => app.lead('x', work, { stopTimeoutMs: 900_000 }),
   lock: (app, work) => app.lock('x', work, { waitMs: 900_000 }),
   once: (app, work) => app.once('x', work),
   permit: (app, work) => app.semaphore('x', { limit: 1 }).using(work),
@@ -114,7 +114,9 @@ describe('a blocked event loop', () => {
 
   test.each([
     [{}, 80_000, KINDS],
-    [{ ttlSeconds: 10 }, 20_000, KINDS],
+    [{ ttlSeconds: 9 }, 20_000, KINDS],
+    [{ ttlSeconds: 10 }, 20_000, []],
+    [{ ttlSeconds: 30 }, 59_000, []],
     [{ ttlSeconds: 5, blockedMsMax: 30_000 }, 29_000, []],
   ])('with %j, loses in %i ms: %j', async (options, ms, lost) => {
     const a = await startPair(options)

@@ -6,6 +6,7 @@ import { isTransient } from '../core/errors.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { waitForCluster } from '../core/waiting/time-limit.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { isCallerTimeout } from '../core/waiting/wait-timeout.js'
 
 /** How long a start waits for the cluster before the program goes on, in milliseconds. */
 const START_WAIT_MS = 3_000
@@ -73,7 +74,7 @@ export class Startup {
         waiting.race(Promise.all([probe(waiting.signal), ...this.#pending.keys()]), 0),
       )
     } catch (cause) {
-      if (!isTransient(cause)) throw cause
+      if (!isTransient(cause) || isCallerTimeout(cause, options.signal)) throw cause
       const message = `The coordinator is not ready: ${this.#describeOutage()}`
       throw new ConclaveError('unavailable', message, { cause })
     }

@@ -26,7 +26,7 @@ export type LossReason =
   | 'disconnected'
 
 const LOSS_MESSAGES: Readonly<Record<LossReason, string>> = {
-  expired: 'the lease expired. Stop all work that depends on it.',
+  expired: 'its lease was not renewed in time, or was revoked. Stop all work that depends on it.',
   deleted: 'the key was deleted. Stop all work that depends on it.',
   disconnected: 'the connections to the cluster have broken. Stop all work that depends on it.',
   closed: 'the session was closed.',

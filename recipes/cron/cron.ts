@@ -21,14 +21,14 @@ import {
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
+import { waitForClosing } from '../core/callbacks/context.js'
 import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkHandler } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
+import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
-import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
@@ -192,6 +192,7 @@ export class Cron implements AsyncDisposable {
   #worker: Worker | undefined
   #stopping: Promise<void> | undefined
   readonly #pending: PendingWork
+  readonly #owner: Owner | undefined
 
   static {
     trackMethods(Cron.prototype, (one) => one.#pending, [
@@ -212,7 +213,12 @@ export class Cron implements AsyncDisposable {
    * @param group name of the group whose jobs this node helps to run.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, group: string, options: CronOptions = {}) {
+  constructor(
+    client: Keyspace,
+    group: string,
+    options: CronOptions = {},
+    /** @internal */ owner?: Owner,
+  ) {
     checkClient(client)
     checkOptionNames(options, CRON_NAMES)
     const {
@@ -241,6 +247,12 @@ export class Cron implements AsyncDisposable {
       this.#pending,
     )
     this.#reporter = new CronReporter(client, group, this.#events)
+    this.#owner = owner
+    owner?.add({
+      named: { path: this.#keys.path, recipe: this },
+      listProblems: () => [this.problem],
+      drain: (drainMs) => this.close({ drainMs }),
+    })
   }
 
   /**
@@ -489,7 +501,8 @@ export class Cron implements AsyncDisposable {
         ...{ node: this.node, tags, standInMs, concurrency },
         session: pickSessionOptions(this.#options),
         declarations: this.#declarations,
-        lentSessions: findLentSessions(this.#options),
+        cron: this,
+        owner: this.#owner,
         ...{ handlers: this.#handlers, reports: this.#reporter, ownJobs: this.#ownJobs },
       })
       return waiting.race(this.#worker.ready(), 0)
@@ -500,7 +513,7 @@ export class Cron implements AsyncDisposable {
    * Stops the node: it claims no more ticks, waits up to `drainMs` for its handlers to return,
    * aborts the signals of those still running, and revokes its lease. Other nodes take over
    * immediately. If the cluster does not respond, the call resolves after 6 s, plus the time that
-   * handlers take. Idempotent. A handler must not await it, because the two would wait for each other.
+   * handlers take. Idempotent. A handler may await it, and then does not wait for itself.
    *
    * While the node closes, its handlers can still put and trigger jobs. A run that is aborted and
    * not repeated has the outcome `aborted`.
@@ -513,7 +526,7 @@ export class Cron implements AsyncDisposable {
     const { drainMs = DRAIN_MS } = options
     checkNotNegative(drainMs, 'drainMs')
     this.#stopping ??= this.#pending.finishAfter(drainMs, (ms) => this.#worker?.stop(ms))
-    return exemptCaller(this.#stopping)
+    return waitForClosing(this, this.client, this.#stopping, drainMs)
   }
 
   /** @deprecated Use {@link close}. */

@@ -249,16 +249,6 @@ describe('a callback that ignores its signal', () => {
     const closing = a.selector.close()
     await sim.settle(closing)
   })
-
-  test("because it awaits its own selector's close() has to wait until the timeout", async () => {
-    const a = createSelector('a', { stopTimeoutMs: 300 })
-    let inner: unknown
-    a.selector.start(async () => {
-      inner = await a.selector.close().catch((error) => error)
-    })
-    await until('close() has returned', () => inner !== undefined)
-    expect(inner).toMatchObject({ code: 'deadline-exceeded' })
-  })
 })
 
 describe('run', () => {

@@ -16,6 +16,8 @@ import {
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
+import { Callback, type Outcome, STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
+import { waitForClosing } from '../core/callbacks/context.js'
 import { checkHandler } from '../core/checks/values.js'
 import { LostError, rethrowUnlessLost } from '../core/errors.js'
 import {
@@ -25,21 +27,20 @@ import {
   logListenerErrors,
   type RecoveryEvents,
 } from '../core/failure-reporter.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
+import type { Owner, Part } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort, waitForAbort } from '../core/retry/abort.js'
-import { findLentSessions } from '../core/session/lent-sessions.js'
 import { pickSessionOptions, SESSION_NAMES, type SessionOptions } from '../core/session/options.js'
-import { Retention, STOP_TIMEOUT_MS } from '../core/session/retained-keys.js'
 import type { Session } from '../core/session/session.js'
 import { SessionSource } from '../core/session/source.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
 import {
+  isCausedByAbort,
   isStuckError,
   LeaderTerm,
   type LeaderWork,
-  runTerm,
-  type WorkStuckError,
+  WorkStuckError,
 } from './leader-term.js'
 import { type Candidate, ElectionObserver } from './observer.js'
 
@@ -49,7 +50,11 @@ export interface LeaderSelectorOptions extends SessionOptions {
   readonly value?: ElectionValue
   /** Whether to campaign again after the callback has finished. Default: true. */
   readonly autoRequeue?: boolean
-  /** How long the callback may run after its signal aborts, in milliseconds. Default: 5,000. */
+  /**
+   * How long the callback has to stop after its signal aborts, in milliseconds. The leadership then
+   * moves on, and the selector campaigns again. After a loss, or while a coordinator closes, the next
+   * leader still waits for a callback that has never read its signal. Default: 5,000.
+   */
   readonly stopTimeoutMs?: number
   /** Delay before the next campaign, in milliseconds. Doubles with each failure. Default: 100. */
   readonly backoffMinMs?: number
@@ -82,6 +87,11 @@ const RUN_NAMES: Known<'signal'> = { signal: true }
 const BACK_OFF_MS_MIN = 100
 const BACK_OFF_MS_MAX = 10_000
 
+const MOVES_ON =
+  'It has read that signal, so it counts as stopped, and the leadership moves on. Make it return when the signal aborts.'
+const KEEPS_LEADERSHIP =
+  'It has never read that signal, so this process does not campaign, and others may wait until it returns. Make it stop when the signal aborts.'
+
 const EVENTS: Known<keyof LeaderSelectorEvents> = {
   elected: true,
   lost: true,
@@ -98,9 +108,9 @@ const EVENTS: Known<keyof LeaderSelectorEvents> = {
  *    which deletes the key.
  * 4. Wait, with jitter and exponential backoff, and campaign again behind the other candidates.
  *
- * A process never runs the callback more than once at the same time. If the lease survives a loss,
- * the next leader waits until the callback has ended. Otherwise a callback that ignores its signal
- * can still be running while the next leader is active: use the fencing token.
+ * If the lease survives a loss, the next leader waits until the callback has ended or has had its
+ * `stopTimeoutMs`. A callback that ignores its signal can still be running while the next leader is
+ * active: use the fencing token.
  *
  * @example
  * const selector = new LeaderSelector(client, 'scheduler', { ttlSeconds: 5 })
@@ -113,8 +123,8 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #client: Keyspace
   readonly #observer: ElectionObserver
   readonly #options: LeaderSelectorOptions
-  /** Set if other recipes use the sessions too, so that they must not be closed. */
-  readonly #lentSessions: SessionSource | undefined
+  /** A coordinator's other recipes use its sessions too, so the selector must not close them. */
+  readonly #owner: Owner | undefined
   readonly #stopTimeoutMs: number
   readonly #backoff: BackoffBounds
   readonly #events: TypedEvents<LeaderSelectorEvents>
@@ -135,7 +145,12 @@ export class LeaderSelector implements AsyncDisposable {
    * @param name name of the election. Must not be empty or end in `/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, name: string, options: LeaderSelectorOptions = {}) {
+  constructor(
+    client: Keyspace,
+    name: string,
+    options: LeaderSelectorOptions = {},
+    /** @internal */ owner?: Owner,
+  ) {
     checkOptionNames(options, OPTION_NAMES)
     if (options.value !== undefined) checkBytes(options.value, 'value')
     if (options.autoRequeue !== undefined) checkBoolean(options.autoRequeue, 'autoRequeue')
@@ -156,7 +171,7 @@ export class LeaderSelector implements AsyncDisposable {
       createEmittingListener(this.#events),
     )
     this.#options = options
-    this.#lentSessions = findLentSessions(options)
+    this.#owner = owner
     this.#stopTimeoutMs = checkPositiveMs(options.stopTimeoutMs ?? STOP_TIMEOUT_MS, 'stopTimeoutMs')
     const minMs = checkPositiveMs(options.backoffMinMs ?? BACK_OFF_MS_MIN, 'backoffMinMs')
     const maxMs = options.backoffMaxMs ?? Math.max(BACK_OFF_MS_MAX, minMs)
@@ -261,15 +276,15 @@ export class LeaderSelector implements AsyncDisposable {
    * Aborts the callback's signal, waits for the callback to finish, and closes the session. The
    * next candidate then becomes the leader. Idempotent.
    *
-   * A callback must not await this call, since it would wait for itself: return from the callback
-   * instead.
+   * The callback may await this call, which then resolves without waiting for the callback.
    *
    * @throws {WorkStuckError} if the callback is still running after `stopTimeoutMs`. This process
    *   no longer leads by then.
    */
   async close(): Promise<void> {
     this.#closeController.abort(createStoppedError())
-    await exemptCaller(this.#pending.finishAfter(0, () => this.#running?.catch(() => {})))
+    const closing = this.#pending.finishAfter(0, () => this.#running?.catch(() => {}))
+    await waitForClosing(this, this.#client, closing, this.#stopTimeoutMs)
     if (this.#stuckError !== undefined) throw this.#stuckError
   }
 
@@ -296,6 +311,7 @@ export class LeaderSelector implements AsyncDisposable {
     const onStop = () => stop.abort(createStoppedError())
     const signals = [this.#closeController.signal, ...(signal === undefined ? [] : [signal])]
     const removeListeners = signals.map((one) => onAbort(one, onStop))
+    if (this.#owner) removeListeners.push(this.#owner.add(this.#createPart()))
     this.#running = runInCleanContext(() => this.#run(work, stop.signal)).finally(() => {
       this.#running = undefined
       for (const removeListener of removeListeners) removeListener()
@@ -303,9 +319,22 @@ export class LeaderSelector implements AsyncDisposable {
     return this.#running
   }
 
+  #createPart(): Part {
+    const ignoreStuck = (error: unknown) => isStuckError(error) || Promise.reject(error)
+    return {
+      named: { path: this.name, recipe: this },
+      isClosed: () => this.isClosed,
+      listProblems: () => [this.problem],
+      leave: () => this.stopCampaigning(),
+      // A callback that has not taken its signal has until the end of closing.
+      resign: () => waitAtMost(this.#client, this.close().catch(ignoreStuck), this.#stopTimeoutMs),
+    }
+  }
+
   async #run(work: LeaderWork, stopping: AbortSignal): Promise<void> {
     const source =
-      this.#lentSessions ?? new SessionSource(this.#client, pickSessionOptions(this.#options))
+      this.#owner?.getSessions('leader', this.name) ??
+      new SessionSource(this.#client, pickSessionOptions(this.#options))
     const removeListener = source.failureReporter.addListener(createEmittingListener(this.#events))
     try {
       await this.#runTerms(source, work, stopping)
@@ -316,7 +345,7 @@ export class LeaderSelector implements AsyncDisposable {
       throw error
     } finally {
       removeListener()
-      if (!this.#lentSessions) await source.close()
+      if (!this.#owner) await source.close()
     }
   }
 
@@ -361,7 +390,7 @@ export class LeaderSelector implements AsyncDisposable {
       return undefined
     } catch (error) {
       if (error instanceof LostError) return undefined
-      if (!this.#lentSessions) await session.close().catch(() => {})
+      if (!this.#owner) await session.close().catch(() => {})
       throw error
     }
   }
@@ -373,61 +402,70 @@ export class LeaderSelector implements AsyncDisposable {
     work: LeaderWork,
     stopping: AbortSignal,
   ): Promise<LostError | undefined> {
-    const term = new LeaderTerm(leadership, stopping)
-    const emitLoss = () => this.#events.emit('lost', leadership.signal.reason)
-    leadership.signal.addEventListener('abort', emitLoss, { once: true })
+    const { key, activity, signal: lost } = leadership
+    const terms = { owner: this.#owner, recipes: [this], activity, stopMs: this.#stopTimeoutMs }
+    const callback = new Callback(session, key, { kind: 'leader', name: this.name }, terms)
+    const term = new LeaderTerm(leadership, callback)
+    const removeListeners = [
+      onAbort(lost, () => callback.abort('lost', lost.reason)),
+      onAbort(lost, () => this.#events.emit('lost', lost.reason)),
+      onAbort(stopping, () => callback.abort('closing', stopping.reason)),
+    ]
     this.#term = term
     this.#isInTerm = true
-    const { activity } = leadership
-    const retention = new Retention(session, leadership.key, { kind: 'leader', name: this.name })
-    onAbort(term.signal, () => retention.markStopped())
-    const resign = () => {
-      retention.end()
-      return this.#resign(session, leadership, stopping)
-    }
-    let abandoned: Promise<void> | undefined
     try {
       this.#events.emit('elected', term)
-      await runTerm(term, activity ? () => activity.run(() => work(term)) : work, {
-        client: this.#client,
-        stopTimeoutMs: this.#stopTimeoutMs,
-        stopping,
-        onAbandoned: (completion) => {
-          abandoned = completion
-        },
-        onStuck: (error) => {
-          this.#stuckProblem = `The leader selector '${this.name}' cannot campaign. ${error.message}`
-          this.#reportFailure(error)
-        },
-      })
+      await this.#runCallback(callback, () => work(term), lost, stopping)
+      term.end()
+      // The instance of a coordinator goes on leading.
+      if (this.#owner) await waitForAbort(term.signal)
       return term.lost
     } catch (error) {
-      if (leadership.leads) activity?.fail(error)
+      if (leadership.leads) callback.failSpan(error)
       term.fail(error)
       throw error
     } finally {
-      leadership.signal.removeEventListener('abort', emitLoss)
+      for (const removeListener of removeListeners) removeListener()
       term.end()
       this.#isInTerm = false
       this.#stuckProblem = undefined
-      // A closing coordinator gives the callback until its own limit, and then revokes the lease.
-      if (abandoned && session.retained.closesAtMs !== undefined)
-        void abandoned.then(resign, resign)
-      else {
-        if (abandoned && leadership.leads) retention.reportOverdue('closing')
-        await resign()
-      }
+      await this.#resign(session, leadership, stopping)
     }
+  }
+
+  /**
+   * Waits until the callback has ended or is abandoned.
+   *
+   * @throws what the callback throws, unless the abort of its signal has caused that.
+   * @throws {WorkStuckError} if the selector is stopping, and the callback is abandoned.
+   */
+  async #runCallback(
+    callback: Callback,
+    call: () => unknown,
+    lost: AbortSignal,
+    stopping: AbortSignal,
+  ): Promise<void> {
+    const stopMs = this.#stopTimeoutMs
+    const ended = new Promise<Outcome>((onEnd) => void callback.start(call, onEnd))
+    await waitAtMost(this.#client, ended, stopMs, lost)
+    if (callback.state !== 'returned' && !stopping.aborted) {
+      const error = new WorkStuckError(stopMs, callback.isSignalTaken ? MOVES_ON : KEEPS_LEADERSHIP)
+      this.#stuckProblem = `The leader selector '${this.name}' cannot campaign. ${error.message}`
+      this.#reportFailure(error)
+    }
+    const { thrown } = await ended
+    if (callback.state === 'abandoned' && stopping.aborted) throw new WorkStuckError(stopMs)
+    if (thrown && !isCausedByAbort(thrown.error, callback)) throw thrown.error
   }
 
   async #resign(session: Session, leadership: Leadership, stopping: AbortSignal): Promise<void> {
     // If the session is lost or about to be closed, the key is deleted with it.
-    if ((stopping.aborted && !this.#lentSessions) || !leadership.leads) return
+    if ((stopping.aborted && !this.#owner) || !leadership.leads) return
     try {
       await leadership.resign().catch(rethrowUnlessLost)
     } catch (error) {
       this.#reportFailure(error)
-      if (!this.#lentSessions) await session.close().catch(() => {})
+      if (!this.#owner) await session.close().catch(() => {})
     }
   }
 

@@ -4,7 +4,7 @@ import { ConclaveError, type ErrorCode, type Holder } from '../../client/index.j
 import { hasCode, isTransient } from '../core/errors.js'
 import type { BlockLimit, WaitOptions } from '../core/waiting/wait-context.js'
 import { limitWait, RESPONSE_MS, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
-import { describeHolder, type HolderReader } from '../core/waiting/wait-timeout.js'
+import { describeHolder, type HolderReader, isCallerTimeout } from '../core/waiting/wait-timeout.js'
 import { describeOwnHold } from './enclosing-locks.js'
 
 /** The ways to get a lock, permit, leadership or worker id. */
@@ -34,8 +34,11 @@ export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>)
   const acquired = waitMs < RESPONSE_MS ? acquireSoon(how, waitMs, wait) : how.acquire(wait)
   return acquired.catch((error: unknown) => {
     if (!isTransient(error) || (how.ownCode && hasCode(error, how.ownCode))) throw error
-    const { timeoutReason, heldBy, message } = error as ConclaveError
-    if (timeoutReason === 'busy') throw createBusyError(how.label, waitMs, heldBy)
+    if (isCallerTimeout(error, options.signal)) throw error
+    const { timeoutReason, heldBy, message, cause } = error as ConclaveError
+    const isSignal = options.signal?.aborted && cause === options.signal.reason
+    if (timeoutReason === 'busy')
+      throw createBusyError(how.label, isSignal ? undefined : waitMs, heldBy)
     throw new ConclaveError('unavailable', `${message} Check the endpoints and the cluster.`, {
       cause: error,
       timeoutReason: 'unavailable',
@@ -53,13 +56,22 @@ async function acquireSoon<T>(how: Acquisition<T>, waitMs: number, wait: WaitOpt
   } catch (error) {
     // A slow cluster has just refused the try, so it gets its full time to name the holder.
     const isSlow = hasCode(error, 'deadline-exceeded') && error.timeoutReason !== 'busy'
-    if (!isSlow || how.readHolder === undefined) throw error
+    if (!isSlow || how.readHolder === undefined || wait.signal?.aborted) throw error
   }
   throw createBusyError(how.label, waitMs, await how.readHolder?.(request))
 }
 
-function createBusyError(label: string, waitMs: number, heldBy?: Holder): ConclaveError {
-  const advice = describeOwnHold(heldBy) ?? 'Try again later, or raise waitMs.'
-  const message = `${label} did not become free within ${waitMs} ms.${describeHolder(heldBy)} ${advice}`
+/** @param waitMs undefined if the caller's signal has timed out. */
+function createBusyError(
+  label: string,
+  waitMs: number | undefined,
+  heldBy?: Holder,
+): ConclaveError {
+  const [limit, remedy] =
+    waitMs === undefined
+      ? ['before the signal of the call timed out', 'give the signal more time']
+      : [`within ${waitMs} ms`, 'raise waitMs']
+  const advice = describeOwnHold(heldBy) ?? `Try again later, or ${remedy}.`
+  const message = `${label} did not become free ${limit}.${describeHolder(heldBy)} ${advice}`
   return new ConclaveError('busy', message, { timeoutReason: 'busy', heldBy })
 }

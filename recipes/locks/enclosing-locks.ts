@@ -1,45 +1,30 @@
 /** Knows the locks whose callbacks have started the current code, to explain a wait for one of them. */
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { ConclaveError } from '../../client/index.js'
+import { listCallers } from '../core/callbacks/context.js'
 
 /** The part of a handle that identifies its key. A handle for several keys has none. */
 export interface EnclosingLock {
   readonly held: boolean
   readonly key?: string
   readonly fencingToken?: number
-  /** Keeps the key after a loss, until {@link stopRetaining}; see retained-keys.ts. */
-  retain(): void
   /** @param name only if the lock has this name. */
   stopRetaining(name?: string): void
 }
 
-const enclosing = new AsyncLocalStorage<readonly EnclosingLock[]>()
-const running = new Set<EnclosingLock>()
+function listLocks(): EnclosingLock[] {
+  const isLock = (one: object): one is EnclosingLock => 'stopRetaining' in one
+  return listCallers().flatMap(({ recipes }) => recipes.filter(isLock))
+}
 
 /** Returns the locks that the callbacks around the caller still hold. */
 export function findEnclosingLocks(): EnclosingLock[] {
-  return enclosing.getStore()?.filter(({ held }) => held) ?? []
+  return listLocks().filter(({ held }) => held)
 }
 
 /** A callback that acquires its own lost lock again would wait for the key that it retains. */
 export function releaseLostEnclosing(name: string): void {
-  for (const lock of enclosing.getStore() ?? []) if (!lock.held) lock.stopRetaining(name)
-}
-
-/** Runs the callback of a lock, and retains the key for it. */
-export async function runHolding<T>(lock: EnclosingLock, work: () => T | Promise<T>): Promise<T> {
-  running.add(lock)
-  lock.retain()
-  try {
-    const outer = enclosing.getStore()?.filter((one) => running.has(one)) ?? []
-    return await enclosing.run([...outer, lock], work)
-  } finally {
-    running.delete(lock)
-    lock.stopRetaining()
-    // Up to Node 22, a storage slows down every promise of the process until it is disabled.
-    if (running.size === 0) enclosing.disable()
-  }
+  for (const lock of listLocks()) if (!lock.held) lock.stopRetaining(name)
 }
 
 /** Returns advice if a callback around the caller is this holder, and otherwise undefined. */

@@ -2,10 +2,10 @@
 
 import type { Compare } from '../../client/index.js'
 import type { Activity } from '../../client/internal.js'
+import { Callback, type CallbackTerms } from '../core/callbacks/callback.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
-import { Retention, type Work } from '../core/session/retained-keys.js'
-import { type EnclosingLock, runHolding } from './enclosing-locks.js'
+import type { Work } from '../core/session/retained-keys.js'
 import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
@@ -18,7 +18,7 @@ export class LockHandle implements AsyncDisposable {
   readonly owner: string
   readonly #ownership: KeyOwnership
   #isReleased = false
-  #retention: Retention | undefined
+  #callback: Callback | undefined
 
   /** @internal */
   constructor(held: KeyOwnership, owner: string) {
@@ -29,9 +29,12 @@ export class LockHandle implements AsyncDisposable {
     this.key = held.key
   }
 
-  /** Aborts when the lock is lost, with a {@link LostError} as its reason, but not on release. */
+  /**
+   * Aborts when the lock is lost, with a {@link LostError} as its reason, and when its callback
+   * exceeds `handlerTimeoutMs`. It does not abort on release.
+   */
   get signal(): AbortSignal {
-    return this.#ownership.signal
+    return (this.#callback ?? this.#ownership).signal
   }
 
   /** Whether the lock is held. False as soon as the lease deadline has passed. */
@@ -81,16 +84,17 @@ export class LockHandle implements AsyncDisposable {
     this.#ownership.work = work
   }
 
-  /** @internal */
-  retain(): Retention {
-    const { session, key, work } = this.#ownership
-    this.#retention = new Retention(session, key, work)
-    return this.#retention
+  /** @internal Returns the runner for a callback under this lock. */
+  retain(terms: CallbackTerms = {}): Callback {
+    const { session, key, work, activity } = this.#ownership
+    this.#callback = new Callback(session, key, work, { recipes: [this], activity, ...terms })
+    this.#ownership.addCallback(this.#callback)
+    return this.#callback
   }
 
   /** @internal */
   stopRetaining(name = this.#ownership.work.name): void {
-    if (name === this.#ownership.work.name) this.#retention?.end()
+    if (name === this.#ownership.work.name) this.#callback?.stopRetaining()
   }
 
   /** Marks this handle as released and returns the ownership. @throws {NotHeldError} */
@@ -99,37 +103,4 @@ export class LockHandle implements AsyncDisposable {
     this.#isReleased = true
     return this.#ownership
   }
-}
-
-/** The part of a handle that {@link useHandle} needs. */
-interface Releasable extends EnclosingLock {
-  readonly released: boolean
-  readonly activity?: Activity | undefined
-  release(): Promise<void>
-  [Symbol.asyncDispose](): Promise<void>
-}
-
-/**
- * Calls `work` with a handle and releases it afterwards.
- *
- * @throws the error thrown by `work`.
- * @throws {LostError} if the lock was lost before `work` finished successfully.
- */
-export async function useHandle<H extends Releasable, T>(
-  handle: H,
-  work: (handle: H) => T | Promise<T>,
-): Promise<T> {
-  const { activity } = handle
-  const run = () => runHolding(handle, () => work(handle))
-  let result: T
-  try {
-    result = await (activity === undefined ? run() : activity.run(run))
-  } catch (error) {
-    if (handle.held) activity?.fail(error)
-    // The caller gets the error thrown by `work`.
-    await handle[Symbol.asyncDispose]().catch(() => {})
-    throw error
-  }
-  if (!handle.released) await handle.release()
-  return result
 }

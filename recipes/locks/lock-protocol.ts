@@ -22,8 +22,10 @@
  *    join adopts a key for which a deletion has been sent.
  * 4. One attempt at a time uses a session's key: it has the local lock (local-lock.ts) from before
  *    the join until the deletion has succeeded or failed. It has one outcome, for one caller.
+ * 5. The renewal thread deletes the key of a blocked process only before it is granted. An attempt
+ *    whose key it has withdrawn joins again (client/host/renewal/waiting-keys.ts).
  *
- * By 1, a second holder needs the key of the first to be gone; by 2 to 4, the first no longer holds
+ * By 1, a second holder needs the key of the first to be gone; by 2 to 5, the first no longer holds
  * the lock by then. Only the fencing token helps if a process pauses after it has checked its lock,
  * or if another program deletes the key or revokes the lease.
  */
@@ -39,17 +41,18 @@ import {
   type Timer,
 } from '../../client/index.js'
 import { type Activity, sleep, toKey } from '../../client/internal.js'
+import type { Callback } from '../core/callbacks/callback.js'
 import { isTransient, type LossReason, LostError, NotHeldError } from '../core/errors.js'
 import { keepWatching } from '../core/retry/read-and-watch.js'
 import { retryUntilAborted } from '../core/retry/retry-until-settled.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import { KeyFence } from '../core/session/key-fence.js'
-import type { LocalLock } from '../core/session/local-lock.js'
+import { type LocalLock, markWaiting } from '../core/session/local-lock.js'
 import { deleteKey, deleteLockKey, mayBeDeleted, readKey } from '../core/session/own-key.js'
 import type { Work } from '../core/session/retained-keys.js'
 import type { SessionLease } from '../core/session/session-lease.js'
-import type { WaitContext } from '../core/waiting/wait-context.js'
+import { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { commitJoin, type JoinResult } from './commit-join.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
@@ -80,6 +83,8 @@ export interface PlaceReads {
   onRead(): void
   /** Whether the present caller has called after the last read began. */
   isOutdated(): boolean
+  /** Called when the attempt has lost its place because the event loop was blocked. */
+  onWithdrawn(): void
 }
 
 /** Delay before a failed request is retried, in milliseconds. */
@@ -133,28 +138,9 @@ export class LockAttempt {
     let held: KeyOwnership | undefined
     const { existing } = this.#request
     const isResumed = existing?.from === 'earlier-process'
-    const handOver = new HandOver(this.#waiting, this.#policy.queuePrefix)
     try {
-      reads?.onRead()
-      let position = await this.#enter()
-      while (position?.blockers !== undefined) {
-        const { watched, onlyKey } = position.blockers
-        if (this.#freeConditions && watched.length > 0) return undefined
-        if (onlyKey !== undefined) {
-          if (await handOver.wait(onlyKey, this.#localLock.key, position.revision)) break
-        } else if (watched.length > 0) {
-          handOver.close()
-          await waitForChange(this.#waiting, watched, position.revision)
-          handOver.prepare()
-        }
-        reads?.onRead()
-        position = await this.#decide()
-      }
-      // Another program may have deleted the key before this caller came.
-      while (reads?.isOutdated()) {
-        reads.onRead()
-        await this.#decide()
-      }
+      if (!(await (existing ? this.#queue(reads) : this.#queueUntilCertain(reads))))
+        return undefined
       const modRevision = isResumed ? await this.#takeOver(existing) : undefined
       this.#waiting.throwIfEnded()
       if (this.#token === undefined) return undefined
@@ -167,9 +153,66 @@ export class LockAttempt {
       if (isResumed) this.#token = undefined
       throw error
     } finally {
-      handOver.close()
       if (held === undefined) await this.#withdraw()
       else this.#policy.onGranted?.(held)
+    }
+  }
+
+  /** Like {@link #queue}, but starts again whenever the renewal thread has withdrawn the key. */
+  async #queueUntilCertain(reads: PlaceReads | undefined): Promise<boolean> {
+    for (;;) {
+      const waitingKey = markWaiting(this.#localLock)
+      try {
+        const isGranted = await this.#queue(reads)
+        if (waitingKey?.end() ?? true) return isGranted
+      } catch (error) {
+        if (!waitingKey?.isWithdrawn) throw error
+      }
+      waitingKey?.end()
+      reads?.onWithdrawn()
+      if (this.#token !== undefined) await deleteLockKey(this.#localLock, this.#token)
+      this.#token = undefined
+      this.#localLock.contention.setConfirmed(false)
+      this.#waiting.throwIfEnded()
+    }
+  }
+
+  /** Returns true when the key is granted; false if it is blocked and the caller does not want to wait. */
+  async #queue(reads: PlaceReads | undefined): Promise<boolean> {
+    reads?.onRead()
+    const position = await this.#enter()
+    if (position?.blockers && !(await this.#waitForTurn(position, reads))) return false
+    // Another program may have deleted the key before this caller came.
+    while (reads?.isOutdated()) {
+      reads.onRead()
+      await this.#decide()
+    }
+    return true
+  }
+
+  async #waitForTurn(first: QueuePosition, reads: PlaceReads | undefined): Promise<boolean> {
+    const { key, waitingKey } = this.#localLock
+    const waiting = new WaitContext(this.#session, {}, this.#label, this.#waiting)
+    if (waitingKey)
+      waitingKey.onWithdrawn = () => waiting.end(new LostError(this.#label, 'deleted'))
+    const handOver = new HandOver(waiting, this.#policy.queuePrefix)
+    try {
+      for (let position = first; position.blockers !== undefined; position = await this.#decide()) {
+        const { watched, onlyKey } = position.blockers
+        if (this.#freeConditions && watched.length > 0) return false
+        if (onlyKey !== undefined) {
+          if (await handOver.wait(onlyKey, key, position.revision)) break
+        } else if (watched.length > 0) {
+          handOver.close()
+          await waitForChange(waiting, watched, position.revision)
+          handOver.prepare()
+        }
+        reads?.onRead()
+      }
+      return true
+    } finally {
+      handOver.close()
+      waiting.close()
     }
   }
 
@@ -267,7 +310,8 @@ export class LockAttempt {
    */
   #adopt({ createRevision, value }: KeyValue): boolean {
     const { session, key } = this.#localLock
-    if (session.isResumed || mayBeDeleted(session, key, createRevision)) return false
+    if (session.isResumed || session.waitingKeys?.hasWithdrawn) return false
+    if (mayBeDeleted(session, key, createRevision)) return false
     if (!Buffer.from(this.#request.value).equals(value)) return false
     this.#token = createRevision
     return true
@@ -287,7 +331,8 @@ export class LockAttempt {
           .then(...this.#policy.createReadOps(token))
           .commit({ signal: this.#waiting.signal })
         if (!succeeded) {
-          this.#token = undefined
+          // The markers of a withdrawn key have yet to be deleted.
+          if (!this.#localLock.waitingKey?.isWithdrawn) this.#token = undefined
           throw new LostError(this.#label, 'deleted')
         }
         return this.#toPosition(responses, token, revision)
@@ -351,6 +396,8 @@ export class KeyOwnership {
   #handleCount = 1
   #timer: Timer | undefined
   #watch: AbortController | undefined
+  /** The callbacks that run under the key. There are several only for a reentrant lock. */
+  #callbacks: Callback[] = []
   readonly #removeLossListener: () => void
 
   /**
@@ -397,6 +444,12 @@ export class KeyOwnership {
   /** Returns transaction conditions that fail once the key has been deleted or replaced. */
   guard(): Compare[] {
     return [compare(this.key).createRevision('=', this.fencingToken)]
+  }
+
+  /** Has a callback aborted when the ownership is lost. */
+  addCallback(callback: Callback): void {
+    this.#callbacks = [...this.#callbacks.filter(({ state }) => state !== 'ended'), callback]
+    if (this.#lossError !== undefined) callback.abort('lost', this.#lossError)
   }
 
   /** Adds a handle, which must be released separately. */
@@ -472,8 +525,10 @@ export class KeyOwnership {
 
   #abort(error: LostError): void {
     this.#lossError = error
-    this.session.reportLoss?.(this.work, error.reason)
+    // A multi-lock starts again if its keys are withdrawn before its caller has them all.
+    if (!this.#localLock.waitingKey?.isWithdrawn) this.session.reportLoss?.(this.work, error.reason)
     this.#controller?.abort(error)
+    for (const callback of this.#callbacks) callback.abort('lost', error)
   }
 
   #end(state: 'released' | 'lost'): void {

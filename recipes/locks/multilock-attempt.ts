@@ -4,7 +4,7 @@ import { ConclaveError, op } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { isTransient } from '../core/errors.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
-import type { LocalLock } from '../core/session/local-lock.js'
+import { type LocalLock, markWaiting } from '../core/session/local-lock.js'
 import { deleteLeftoverKey, readKey } from '../core/session/own-key.js'
 import type { Session } from '../core/session/session.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
@@ -60,11 +60,22 @@ export class MultiLockAttempt {
     let token: number | undefined
     try {
       await Promise.all(pendingLocks)
-      token = await this.#putAllKeys()
+      token = await this.#putUntilCertain(localLocks)
     } finally {
       if (token === undefined) await this.#withdraw()
     }
     return token === undefined ? undefined : this.#grantAll(token)
+  }
+
+  /** Starts again if the renewal thread has withdrawn the keys; see lock-protocol.ts. */
+  async #putUntilCertain(localLocks: readonly LocalLock[]): Promise<number | undefined> {
+    for (;;) {
+      const waitingKeys = localLocks.map(markWaiting)
+      const token = await this.#putAllKeys()
+      if (waitingKeys.filter((one) => one?.end() === false).length === 0) return token
+      this.#mayHoldKeys = true
+      await Promise.all(localLocks.map(deleteLeftoverKey))
+    }
   }
 
   /** Passes each key and its local lock to an attempt of its own. */

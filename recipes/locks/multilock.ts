@@ -8,22 +8,25 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  type WaitingKey,
 } from '../../client/internal.js'
+import type { Callback, CallbackTerms } from '../core/callbacks/callback.js'
 import { checkName, checkNotEmpty } from '../core/checks/names.js'
-import { checkHandler, checkInternalCall } from '../core/checks/values.js'
+import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
 import { onAbort } from '../core/retry/abort.js'
+import { markWaiting } from '../core/session/local-lock.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { acquireWithin } from './acquire-within.js'
-import { useHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
 import { observeHold } from './lock-telemetry.js'
 import { MultiLockAttempt } from './multilock-attempt.js'
 import { Lock, Mutex, type Participant } from './mutex.js'
+import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 
 /** Options for a {@link MultiLock}. */
 export interface MultiLockOptions extends ReleaseOptions {
@@ -109,22 +112,9 @@ export class MultiLock {
 
   #acquire(options: WaitOptions): Promise<MultiLockHeld> {
     return this.#sessionRunner.run(options, this.#label, async (session, waiting) => {
-      const { signal } = waiting
-      const allAtOnce = await this.#tryLockAll(session, waiting)
-      if (allAtOnce !== undefined) return allAtOnce
-      const parts: Lock[] = []
-      try {
-        for (const name of this.names) {
-          const mutex = new Mutex(session, name, { owner: this.owner })
-          parts.push(await mutex.acquire({ signal }))
-          for (const part of parts) part.signal.throwIfAborted()
-        }
-        waiting.throwIfEnded()
-      } catch (error) {
-        await Promise.allSettled(parts.map((part) => part.release()))
-        throw error
-      }
-      return new MultiLockHeld(this.names, parts, this.#label)
+      let all = await this.#tryLockAll(session, waiting)
+      while (all === undefined) all = await this.#lockEach(session, waiting)
+      return all
     })
   }
 
@@ -143,13 +133,13 @@ export class MultiLock {
    *
    * @throws the error thrown by `work`.
    * @throws {LostError} if a mutex was lost before `work` finished successfully.
+   * @throws {ConclaveError} `deadline-exceeded` if `work` exceeds `handlerTimeoutMs`.
    */
-  async using<T>(
+  using<T>(
     work: (locks: MultiLockHeld) => T | Promise<T>,
-    options: WaitLimitOptions = {},
+    options: WaitLimitOptions & HandlerTimeoutOptions = {},
   ): Promise<T> {
-    checkHandler(work, 'work')
-    return useHandle(await this.acquire(options), work)
+    return useLock((wait: WaitLimitOptions) => this.acquire(wait), work, options)
   }
 
   /** Returns each mutex's holder and waiters, in queue order. 1 round trip for each mutex. */
@@ -159,6 +149,33 @@ export class MultiLock {
       return [name, await mutex.participants(options)] as const
     })
     return new Map(await Promise.all(each))
+  }
+
+  /** Acquires one mutex at a time. Returns undefined if the renewal thread has withdrawn any. */
+  async #lockEach(session: Session, waiting: WaitContext): Promise<MultiLockHeld | undefined> {
+    const parts: Lock[] = []
+    const waitingKeys: (WaitingKey | undefined)[] = []
+    try {
+      for (const name of this.names) {
+        const mutex = new Mutex(session, name, { owner: this.owner })
+        const part = await mutex.acquire({ signal: waiting.signal })
+        parts.push(part)
+        if (part.held) waitingKeys.push(markWaiting(session.getLocalLock(part.key)))
+        for (const { signal } of parts) signal.throwIfAborted()
+      }
+      waiting.throwIfEnded()
+      if (waitingKeys.every((one) => one?.end() ?? true))
+        return new MultiLockHeld(this.names, parts, this.#label)
+    } catch (error) {
+      if (!waitingKeys.some((one) => one?.isWithdrawn)) {
+        await Promise.allSettled(parts.map((part) => part.release()))
+        throw error
+      }
+    }
+    await Promise.allSettled(parts.map((part) => part.release()))
+    waiting.timeOutIfOverdue()
+    waiting.throwIfEnded()
+    return undefined
   }
 
   /** Acquires all mutexes in one transaction, or none. */
@@ -192,6 +209,7 @@ export class MultiLockHeld implements AsyncDisposable {
   readonly #parts: readonly Lock[]
   readonly #label: string
   readonly #controller = new AbortController()
+  #callback: Callback | undefined
   #isReleased = false
 
   /** @internal */
@@ -205,11 +223,11 @@ export class MultiLockHeld implements AsyncDisposable {
   }
 
   /**
-   * Aborts when any of the mutexes is lost, with a {@link LostError} as its reason, but not on
-   * release.
+   * Aborts when any of the mutexes is lost, with a {@link LostError} as its reason, and when
+   * their callback exceeds `handlerTimeoutMs`. It does not abort on release.
    */
   get signal(): AbortSignal {
-    return this.#controller.signal
+    return (this.#callback ?? this.#controller).signal
   }
 
   /** Whether all mutexes are held. False as soon as the lease deadline has passed. */
@@ -222,9 +240,15 @@ export class MultiLockHeld implements AsyncDisposable {
     return this.#parts[0]!.activity
   }
 
-  /** @internal */
-  retain(): void {
-    for (const part of this.#parts) part.retain()
+  /** @internal Returns the runner for a callback under these locks. */
+  retain(terms: CallbackTerms = {}): Callback {
+    const [first, ...others] = this.#parts
+    const callback = first!.retain({ ...terms, recipes: [this] })
+    // The others only retain their keys, until they are released.
+    for (const part of others) part.retain()
+    onAbort(this.#controller.signal, () => callback.abort('lost', this.#controller.signal.reason))
+    this.#callback = callback
+    return callback
   }
 
   /** @internal */

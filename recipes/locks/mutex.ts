@@ -3,7 +3,6 @@
 import type { RequestOptions } from '../../client/index.js'
 import { checkBoolean, checkOptionNames, type Known, withToJson } from '../../client/internal.js'
 import { checkNotEmpty } from '../core/checks/names.js'
-import { checkHandler } from '../core/checks/values.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
@@ -11,8 +10,9 @@ import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { toHolder } from './key-descriptions.js'
 import { LockAcquirer } from './lock-acquirer.js'
-import { LockHandle, useHandle } from './lock-handle.js'
+import { LockHandle } from './lock-handle.js'
 import { LockQueue } from './lock-queue.js'
+import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 
 /** Options for a {@link Mutex}. */
 export interface MutexOptions extends ReleaseOptions {
@@ -139,10 +139,13 @@ export class Mutex {
    * @throws the error thrown by `work`.
    * @throws {LostError} if the lock was lost before `work` finished successfully. Another holder
    *   may have been active at the same time.
+   * @throws {ConclaveError} `deadline-exceeded` if `work` exceeds `handlerTimeoutMs`.
    */
-  async using<T>(work: (lock: Lock) => T | Promise<T>, options: WaitLimitOptions = {}): Promise<T> {
-    checkHandler(work, 'work')
-    return useHandle(await this.acquire(options), work)
+  using<T>(
+    work: (lock: Lock) => T | Promise<T>,
+    options: WaitLimitOptions & HandlerTimeoutOptions = {},
+  ): Promise<T> {
+    return useLock((wait: WaitLimitOptions) => this.acquire(wait), work, options)
   }
 
   /**

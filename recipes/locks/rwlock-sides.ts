@@ -1,7 +1,7 @@
 /** The read side and the write side of a read-write lock. */
 
 import type { Compare, KeyValue } from '../../client/index.js'
-import { checkHandler, checkInternalCall } from '../core/checks/values.js'
+import { checkInternalCall } from '../core/checks/values.js'
 import { UpgradeError } from '../core/errors.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionRunner } from '../core/session/session-runner.js'
@@ -10,11 +10,11 @@ import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { type EnclosingLock, findEnclosingLocks } from './enclosing-locks.js'
 import type { GrantPolicy } from './grant-policy.js'
 import { LockAcquirer } from './lock-acquirer.js'
-import { useHandle } from './lock-handle.js'
 import type { KeyOwnership } from './lock-protocol.js'
 import { ReadLock, WriteLock } from './rwlock-handles.js'
 import { type RWKind, RWLockKeys } from './rwlock-keys.js'
 import { Slots } from './slots.js'
+import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 
 /** The side whose `using` has acquired each read lock. */
 const readSides = new WeakMap<EnclosingLock, RWLockSide>()
@@ -112,15 +112,18 @@ export class ReadSide extends RWLockSide {
    *
    * @throws the error thrown by `work`.
    * @throws {LostError} if the lock was lost before `work` finished successfully.
+   * @throws {ConclaveError} `deadline-exceeded` if `work` exceeds `handlerTimeoutMs`.
    */
-  async using<T>(
+  using<T>(
     work: (lock: ReadLock) => T | Promise<T>,
-    options: WaitLimitOptions = {},
+    options: WaitLimitOptions & HandlerTimeoutOptions = {},
   ): Promise<T> {
-    checkHandler(work, 'work')
-    const lock = await this.acquire(options)
-    readSides.set(lock, this)
-    return useHandle(lock, work)
+    const acquire = async (wait: WaitLimitOptions) => {
+      const lock = await this.acquire(wait)
+      readSides.set(lock, this)
+      return lock
+    }
+    return useLock(acquire, work, options)
   }
 
   /**
@@ -178,13 +181,13 @@ export class WriteSide extends RWLockSide {
    *
    * @throws the error thrown by `work`.
    * @throws {LostError} if the lock was lost before `work` finished successfully.
+   * @throws {ConclaveError} `deadline-exceeded` if `work` exceeds `handlerTimeoutMs`.
    */
-  async using<T>(
+  using<T>(
     work: (lock: WriteLock) => T | Promise<T>,
-    options: WaitLimitOptions = {},
+    options: WaitLimitOptions & HandlerTimeoutOptions = {},
   ): Promise<T> {
-    checkHandler(work, 'work')
-    return useHandle(await this.acquire(options), work)
+    return useLock((wait: WaitLimitOptions) => this.acquire(wait), work, options)
   }
 
   /**

@@ -4,7 +4,7 @@ import type { KeyValue, RequestOptions } from '../../client/index.js'
 import { checkOptionNames, invalidArgument, type Known } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
 import { checkNotEmpty } from '../core/checks/names.js'
-import { checkHandler } from '../core/checks/values.js'
+import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
@@ -15,7 +15,6 @@ import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { acquireWithin } from './acquire-within.js'
 import { LockAcquirer } from './lock-acquirer.js'
-import { useHandle } from './lock-handle.js'
 import type { Participant } from './mutex.js'
 import { Permit } from './permit.js'
 import { SemaphoreKeys, toPermitParticipants } from './semaphore-keys.js'
@@ -29,6 +28,7 @@ import {
   type PermitClaim,
 } from './semaphore-value.js'
 import { Slots } from './slots.js'
+import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 
 /** Options for a {@link Semaphore}. */
 export interface SemaphoreOptions extends ReleaseOptions {
@@ -86,6 +86,7 @@ export class Semaphore {
   #option: number | undefined
   #hasSetLimit = false
   readonly #pending: PendingWork
+  readonly #coordinator: Owner | undefined
 
   static {
     trackMethods(Semaphore.prototype, (one) => one.#pending, [
@@ -103,7 +104,12 @@ export class Semaphore {
    * @param name must not be empty or end in `/`. All keys under `<name>/` belong to the semaphore.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(base: SessionBase, name: string, options: SemaphoreOptions = {}) {
+  constructor(
+    base: SessionBase,
+    name: string,
+    options: SemaphoreOptions = {},
+    /** @internal */ coordinator?: Owner,
+  ) {
     const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
     checkOptionNames(options, OPTION_NAMES)
     const { owner = sessionRunner.owner, limit } = options
@@ -112,6 +118,7 @@ export class Semaphore {
     this.#sessionRunner = sessionRunner
     this.name = name
     this.owner = owner
+    this.#coordinator = coordinator
     this.#option = limit
     this.#keys = new SemaphoreKeys(sessionRunner.client, name)
     this.#label = `The semaphore '${name}'`
@@ -147,16 +154,19 @@ export class Semaphore {
     const policy = new SemaphorePolicy(this.#keys, claim.permits, this.#option)
     const { permits } = claim
     const { permits: _, ...limit } = options
-    return acquireWithin(limit, {
-      label: this.#label,
-      acquire: async (wait) => {
-        const held = await this.#acquirer.acquire(policy, { value: encodeClaim(claim) }, wait)
-        return new Permit(held, claim.owner, permits)
-      },
-      // A try takes one more round trip, which a caller that may queue does not need.
-      tryAcquire: limit.waitMs === 0 ? (wait) => this.tryAcquire({ ...wait, permits }) : undefined,
-      readHolder: (read) => policy.readHolder(read),
-    })
+    const acquired = () =>
+      acquireWithin(limit, {
+        label: this.#label,
+        acquire: async (wait) => {
+          const held = await this.#acquirer.acquire(policy, { value: encodeClaim(claim) }, wait)
+          return new Permit(held, claim.owner, permits)
+        },
+        // A try takes one more round trip, which a caller that may queue does not need.
+        tryAcquire:
+          limit.waitMs === 0 ? (wait) => this.tryAcquire({ ...wait, permits }) : undefined,
+        readHolder: (read) => policy.readHolder(read),
+      })
+    return this.#coordinator?.acquire(acquired) ?? acquired()
   }
 
   /**
@@ -168,6 +178,7 @@ export class Semaphore {
   ): Promise<Permit | undefined> {
     const claim = this.#claim(options, TRY_NAMES)
     const { permits: _, ...wait } = options
+    this.#coordinator?.checkBefore('releasing')
     return this.#sessionRunner.runWithClientTimeout(
       wait,
       this.#label,
@@ -178,7 +189,8 @@ export class Semaphore {
         const request = { value: encodeClaim(claim) }
         const rest = { signal: waiting.signal, timeoutMs: Number.POSITIVE_INFINITY }
         const held = await this.#acquirer.tryAcquire(policy, [], request, rest)
-        return held && new Permit(held, claim.owner, claim.permits)
+        const permit = held && new Permit(held, claim.owner, claim.permits)
+        return permit && (this.#coordinator?.admit(permit) ?? permit)
       },
     )
   }
@@ -188,13 +200,13 @@ export class Semaphore {
    *
    * @throws the error thrown by `work`.
    * @throws {LostError} if the permits were lost before `work` finished successfully.
+   * @throws {ConclaveError} `deadline-exceeded` if `work` exceeds `handlerTimeoutMs`.
    */
-  async using<T>(
+  using<T>(
     work: (permit: Permit) => T | Promise<T>,
-    options: PermitOptions = {},
+    options: PermitOptions & HandlerTimeoutOptions = {},
   ): Promise<T> {
-    checkHandler(work, 'work')
-    return useHandle(await this.acquire(options), work)
+    return useLock((wait: PermitOptions) => this.acquire(wait), work, options, this.#coordinator)
   }
 
   /**

@@ -17,6 +17,7 @@ interface Place {
 interface Caller {
   /** Position among all calls of the group, from 1. */
   readonly number: number
+  readonly waiting: WaitContext
   resolve(outcome: Promise<KeyOwnership>): void
 }
 
@@ -55,6 +56,7 @@ export function waitInSharedPlace(
       callsBeforeRead = group.callCount
     },
     isOutdated: () => (callers[places.indexOf(place)]?.number ?? 0) > callsBeforeRead,
+    onWithdrawn: () => callers[places.indexOf(place)]?.waiting.timeOutIfOverdue(),
   }
   const place: Place = { waiting, outcome: attempt(waiting, reads) }
   const assign = (callerIndex: number, placeIndex: number) => {
@@ -70,7 +72,7 @@ export function waitInSharedPlace(
   }
   place.outcome.then(onSettled, onSettled)
   return new Promise((resolve) => {
-    const caller = { number, resolve }
+    const caller = { number, resolve, waiting: callerWait }
     callers.push(caller)
     places.push(place)
     callerWait.setObstacle(() => places[callers.indexOf(caller)]?.waiting.obstacle)

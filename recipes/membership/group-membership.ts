@@ -20,6 +20,7 @@ import {
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
+import { exemptCaller } from '../core/callbacks/context.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { NotHeldError } from '../core/errors.js'
@@ -29,7 +30,6 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { defaultToExit, RELEASE_NAMES } from '../core/session/release-options.js'
 import {

@@ -21,6 +21,7 @@ import {
   TypedEvents,
 } from '../../client/internal.js'
 import { copyData, getSharedCopy } from '../core/cached-values.js'
+import { exemptCaller } from '../core/callbacks/context.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../core/errors.js'
@@ -30,7 +31,6 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import { resolveSessionSource } from '../core/session/resolve-session-source.js'

@@ -26,8 +26,9 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
-import { findLentBuffer, getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
+import { getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { LinedWrite } from '../core/outage/write-line.js'
+import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
@@ -92,6 +93,7 @@ export class Topic<Out, In = Out> {
   readonly #codec: ValueCodec<Out, In>
   readonly #publisher: Publisher
   readonly #buffer: OutageBuffer
+  readonly #owner: Owner | undefined
   readonly #pending: PendingWork
 
   static {
@@ -102,7 +104,12 @@ export class Topic<Out, In = Out> {
    * @param name must not be empty or end in `/`. The topic owns all keys under `<name>/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, name: string, options: TopicOptions<Out, In> = {}) {
+  constructor(
+    client: Keyspace,
+    name: string,
+    options: TopicOptions<Out, In> = {},
+    /** @internal */ owner?: Owner,
+  ) {
     checkClient(client)
     checkOptionNames(options, OPTION_NAMES)
     const { codec, retention = {} } = options
@@ -121,7 +128,8 @@ export class Topic<Out, In = Out> {
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#publisher = new Publisher(this.#store, { count, ageMs })
-    this.#buffer = findLentBuffer(options) ?? getClientBuffer(client)
+    this.#owner = owner
+    this.#buffer = owner?.buffer ?? getClientBuffer(client)
     this.#pending = new PendingWork(client, name)
   }
 
@@ -140,6 +148,7 @@ export class Topic<Out, In = Out> {
    *   `cancelled`, `permission-denied`, ….
    */
   async publish(value: In, options: WaitOptions = {}): Promise<number> {
+    this.#owner?.checkBefore('closed')
     const encoded = encodeValue(this.#codec, value)
     const bytes = Buffer.byteLength(encoded)
     if (bytes > VALUE_BYTES_MAX) {
@@ -169,7 +178,9 @@ export class Topic<Out, In = Out> {
       throw invalidArgument(
         `from must be 'new', 'oldest', a revision or a cursor, not ${describeValue(from)}.`,
       )
-    return leavable(signal, (leaving) => this.#messages(from, leaving))
+    const messages = leavable(signal, (leaving) => this.#messages(from, leaving, end))
+    const end = () => void messages.return()
+    return messages
   }
 
   /**
@@ -191,9 +202,16 @@ export class Topic<Out, In = Out> {
   async *#messages(
     from: NonNullable<SubscribeOptions['from']>,
     signal: AbortSignal,
+    end: () => void,
   ): AsyncGenerator<TopicMessage<Out>, void, undefined> {
-    const first = await this.#findStartRevision(from, signal)
-    yield* new Subscription(this.#store, this.#codec, first, signal).messages()
+    this.#owner?.checkBefore('closed')
+    const leaveOwner = this.#owner?.add({ end })
+    try {
+      const first = await this.#findStartRevision(from, signal)
+      yield* new Subscription(this.#store, this.#codec, first, signal).messages()
+    } finally {
+      leaveOwner?.()
+    }
   }
 
   /** Returns the first revision to deliver. */

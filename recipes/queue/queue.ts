@@ -23,14 +23,14 @@ import {
   invalidArgument,
   nextTurn,
   recipeTelemetry,
+  runInCleanContext,
 } from '../../client/internal.js'
+import { waitForClosing } from '../core/callbacks/context.js'
 import { checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
-import { findLentBuffer } from '../core/outage/outage-buffer.js'
-import { exemptCaller } from '../core/pending/listener-context.js'
+import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
-import { findLentSessions } from '../core/session/lent-sessions.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
@@ -141,6 +141,8 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
   /** Whether the queue is closed, and its handlers have ended. Until then, they can use it. */
   #isDrained = false
   readonly #pending: PendingWork
+  readonly #owner: Owner | undefined
+  readonly #leaveOwner: (() => void) | undefined
 
   static {
     trackMethods(Queue.prototype, (one) => one.#pending, [
@@ -166,7 +168,12 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
    * @param name must not be empty or end in `/`. The queue owns all keys under `<name>/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, name: string, options: QueueOptions<Out, In> = {}) {
+  constructor(
+    client: Keyspace,
+    name: string,
+    options: QueueOptions<Out, In> = {},
+    /** @internal */ owner?: Owner,
+  ) {
     checkClient(client)
     checkQueueOptionNames(options, QUEUE_OPTION_NAMES)
     if (options.codec !== undefined) checkCodec(options.codec, ['encode', 'decode'])
@@ -197,11 +204,20 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
       keep,
       markers: getMarkerLeases(client, name, dedupSeconds || DEDUP_SECONDS),
     }
-    this.#producer = new Producer(target, lengthMax, findLentBuffer(options))
+    this.#producer = new Producer(target, lengthMax, owner?.buffer)
     this.#changer = new ItemChanger(target)
     this.#editor = new ItemEditor(this.#changer)
     this.#pending = new PendingWork(client, name)
     this.dead = new DeadLetters(this.#changer, this.#codec, this.#pending)
+    this.#owner = owner
+    this.#leaveOwner = owner?.add({
+      named: { path: name, recipe: this, options },
+      isClosed: () => this.#closed !== undefined,
+      listProblems: () => [...this.#consumers].map(({ problem }) => problem),
+      // Other handlers can still enqueue items.
+      drain: (drainMs) => this.#closeConsumers(drainMs),
+      release: () => this.close({ drainMs: 0 }),
+    })
   }
 
   /**
@@ -300,7 +316,7 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
       return withBusyLocks(waiting, afterChanges ? [this.#keys.in('at', id)] : [], async () => {})
         .then(() => waitForEnd(this.#changer, id, waiting))
         .finally(() => this.#resultWaits.delete(waiting))
-    })
+    }).catch(this.#owner?.rethrow)
   }
 
   /**
@@ -357,7 +373,7 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
     checkOptionNames(options, CLAIM_NAMES)
     const { max = 1, ...wait } = options
     checkInteger(max, 'max', 1, CLAIM_MAX)
-    return this.#openClaimer.claim(max, wait)
+    return this.#openClaimer.claim(max, wait).catch(this.#owner?.rethrow)
   }
 
   /** Claims one item. Otherwise the same as {@link claim}. */
@@ -379,8 +395,9 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
    * @throws {ConclaveError} `invalid-argument`, `closed`.
    */
   consume(handler: ItemHandler<Out, Result>, options: ConsumeOptions = {}): Consumer<Out> {
+    const terms = this.#owner?.mayStart() === false ? { signal: AbortSignal.abort() } : options
     if (this.#closed !== undefined) throw createClosedError(this.name)
-    const consumer = new Consumer(this.client, this.name, this.#openClaimer, handler, options)
+    const consumer = new Consumer(this, this.#owner, this.#openClaimer, handler, terms)
     this.#consumers.add(consumer)
     const onClosed = () => this.#consumers.delete(consumer)
     void consumer.ended.then(() => consumer.close()).then(onClosed)
@@ -561,8 +578,8 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
   /**
    * Closes this object's consumers and session. Running handlers can use the queue until they have
    * ended. Items that are still claimed then become ready again, and their attempts do not count.
-   * A handler must not await this call, which waits for the handler. Later calls return the same
-   * promise, and ignore their options.
+   * A handler may await this call, which then resolves without waiting for that handler. Later calls
+   * wait for the first one, and ignore their options.
    *
    * It also waits for async listeners and pending calls, except those that wait for an item, a result
    * or room. Calls get the rest of `drainMs`, and at least 3 s.
@@ -571,8 +588,10 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
    * @throws {ConclaveError} `invalid-argument`.
    */
   close(options: { readonly drainMs?: number } = {}): Promise<void> {
-    this.#closed ??= this.#close(readDrainMs(options))
-    return exemptCaller(this.#closed)
+    const drainMs = readDrainMs(this.#closed ? {} : options)
+    // The consumers must not take these calls for those of a handler.
+    this.#closed ??= runInCleanContext(() => this.#close(drainMs)).finally(this.#leaveOwner)
+    return waitForClosing(this, this.client, this.#closed, drainMs)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -582,11 +601,16 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
   async #close(drainMs: number): Promise<void> {
     const { clock } = this.client
     const endMs = clock.now() + drainMs
-    const consumers = [...this.#consumers]
-    if (consumers.length > 0) await Promise.all(consumers.map((one) => one.close({ drainMs })))
+    if (this.#consumers.size > 0) await this.#closeConsumers(drainMs)
     this.#isDrained = true
     for (const waiting of this.#resultWaits) waiting.end(createClosedError(this.name))
-    await Promise.all([this.#claimer?.close(), this.#pending.finish(endMs - clock.now())])
+    // A closing coordinator closes its client next, and limits this wait itself.
+    const isLast = this.#owner?.hasReached('draining') ?? false
+    await Promise.all([this.#claimer?.close(isLast), this.#pending.finish(endMs - clock.now())])
+  }
+
+  #closeConsumers(drainMs: number): Promise<unknown> {
+    return Promise.all([...this.#consumers].map((consumer) => consumer.close({ drainMs })))
   }
 
   #trackEnqueue<T>(call: Promise<T>, waitsForRoom: boolean): Promise<T> {
@@ -608,7 +632,8 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
   get #openClaimer(): ItemClaimer<Out> {
     this.#beginUse()
     const { keep } = this.#options
-    const sessions = findLentSessions(this.#options) ?? pickSessionOptions(this.#options)
+    const sessions =
+      this.#owner?.getSessions('item', this.name) ?? pickSessionOptions(this.#options)
     this.#claimer ??= new ItemClaimer(this.client, this.#keys, {
       codec: this.#codec,
       rule: this.#rule,

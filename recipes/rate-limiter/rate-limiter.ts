@@ -17,6 +17,7 @@ import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { FairAccess } from '../core/fairness/fair-access.js'
 import { getKeepMs } from '../core/fairness/line.js'
+import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
@@ -130,6 +131,7 @@ export class RateLimiter {
   /** Ends when no `acquire` call waits any more. Undefined while none needs tokens. */
   #refill: WaitContext | undefined
   readonly #pending: PendingWork
+  readonly #owner: Owner | undefined
 
   static {
     trackMethods(RateLimiter.prototype, (one) => one.#pending, [
@@ -144,7 +146,12 @@ export class RateLimiter {
    * @param name must not be empty or end in `/`. The limiter owns all keys under `<name>/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, name: string, options: RateLimiterOptions) {
+  constructor(
+    client: Keyspace,
+    name: string,
+    options: RateLimiterOptions,
+    /** @internal */ owner?: Owner,
+  ) {
     checkClient(client)
     checkName(name)
     checkObject(options, 'options', '{ limit: 100, intervalMs: 60_000 }')
@@ -158,6 +165,7 @@ export class RateLimiter {
     this.#label = `The rate limiter '${name}'`
     this.#permitInfo = { label: `a permit from the rate limiter '${name}'` }
     this.#bucket = new TokenBucket(client, name, this.#label, rate)
+    this.#owner = owner
     this.#blockSize = blockSize
     this.#burstOption = options.burst
     this.#requests = new RequestQueue(client, this.#label, {
@@ -313,6 +321,7 @@ export class RateLimiter {
   }
 
   #readOptions(options: AcquireOptions, names: Known<string>) {
+    this.#owner?.checkBefore('closed')
     checkOptionNames(options, names)
     const { permits = 1, signal, timeoutMs } = options
     checkInteger(permits, 'permits', 1)
@@ -396,6 +405,8 @@ export class RateLimiter {
   async #serve(): Promise<void> {
     this.#isServing = true
     this.#dropStaleTokens()
+    const owner = this.#owner
+    const leave = owner?.add({ end: () => this.#requests.rejectAll(owner.createClosedError()) })
     try {
       for (let next = this.#requests.first; next !== undefined; next = this.#requests.first) {
         if (this.#spare.count < next.request) await this.#waitForTokens()
@@ -407,6 +418,7 @@ export class RateLimiter {
     } catch (error) {
       this.#requests.rejectAll(error)
     } finally {
+      leave?.()
       this.#isServing = false
       this.#isExhausted = false
     }

@@ -90,7 +90,12 @@ export class Registry implements AsyncDisposable {
     const { ttlSeconds = TTL_SECONDS } = options
     this.client = client
     this.prefix = prefix
-    this.#sessions = new SessionSource(client, { ttlSeconds, ...defaultToExit(options) })
+    // A registration shows that the process serves, which a blocked one does not.
+    this.#sessions = new SessionSource(client, {
+      ttlSeconds,
+      blockedMsMax: 0,
+      ...defaultToExit(options),
+    })
   }
 
   /**

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
+import { Coordinator } from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { waitFor } from '../support/processes/process-cluster.js'
@@ -24,11 +25,11 @@ const START = `
   app.queue('q').consume(() => {})`
 
 /** Starts a program, and waits until it has printed something. */
-async function start(body: string, endpoints = cluster.endpoints.join()) {
+async function start(body: string, endpoints = cluster.endpoints.join(), closeTimeoutMs = 25_000) {
   const source = `
     import { createServer } from 'node:http'
     import { Coordinator } from '${pathToFileURL('dist/recipes/index.js')}'
-    const app = new Coordinator({ service: 'orders' }).closeOnSignals()
+    const app = new Coordinator({ service: 'orders', closeTimeoutMs: ${closeTimeoutMs} }).closeOnSignals()
     ${body}`
   const env = { ...process.env, CONCLAVE_ENDPOINTS: endpoints }
   const child = spawn(process.execPath, ['--input-type=module', '-e', source], { env })
@@ -64,6 +65,32 @@ test.each([
   child.kill('SIGTERM')
   expect(await ended).toEqual({ code: 0, stdout: 'up\n', stderr: '' })
   expect(await listHeldKeys()).toEqual([])
+})
+
+test.each([
+  ['waits for a lock', `app.lock('held', () => {}, { waitMs: 60_000 })`],
+  ['waits for once', `app.once('held', () => {})`],
+  ['waits for a result', `app.queue('unserved').receive()`],
+  ['holds a lock', `app.lock('own', ({ signal }) => setTimeout(60_000, 0, { signal }))`],
+])('SIGTERM prints no stack while a top-level await %s', async (_, call) => {
+  await using holder = new Coordinator({ service: 'orders', endpoints: cluster.endpoints })
+  await holder.lock('held')
+  const finish = await new Promise<(value: 0) => void>((started) => {
+    void holder.once('held', () => new Promise((_, fail) => started(fail))).catch(() => {})
+  })
+  const { child, ended } = await start(
+    `import { setTimeout } from 'node:timers/promises'
+    await app.ready()
+    const call = ${call}
+    await app.client.kv.get('after the call')
+    console.log('up')
+    await call`,
+    undefined,
+    4_000,
+  )
+  child.kill('SIGTERM')
+  const output = await ended.finally(() => finish(0))
+  expect(output).toEqual({ code: 0, stdout: 'up\n', stderr: '' })
 })
 
 test('with a listener of its own, the program decides when to exit', async () => {

@@ -43,7 +43,9 @@ export const transactions: Workload<StmFlags> = async (run, flags) => {
   try {
     if (stmLocker !== 'stm')
       for (const client of run.clients)
-        sessions.push(await Session.create(client, { ttlSeconds: TTL_SECONDS_DEFAULT }))
+        sessions.push(
+          await Session.create(client, { ttlSeconds: TTL_SECONDS_DEFAULT, blockedMsMax: 0 }),
+        )
     const measurements = await run.measure(flags, async (client, _, worker) => {
       const unlock = sessions[worker] && (await lock(sessions[worker], client))
       await stm(client, createBody(flags), options).finally(unlock)

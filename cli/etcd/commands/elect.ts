@@ -47,6 +47,7 @@ async function lead(context: CliContext, name: string, proposal: string): Promis
   const { printer } = context
   const interrupted = createInterruptSignal()
   const session = await Session.create(context.client, {
+    blockedMsMax: 0,
     ttlSeconds: TTL_SECONDS_DEFAULT,
     signal: interrupted,
   })

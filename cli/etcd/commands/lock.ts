@@ -28,6 +28,7 @@ export const lock: Action<{ readonly ttl?: number }> = async (context, args, { t
   const { printer } = context
   const interrupted = createInterruptSignal()
   const session = await Session.create(context.client, {
+    blockedMsMax: 0,
     ttlSeconds: ttl > 0 ? ttl : TTL_SECONDS_DEFAULT,
     signal: interrupted,
   })

@@ -31,11 +31,13 @@ async function block(
         for (const id of ids)
           onResponse({
             clusterId: 7n,
+            revision: 1,
             id,
             ttlSeconds: 10,
             ...(await respond({ address, id, token })),
           })
       },
+      deleteKey: async () => true,
       authenticate,
       close() {},
     }),
@@ -50,6 +52,8 @@ async function block(
       ttlMs: 10_000,
       blockedMsMax: 60_000,
       memory: times.memory,
+      waiting: [],
+      keyPrefix: new Uint8Array(),
     })
     return times
   })

@@ -6,6 +6,9 @@
  * 2. It never moves once it has passed: only the client can tell whether the store was restored
  *    during an outage. The renewals go on, so that running work keeps its keys.
  * 3. No renewal starts after a block has lasted `blockedMsMax` without the end of a callback.
+ * 4. In a long block, it deletes the keys with which the process waits for locks. It learns a revision
+ *    before it sees that a key is still withdrawn, and deletes only a key from up to that revision. A
+ *    late deletion therefore never hits a key that the loop creates afterwards.
  */
 
 import { findEtcdErrorName, isTokenRefusal } from '../../wire/etcd-errors.js'
@@ -19,6 +22,7 @@ import type {
   ThreadLease,
 } from './renewal-thread.js'
 import { type LoopTimes, SharedLeaseTimes } from './shared-times.js'
+import { hasWaitingKeys, withdrawKeys } from './waiting-keys.js'
 
 /** The leases are checked this many times in the shortest TTL, and at least every second. */
 const CHECKS_PER_TTL = 20
@@ -27,6 +31,10 @@ const CHECK_INTERVAL_MS_MAX = 1_000
 const SILENT_CHECKS_MAX = 2
 /** Time limit for connecting, logging in and renewing on one endpoint, in milliseconds. */
 const ATTEMPT_TIMEOUT_MS = 5_000
+
+/** Waiters are withdrawn after a block of this many milliseconds, or half a TTL if that is shorter. */
+const WITHDRAW_AFTER_MS = 5_000
+const DELETIONS_AT_ONCE = 64
 
 /** Dependencies of a {@link LeaseRenewer}. */
 export interface LeaseRenewerDependencies {
@@ -40,6 +48,8 @@ interface Lease extends ThreadLease {
   readonly times: SharedLeaseTimes
   /** When the thread sent its last renewal that was acknowledged or denied. */
   answeredAtMs: number
+  /** The tickets of the withdrawn keys that the thread has deleted. */
+  deleted: Set<number>
 }
 
 /** Implements {@link Renewer} inside the thread. */
@@ -72,7 +82,12 @@ export class LeaseRenewer implements Renewer {
     this.#leases.delete(key)
     if (lease === undefined) return
     const times = new SharedLeaseTimes(lease.memory)
-    this.#leases.set(key, { ...lease, times, answeredAtMs: Number.NEGATIVE_INFINITY })
+    this.#leases.set(key, {
+      ...lease,
+      times,
+      answeredAtMs: Number.NEGATIVE_INFINITY,
+      deleted: new Set(),
+    })
     if (computeIntervalMs(lease) < this.#intervalMs) this.#scheduleCheck()
   }
 
@@ -104,12 +119,19 @@ export class LeaseRenewer implements Renewer {
     const nowMs = this.#deps.clock.now()
     const { blockedFromMs, blockEndedAtMs, progressAtMs } = this.#deps.loop
     const stuckMs = nowMs - Math.max(blockedFromMs, progressAtMs)
-    return [...this.#leases.values()].filter(({ ttlMs, blockedMsMax, times, answeredAtMs }) => {
+    return [...this.#leases.values()].filter((lease) => {
+      const { ttlMs, blockedMsMax, times, answeredAtMs } = lease
       // A few turns between two blocks are not enough for the loop to renew a lease.
       const isBlocked = nowMs > blockedFromMs || nowMs - blockEndedAtMs < ttlMs / 6
       if (!isBlocked || stuckMs > blockedMsMax || times.isGone) return false
+      if (this.#mustWithdraw(lease) && hasWaitingKeys(lease.waiting)) return true
       return nowMs - Math.max(times.loopAliveUntilMs - ttlMs, answeredAtMs) >= share * ttlMs
     })
+  }
+
+  #mustWithdraw({ ttlMs }: Lease): boolean {
+    const blockedMs = this.#deps.clock.now() - this.#deps.loop.blockedFromMs
+    return blockedMs >= Math.min(ttlMs / 2, WITHDRAW_AFTER_MS)
   }
 
   /** Each attempt has a new connection, which cannot be half-open or have old certificates. */
@@ -146,10 +168,14 @@ export class LeaseRenewer implements Renewer {
     if (pending.size === 0) return true
     const metadata = { hasleader: 'true', ...(this.#token && { token: this.#token }) }
     const sentAtMs = this.#deps.clock.now()
+    const revisions = new Map<Lease, number>()
     try {
       await connection.renew([...pending.keys()], metadata, (response) => {
         if (response.clusterId !== 0n && response.clusterId !== this.#target?.clusterId) return
-        for (const lease of pending.get(response.id) ?? []) this.#record(lease, sentAtMs, response)
+        for (const lease of pending.get(response.id) ?? []) {
+          this.#record(lease, sentAtMs, response)
+          revisions.set(lease, response.revision)
+        }
         pending.delete(response.id)
       })
     } catch (error) {
@@ -159,6 +185,9 @@ export class LeaseRenewer implements Renewer {
       for (const lease of denied) lease.answeredAtMs = sentAtMs
       if (pending.size > 1) return this.#renew(connection)
     }
+    for (const [lease, revision] of revisions)
+      if (this.#mustWithdraw(lease))
+        await withdraw(lease, (key) => connection.deleteKey(key, revision, metadata))
     return pending.size === 0
   }
 
@@ -184,6 +213,17 @@ export class LeaseRenewer implements Renewer {
     }
     return true
   }
+}
+
+/** Deletes the waiting keys of a lease. A key that does not exist yet is tried again next time. */
+async function withdraw(lease: Lease, deleteKey: (key: Buffer) => Promise<boolean>): Promise<void> {
+  const withdrawn = withdrawKeys(lease.waiting)
+  lease.deleted = new Set([...lease.deleted].filter((ticket) => withdrawn.has(ticket)))
+  const left = [...withdrawn].filter(([ticket]) => !lease.deleted.has(ticket))
+  const deleteOne = async ([ticket, key]: [number, Buffer]) => {
+    if (await deleteKey(Buffer.concat([lease.keyPrefix, key]))) lease.deleted.add(ticket)
+  }
+  while (left.length > 0) await Promise.all(left.splice(0, DELETIONS_AT_ONCE).map(deleteOne))
 }
 
 function computeIntervalMs({ ttlMs }: ThreadLease): number {

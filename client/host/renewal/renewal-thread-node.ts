@@ -11,6 +11,7 @@ import { messageOf } from '../../thrown-value.js'
 import type { Clock } from '../clock.js'
 import { nodeLoop, shareLoopTimes } from '../event-loop-node.js'
 import { parseAddress } from '../grpc/address.js'
+import { followConnections } from '../grpc/connected-hosts.js'
 import type { Log } from '../log.js'
 import { runInCleanContext } from '../runtime/clean-context.js'
 import { IS_NODE } from '../runtime/is-node.js'
@@ -65,7 +66,8 @@ class Thread {
       env: {},
       stdout: true,
       stderr: true,
-      resourceLimits: { maxYoungGenerationSizeMb: 1 },
+      // By default, V8 reserves over 500 MB of address space for code, which `ulimit -v` may not allow.
+      resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 8 },
     })
     this.#worker = worker
     worker.on('error', (error) => this.#fail(messageOf(error)))
@@ -107,6 +109,7 @@ class NodeRenewer implements Renewer {
   readonly #thread: Thread
   readonly #options: RenewerOptions
   readonly #client: number
+  readonly #stopFollowing: () => void
 
   constructor(thread: Thread, options: RenewerOptions, loopMemory: SharedArrayBuffer) {
     this.#thread = thread
@@ -114,11 +117,12 @@ class NodeRenewer implements Renewer {
     this.#client = thread.addClient(options.log)
     const { timeOrigin } = performance
     this.#post({ type: 'open', loopMemory, timeOrigin, nowMs: options.clock.now() })
+    this.#stopFollowing = followConnections((host, ip) => this.#post({ type: 'host', host, ip }))
   }
 
   setTarget(target: RenewalTarget): void {
     try {
-      if (target.addresses.some((address) => parseAddress(address).secure))
+      if (target.addresses.map(parseAddress).some(({ secure }) => secure))
         this.#post({ type: 'tls', tls: exportTls(this.#options.tls) })
       this.#post({ type: 'target', target })
     } catch (error) {
@@ -132,6 +136,7 @@ class NodeRenewer implements Renewer {
   }
 
   close(): void {
+    this.#stopFollowing()
     this.#post({ type: 'close' })
     this.#thread.removeClient(this.#client)
   }

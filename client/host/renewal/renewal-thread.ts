@@ -1,5 +1,7 @@
 /** The interface to the thread that renews leases while the event loop is blocked. */
 
+import type { KeyPage } from './waiting-keys.js'
+
 /** Where and as whom the thread renews the leases of a client. */
 export interface RenewalTarget {
   /** The endpoints, starting with the one to try first. */
@@ -19,6 +21,10 @@ export interface ThreadLease {
   readonly blockedMsMax: number
   /** Memory of its `SharedLeaseTimes`. */
   readonly memory: SharedArrayBuffer
+  /** Memory of its `WaitingKeys`. */
+  readonly waiting: readonly KeyPage[]
+  /** The namespace of those keys. */
+  readonly keyPrefix: Uint8Array
 }
 
 /** The thread's work for one client. Calls take effect even if the loop blocks right afterwards. */
@@ -35,6 +41,8 @@ export type OpenRenewer = () => Renewer | undefined
 /** A member's response to a renewal. */
 export interface RenewalResponse {
   readonly clusterId: bigint
+  /** The store has reached at least this revision. */
+  readonly revision: number
   readonly id: bigint
   /** 0 or less if the lease does not exist. */
   readonly ttlSeconds: number
@@ -48,6 +56,12 @@ export interface RenewalConnection {
     metadata: Readonly<Record<string, string>>,
     onResponse: (response: RenewalResponse) => void,
   ): Promise<void>
+  /** Deletes a key if it was created at or before this revision. Returns whether it was. */
+  deleteKey(
+    key: Uint8Array,
+    revision: number,
+    metadata: Readonly<Record<string, string>>,
+  ): Promise<boolean>
   /** Logs in, and returns the token. */
   authenticate(username: string, password: string): Promise<string>
   /** Closes the connection. Pending calls reject. Idempotent. */

@@ -15,7 +15,7 @@ test.each([
   const clusterId = 2n ** 64n - 1n
   const message = { header: { clusterId, revision: 24 }, ID: id, TTL: ttlSeconds }
   const bytes = Buffer.from(encodeBytes(response, message))
-  expect(decodeRenewal(bytes)).toEqual({ clusterId, id, ttlSeconds })
+  expect(decodeRenewal(bytes)).toEqual({ clusterId, revision: 24, id, ttlSeconds })
   expect(() => decodeRenewal(bytes.subarray(0, -1))).toThrow()
 })
 

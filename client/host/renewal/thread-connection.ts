@@ -1,14 +1,21 @@
 /** The renewal thread's gRPC calls, on Node's HTTP/2. */
 
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
-import { connect as connectSocket, type Socket } from 'node:net'
+import { connect as connectSocket, type LookupFunction, type Socket } from 'node:net'
 import { unescape as decodePercents } from 'node:querystring'
 import { RpcError, Status } from '../../wire/status.js'
 import { parseAddress } from '../grpc/address.js'
 import { connectTls, type TlsTarget } from '../tls/connect.js'
 import type { Metadata } from '../transport.js'
 import type { RenewalConnection } from './renewal-thread.js'
-import { decodeRenewal, decodeToken, encodeLogin, encodeRenewal } from './thread-codec.js'
+import {
+  decodeRenewal,
+  decodeSuccess,
+  decodeToken,
+  encodeDeletion,
+  encodeLogin,
+  encodeRenewal,
+} from './thread-codec.js'
 
 const GRPC_HEADERS = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
 /** Each message follows a compression flag and its length. */
@@ -30,12 +37,16 @@ export class ThreadConnection implements RenewalConnection {
   readonly #session: Promise<ClientHttp2Session>
   readonly #socket: Socket
 
-  constructor(address: string, getTlsTarget: (host: string) => TlsTarget) {
+  constructor(address: string, getTlsTarget: (host: string) => TlsTarget, lookup?: LookupFunction) {
     const { target, secure, name, host, port } = parseAddress(address)
     const isUnix = target.startsWith('unix:')
     const origin = new URL(`${secure ? 'https' : 'http'}://${isUnix ? host : name}`)
     const tlsTarget = secure ? getTlsTarget(host) : undefined
-    const plain = connectSocket(isUnix ? { path: name } : { host, port, noDelay: true })
+    const plain = connectSocket(
+      isUnix
+        ? { path: name }
+        : { host, port, noDelay: true, autoSelectFamily: true, ...(lookup && { lookup }) },
+    )
     let onReady = () => {}
     const socket = tlsTarget
       ? connectTls(plain, tlsTarget, () => onReady())
@@ -57,21 +68,22 @@ export class ThreadConnection implements RenewalConnection {
       onResponse: (message) => onResponse(decodeRenewal(message)),
     })
 
-  async authenticate(username: string, password: string): Promise<string> {
-    let token = ''
-    await this.#call({
-      path: '/etcdserverpb.Auth/Authenticate',
-      requests: [encodeLogin(username, password)],
-      isUnary: true,
-      onResponse: (message) => {
-        token = decodeToken(message)
-      },
-    })
-    return token
+  deleteKey: RenewalConnection['deleteKey'] = (key, revision, metadata) =>
+    this.#callUnary('KV/Txn', encodeDeletion(key, revision), metadata).then(decodeSuccess)
+
+  authenticate(username: string, password: string): Promise<string> {
+    return this.#callUnary('Auth/Authenticate', encodeLogin(username, password)).then(decodeToken)
   }
 
   close(): void {
     this.#socket.destroy()
+  }
+
+  #callUnary(method: string, request: Buffer, metadata: Metadata = {}): Promise<Buffer> {
+    return new Promise((onResponse, reject) => {
+      const path = `/etcdserverpb.${method}`
+      this.#call({ path, metadata, requests: [request], isUnary: true, onResponse }).catch(reject)
+    })
   }
 
   async #call({ path, metadata, requests, isUnary, onResponse }: Call): Promise<void> {

@@ -4,7 +4,7 @@ import type { RenewalTarget, ThreadLease } from './renewal-thread.js'
 import type { ThreadTls } from './thread-tls.js'
 
 /** Copies of the package share the thread of this name. Change it with the messages or the memory. */
-export const THREAD_NAME = 'renewalThread.1'
+export const THREAD_NAME = 'renewalThread.2'
 
 /** The event loop of a client. */
 export interface LoopDescription {
@@ -19,6 +19,7 @@ export interface LoopDescription {
 export type ThreadCommand =
   | ({ readonly type: 'open' } & LoopDescription)
   | { readonly type: 'tls'; readonly tls: ThreadTls }
+  | { readonly type: 'host'; readonly host: string; readonly ip: string }
   | { readonly type: 'target'; readonly target: RenewalTarget }
   | { readonly type: 'lease'; readonly key: number; readonly lease: ThreadLease | undefined }
   | { readonly type: 'close' }

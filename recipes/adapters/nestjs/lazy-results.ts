@@ -14,10 +14,16 @@ export function untilAborted<T>(signal: AbortSignal): (source: Observable<T>) =>
   return takeUntil(signal.aborted ? [true] : fromEvent(signal, 'abort'))
 }
 
-/** Awaits a method's result, and consumes an Observable or a generator until the signal aborts. */
-export async function runToEnd(returned: unknown, signal: AbortSignal): Promise<void> {
+/**
+ * Awaits a method's result, and consumes an Observable or a generator until the signal aborts. It
+ * reads the signal only for these, since that tells a leader selector that the work obeys it.
+ */
+export async function runToEnd(
+  returned: unknown,
+  handle: { readonly signal: AbortSignal },
+): Promise<void> {
   const result = await returned
-  if (isLazy(result)) await readLast(result, signal)
+  if (isLazy(result)) await readLast(result, handle.signal)
 }
 
 /** Like {@link runToEnd}, but returns the last value, and rejects if the signal cuts the work short. */

@@ -133,7 +133,7 @@ export class Lifecycle {
       )
     await Promise.all(this.#jobs.map((job) => job.open()))
     for (const { name, declaration, call } of leaders)
-      this.#app.lead(name, (term) => runToEnd(call(term), term.signal), declaration.options)
+      this.#app.lead(name, (term) => runToEnd(call(term), term), declaration.options)
     if (this.#options.consumers !== false) this.#consumers.start(this.#app, this.#modules, logger)
     await this.#register()
   }

@@ -228,7 +228,7 @@ export class ScheduledJob {
   async #call(signal: AbortSignal): Promise<void> {
     this.#runningCount++
     try {
-      await runToEnd(this.#method.call(), signal)
+      await runToEnd(this.#method.call(), { signal })
     } finally {
       this.#runningCount--
     }

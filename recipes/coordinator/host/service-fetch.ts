@@ -9,11 +9,11 @@ import {
   invalidArgument,
   nextTurn,
 } from '../../../client/internal.js'
+import { RunningWork } from '../../core/callbacks/running-work.js'
 import { isSafeMethod } from '../../registry/host/http-attempt.js'
 import { HttpServices } from '../../registry/http-services.js'
 import type { Registry } from '../../registry/registry.js'
 import { withProtocols } from '../../registry/service-options.js'
-import { RunningHandlers } from '../running-handlers.js'
 import { fetchFromService } from './fetch-transports.js'
 import { ServiceCall } from './service-call.js'
 
@@ -29,8 +29,8 @@ const LOAD_MS = 2_000
 
 /** The `fetch` of one coordinator. */
 export class ServiceFetch {
-  /** The requests that `close()` waits for, labelled with their services. */
-  readonly pending = new RunningHandlers()
+  /** The services of the requests that `close()` waits for. */
+  readonly pending = new RunningWork<string>()
   readonly #client: Keyspace
   readonly #services: HttpServices
 
@@ -44,7 +44,8 @@ export class ServiceFetch {
     const url = parseUrl(input instanceof Request ? input.url : input)
     const response = this.#request(input, options ?? {})
     // The caller gets the errors, from the response or from its body.
-    this.pending.run(`'${url.hostname}'`, () => this.#waitUntilRead(response)).catch(() => {})
+    const end = this.pending.add(url.hostname)
+    this.#waitUntilRead(response).then(end, end)
     return response
   }
 

@@ -97,6 +97,7 @@ function callsOn(
     Coordinator: (o) => new recipes.Coordinator(o),
     'Coordinator.register': (o) => app.register(o),
     'Coordinator.lock': (o) => app.lock('l', nothing, o),
+    'Coordinator.lockAll': (o) => app.lockAll(['l', 'm'], nothing, o),
     'Coordinator.lockHolder': (o) => app.lockHolder('l', o),
     'Coordinator.lead': (o) => app.lead('l', nothing, o),
     'Coordinator.schedule': (o) => app.schedule('j', '@daily', nothing, o),

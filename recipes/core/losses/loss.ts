@@ -22,6 +22,8 @@ export interface Loss {
   readonly cause: keyof typeof LOSS_CAUSES
   /** How long the loop was blocked, the cluster was silent or the callback was awaited, in milliseconds. */
   readonly durationMs: number
+  /** Whether the recipe has no coordinator, and so other options. */
+  readonly isStandalone?: boolean
 }
 
 /** Why work was lost and what helps, in sentences. */
@@ -29,9 +31,6 @@ export interface LossExplanation {
   readonly reason: string
   readonly remedy: string
 }
-
-/** Setting the TTL alone would stop the renewals during a block. */
-const LONGER_TTL = 'ttlSeconds, and set blockedMsMax with it'
 
 /** Explains each cause, given its duration as text and the kind of work. */
 export const LOSS_CAUSES = {
@@ -42,16 +41,16 @@ export const LOSS_CAUSES = {
   silent: (span, kind) => ({
     reason: `The cluster did not respond for ${span}.`,
     remedy: ['item', 'tick', 'once'].includes(kind)
-      ? `If the cluster was down, raise the outageMsMax of a Coordinator. If only this process was cut off, raise ${LONGER_TTL}.`
-      : `Check the cluster and the network. To outlast such an outage, raise ${LONGER_TTL}.`,
+      ? 'If the cluster was down, raise the outageMsMax of a Coordinator. If only this process was cut off, raise ttlSeconds.'
+      : 'Check the cluster and the network. To outlast such an outage, raise ttlSeconds.',
   }),
   paused: (span) => ({
     reason: `The event loop did not run for ${span}, and no thread could renew the lease: the whole process was paused, the cluster did not respond either, or the runtime allows no threads.`,
-    remedy: `To outlast that, raise ${LONGER_TTL}.`,
+    remedy: 'To outlast that, raise ttlSeconds.',
   }),
   'cut-off': (span) => ({
     reason: `The cluster did not respond to this process for ${span}, and let its lease expire.`,
-    remedy: `Check the network. To outlast that, raise ${LONGER_TTL}.`,
+    remedy: 'Check the network. To outlast that, raise ttlSeconds.',
   }),
   unanswered: (span) => ({
     reason: `Its callback had ended, but closing stopped waiting for the cluster to confirm that, ${span} after the last renewal.`,
@@ -73,9 +72,9 @@ export const LOSS_CAUSES = {
     reason: 'The connection to which its lease was bound has ended.',
     remedy: "To outlast a broken connection, set releaseOn to 'exit' or 'expiry'.",
   }),
-  closing: (span) => ({
+  closing: (span, kind, isStandalone) => ({
     reason: `Its callback was still running ${span} after closing had aborted its signal.`,
-    remedy: 'Make it return when its signal aborts, or raise closeTimeoutMs or drainMs.',
+    remedy: `Make it return when its signal aborts, or raise ${kind === 'leader' ? 'stopTimeoutMs' : isStandalone ? 'drainMs' : 'closeTimeoutMs'}.`,
   }),
   timeout: (span) => ({
     reason: `Its handler exceeded its time limit, and was still running after ${span}.`,
@@ -85,11 +84,11 @@ export const LOSS_CAUSES = {
     reason: `A later run cancelled it, and its handler was still running after ${span}.`,
     remedy: 'Make it return when its signal aborts, or choose another overlap.',
   }),
-} satisfies Record<string, (span: string, kind: string) => LossExplanation>
+} satisfies Record<string, (span: string, kind: string, isStandalone?: boolean) => LossExplanation>
 
 /** Returns why the work was lost, and which option helps. */
-export function explainLoss({ cause, durationMs, kind }: Loss): LossExplanation {
-  return LOSS_CAUSES[cause](formatSeconds(durationMs), kind)
+export function explainLoss({ cause, durationMs, kind, isStandalone }: Loss): LossExplanation {
+  return LOSS_CAUSES[cause](formatSeconds(durationMs), kind, isStandalone)
 }
 
 /** Formats milliseconds as in `12.3 s`. */

@@ -68,20 +68,8 @@ export class OutageBuffer {
 
 const clientBuffers = new WeakMap<Keyspace, OutageBuffer>()
 
-/** Returns the buffer that the topics of a client share unless a coordinator has lent them one. */
+/** Returns the buffer that the topics of a client share unless their coordinator has one. */
 export function getClientBuffer(client: Keyspace): OutageBuffer {
   if (!clientBuffers.has(client)) clientBuffers.set(client, new OutageBuffer(client))
   return clientBuffers.get(client)!
-}
-
-const LENT_BUFFER = Symbol('outage buffer')
-
-/** Returns options with which a queue or topic uses this buffer. */
-export function lendBuffer<T extends object>(options: T, buffer: OutageBuffer | undefined): T {
-  return { ...options, [LENT_BUFFER]: buffer }
-}
-
-/** Returns the buffer that {@link lendBuffer} has added to the options. */
-export function findLentBuffer(options: object): OutageBuffer | undefined {
-  return (options as { readonly [LENT_BUFFER]?: OutageBuffer })[LENT_BUFFER]
 }

@@ -7,9 +7,9 @@
 
 import type { Keyspace } from '../../../client/index.js'
 import { LinkedList, nextTurn } from '../../../client/internal.js'
+import { callListener } from '../callbacks/context.js'
 import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
 import { waitAtMost } from '../waiting/time-limit.js'
-import { callListener } from './listener-context.js'
 
 /** A call of a recipe, or of one of its listeners. */
 export interface Task {
@@ -99,7 +99,7 @@ export class PendingWork {
     const endMs = clock.now() + Math.max(timeoutMs, CLOSE_TIMEOUT_MS)
     const isLate = () => clock.now() >= endMs
     const left = await waitForTasks(this.#client, () => this.#list(), isLate)
-    warnOfTasks(this.#client, left)
+    warnOfTasks(this.#client, left, timeoutMs > 0 ? ', or raise drainMs' : '')
   }
 
   #list(): Task[] {
@@ -154,11 +154,11 @@ export async function waitForTasks(
 }
 
 /** Logs the tasks that closing has stopped waiting for, if there are any. */
-export function warnOfTasks(client: Keyspace, tasks: readonly Task[]): void {
+export function warnOfTasks(client: Keyspace, tasks: readonly Task[], remedy: string): void {
   if (tasks.length === 0 || client.closed) return
   const labels = [...new Set(tasks.map(({ type, name }) => `a ${type} of '${name}'`))]
   client.log?.warn(
     `Closing has stopped waiting for ${labels.slice(0, LOGGED_NAMES_MAX).join(', ')} (${tasks.length} pending). ` +
-      'Await such work before close(), or raise closeTimeoutMs or drainMs.',
+      `Await such work before close()${remedy}.`,
   )
 }

@@ -19,7 +19,7 @@ import type { LossReason } from '../errors.js'
 import type { Loss } from '../losses/loss.js'
 import { reportBlock } from '../losses/loss-reports.js'
 import { LeaseDeadline } from './lease-deadline.js'
-import { getBlockedMsMax, OUTAGE_MS_MAX, type SessionOptions } from './options.js'
+import { getBlockedMsMax, type SessionOptions } from './options.js'
 import { IS_DEFAULT, isBound } from './release-options.js'
 
 /** A block of the event loop is logged from this length, in milliseconds. */
@@ -45,11 +45,12 @@ export class LeaseRenewal implements KeepAliveListener {
   constructor(
     client: Keyspace,
     lease: Lease,
-    options: SessionOptions & { readonly [OUTAGE_MS_MAX]?: number },
+    options: SessionOptions,
+    outageMsMax: number,
     loseSession: LoseSession,
   ) {
     const ttlMs = lease.ttlSeconds * 1_000
-    const { marginMs = ttlMs / 10, [OUTAGE_MS_MAX]: outageMsMax = 0 } = options
+    const { marginMs = ttlMs / 10 } = options
     const blockedMsMax = getBlockedMsMax(options)
     // An outage begins up to a third of the TTL after a renewal.
     const graceMs = Math.max(0, ttlMs / 3 + outageMsMax - (ttlMs - marginMs))

@@ -1,6 +1,7 @@
 /** Mutual exclusion between callers in this process that need the same key on the same session. */
 
 import { ConclaveError } from '../../../client/index.js'
+import type { WaitingKey } from '../../../client/internal.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { KeyContention } from './key-contention.js'
 import type { KeyTraits } from './key-fence.js'
@@ -38,6 +39,8 @@ export class LocalLock {
   readonly contention = new KeyContention()
   /** Set by the recipe that uses the key. */
   traits: KeyTraits | undefined
+  /** Set while the key may exist although no caller has received it, and until the lock is released. */
+  waitingKey: WaitingKey | undefined
   readonly #onUnused: () => void
   readonly #queue: QueuedCaller[] = []
   #isLocked = false
@@ -135,6 +138,8 @@ export class LocalLock {
 
   /** Passes the lock to the next caller. */
   release(): void {
+    this.waitingKey?.end()
+    this.waitingKey = undefined
     this.#sharedOwnership = undefined
     this.contention.setConfirmed(false)
     const next = this.#queue.shift()
@@ -157,4 +162,10 @@ export class LocalLock {
     this.#strayKeys ??= new StrayKeys(this)
     if (this.session.alive) void this.#strayKeys.sweep()
   }
+}
+
+/** Lets the renewal thread withdraw the key in a long block. The caller must have the local lock. */
+export function markWaiting(localLock: LocalLock): WaitingKey | undefined {
+  localLock.waitingKey = localLock.session.waitingKeys?.add(localLock.key)
+  return localLock.waitingKey
 }

@@ -23,18 +23,18 @@ export interface SessionOptions extends RequestOptions, ReleaseOptions {
   readonly marginMs?: number
   /**
    * How long a thread renews the lease while the event loop is blocked, in milliseconds; 0 starts no
-   * thread. Default: 60,000, or 0 if `ttlSeconds` is set or the session is resumed.
+   * thread. Default: 60,000, or 0 if the TTL is below 10 s.
    */
   readonly blockedMsMax?: number
   /** Name of this process in the values of its keys, for operators. Default: a random id. */
   readonly owner?: string
 }
 
-/** Key of a coordinator's `outageMsMax` in the options of a session. Locks must not use such a session. */
-export const OUTAGE_MS_MAX = Symbol('outageMsMax')
-
-/** Marks the options of a source's session. Its id changes, so programs do not store it to resume it. */
-export const IS_FROM_SOURCE = Symbol('from a source')
+/** What a source adds to the options of its sessions. */
+export interface SourceTerms {
+  /** A coordinator's option. Locks must not use a session that has it. */
+  readonly outageMsMax?: number | undefined
+}
 
 /** Names of the {@link RequestOptions}. */
 export const REQUEST_NAMES: Known<keyof RequestOptions> = {
@@ -77,9 +77,12 @@ export function checkSessionOptions(options: SessionOptions, ttlSeconds = TTL_SE
   if (owner !== undefined) checkNotEmpty(owner, 'owner')
 }
 
-/** Returns `blockedMsMax` or its default. A program that sets a TTL has chosen its own limit. */
-export function getBlockedMsMax({ blockedMsMax, ttlSeconds }: SessionOptions): number {
-  return blockedMsMax ?? (ttlSeconds === undefined ? DEFAULT_BLOCKED_MS_MAX : 0)
+/** Returns `blockedMsMax` or its default. A program that sets a short TTL wants work to move on quickly. */
+export function getBlockedMsMax({
+  blockedMsMax,
+  ttlSeconds = DEFAULT_TTL_SECONDS,
+}: SessionOptions): number {
+  return blockedMsMax ?? (ttlSeconds < DEFAULT_TTL_SECONDS ? 0 : DEFAULT_BLOCKED_MS_MAX)
 }
 
 /** Returns those of a recipe's options that are set and apply to its sessions. */

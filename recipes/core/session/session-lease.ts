@@ -1,6 +1,7 @@
 /** What the owner of a key needs from its `Session`, which documents these members. */
 
 import type { ConclaveError } from '../../../client/index.js'
+import type { WaitingKeys } from '../../../client/internal.js'
 import type { LossReason, LostError } from '../errors.js'
 import type { RetainingSession, Work } from './retained-keys.js'
 
@@ -8,9 +9,10 @@ import type { RetainingSession, Work } from './retained-keys.js'
 export interface SessionLease extends RetainingSession {
   readonly id: bigint
   readonly isResumed: boolean
-  readonly alive: boolean
   readonly signal: AbortSignal
   readonly shouldMergeWrites: boolean
+  /** A session of version 0.4 has none. */
+  readonly waitingKeys?: WaitingKeys | undefined
   check(): void
   lose(reason: LossReason, cause?: ConclaveError): void
   /** A session of version 0.3 has none. */

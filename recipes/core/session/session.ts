@@ -12,6 +12,7 @@ import {
   runInCleanContext,
   shareWithCopies,
   sleep,
+  type WaitingKeys,
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { isTransient, type LossReason, LostError } from '../errors.js'
@@ -28,9 +29,9 @@ import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
-  IS_FROM_SOURCE,
   SESSION_NAMES,
   type SessionOptions,
+  type SourceTerms,
 } from './options.js'
 import { IS_DEFAULT, isBound, pickReleaseOptions, type ReleaseOn } from './release-options.js'
 import { RetainedKeys, type Work } from './retained-keys.js'
@@ -98,7 +99,12 @@ export class Session implements AsyncDisposable {
   #lossCause: ReturnType<LeaseRenewal['findCause']>
   #closing: Promise<void> | undefined
 
-  private constructor(client: Keyspace, lease: ActiveLease, options: SessionOptions) {
+  private constructor(
+    client: Keyspace,
+    lease: ActiveLease,
+    options: SessionOptions,
+    source?: SourceTerms,
+  ) {
     if (typeof lease?.id !== 'bigint')
       throw invalidArgument(
         'The constructor of Session is private. Call await Session.create(client) instead.',
@@ -108,7 +114,8 @@ export class Session implements AsyncDisposable {
     this.#keySuffix = `/${lease.id.toString(16)}`
     this.ttlSeconds = lease.ttlSeconds
     this.isResumed = lease.isResumed
-    this.#mayBeResumed = !isBound(options) && !(IS_FROM_SOURCE in options)
+    // The id of a source's session changes, so programs do not store it.
+    this.#mayBeResumed = !isBound(options) && source === undefined
     this.owner = options.owner ?? generateOwner(client)
     this.done = new Promise((resolve) => {
       this.#resolveDone = resolve
@@ -116,7 +123,9 @@ export class Session implements AsyncDisposable {
     // Every lock of the session adds a listener.
     setMaxListeners(0, this.#controller.signal)
     getRenewedLeases(client).add(this.id)
-    this.#renewal = new LeaseRenewal(client, lease, options, (...loss) => this.lose(...loss))
+    this.#renewal = new LeaseRenewal(client, lease, options, source?.outageMsMax ?? 0, (...loss) =>
+      this.lose(...loss),
+    )
   }
 
   /**
@@ -125,7 +134,11 @@ export class Session implements AsyncDisposable {
    *
    * @throws {ConclaveError} `invalid-argument`, `unavailable`, `deadline-exceeded`, ….
    */
-  static async create(client: Keyspace, options: SessionOptions = {}): Promise<Session> {
+  static async create(
+    client: Keyspace,
+    options: SessionOptions = {},
+    /** @internal */ source?: SourceTerms,
+  ): Promise<Session> {
     checkClient(client)
     checkOptionNames(options, SESSION_NAMES)
     const { ttlSeconds = DEFAULT_TTL_SECONDS } = options
@@ -134,7 +147,7 @@ export class Session implements AsyncDisposable {
     const isTransferable = !isBound(options) || IS_DEFAULT in options
     const lease = await grantLease(client, ttlSeconds, options, isTransferable)
     revokeAbandonedLeases(client)
-    const session = new Session(client, lease, options)
+    const session = new Session(client, lease, options, source)
     const { binding } = session.#renewal
     if (binding !== undefined) await waitForBinding(client, binding, options)
     return session
@@ -280,6 +293,11 @@ export class Session implements AsyncDisposable {
     return this.#localLocks.size === 0
   }
 
+  /** @internal The keys that the renewal thread withdraws in a block. Undefined without the thread. */
+  get waitingKeys(): WaitingKeys | undefined {
+    return this.#renewal.keepAlive.waitingKeys
+  }
+
   /** @internal Whether so many keys are in use that merging their requests is worthwhile. */
   get shouldMergeWrites(): boolean {
     return this.#localLocks.size >= MERGED_KEYS_MIN
@@ -359,9 +377,7 @@ export class Session implements AsyncDisposable {
     const { atMs, marginMs } = renewal.deadline
     const endsAtMs = Math.min(atMs, client.clock.now()) + marginMs
     if (retained.isEmpty) renewal.stop()
-    for (const retention of retained.list())
-      if (this.#lossCause === undefined) retention.markStopped()
-      else retention.markLost()
+    if (this.#lossCause !== undefined) for (const retention of retained.list()) retention.markLost()
     // A restored backup may contain the lease and its keys. After a disconnection, the members may
     // have seen no hang-up.
     if (reason === 'expired' || reason === 'store-reset' || reason === 'disconnected')
@@ -380,8 +396,6 @@ export class Session implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    if (this.retained.closesAtMs !== undefined && !this.renewalEnded.aborted)
-      for (const retention of this.retained.list()) retention.reportOverdue('closing')
     this.#renewal.stop()
     this.lose('closed')
     if (this.#lost?.reason === 'orphaned' || this.client.closed) return

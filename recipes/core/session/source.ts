@@ -17,9 +17,9 @@ import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
-  IS_FROM_SOURCE,
   SESSION_NAMES,
   type SessionOptions,
+  type SourceTerms,
 } from './options.js'
 import { Session } from './session.js'
 
@@ -37,23 +37,28 @@ export class SessionSource implements AsyncDisposable {
   /** @internal Reports failures to create a session. */
   readonly failureReporter: FailureReporter
   readonly #options: SessionOptions
+  readonly #terms: SourceTerms
   readonly #controller = new AbortController()
   #session: Session | undefined
   /** The sessions whose leases are renewed: the current one, and lost ones that drain. */
   readonly #renewed = new Set<Session>()
-  #closesAtMs: number | undefined
   #pendingSession: Promise<Session> | undefined
   #owner: string | undefined
   /** Delays a new session if the previous ones were lost soon after they were created. */
   readonly #backOff: BackOff
 
   /** @throws {ConclaveError} `invalid-argument`. */
-  constructor(client: Keyspace, options: SessionOptions = {}) {
+  constructor(
+    client: Keyspace,
+    options: SessionOptions = {},
+    /** @internal */ terms: SourceTerms = {},
+  ) {
     checkClient(client)
     checkOptionNames(options, SESSION_NAMES)
     checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
     this.client = client
     this.#options = options
+    this.#terms = terms
     this.#backOff = new BackOff(client, this.#controller.signal)
     this.failureReporter = new FailureReporter(client, 'Creating a session')
   }
@@ -99,11 +104,8 @@ export class SessionSource implements AsyncDisposable {
     await Promise.all([this.#session, ...this.#renewed].map((session) => session?.close()))
   }
 
-  /** @internal Announces until when closing waits for callbacks, on the client's monotonic clock. */
-  retainUntil(closesAtMs: number): void {
-    this.#closesAtMs = closesAtMs
-    for (const { retained } of this.#renewed) retained.closesAtMs = closesAtMs
-  }
+  /** @internal @deprecated Has no effect: a coordinator tells its callbacks itself. */
+  retainUntil(_closesAtMs: number): void {}
 
   /** @internal Aborts all signals as {@link close} does, but revokes the lease only when it has drained. */
   abort(): void {
@@ -127,8 +129,8 @@ export class SessionSource implements AsyncDisposable {
   async #createSession(): Promise<Session> {
     const { signal } = this.#controller
     const { owner } = this
-    const options = { ...this.#options, owner, signal, [IS_FROM_SOURCE]: true }
-    const create = () => Session.create(this.client, options)
+    const options = { ...this.#options, owner, signal }
+    const create = () => Session.create(this.client, options, this.#terms)
     await this.#backOff.wait(0)
     const session = await retryUntilSettled(
       this.client,
@@ -140,7 +142,6 @@ export class SessionSource implements AsyncDisposable {
     )
     if (session === undefined) throw createClosedError()
     this.#session = session
-    session.retained.closesAtMs = this.#closesAtMs
     this.#renewed.add(session)
     onAbort(session.renewalEnded, () => this.#renewed.delete(session))
     this.onCreated?.(session)

@@ -107,6 +107,8 @@ export class WaitContext {
   #getObstacle: () => Obstacle | undefined = () => undefined
   #readHolder: HolderReader | undefined
   #confirmedError: Promise<Error> | undefined
+  /** When the time limit passes, including the time in which the event loop is blocked. */
+  #dueAtMs = Number.POSITIVE_INFINITY
   #isClosed = false
 
   /**
@@ -167,6 +169,7 @@ export class WaitContext {
     if (this.#session !== undefined)
       this.#closers.push(this.#session.onLost((error) => this.end(error)))
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return
+    this.#dueAtMs = this.client.clock.now() + timeoutMs
     const timer: Timer = this.#clock.after(timeoutMs, () => this.timeOut(timeoutMs))
     this.#closers.push(() => timer.cancel())
   }
@@ -231,6 +234,13 @@ export class WaitContext {
   /** Ends the wait as if its time limit of `timeoutMs` milliseconds had been reached. */
   timeOut(timeoutMs: number): void {
     this.end(this.#createTimeoutError(`Timed out after ${timeoutMs} ms`))
+  }
+
+  /** Times out if others block the wait, and its limit has passed while the event loop was blocked. */
+  timeOutIfOverdue(): void {
+    this.#outer?.timeOutIfOverdue()
+    if (typeof this.obstacle === 'string' && this.client.clock.now() >= this.#dueAtMs)
+      this.timeOut(this.#timeoutMs!)
   }
 
   /** Throws if the wait has ended, the session is lost or the client is closed. */
@@ -304,7 +314,7 @@ export class WaitContext {
 
   #createAbortError(reason: unknown): ConclaveError {
     if (readProperty(reason, 'name') === 'TimeoutError')
-      return this.#createTimeoutError('Timed out', reason)
+      return this.#createTimeoutError('The signal of the call timed out while', reason)
     return new ConclaveError('cancelled', `The wait for ${this.#description} was aborted.`, {
       cause: reason,
     })

@@ -32,15 +32,25 @@ const OUTAGE_MS = 1_000
 
 /** Creates the error from what the client knows. */
 export function createTimeoutError(client: Keyspace, wait: TimedOutWait): ConclaveError {
-  const { message, elapsedMs, obstacle } = wait
+  const { message, elapsedMs, obstacle, abortReason } = wait
   if (isError(obstacle))
     return new ConclaveError('deadline-exceeded', `${message}: ${obstacle.message}`, {
       cause: obstacle,
       timeoutReason: hasCode(obstacle, 'taken') ? 'busy' : 'unavailable',
     })
-  const outage = findOutage(client, obstacle ? OUTAGE_MS : Math.min(OUTAGE_MS, elapsedMs / 2))
-  const isBusy = obstacle !== undefined && outage === undefined
-  return isBusy ? createBusyError(wait) : createUnavailableError(client, wait, outage)
+  const isOwnLimit = obstacle === undefined && abortReason === undefined
+  const outage = findOutage(client, isOwnLimit ? Math.min(OUTAGE_MS, elapsedMs / 2) : OUTAGE_MS)
+  if (outage !== undefined || isOwnLimit) return createUnavailableError(client, wait, outage)
+  if (obstacle !== undefined) return createBusyError(wait)
+  // The caller's signal may have had no time left.
+  const advice = `The call had waited ${Math.round(elapsedMs)} ms. Give the signal more time.`
+  return new ConclaveError('deadline-exceeded', `${message}. ${advice}`, { cause: abortReason })
+}
+
+/** Whether the caller's signal has timed out, although neither the cluster nor others were to blame. */
+export function isCallerTimeout(error: unknown, signal: AbortSignal | undefined): boolean {
+  if (!signal?.aborted || !hasCode(error, 'deadline-exceeded')) return false
+  return error.timeoutReason === undefined && error.cause === signal.reason
 }
 
 /**

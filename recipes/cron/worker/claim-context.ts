@@ -1,6 +1,7 @@
 /** What the parts of a node's worker share. */
 
 import type { Keyspace } from '../../../client/index.js'
+import type { Owner } from '../../core/owner.js'
 import type { CronKeys } from '../store/keys.js'
 import type { LiveIndex } from '../store/live-index.js'
 import type { CronReporter } from './cron-reporter.js'
@@ -11,6 +12,9 @@ export interface ClaimContext {
   readonly client: Keyspace
   readonly keys: CronKeys
   readonly node: string
+  /** The `Cron` of the node, and its coordinator if it has one. */
+  readonly cron: object
+  readonly owner: Owner | undefined
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   /** The current index. */

@@ -97,13 +97,13 @@ describe('a handler', () => {
     expect(history).toMatchObject([success, success])
   })
 
-  test('that closes its own node and waits for that is aborted', async () => {
+  test('that closes its own node and waits for that succeeds', async () => {
     const a = sim.createNode('a')
     a.cron.handle('work', () => a.cron.close({ drainMs: 100 }))
     await sim.settle(a.cron.start())
     await sim.put(a, { name: 'work', runInMs: 0 })
     await sim.run(10_000)
-    expect(sim.eventsOf(a, 'finished')).toMatchObject([{ outcome: 'aborted' }])
+    expect(sim.eventsOf(a, 'finished')).toMatchObject([{ outcome: 'success' }])
     expect(await sim.keys()).not.toContain('cron/g/members/a')
   })
 })

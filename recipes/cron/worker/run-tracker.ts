@@ -83,7 +83,7 @@ export class RunTracker {
       } else if (!isHeld) run.lose('deleted')
       else if (!run.isStopped) {
         if (!replacements.has(lane)) replacements.set(lane, findReplacement(lane, wallMs))
-        if (replacements.get(lane)! > fencingToken) run.stop('cancelled', createReplacedError(open))
+        if (replacements.get(lane)! > fencingToken) run.stop('replaced', createReplacedError(open))
       }
     }
   }
@@ -105,7 +105,7 @@ export class RunTracker {
   /** Aborts all runs. */
   abortAll(): void {
     const error = new ConclaveError('cancelled', 'The Cron was closed.')
-    this.#forEachRun((run) => run.stop('aborted', error))
+    this.#forEachRun((run) => run.stop('closing', error))
   }
 
   #forEachRun(action: (run: Run) => void): void {

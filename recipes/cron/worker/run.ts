@@ -1,32 +1,40 @@
 /**
- * Executes one run: calls the handler, and aborts it if necessary.
+ * Executes one run: calls the handler, and describes its outcome.
  *
- * A handler that ignores its signal is abandoned after {@link STOP_TIMEOUT_MS}. The run then ends,
- * even though the handler may still be active. Systems that check the fencing token reject its
- * requests once a later run has started. If the run is lost, another node records its end. Its
- * marker then stays until the handler returns or exceeds the job's `handlerTimeoutMs`, if the lease survives.
+ * A run ends when its handler has returned or is abandoned. Systems that check the fencing token
+ * reject the requests of such a handler once a later run has started. A lost run ends after
+ * {@link STOP_TIMEOUT_MS} at the latest, and another node records that. Its marker stays until the
+ * handler returns or exceeds the job's `handlerTimeoutMs`, if the lease survives.
  */
 
-import { setMaxListeners } from 'node:events'
-import { type Compare, ConclaveError, compare, type Timer } from '../../../client/index.js'
-import { type Activity, messageOf, runInCleanContext } from '../../../client/internal.js'
+import { type Compare, compare, type Timer } from '../../../client/index.js'
+import { type Activity, messageOf } from '../../../client/internal.js'
+import {
+  Callback,
+  type Outcome,
+  STOP_TIMEOUT_MS,
+  type StopCause,
+} from '../../core/callbacks/callback.js'
 import { type LossReason, LostError } from '../../core/errors.js'
 import { formatFailure, recordFailure } from '../../core/failure-record.js'
-import { Retention, STOP_TIMEOUT_MS, type Work } from '../../core/session/retained-keys.js'
+import type { Work } from '../../core/session/retained-keys.js'
 import type { Session } from '../../core/session/session.js'
 import type { JobRecord } from '../store/job.js'
 import { laneName } from '../store/keys.js'
-import type { OpenRunRecord, RunOutcome, RunRecord } from '../store/records.js'
+import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import type { ClaimContext } from './claim-context.js'
 import type { JobHandler, RunContext } from './run-context.js'
 import { RunProgress } from './run-progress.js'
 import type { TaskQueue } from './task-queue.js'
 
-/** Why a run is aborted. */
-type StopReason = Extract<RunOutcome, 'timeout' | 'cancelled' | 'aborted' | 'lost'>
-
-/** How a handler that outlasts its time to stop is reported. */
-const OVERDUE_CAUSES = { timeout: 'timeout', cancelled: 'replaced', aborted: 'closing' } as const
+/** The outcome of a run that was stopped. */
+const OUTCOMES = {
+  lost: 'lost',
+  timeout: 'timeout',
+  replaced: 'cancelled',
+  cancelled: 'cancelled',
+  closing: 'aborted',
+} as const
 
 /** What the runs of a node share. */
 export interface RunDependencies {
@@ -54,17 +62,15 @@ export class Run {
   /** The job as of the start. Undefined if the handler has not been called. */
   job: JobRecord | undefined
   readonly #deps: RunDependencies
-  #controller: AbortController | undefined
   #activity: Activity | undefined
   #log: RunLog | undefined
   #progress: RunProgress | undefined
-  #retention: Retention | undefined
-  #limitTimer: Timer | undefined
+  #callback: Callback | undefined
   #lossTimer: Timer | undefined
-  #stop: { readonly reason: StopReason; readonly error: Error } | undefined
-  #thrown: { readonly value: unknown } | undefined
+  /** The first cause counts, unless a later one is a loss. */
+  #stop: { readonly cause: StopCause; readonly error: Error } | undefined
+  #thrown: Outcome['thrown']
   #isLossReported = false
-  #hasHandlerEnded = false
   #startedMs = 0
   #endedMs = 0
 
@@ -86,42 +92,33 @@ export class Run {
     this.job = job
     this.phase = 'running'
     this.#startedMs = this.session.client.clock.wall()
-    const marker = this.#deps.context.keys.marker(this.open, this.open.run)
-    this.#retention = new Retention(this.session, marker, this.#work)
-    if (job.timeoutMs !== undefined)
-      this.#limitTimer = this.#setTimer(job.timeoutMs, () => this.#handleTimeout())
-    const fail = (value: unknown) => this.#endHandler({ value })
-    try {
-      const context = this.#createRunContext(job)
-      const result = runInCleanContext(() =>
-        activity ? activity.run(() => handler(context)) : handler(context),
-      )
-      Promise.resolve(result).then(() => this.#endHandler(), fail)
-    } catch (error) {
-      fail(error)
-    }
+    const { keys, owner, cron } = this.#deps.context
+    const marker = keys.marker(this.open, this.open.run)
+    const callback = new Callback(this.session, marker, this.#work, {
+      ...{ owner, recipes: [cron], activity, timeoutMs: job.timeoutMs },
+      defer: (task) => this.#deps.calls.add(task),
+      onStop: (cause, error) => this.#recordStop(cause, error),
+    })
+    this.#callback = callback
+    const context = this.#createRunContext(job)
+    callback.start(
+      () => handler(context),
+      ({ thrown }) => {
+        if (this.#isLost) callback.end()
+        this.#finish(thrown)
+      },
+    )
   }
 
-  /**
-   * Aborts the handler. If there are several calls, the first reason counts, unless a later one is
-   * `lost`.
-   */
-  stop(reason: StopReason, error: Error): void {
-    const isFirst = this.#stop === undefined
-    if (reason !== 'lost')
-      this.#retention?.limit(OVERDUE_CAUSES[reason], () =>
-        this.#deps.calls.add(() => this.#endHandler()),
-      )
-    if (this.phase === 'ending' || this.phase === 'ended' || !(isFirst || reason === 'lost')) return
-    this.#stop = { reason, error }
-    if (this.phase === 'claimed') return
-    if (reason === 'lost') this.#lossTimer = this.#setTimer(STOP_TIMEOUT_MS, () => this.#finish())
-    this.#controller?.abort(error)
+  /** Aborts the handler, or keeps it from being called. */
+  stop(cause: StopCause, error: Error): void {
+    if (this.#callback === undefined) this.#recordStop(cause, error)
+    else if (this.#callback.isRunning) this.#callback.abort(cause, error)
   }
 
   /** Marks the run as lost: its marker was deleted, or the session was lost. */
   lose(reason: LossReason, cause?: unknown): void {
-    if (this.#stop?.reason === 'lost') return
+    if (this.#stop?.cause === 'lost') return
     if (this.phase === 'claimed' || this.phase === 'running') this.reportLoss(reason)
     this.stop('lost', new LostError(`Run ${this.#name}`, reason, cause))
   }
@@ -138,20 +135,20 @@ export class Run {
   /** Called when the end has been written or given up. A lost handler may still be active. */
   markEnded(): void {
     this.phase = 'ended'
-    if (this.#hasHandlerEnded) this.#retention?.end()
+    if (!this.#callback?.isRunning) this.#callback?.end()
   }
 
   /** See `Session.isOutageFailure`. */
   get isOutageFailure(): boolean {
-    return this.#stop === undefined && this.session.isOutageFailure(this.#thrown?.value)
+    return this.#stop === undefined && this.session.isOutageFailure(this.#thrown?.error)
   }
 
   /** Describes the attempt, once the handler has returned or was abandoned. */
   createRecord(): RunRecord {
     const { job, lane, run, scheduledMs, cause, attempt } = this.open
-    const reason = this.#isLost ? 'lost' : this.#stop?.reason
-    const thrown = this.#thrown ?? (reason === 'timeout' && { value: this.#stop!.error })
-    const failure = thrown && recordFailure(thrown.value)
+    const reason = this.#isLost ? 'lost' : this.#stop && OUTCOMES[this.#stop.cause]
+    const thrown = this.#thrown ?? (reason === 'timeout' && this.#stop)
+    const failure = thrown && recordFailure(thrown.error)
     const [log, progress] = [this.#log?.text, this.#progress?.value]
     return {
       job,
@@ -171,17 +168,16 @@ export class Run {
     }
   }
 
-  /** The handler has returned, or its time to stop has passed. */
-  #endHandler(thrown?: { readonly value: unknown }): void {
-    this.#limitTimer?.cancel()
-    if (this.#isLost) this.#retention?.end()
-    else this.#retention?.markReturned()
-    this.#hasHandlerEnded = true
-    this.#finish(thrown)
+  #recordStop(cause: StopCause, error: Error): void {
+    if (this.phase === 'ending' || this.phase === 'ended') return
+    if (this.#stop === undefined || cause === 'lost') this.#stop = { cause, error }
+    if (cause !== 'lost' || this.phase === 'claimed') return
+    const finish = () => this.#deps.calls.add(() => this.#finish())
+    this.#lossTimer = this.session.client.clock.after(STOP_TIMEOUT_MS, finish)
   }
 
   /** Does little, because thousands of handlers may return in one turn of the event loop. */
-  #finish(thrown?: { readonly value: unknown }): void {
+  #finish(thrown?: Outcome['thrown']): void {
     if (this.phase !== 'running') return
     this.phase = 'ending'
     this.#thrown = thrown
@@ -194,7 +190,8 @@ export class Run {
 
   #endActivity(activity: Activity): void {
     const { outcome, failure, error = outcome } = this.createRecord()
-    if (outcome !== 'success') activity.fail({ ...(failure ?? { code: outcome }), message: error })
+    if (outcome !== 'success')
+      this.#callback!.failSpan({ ...(failure ?? { code: outcome }), message: error })
     activity.end(outcome)
   }
 
@@ -212,7 +209,7 @@ export class Run {
       // A handler that changes its data must not affect later runs.
       data: typeof data === 'object' ? JSON.parse(JSON.stringify(data)) : data,
       get signal() {
-        return run.#getSignal()
+        return run.#callback!.signal
       },
       get held() {
         return run.phase === 'running' && !run.#isLost
@@ -224,15 +221,6 @@ export class Run {
         this.#log.add(messageOf(line))
       },
     }
-  }
-
-  #getSignal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController()
-      setMaxListeners(0, this.#controller.signal)
-      if (this.#stop !== undefined) this.#controller.abort(this.#stop.error)
-    }
-    return this.#controller.signal
   }
 
   #getProgress(): RunProgress {
@@ -247,7 +235,7 @@ export class Run {
   }
 
   get #isLost(): boolean {
-    return !this.session.alive || this.#stop?.reason === 'lost'
+    return !this.session.alive || this.#stop?.cause === 'lost'
   }
 
   get #work(): Work {
@@ -261,16 +249,6 @@ export class Run {
   #createGuard(): Compare[] {
     const key = this.#deps.context.keys.marker(this.open, this.open.run)
     return [compare(key).createRevision('=', this.fencingToken)]
-  }
-
-  #handleTimeout(): void {
-    const text = `Run ${this.#name} exceeded its limit of ${this.job!.timeoutMs} ms.`
-    this.stop('timeout', new ConclaveError('deadline-exceeded', text))
-  }
-
-  /** The timers of many runs may fire together, so their work is queued. */
-  #setTimer(ms: number, task: () => void): Timer {
-    return this.session.client.clock.after(ms, () => this.#deps.calls.add(task))
   }
 }
 

@@ -16,9 +16,9 @@ import {
   runInCleanContext,
   sleep,
 } from '../../../client/internal.js'
+import { STOP_TIMEOUT_MS } from '../../core/callbacks/callback.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../core/session/closing.js'
 import type { SessionOptions } from '../../core/session/options.js'
-import { STOP_TIMEOUT_MS } from '../../core/session/retained-keys.js'
 import type { Session } from '../../core/session/session.js'
 import { SessionSource } from '../../core/session/source.js'
 import { Slices } from '../../core/slices.js'
@@ -39,15 +39,13 @@ import { RunTracker } from './run-tracker.js'
 import { type GroupSnapshot, restoreGroup } from './store-recovery.js'
 
 /** Options for a {@link Worker}. */
-export interface WorkerOptions extends ProcessorOptions {
+export interface WorkerOptions extends ProcessorOptions, Pick<ClaimContext, 'cron' | 'owner'> {
   readonly node: string
   readonly session: SessionOptions
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   readonly ownJobs: OwnJobs
   readonly declarations: Declarations
-  /** Sessions to use instead of its own. The worker does not close them. */
-  readonly lentSessions: SessionSource | undefined
 }
 
 /** Longest time between two readings of the clock, in milliseconds. */
@@ -104,7 +102,7 @@ export class Worker {
 
   /** Starts the worker. */
   constructor(client: Keyspace, keys: CronKeys, options: WorkerOptions) {
-    const { node, tags, handlers, reports, ownJobs } = options
+    const { node, tags, handlers, reports, ownJobs, cron, owner } = options
     this.#client = client
     this.#options = options
     const sinceMs = client.clock.wall()
@@ -131,6 +129,8 @@ export class Worker {
       client,
       keys,
       node,
+      cron,
+      owner,
       handlers,
       reports,
       get index() {
@@ -145,7 +145,8 @@ export class Worker {
     const parts = { runs: this.#runs, pruner: this.#pruner }
     this.#processor = new JobProcessor(this.#context, options, parts, this.#touchLater)
     this.#sessionSource =
-      options.lentSessions ?? new SessionSource(client, { ...options.session, owner: node })
+      owner?.getSessions('tick', keys.path) ??
+      new SessionSource(client, { ...options.session, owner: node })
     this.#sessionSource.failureReporter.addListener(reports.listener)
     client.on?.('store-reset', this.#onReset)
     const record = () => {
@@ -220,7 +221,7 @@ export class Worker {
     this.#timer?.cancel()
     this.#client.off?.('store-reset', this.#onReset)
     this.#view.close()
-    if (this.#options.lentSessions === undefined) await this.#sessionSource.close()
+    if (this.#options.owner === undefined) await this.#sessionSource.close()
   }
 
   #fail(error: unknown): void {

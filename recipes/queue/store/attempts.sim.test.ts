@@ -131,10 +131,10 @@ describe('an orderly close spends no attempt', () => {
     await sim.settle(observer.queue.enqueue('x', { id: 'x' }))
     for (let deploy = 0; deploy < 3; deploy++) {
       const { queue } = sim.createUser(`v${deploy}`)
-      queue.consume(() => queue.close({ drainMs: 100 }))
+      queue.consume(() => queue.close({ drainMs: 100 }).then(() => new Promise(() => {})))
       await sim.run(6_000)
     }
-    const cause = expect.stringMatching(/within drainMs \(100 ms\).*awaits close\(\)/)
+    const cause = expect.stringMatching(/within 100 ms.*Raise drainMs/)
     const repeated = expect.stringMatching(/^The item x .* 3 times/)
     const loss = expect.stringMatching(/lost an item.*'x'.*drainMs/)
     expect(sim.warnings).toEqual([cause, loss, cause, loss, cause, repeated, loss])

@@ -17,10 +17,11 @@ import {
   computeBackoffMs,
   type Known,
   recipeTelemetry,
-  runInCleanContext,
   sleep,
   TypedEvents,
 } from '../../../client/internal.js'
+import { type Outcome, STOP_TIMEOUT_MS } from '../../core/callbacks/callback.js'
+import { waitForClosing } from '../../core/callbacks/context.js'
 import { checkHandler, checkInternalCall } from '../../core/checks/values.js'
 import { hasCode, LostError, NotHeldError } from '../../core/errors.js'
 import {
@@ -30,16 +31,15 @@ import {
   FailureReporter,
   type RecoveryEvents,
 } from '../../core/failure-reporter.js'
-import { exemptCaller } from '../../core/pending/listener-context.js'
+import type { Owner } from '../../core/owner.js'
 import { PendingWork } from '../../core/pending/pending-work.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import { waitWithCloseTimeout } from '../../core/session/closing.js'
-import { STOP_TIMEOUT_MS } from '../../core/session/retained-keys.js'
 import { checkQueueOptionNames } from '../cron-names.js'
 import type { DeadLetter } from '../manage/dead-letters.js'
 import { measureWaitMs } from '../manage/queue-telemetry.js'
 import type { ClaimingConsumer, Delivery } from './demand.js'
-import { HandlerAttempt, mayReadSignal } from './handler-attempt.js'
+import { HandlerAttempt } from './handler-attempt.js'
 import { HandlerGate, ISOLATION_MS } from './handler-gate.js'
 import type { ItemHandler, QueueItem } from './item.js'
 import type { ItemClaim } from './item-claim.js'
@@ -143,7 +143,8 @@ export class Consumer<T = unknown> implements AsyncDisposable {
   readonly #name: string
   readonly #claimer: ItemClaimer<T>
   readonly #handler: ItemHandler<T>
-  readonly #needsSignal: boolean
+  readonly #queue: object
+  readonly #owner: Owner | undefined
   #concurrency: number
   readonly #prefetch: number
   readonly #timeoutMs: number
@@ -202,13 +203,14 @@ export class Consumer<T = unknown> implements AsyncDisposable {
 
   /** @internal */
   constructor(
-    client: Keyspace,
-    name: string,
+    queue: { readonly client: Keyspace; readonly name: string },
+    owner: Owner | undefined,
     claimer: ItemClaimer<T>,
     handler: ItemHandler<T>,
     options: ConsumeOptions,
   ) {
     checkInternalCall(claimer instanceof ItemClaimer, 'Consumer', 'queue.consume()')
+    const { client, name } = queue
     checkQueueOptionNames(options, OPTION_NAMES)
     const { concurrency = 1, prefetch = 0, signal } = options
     const { handlerTimeoutMs = Number.POSITIVE_INFINITY } = options
@@ -224,7 +226,8 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     this.#name = name
     this.#claimer = claimer
     this.#handler = handler
-    this.#needsSignal = mayReadSignal(handler)
+    this.#queue = queue
+    this.#owner = owner
     this.#pending = new PendingWork(client, name)
     this.#events = new TypedEvents<ConsumerEvents<T>>(
       { acked: true, failed: true, dead: true, lost: true, ...FAILURE_EVENTS },
@@ -304,7 +307,7 @@ export class Consumer<T = unknown> implements AsyncDisposable {
    * the cluster does not respond, it resolves 3 s after the last handler has ended. Later calls,
    * also after `signal` has aborted, return the same promise and ignore their options.
    *
-   * A handler must not await this call: they would wait for each other, and the item would run again.
+   * A handler may await this call, which then resolves without waiting for that handler.
    *
    * A warning is logged if items are returned, and another one names each item that closes have
    * interrupted 3 times or more.
@@ -314,7 +317,7 @@ export class Consumer<T = unknown> implements AsyncDisposable {
    */
   close(options: { readonly drainMs?: number } = {}): Promise<void> {
     this.#closed ??= this.#pending.finishAfter(readDrainMs(options), (ms) => this.#close(ms))
-    return exemptCaller(this.#closed)
+    return waitForClosing(this, this.#client, this.#closed, options?.drainMs ?? DRAIN_MS)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -324,6 +327,7 @@ export class Consumer<T = unknown> implements AsyncDisposable {
   async #close(drainMs: number): Promise<void> {
     this.#removeAbortListener()
     this.#closing.abort()
+    for (const { callback } of this.#attempts) callback.abandonIfReplaceable()
     const timer = this.#client.clock.after(drainMs, () => this.#interruptHandlers(drainMs))
     await this.ended
     await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
@@ -341,9 +345,10 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     const claims = [...this.#attempts].map(({ delivery }) => delivery.claim)
     const held = claims.filter(({ state }) => state === 'held')
     for (const attempt of this.#attempts) attempt.interrupt(drainMs > 0 ? STOP_TIMEOUT_MS : 0)
+    const option = this.#owner?.hasReached('draining') ? 'closeTimeoutMs' : 'drainMs'
     if (held.length > 0)
       log?.warn(
-        `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within drainMs (${Math.round(drainMs)} ms). Their items will run again. Raise drainMs or the coordinator's closeTimeoutMs, and check that no handler awaits close(), which waits for that handler.`,
+        `A consumer of '${queue}' was closed, and ${held.length} of its handlers did not return within ${Math.round(drainMs)} ms. Their items will run again. Raise ${option}.`,
         { queue },
       )
     for (const { id, closeCount } of held)
@@ -407,15 +412,11 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     // Any of these may have happened while the item waited. It is delivered again.
     if (!item.held || claim.isCancelled || this.#closing.signal.aborted || this.#claimer.isPaused)
       return this.#claimer.release(claim)
-    const attempt = new HandlerAttempt(this.#client, delivery, this.#timeoutMs, this.#needsSignal)
-    this.#attempts.add(attempt)
-    const running = this.#runHandler(attempt)
-    claim.attemptEnded = running
-    await running
+    claim.attemptEnded = this.#runHandler(delivery)
+    await claim.attemptEnded
   }
 
-  async #runHandler(attempt: HandlerAttempt<T>): Promise<void> {
-    const { delivery } = attempt
+  async #runHandler(delivery: Delivery<T>): Promise<void> {
     const { item, claim } = delivery
     const activity = recipeTelemetry.observer?.start(this.#client.clock, {
       type: 'queue.handler',
@@ -425,26 +426,25 @@ export class Consumer<T = unknown> implements AsyncDisposable {
       waitedMs: measureWaitMs(this.#client, delivery.readyMs),
       trace: claim.record.terms?.trace,
     })
-    const start = () => attempt.start(this.#handler)
-    this.#gate.measure(() => runInCleanContext(() => activity?.run(start) ?? start()))
-    const failure = await attempt.outcome
-    const reported = failure ?? claim.nacked
-    if (reported !== undefined) activity?.fail(reported.error)
+    const [owner, recipes, timeoutMs] = [this.#owner, [this, this.#queue], this.#timeoutMs]
+    const attempt = new HandlerAttempt(delivery, { owner, recipes, activity, timeoutMs })
+    this.#attempts.add(attempt)
+    this.#gate.measure(() => attempt.start(this.#handler))
+    const outcome = await attempt.outcome
+    const reported = outcome.thrown ?? claim.nacked
+    if (reported !== undefined) attempt.callback.failSpan(reported.error)
     activity?.end(reported === undefined ? 'success' : claim.isInterrupted ? 'aborted' : 'failure')
     try {
-      await this.#endAttempt(attempt, failure)
+      await this.#endAttempt(attempt, outcome)
       if (attempt.stopped !== undefined && claim.state === 'lost') await attempt.stopped
     } finally {
       this.#attempts.delete(attempt)
-      attempt.end()
+      attempt.callback.end()
     }
   }
 
-  async #endAttempt(
-    attempt: HandlerAttempt<T>,
-    failure: { readonly error: unknown } | undefined,
-  ): Promise<void> {
-    const { item, claim } = attempt.delivery
+  async #endAttempt(attempt: HandlerAttempt<T>, outcome: Outcome): Promise<void> {
+    const [{ item, claim }, failure] = [attempt.delivery, outcome.thrown]
     if (attempt.isValueRejected) return this.#claimer.rejectValue(claim, failure?.error)
     // A request of the handler to settle the item may still fail.
     if (claim.state === 'settled') await claim.waitForSettling()
@@ -453,17 +453,14 @@ export class Consumer<T = unknown> implements AsyncDisposable {
       return
     }
     claim.settlesAfter = attempt.stopped
-    const error = await this.#retryWhileHeld(claim, () => this.#settle(attempt, failure))
+    const error = await this.#retryWhileHeld(claim, () => this.#settle(attempt, outcome))
     if (error !== undefined) this.#events.emit('lost', { item, error })
   }
 
-  async #settle(
-    attempt: HandlerAttempt<T>,
-    failure: { readonly error: unknown } | undefined,
-  ): Promise<void> {
+  async #settle(attempt: HandlerAttempt<T>, { value, thrown: failure }: Outcome): Promise<void> {
     const { item, claim } = attempt.delivery
     if (failure === undefined) {
-      await claim.ack(attempt.result, [], this.#hooks)
+      await claim.ack(value, [], this.#hooks)
       return claim.isCancelled ? undefined : this.#events.emit('acked', item)
     }
     if (claim.isInterrupted) return claim.release()

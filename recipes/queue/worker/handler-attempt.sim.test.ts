@@ -2,7 +2,6 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { QueueSimulation } from '../../../test/support/simulated-cluster/queue-simulation.js'
-import { mayReadSignal } from './handler-attempt.js'
 import type { ItemHandler } from './item.js'
 
 let sim: QueueSimulation
@@ -39,17 +38,3 @@ test.each([
   await sim.until('the handler has run', () => seen.length > 0)
   expect(seen).toMatchObject([{ aborted: false }])
 })
-
-test.each(['() => {}', 'item => {}', 'async(item)=>{}', 'async ({ id, value: mail }) => {}'])(
-  'creates no signal for %s, whose time limit still applies',
-  async (source) => {
-    const handler = compile(source.replace(/\{\}$/, 'new Promise(() => {})'))
-    expect(mayReadSignal(handler)).toBe(false)
-    const user = sim.createUser('a', { attemptsMax: 1 })
-    user.queue.consume(handler, { handlerTimeoutMs: 1_000 })
-    await sim.enqueue(user, 'x')
-    await sim.run(7_000)
-    const letters = await sim.settle(user.queue.dead.list())
-    expect(letters).toMatchObject([{ error: expect.stringMatching(/1000 ms/) }])
-  },
-)

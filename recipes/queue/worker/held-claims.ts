@@ -213,7 +213,8 @@ export class HeldClaims {
     const allowRevocation = delayRevocation(client, session.id)
     const run = async () => {
       const backOff = new BackOff(client, session.signal)
-      const shouldStop = () => client.closed || (this.#isClosed && !session.alive)
+      // This outlasts a close in an outage, since the attempt would otherwise count.
+      const shouldStop = () => client.closed
       do {
         try {
           await retryUntilSettled(client, shouldStop, write)

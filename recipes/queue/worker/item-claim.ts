@@ -23,6 +23,7 @@ import {
   op,
   type Txn,
 } from '../../../client/index.js'
+import type { Callback } from '../../core/callbacks/callback.js'
 import { hasCode, type LossReason, LostError, NotHeldError } from '../../core/errors.js'
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
@@ -94,8 +95,8 @@ export class ItemClaim {
   isInterrupted = false
   /** Set by `nack`, with its reason. */
   nacked: { readonly error: unknown } | undefined
-  /** Called when the item is lost or cancelled, before {@link signal} aborts. */
-  onAbort: ((error: ConclaveError) => void) | undefined
+  /** Set once a consumer calls its handler for the item. */
+  callback: Callback | undefined
   /** Delays the write that settles the item, until an aborted handler has stopped. */
   settlesAfter: Promise<void> | undefined
   /** Resolves when the consumer is done with the item. Undefined if no handler has started. */
@@ -105,7 +106,7 @@ export class ItemClaim {
   readonly #listener: ClaimListener
   readonly #value: Uint8Array | undefined
   readonly #claimedAtMs: number
-  /** Created on first use, because it is expensive and most handlers have their own signal. */
+  /** For an item without a handler. Created on first use, because it is expensive. */
   #controller: AbortController | undefined
   #abortError: ConclaveError | undefined
   #lostError: LostError | undefined
@@ -157,8 +158,9 @@ export class ItemClaim {
     return (this.record.closeCount ?? 0) + (this.isInterrupted ? 1 : 0)
   }
 
-  /** Aborts when the item is lost or cancelled. */
+  /** Aborts when the item is lost or cancelled, or its handler has to stop. */
   get signal(): AbortSignal {
+    if (this.callback !== undefined) return this.callback.signal
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
       setMaxListeners(0, this.#controller.signal)
@@ -316,7 +318,7 @@ export class ItemClaim {
 
   #abort(error: ConclaveError): void {
     this.#abortError ??= error
-    this.onAbort?.(error)
+    this.callback?.abort(error instanceof LostError ? 'lost' : 'cancelled', error)
     this.#controller?.abort(error)
   }
 

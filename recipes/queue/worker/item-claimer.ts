@@ -17,6 +17,7 @@ import {
 import { hasCode } from '../../core/errors.js'
 import { recordFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
+import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import { waitWithCloseTimeout } from '../../core/session/closing.js'
 import type { SessionOptions } from '../../core/session/options.js'
 import type { Session } from '../../core/session/session.js'
@@ -179,22 +180,34 @@ export class ItemClaimer<T> {
 
   /**
    * Rejects waiting calls with `closed`, returns claimed items without counting their attempts, and
-   * closes the session.
+   * closes the session. In an outage, that goes on in the background until the client is closed.
+   *
+   * @param waitsForItems whether to wait beyond the usual 3 s while items remain to be returned.
    */
-  async close(): Promise<void> {
+  async close(waitsForItems: boolean): Promise<void> {
     this.demand.fail(createClosedError(this.name), 0)
     this.#controller.abort()
     this.#backOffController?.abort()
-    const returning = this.#claims.close().then(() => this.finish())
-    const isReturned = await waitWithCloseTimeout(this.#client, returning)
-    const leaving = Promise.resolve(this.#batcher?.membership.leave())
-    const closing =
-      this.sessions === this.#options.sessions
-        ? waitWithCloseTimeout(this.#client, leaving)
-        : this.sessions.close()
+    const returning = this.#claims.close()
+    const finished = returning.then(() => this.finish())
+    const isFinished = await waitWithCloseTimeout(this.#client, finished)
+    if (isFinished) return void (await this.#leave())
+    // Once the worker's key is gone, another worker would count the attempts.
+    const client = this.#client
+    const read = () => client.kv.get(this.#keys.one('live/paused'))
+    const afterOutage = retryUntilSettled(client, () => client.closed, read)
+      .catch(() => {})
+      .then(() => waitWithCloseTimeout(client, returning))
+    const returned = Promise.race([returning, afterOutage])
     // The caller has already waited for a cluster that does not respond.
-    if (isReturned) await closing
-    else closing.catch(() => {})
+    returned.then(() => this.#leave()).catch(() => {})
+    if (waitsForItems) await returned
+  }
+
+  #leave(): Promise<unknown> {
+    const leaving = Promise.resolve(this.#batcher?.membership.leave())
+    const ownsSessions = this.sessions !== this.#options.sessions
+    return ownsSessions ? this.sessions.close() : waitWithCloseTimeout(this.#client, leaving)
   }
 
   async #join(): Promise<void> {

@@ -60,7 +60,8 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
 
   /**
    * Aborts with a `LostError` shortly before the lease ends and another consumer can get the item,
-   * and with the code `cancelled` after `Queue.cancel`. Does not abort on `ack` or `nack`.
+   * and with the code `cancelled` after `Queue.cancel`. For a handler, it also aborts after
+   * `handlerTimeoutMs`, and when its closing consumer waits no longer. Does not abort on `ack` or `nack`.
    */
   get signal(): AbortSignal {
     return this.#claim.signal
@@ -145,9 +146,9 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
 }
 
 /**
- * Processes one item, and may return its result. The signal aborts when the item is lost or
- * cancelled, when `handlerTimeoutMs` has elapsed, and when the consumer was closed and its `drainMs`
- * have elapsed.
+ * Processes one item, and may return its result. The signal is the same as `item.signal`. It aborts
+ * when the item is lost or cancelled, when `handlerTimeoutMs` has elapsed, and when the consumer was
+ * closed and its `drainMs` have elapsed.
  */
 export type ItemHandler<T = unknown, Result = unknown> = (
   item: QueueItem<T>,

@@ -50,6 +50,15 @@ describeReleased('a Coordinator', () => {
       await expect(second.once('no JSON', () => 'again')).rejects.toMatchObject(invalid)
     })
 
+    test('excludes a lock of the other version with lockAll', async () => {
+      const apps = await startBoth()
+      const [today, other] = from === 'today' ? apps : [apps[1], apps[0]]
+      const refusal = today.lockAll(['z', NAME], () => other.lock(NAME, { waitMs: 0 }))
+      await expect(refusal).rejects.toMatchObject({ code: 'busy' })
+      const call = other.lock('z', () => today.lockAll(['z', NAME], () => {}, { waitMs: 0 }))
+      await expect(call).rejects.toMatchObject({ code: 'busy' })
+    })
+
     test('shares a semaphore, a limiter, a configuration and a topic', async () => {
       const [first, second] = await startBoth()
       const permit = await first.semaphore(NAME, { limit: 1 }).acquire()

@@ -32,8 +32,8 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/locks/lock-protocol.js',
-        find: 'position = await this.#decide();',
-        replace: 'position = { blockers: undefined, revision: 0 };',
+        find: 'position = await this.#decide())',
+        replace: 'position = { blockers: undefined, revision: 0 })',
       },
     ],
     focus: {

@@ -4,7 +4,7 @@ import type { Canary } from './canary.js'
 
 const SEARCH = { workload: 'stalls', seedsMax: 100 } as const
 
-/** In this order, they break H1 twice, H2 twice, and H3 to H5 of `hand-over-rules.ts`. */
+/** In this order, they break H1 twice, H2 twice, H3 to H6, H2 and H4 of `hand-over-rules.ts`. */
 export const STALL_CANARIES: readonly Canary[] = [
   {
     name: 'drain-frees-running-work',
@@ -43,7 +43,7 @@ export const STALL_CANARIES: readonly Canary[] = [
     description: 'A lost session keeps a key although its callback has ended.',
     patches: [
       {
-        file: 'recipes/core/session/retained-keys.js',
+        file: 'recipes/core/callbacks/callback.js',
         find: 'this.#session.retained?.delete(this);',
         replace: '',
       },
@@ -85,6 +85,44 @@ export const STALL_CANARIES: readonly Canary[] = [
         file: 'client/host/renewal/lease-renewer.js',
         find: 'sentAtMs + ttlSeconds * 1000',
         replace: '0',
+      },
+    ],
+    ...SEARCH,
+  },
+  {
+    name: 'blocked-waiter-wins',
+    description:
+      'The thread renews the waiters of a blocked process, which win locks that they cannot use.',
+    patches: [
+      {
+        file: 'client/host/renewal/lease-renewer.js',
+        find: 'blockedMs >= Math.min(',
+        replace: 'false && blockedMs >= Math.min(',
+      },
+    ],
+    ...SEARCH,
+  },
+  {
+    name: 'stopped-leader-stays',
+    description:
+      'A leader that has stopped its work keeps the leadership until its callback returns.',
+    patches: [
+      {
+        file: 'recipes/core/callbacks/callback.js',
+        find: "this.work.kind === 'leader' &&",
+        replace: 'false &&',
+      },
+    ],
+    ...SEARCH,
+  },
+  {
+    name: 'withdrawn-key-is-granted',
+    description: 'A waiter whose key the thread has deleted believes an earlier grant.',
+    patches: [
+      {
+        file: 'recipes/locks/lock-protocol.js',
+        find: 'if (waitingKey?.end() ?? true)',
+        replace: 'if (waitingKey?.end() || true)',
       },
     ],
     ...SEARCH,

@@ -3,7 +3,7 @@
 import { type Compare, ConclaveError } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { onAbort } from '../../../recipes/core/retry/abort.js'
-import { Coordinator } from '../../../recipes/index.js'
+import { Coordinator, type HeldLocks, type LeaderTerm } from '../../../recipes/index.js'
 import type {
   CallbackRecord,
   HolderRecord,
@@ -67,6 +67,7 @@ export class StallService {
       toleratesOutages: options.outageMsMax > 0,
       ...{ blocks: [], pauses: [], cuts: [], exitedMs: NEVER },
     }
+    environment.material.handOvers.holders.push(this.record)
     const pipeline = random.chance(work.pipelineShare) ? 'auto' : 'off'
     const client = this.process.connect(endpoints, { pipeline })
     this.#app = new Coordinator({ service: 's', instance: name, client, ...options })
@@ -110,16 +111,21 @@ export class StallService {
   async #use(kind: WorkKind): Promise<unknown> {
     const app = this.#app
     const work = (handle: Handle) => this.#work(kind, 'a', handle)
+    const limit = this.#timeoutMs < NEVER ? { handlerTimeoutMs: this.#timeoutMs } : {}
     switch (kind) {
       case 'lock':
-        return Promise.all(
-          [1, 2].map(() => this.#repeat(() => app.lock('a', work, { waitMs: 60_000 }))),
-        )
+        return Promise.all([
+          this.#repeat(() => app.lock('a', work, { waitMs: 60_000, ...limit })),
+          this.#repeat(() =>
+            this.#random.chance(0.7)
+              ? app.lock('a', work, { waitMs: this.#random.pick([3_000, 60_000]), ...limit })
+              : app.lockAll(['b', 'a'], (locks) => this.#workWithAll(locks), limit),
+          ),
+        ])
       case 'permit':
-        return this.#repeat(() => app.semaphore('a', { limit: PERMITS }).using(work))
+        return this.#repeat(() => app.semaphore('a', { limit: PERMITS }).using(work, limit))
       case 'leader':
-        // A leader whose callback returns would go on leading.
-        return app.lead('a', (term) => work(term).then(fail), { backoffMaxMs: 1_000 })
+        return this.#lead()
       case 'tick':
         return app.schedule('a', '*/3 * * * * *', async (run) => run.log(await work(run)))
       case 'item':
@@ -127,11 +133,31 @@ export class StallService {
       case 'once': {
         let count = 0
         return this.#repeat(async () => {
-          await app.once(`${count}`, (run) => this.#work(kind, `${count}`, run))
+          await app.once(`${count}`, (run) => this.#work(kind, `${count}`, run), limit)
           count++
         })
       }
     }
+  }
+
+  /** Records the callback under the lock that others take too. */
+  #workWithAll({ signal, guard, fencingTokens }: HeldLocks): Promise<unknown> {
+    return this.#work('lock', 'a', { signal, guard, fencingToken: fencingTokens[1]! })
+  }
+
+  /** Some callbacks never read their signal. Others stop their work when it aborts, but never return. */
+  #lead(): unknown {
+    let observed: AbortSignal
+    const work = async (term: LeaderTerm) => {
+      const isObeying = this.#random.chance(0.7)
+      const signal = isObeying ? term.signal : observed
+      await this.#work('leader', 'a', term, signal, isObeying)
+      // A leader whose callback returns would go on leading.
+      fail()
+    }
+    return this.#app.lead('a', work, { backoffMaxMs: 1_000 }).on('elected', ({ signal }) => {
+      observed = signal
+    })
   }
 
   #useQueue(): Promise<void> {
@@ -159,9 +185,10 @@ export class StallService {
     name: string,
     handle: Handle,
     signal = handle.signal,
+    isObeyingLeader = false,
   ): Promise<string> {
     const [{ plan, simulation, signal: calm }, random] = [this.#environment, this.#random]
-    const record = this.#recordStart(kind, name, handle)
+    const record = this.#recordStart(kind, name, handle, isObeyingLeader)
     const label = `${kind} ${name}, token ${record.token}`
     this.#log(`starts ${label}`)
     const stopListening = onAbort(signal, () => {
@@ -181,12 +208,18 @@ export class StallService {
       await sleep(this.process.clock, random.between(1, 2 * ASK_MS), heeded)
     }
     stopListening()
+    if (isObeyingLeader && signal.aborted && random.chance(0.5)) await new Promise(() => {})
     record.endedMs = this.#nowMs
     this.#log(`ends ${label}`)
     return random.chance(0.1) ? fail() : record.output
   }
 
-  #recordStart(kind: WorkKind, name: string, handle: Handle): CallbackRecord {
+  #recordStart(
+    kind: WorkKind,
+    name: string,
+    handle: Handle,
+    isObeyingLeader: boolean,
+  ): CallbackRecord {
     const { callbacks } = this.#environment.material.handOvers
     const record = {
       ...{ holder: this.record, kind, name, token: handle.fencingToken },
@@ -194,7 +227,8 @@ export class StallService {
       keys: handle.guard().map(({ wire }) => latin1(wire.key!)),
       output: `<output ${callbacks.length}>`,
       startedMs: this.#nowMs,
-      timesOutMs: kind === 'item' ? this.#nowMs + this.#timeoutMs : NEVER,
+      timesOutMs: kind === 'leader' || kind === 'tick' ? NEVER : this.#nowMs + this.#timeoutMs,
+      isObeyingLeader,
       ...{ believedMs: this.#nowMs, abortedMs: NEVER, endedMs: NEVER },
     }
     callbacks.push(record)

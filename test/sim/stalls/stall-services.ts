@@ -1,6 +1,7 @@
 /**
  * Blocks, pauses, cuts off, kills and closes services, and freezes and restarts their cluster. Each
- * fault is recorded for hand-over-rules.ts. After the faults, every kind of work must start again.
+ * fault is recorded for hand-over-rules.ts. Within 30 s after the faults, every kind of work must
+ * start again, which includes a leader that does its work.
  */
 
 import { sleep } from '../../../client/internal.js'

@@ -43,6 +43,8 @@ export interface CallbackRecord {
   readonly output: string
   readonly startedMs: number
   readonly timesOutMs: number
+  /** Whether it is a leader that has taken its signal, and so has a time to stop after any abort. */
+  readonly isObeyingLeader: boolean
   abortedMs: number
   /** The last time at which it asked, and was told that it held the work. */
   believedMs: number
@@ -51,6 +53,7 @@ export interface CallbackRecord {
 
 /** The records of a run. */
 export class HandOverMaterial {
+  readonly holders: HolderRecord[] = []
   readonly callbacks: CallbackRecord[] = []
   /** When the leader or all members were frozen or down, until the cluster had a leader again. */
   readonly outages: Period[] = []

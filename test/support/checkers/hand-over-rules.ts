@@ -10,7 +10,8 @@
  * - *H3*: the work of a callback that returns after its signal has aborted does not count as done;
  * - *H4*: no callback believes that it holds work that was freed, unless `outageMsMax` applies;
  * - *H5*: no signal aborts because of a block within `blockedMsMax`, or an outage within
- *   `outageMsMax`.
+ *   `outageMsMax`;
+ * - *H6*: no lock or leadership stays with a caller that has not received it, also during a block.
  *
  * All clocks must run at the same rate. The limits are the documented ones, not imported.
  */
@@ -31,6 +32,8 @@ import type { Violation } from './operation.js'
 
 /** Time that a handler has to stop after its time limit. */
 const STOP_MS = 5_000
+/** Time in a block after which the waiters of a process have left their queues. */
+const WITHDRAW_MS = 6_000
 /** The end of the time limit of `close()`, in which it frees all work. */
 const CLOSING_MS = 1_000
 /** Time in which a client finds a cluster that is back, and for which the leader waits for it. */
@@ -71,12 +74,67 @@ export function checkHandOvers(material: HandOverMaterial, log: HandOverLog): Vi
     H4: findFalseBelief,
     H5: (hold) => findNeedlessAbort(hold, outages),
   }
-  return Object.entries(rules).flatMap(([rule, find]) =>
+  const violations = Object.entries(rules).flatMap(([rule, find]) =>
     holds.flatMap((hold) => {
       const problem = find(hold)
       return problem ? { rule: `hand-over ${rule}`, message: describe(hold, problem) } : []
     }),
   )
+  const unused = listGrants(log).flatMap((grant) => findUnusedGrant(grant, material) ?? [])
+  return [...violations, ...unused.map((message) => ({ rule: 'hand-over H6', message }))]
+}
+
+/** A key of a lock or an election, while it is the first of its queue. */
+interface Grant extends Period {
+  readonly key: string
+  readonly token: number
+  readonly owner: string
+}
+
+function listGrants({ events, applied, committed }: HandOverLog): Grant[] {
+  const queues = new Map<string, Grant[]>()
+  const grants: Grant[] = []
+  for (const { type, kv, revision } of events) {
+    const [name] = /^.*\/(locks|leaders)\/s\/a\//.exec(kv.key) ?? []
+    if (name === undefined) continue
+    const [before, atMs] = [queues.get(name) ?? [], applied[revision]!.atMs]
+    const key = { key: kv.key, token: revision, owner: latin1(kv.value), fromMs: 0, toMs: 0 }
+    const queue =
+      type === EventType.PUT ? [...before, key] : before.filter((one) => one.key !== kv.key)
+    queues.set(name, queue)
+    if (queue[0] === before[0]) continue
+    if (before[0]) before[0].toMs = atMs
+    if (queue[0])
+      grants.push(Object.assign(queue[0], { fromMs: atMs, toMs: committed.at(-1)!.atMs }))
+  }
+  return grants
+}
+
+function findUnusedGrant(grant: Grant, { callbacks, holders, outages }: HandOverMaterial) {
+  const holder = holders.find(({ name }) => name === grant.owner)!
+  const used = callbacks.find(
+    ({ token, keys }) => token === grant.token && keys.includes(grant.key),
+  )
+  const faults = [...listSilences(holder), ...outages].map(({ fromMs, toMs }) => ({
+    fromMs,
+    toMs: toMs + RECONNECT_MS + holder.ttlMs,
+  }))
+  // Each block starts the time again.
+  const turns = holder.blocks.map(({ toMs }) => ({ fromMs: toMs, toMs }))
+  const idle = { fromMs: grant.fromMs, toMs: Math.min(grant.toMs, used?.startedMs ?? NEVER) }
+  const late = subtractPeriods(idle, [...faults, ...turns]).find(
+    (one) => one.toMs - one.fromMs > WITHDRAW_MS + REQUESTS_MS,
+  )
+  return (
+    late &&
+    `${grant.key} stayed unused with ${holder.name} from ${Math.round(late.fromMs)} to ${Math.round(late.toMs)} ms`
+  )
+}
+
+/** Returns when the time to stop ends. */
+function findOverdueMs({ isObeyingLeader, timesOutMs, abortedMs }: Hold): number {
+  // That time begins when the signal aborts.
+  return (isObeyingLeader ? abortedMs : Math.max(timesOutMs, abortedMs)) + STOP_MS
 }
 
 function toHold(callback: CallbackRecord, { events, applied }: HandOverLog): Hold {
@@ -121,7 +179,12 @@ function findEarlyHandOver(
 ): string | undefined {
   const { holder, freedMs, endedMs, timesOutMs } = hold
   const closesMs = (holder.closing?.toMs ?? NEVER) - CLOSING_MS
-  const keptUntilMs = Math.min(endedMs, holder.exitedMs, closesMs, timesOutMs + STOP_MS)
+  const keptUntilMs = Math.min(
+    endedMs,
+    holder.exitedMs,
+    closesMs,
+    (hold.isObeyingLeader ? hold.abortedMs : timesOutMs) + STOP_MS,
+  )
   if (freedMs + ROUNDING_MS >= keptUntilMs) return undefined
   if (!hold.hasExpired) return 'was freed by a client while its callback ran'
   // The last TTL in which the cluster was up.
@@ -176,10 +239,8 @@ function findLateRelease(
   outages: readonly Period[],
   { committed }: HandOverLog,
 ): string | undefined {
-  const { holder, startedMs, endedMs, timesOutMs, abortedMs, freedMs } = hold
-  // The time to stop begins when the handler's signal aborts.
-  const overdueMs = Math.max(timesOutMs, abortedMs) + STOP_MS
-  const fromMs = Math.min(endedMs, overdueMs)
+  const { holder, startedMs, endedMs, freedMs } = hold
+  const fromMs = Math.min(endedMs, findOverdueMs(hold))
   const toMs = Math.min(freedMs, committed.at(-1)!.atMs)
   const faults = [...listSilences(holder), ...holder.blocks, ...outages]
   // A lost session whose last callback has ended may leave its lease to expire.

@@ -4,8 +4,9 @@ import type { Clock, Timer } from '../../../client/host/clock.js'
 import { EventLoop } from '../../../client/host/event-loop.js'
 import { LeaseRenewer } from '../../../client/host/renewal/lease-renewer.js'
 import type { OpenRenewer, RenewalConnection } from '../../../client/host/renewal/renewal-thread.js'
+import { encodeDeletion } from '../../../client/host/renewal/thread-codec.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
-import { Auth, Lease } from '../../../client/wire/methods.js'
+import { Auth, KV, Lease } from '../../../client/wire/methods.js'
 
 interface Pausable {
   pause(): void
@@ -76,13 +77,22 @@ function toRenewalConnection(channel: Channel): RenewalConnection {
         let left = ids.length
         stream.receive({
           message: ({ header, ID, TTL }) => {
-            onResponse({ clusterId: header?.clusterId ?? 0n, id: ID, ttlSeconds: TTL })
+            onResponse({
+              clusterId: header?.clusterId ?? 0n,
+              revision: header?.revision ?? 0,
+              id: ID,
+              ttlSeconds: TTL,
+            })
             if (--left === 0) resolve()
           },
           close: reject,
         })
         for (const ID of ids) stream.send({ ID })
       }),
+    deleteKey: async (key, revision, metadata) => {
+      const request = KV.txn.request.decode(encodeDeletion(key, revision))
+      return (await channel.call(KV.txn, request, { metadata })).succeeded
+    },
     authenticate: async (name, password) =>
       (await channel.call(Auth.authenticate, { name, password })).token,
     close: () => channel.close(),

@@ -1,0 +1,255 @@
+/**
+ * Runs the callback of a lock, a permit, `once`, a leader, a tick or an item: its signal, time limit,
+ * retained key, span and context. The recipe keeps its claim, and stores the outcome.
+ *
+ * | state | the callback | its key | next |
+ * | --- | --- | --- | --- |
+ * | `running` | has not returned | is retained | `stopping` on an abort; `returned` |
+ * | `stopping` | has had its signal aborted | is retained | `returned`; `abandoned` after its time to stop |
+ * | `returned` | has returned or thrown | is retained for the write of the outcome | `ended` |
+ * | `abandoned` | may still run, but nothing waits for it | is handed over by the recipe | `ended` |
+ * | `ended` | | is no longer retained | |
+ *
+ * | the signal aborts because | the time to stop is |
+ * | --- | --- |
+ * | the work is lost or cancelled | unlimited: the key stays while its lease survives (lease-drain.ts) |
+ * | a time limit has passed, a later run replaces it, or its recipe closes | `stopMs` |
+ * | its coordinator closes | the rest of its time limit, at whose end it abandons the callback |
+ * | of any cause, and it is a leader that has taken its signal | at most `stopMs` |
+ */
+
+import { setMaxListeners } from 'node:events'
+import { ConclaveError, type Timer } from '../../../client/index.js'
+import { type Activity, runInCleanContext } from '../../../client/internal.js'
+import { reportLoss } from '../losses/loss-reports.js'
+import type { RetainingSession, Retention, Work } from '../session/retained-keys.js'
+import { type Caller, enterCaller, leaveCaller } from './context.js'
+import type { RunningWork } from './running-work.js'
+
+/** How long a callback has to return after its signal has aborted, in milliseconds. */
+export const STOP_TIMEOUT_MS = 5_000
+
+/** Why the signal of a callback aborts. */
+export type StopCause = 'lost' | 'cancelled' | LimitCause
+type LimitCause = 'timeout' | 'replaced' | 'closing'
+
+/** What a callback needs from its coordinator; see owner.ts. */
+export interface CallbackOwner {
+  readonly running: RunningWork<Callback>
+  hasReached(phase: 'draining'): boolean
+  checkResult(work: Work, result: unknown): void
+}
+
+/** How a recipe runs its callbacks. */
+export interface CallbackTerms {
+  readonly owner?: CallbackOwner | undefined
+  /** See {@link Caller.recipes}. The owner is added. */
+  readonly recipes?: readonly object[]
+  readonly activity?: Activity | undefined
+  /** Time limit, in milliseconds. Default: none. */
+  readonly timeoutMs?: number | undefined
+  /** Default: {@link STOP_TIMEOUT_MS}. */
+  readonly stopMs?: number
+  /** Runs the work of a timer, for a recipe that may have thousands of them due at once. */
+  readonly defer?: (task: () => void) => void
+  /** Called before the signal aborts, and again for each further cause. */
+  readonly onStop?: (cause: StopCause, error: Error) => void
+}
+
+/** What a callback has returned or thrown. One that was abandoned has done neither. */
+export interface Outcome {
+  readonly value?: unknown
+  readonly thrown?: { readonly error: unknown }
+}
+
+/** One call of a callback. It retains the key from its creation until {@link end}. */
+export class Callback implements Retention, Caller {
+  readonly key: string
+  readonly work: Work
+  readonly recipes: readonly object[]
+  state: 'running' | 'stopping' | 'returned' | 'abandoned' | 'ended' = 'running'
+  /** The first abort. */
+  stop: { readonly cause: StopCause; readonly error: Error; readonly atMs: number } | undefined
+  /** Whether {@link signal} has been read since the start. */
+  isSignalTaken = false
+  readonly #session: RetainingSession
+  readonly #terms: CallbackTerms
+  readonly #leaveOwner: (() => void) | undefined
+  /** Undefined until the signal is taken, since an abort signal is expensive. */
+  #controller: AbortController | undefined
+  #limitTimer: Timer | undefined
+  #stopTimer: Timer | undefined
+  #onEnd: ((outcome: Outcome) => void) | undefined
+  #isLimited = false
+  #hasTimedOut = false
+  #hasFailedSpan = false
+  #isReported = false
+
+  constructor(session: RetainingSession, key: string, work: Work, terms: CallbackTerms = {}) {
+    const { owner, recipes = [] } = terms
+    this.key = key
+    this.work = work
+    this.recipes = owner ? [...recipes, owner] : recipes
+    this.#session = session
+    this.#terms = terms
+    this.#leaveOwner = owner?.running.add(this)
+    session.retained?.add(this)
+  }
+
+  get isRunning(): boolean {
+    return this.state === 'running' || this.state === 'stopping'
+  }
+
+  get isWritingOutcome(): boolean {
+    return this.state === 'returned'
+  }
+
+  /** Reading this counts as taking the signal. */
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      // The callback may pass the signal to any number of calls.
+      setMaxListeners(0, this.#controller.signal)
+      if (this.stop !== undefined) this.#controller.abort(this.stop.error)
+    }
+    this.isSignalTaken = true
+    if (this.stop !== undefined && this.#isObeyingLeader) this.#limit(this.stop.cause)
+    return this.#controller.signal
+  }
+
+  /**
+   * Calls the callback, and `onEnd` once it has returned or is abandoned.
+   *
+   * @returns what the callback returns, however late. The caller need not handle a rejection.
+   */
+  start<T>(call: () => T | PromiseLike<T>, onEnd: (outcome: Outcome) => void): Promise<T> {
+    const { activity, timeoutMs = Number.POSITIVE_INFINITY } = this.#terms
+    this.#onEnd = onEnd
+    // A listener that took the signal says nothing about the callback.
+    this.isSignalTaken = false
+    if (Number.isFinite(timeoutMs)) this.#limitTimer = this.#after(timeoutMs, () => this.#timeOut())
+    const enter = () => enterCaller(this, activity ? () => activity.run(call) : call)
+    const isBackground = this.work.kind === 'tick' || this.work.kind === 'item'
+    let result: Promise<T>
+    try {
+      result = Promise.resolve(isBackground ? runInCleanContext(enter) : enter())
+    } catch (error) {
+      result = Promise.reject(error)
+    }
+    result.then(
+      (value) => this.#finish('returned', { value }),
+      (error) => this.#finish('returned', { thrown: { error } }),
+    )
+    return result
+  }
+
+  /** Like {@link start}, for a caller that awaits the result. It fails after the time limit. */
+  run<T>(call: () => T | PromiseLike<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const onEnd = () => this.#hasTimedOut && reject(this.stop!.error)
+      this.start(call, onEnd).then(resolve, reject)
+    })
+  }
+
+  /** Aborts the signal, unless that has happened, and starts the time to stop if the cause has one. */
+  abort(cause: StopCause, error: Error, stopMs?: number): void {
+    this.stop ??= { cause, error, atMs: this.#session.client.clock.now() }
+    if (this.state === 'running') this.state = 'stopping'
+    if ((cause !== 'lost' && cause !== 'cancelled') || this.#isObeyingLeader)
+      this.#limit(cause, stopMs)
+    this.#terms.onStop?.(cause, error)
+    this.#controller?.abort(error)
+  }
+
+  /** Marks the span as failed. The first call counts. */
+  failSpan(error: unknown): void {
+    if (!this.#hasFailedSpan) this.#terms.activity?.fail(error)
+    this.#hasFailedSpan = true
+  }
+
+  /** Abandons a callback that has ignored a loss, and keeps no key from others. Closing calls this. */
+  abandonIfReplaceable(): void {
+    const { client, alive, renewalEnded } = this.#session
+    const isLate = client.clock.now() - (this.stop?.atMs ?? Number.NaN) >= STOP_TIMEOUT_MS
+    if (this.stop?.cause === 'lost' && isLate && (alive || renewalEnded?.aborted))
+      this.#finish('abandoned', {})
+  }
+
+  /** Abandons the callback, and reports that its work goes on to others although it still runs. */
+  reportOverdue(cause: LimitCause): void {
+    const { client, owner } = this.#session
+    const durationMs = this.stop ? client.clock.now() - this.stop.atMs : 0
+    const isStandalone = this.#terms.owner === undefined
+    if (this.isRunning && !this.#isReported)
+      reportLoss(client, { ...this.work, owner, cause, durationMs, isStandalone })
+    this.#finish('abandoned', {})
+  }
+
+  markLost(): void {
+    this.#isReported = !this.#isLimited
+  }
+
+  /** A session of version 0.4 calls this. */
+  markStopped(): void {}
+
+  /** Lets a lost session free the key, although the callback may go on. */
+  stopRetaining(): void {
+    this.#session.retained?.delete(this)
+  }
+
+  /** Call this when the outcome is stored or given up. Idempotent. */
+  end(): void {
+    this.#finish('abandoned', {})
+    this.state = 'ended'
+    this.stopRetaining()
+    this.#leaveOwner?.()
+  }
+
+  /** Such a callback may stop its work without ever returning. */
+  get #isObeyingLeader(): boolean {
+    return this.work.kind === 'leader' && this.isSignalTaken && this.#onEnd !== undefined
+  }
+
+  #timeOut(): void {
+    if (!this.isRunning) return
+    this.#hasTimedOut = true
+    const { kind, name, id } = this.work
+    const subject = `The callback of the ${kind} '${id ?? name}'`
+    const text = `${subject} did not return within ${this.#terms.timeoutMs} ms. Make it faster, or raise handlerTimeoutMs.`
+    const error = new ConclaveError('deadline-exceeded', text)
+    if (this.stop === undefined) this.failSpan(error)
+    this.abort('timeout', error)
+  }
+
+  #limit(cause: StopCause, stopMs = this.#terms.stopMs ?? STOP_TIMEOUT_MS): void {
+    this.#isLimited = true
+    if (!this.isRunning || this.#stopTimer !== undefined) return
+    const isOwnerClosing = cause === 'closing' && this.#terms.owner?.hasReached('draining')
+    if (isOwnerClosing && !this.#isObeyingLeader) return
+    this.#stopTimer = this.#after(stopMs, () =>
+      cause === 'lost' || cause === 'cancelled'
+        ? this.#finish('abandoned', {})
+        : this.reportOverdue(cause),
+    )
+  }
+
+  #finish(state: 'returned' | 'abandoned', outcome: Outcome): void {
+    if (!this.isRunning) return
+    const { clock } = this.#session.client
+    this.state = state
+    this.#limitTimer?.cancel()
+    this.#stopTimer?.cancel()
+    if (this.#onEnd === undefined) return
+    leaveCaller()
+    if (state === 'abandoned') this.#leaveOwner?.()
+    else clock.loop?.recordProgress(clock.now())
+    if (outcome.thrown && this.stop === undefined) this.failSpan(outcome.thrown.error)
+    this.#terms.owner?.checkResult(this.work, outcome.value)
+    this.#onEnd(outcome)
+  }
+
+  #after(ms: number, task: () => void): Timer {
+    const { defer } = this.#terms
+    return this.#session.client.clock.after(ms, defer ? () => defer(task) : task)
+  }
+}

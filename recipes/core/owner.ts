@@ -1,0 +1,164 @@
+/** What a coordinator gives its recipes: sessions, outage buffer, running work, deadline and phase. */
+
+import { types } from 'node:util'
+import { ConclaveError, type Keyspace } from '../../client/index.js'
+import { readProperty } from '../../client/internal.js'
+import type { Callback, CallbackOwner } from './callbacks/callback.js'
+import { exemptCaller, listCallersOf } from './callbacks/context.js'
+import { RunningWork } from './callbacks/running-work.js'
+import { hasCode } from './errors.js'
+import type { OutageBuffer } from './outage/outage-buffer.js'
+import type { Work } from './session/retained-keys.js'
+import type { SessionSource } from './session/source.js'
+
+/** The phases of a coordinator, in order. Each refuses what the earlier ones refuse. */
+const PHASES = {
+  open: 0,
+  /** Refuses new registrations, leaders, jobs and consumers. */
+  draining: 1,
+  /** Refuses locks, permits and `once`. */
+  releasing: 2,
+  /** Refuses `fetch`. */
+  finishing: 3,
+  /** Has aborted all signals. */
+  aborting: 4,
+  /** Refuses everything. */
+  closed: 5,
+}
+
+/** See {@link PHASES}. */
+export type Phase = keyof typeof PHASES
+
+/** An open recipe, and what it does in the steps of closing; see coordinator/closing.ts. */
+export interface Part {
+  /** Set if later calls with this path return the same object, until it `isClosed`. */
+  readonly named?: { readonly path: string; readonly recipe: object; readonly options?: object }
+  isClosed?(): boolean
+  /** Says why its background work cannot go on. */
+  listProblems?(): (string | undefined)[]
+  /** Resolves when `Coordinator.ready` no longer has to wait for it. */
+  waitUntilReady?(signal: AbortSignal): Promise<unknown>
+  leave?(): void
+  drain?(drainMs: number): unknown
+  resign?(): unknown
+  release?(): unknown
+  end?(): void
+}
+
+const NOUNS = {
+  lock: 'the lock',
+  permit: 'the semaphore',
+  once: 'the run of',
+  leader: 'the leader',
+  tick: 'the job',
+  item: 'the queue',
+}
+
+/** Names a callback for the log. */
+export function describeCallback({ kind, name, id }: Work): string {
+  return `${NOUNS[kind]} '${kind === 'tick' ? id : name}'`
+}
+
+/** A coordinator, seen from its recipes. */
+export class Owner implements CallbackOwner {
+  readonly running = new RunningWork<Callback>()
+  phase: Phase = 'open'
+  /** When closing has to end, on the client's monotonic clock. */
+  closesAtMs = Number.POSITIVE_INFINITY
+  /** The program may then still be starting, and cannot know that it should not. */
+  isClosingOnSignal = false
+  readonly #parts = new Set<Part>()
+  readonly #named = new Map<string, Part>()
+  #hasWarned = false
+
+  /** @param buffer undefined without `outageMsMax`. */
+  constructor(
+    readonly client: Keyspace,
+    readonly service: string,
+    readonly getSessions: (kind: Work['kind'], path: string) => SessionSource,
+    readonly buffer: OutageBuffer | undefined,
+  ) {}
+
+  get parts(): Part[] {
+    return [...this.#parts]
+  }
+
+  /** Adds a part, and returns a function that removes it. */
+  add(part: Part): () => void {
+    const path = part.named?.path ?? ''
+    this.#parts.add(part)
+    if (part.named) this.#named.set(path, part)
+    return () => {
+      this.#parts.delete(part)
+      if (this.#named.get(path) === part) this.#named.delete(path)
+    }
+  }
+
+  /** Returns the open recipe with this path, and its options. */
+  find(path: string): Part['named'] {
+    const part = this.#named.get(path)
+    return part?.isClosed?.() ? undefined : part?.named
+  }
+
+  hasReached(phase: Phase): boolean {
+    return PHASES[this.phase] >= PHASES[phase]
+  }
+
+  /** Throws from this phase on. @throws {ConclaveError} `closed`. */
+  checkBefore(phase: Phase): void {
+    if (this.hasReached(phase)) throw this.createClosedError()
+  }
+
+  /** Whether background work may start. @throws {ConclaveError} `closed`, unless a signal closes. */
+  mayStart(): boolean {
+    if (!this.isClosingOnSignal) this.checkBefore('draining')
+    return !this.isClosingOnSignal
+  }
+
+  /**
+   * Rejects with the error of a call. If closing has caused it, it does so only after closing: an
+   * uncaught error would print its stack, and end the process before the leases are revoked.
+   */
+  readonly rethrow = async (error: unknown): Promise<never> => {
+    const isClosedError = hasCode(error, 'closed') && this.hasReached('draining')
+    const isFromClosing = this.hasReached(isClosedError ? 'releasing' : 'aborting')
+    if (isFromClosing && this.phase !== 'closed' && listCallersOf(this).length === 0)
+      await exemptCaller(new Promise<void>((end) => this.add({ end })))
+    throw isClosedError ? this.createClosedError() : error
+  }
+
+  /** Acquires a lock or a permit, unless closing refuses it. */
+  async acquire<T extends AsyncDisposable>(acquire: () => Promise<T>): Promise<T> {
+    try {
+      this.checkBefore('releasing')
+      return this.admit(await acquire())
+    } catch (error) {
+      return this.rethrow(error)
+    }
+  }
+
+  /** Returns a new lock or permit, or releases it if it comes too late. @throws {ConclaveError} `closed`. */
+  admit<T extends AsyncDisposable>(held: T): T {
+    if (!this.hasReached('releasing')) return held
+    held[Symbol.asyncDispose]().then(undefined, () => {})
+    throw this.createClosedError()
+  }
+
+  createClosedError(): ConclaveError {
+    const message = `The coordinator of '${this.service}' is closed. Create a new one.`
+    return new ConclaveError('closed', message)
+  }
+
+  /** Warns once of a result that does its work only when it is consumed. */
+  checkResult(work: Work, result: unknown): void {
+    if (this.#hasWarned || Object(result) !== result) return
+    const hasMethod = (name: string) => typeof readProperty(result, name) === 'function'
+    this.#hasWarned =
+      types.isGeneratorObject(result) || (hasMethod('subscribe') && hasMethod('pipe'))
+    if (this.#hasWarned)
+      this.client.log?.warn(
+        `The callback of ${describeCallback(work)} returned an Observable or a generator, and counts as finished before that has run. ` +
+          'Consume it in the callback, with lastValueFrom() or for await.',
+      )
+  }
+}

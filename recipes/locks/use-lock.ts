@@ -1,0 +1,56 @@
+/** Runs a callback while a lock or a permit is held. */
+
+import { checkObject, checkPositive } from '../../client/internal.js'
+import type { Callback, CallbackTerms } from '../core/callbacks/callback.js'
+import { checkHandler } from '../core/checks/values.js'
+import type { Owner } from '../core/owner.js'
+
+/** The time limit for a callback that holds a lock. */
+export interface HandlerTimeoutOptions {
+  /**
+   * Time limit for the callback, in milliseconds, without the wait before it. After that, its signal
+   * aborts, and it has 5 s to stop. The lock is then released, and the call fails with
+   * `deadline-exceeded`, whatever the callback returns. Default: no limit.
+   */
+  readonly handlerTimeoutMs?: number | undefined
+}
+
+/** The part of a handle that {@link useLock} needs. */
+interface Releasable extends AsyncDisposable {
+  readonly released: boolean
+  retain(terms: CallbackTerms): Callback
+  release(): Promise<void>
+}
+
+/**
+ * Acquires a lock with the other options, calls `work` with its handle, and releases it.
+ *
+ * @throws the error thrown by `work`.
+ * @throws {LostError} if the lock was lost before `work` finished successfully.
+ */
+export async function useLock<Handle extends Releasable, Options extends object, T>(
+  acquire: (options: Options) => Promise<Handle>,
+  work: (handle: Handle) => T | Promise<T>,
+  options: Options & HandlerTimeoutOptions,
+  owner?: Owner,
+): Promise<T> {
+  checkHandler(work, 'work')
+  checkObject(options, 'The options')
+  const { handlerTimeoutMs: timeoutMs, ...wait } = options
+  if (timeoutMs !== undefined) checkPositive(timeoutMs, 'handlerTimeoutMs')
+  const handle = await acquire(wait as Options)
+  const callback = handle.retain({ owner, timeoutMs })
+  try {
+    const result = await callback.run(() => work(handle))
+    if (!handle.released) await handle.release()
+    return result
+  } catch (error) {
+    callback.stopRetaining()
+    // The caller gets the first error.
+    await Promise.resolve(handle[Symbol.asyncDispose]()).catch(() => {})
+    callback.end()
+    throw owner ? await owner.rethrow(error) : error
+  } finally {
+    callback.end()
+  }
+}
