@@ -220,7 +220,9 @@ describe('a cluster', () => {
 
   test('replicates a request of the maximum size', async () => {
     const maxRequestBytes = 20 * 2 ** 20
-    const cluster = await startCluster({ storage: 'memory', maxRequestBytes })
+    // The members share one event loop, which each copy of the request blocks for a while.
+    const electionTimeoutMs = 5_000
+    const cluster = await startCluster({ storage: 'memory', maxRequestBytes, electionTimeoutMs })
     cleanups.push(() => cluster.stop())
     const channel = cluster.members[0]!.transport.connect('any')
     const value = Buffer.alloc(maxRequestBytes - 1000)
