@@ -39,7 +39,8 @@ export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>)
     const isSignal = options.signal?.aborted && cause === options.signal.reason
     if (timeoutReason === 'busy')
       throw createBusyError(how.label, isSignal ? undefined : waitMs, heldBy)
-    throw new ConclaveError('unavailable', `${message} Check the endpoints and the cluster.`, {
+    const advice = message.includes(' Check ') ? '' : ' Check the endpoints and the cluster.'
+    throw new ConclaveError('unavailable', message + advice, {
       cause: error,
       timeoutReason: 'unavailable',
     })

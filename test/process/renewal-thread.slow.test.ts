@@ -63,20 +63,15 @@ for (const server of ['conclave', 'etcd'])
     })
 
     if (server === 'etcd') return
-    for (const [name, node] of Object.entries({
-      NODE: process.execPath,
-      NODE22: findNode(22),
-      NODE24: findNode(24),
-    }))
-      testWithTools(
-        { [name]: node },
-        `works in 1.5 GiB of address space with ${name}`,
-        async () => {
-          const body = `console.log(await app.lock('a', () => block(5_000))); await app.close()`
-          expect(await run(body, node, `${1.5 * 2 ** 20}`)).toMatchObject({
-            code: 0,
-            stdout: 'timed-out\n',
-          })
-        },
-      )
+    // Node 24 reserves over 1.4 GiB before it runs any program.
+    for (const [name, node, limitGiB] of [
+      ['NODE', process.execPath, process.versions.node < '24' ? 1.5 : 1.875],
+      ['NODE22', findNode(22), 1.5],
+      ['NODE24', findNode(24), 1.875],
+    ] as const)
+      testWithTools({ [name]: node }, `${name} works in ${limitGiB} GiB of addresses`, async () => {
+        const body = `console.log(await app.lock('a', () => block(5_000))); await app.close()`
+        const output = await run(body, node, `${limitGiB * 2 ** 20}`)
+        expect(output).toMatchObject({ code: 0, stdout: 'timed-out\n' })
+      })
   })
