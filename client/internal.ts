@@ -45,6 +45,7 @@ export { Fifo } from './pipeline/fifo.js'
 export { type PromiseWithResolvers, promiseWithResolvers } from './promise-with-resolvers.js'
 export {
   type Activity,
+  type JobSuccess,
   type LockKind,
   type QueueReading,
   recipeTelemetry,

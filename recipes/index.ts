@@ -54,6 +54,8 @@ export {
   type Schedule,
   type ScheduleOptions,
 } from './cron/schedule/schedule.js'
+export type { CancelOptions } from './cron/store/cancel.js'
+export type { DroppedTicks } from './cron/store/dropped-ticks.js'
 export type {
   CatchUp,
   CronJob,
@@ -95,6 +97,8 @@ export type {
   Contender,
   CronGroupSummary,
   DeadLetterError,
+  FailingWork,
+  HistoryPage,
   InspectorPage,
   InstanceSummary,
   ItemDetails,
@@ -163,6 +167,7 @@ export type {
   QueueReport,
   WaitingItem,
 } from './queue/manage/inspect.js'
+export type { QueuePauseOptions } from './queue/manage/timed-pause.js'
 export type {
   ClaimOptions,
   EnqueueOptions,

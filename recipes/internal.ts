@@ -15,11 +15,13 @@ export {
 export { checkCoordinatorOptions } from './coordinator/options.js'
 export { checkName, checkSegment } from './core/checks/names.js'
 export { hasCode } from './core/errors.js'
+export { formatFailure } from './core/failure-record.js'
 export { FailureReporter } from './core/failure-reporter.js'
 export { onAbort, waitForAbort } from './core/retry/abort.js'
 export { BackOff } from './core/retry/back-off.js'
 export { defaultToExit } from './core/session/release-options.js'
 export { waitAtMost } from './core/waiting/time-limit.js'
+export { DROP_CAUSES } from './cron/store/dropped-ticks.js'
 export { DEFAULTS } from './cron/store/job.js'
 export { RestoredGroups } from './cron/store/restored-groups.js'
 export { computeStartMs, createTicks } from './cron/store/ticks.js'
@@ -40,7 +42,15 @@ export {
 export { type Survey, surveyCluster } from './inspect/checks/survey.js'
 export { readUsers } from './inspect/checks/users.js'
 export { findRevisionAt } from './inspect/kept-history.js'
-export { countOf, formatLimits, formatSpan, formatWhen, warnIfSkipped } from './inspect/wording.js'
+export {
+  countOf,
+  describeDropped,
+  formatLimits,
+  formatSpan,
+  formatWhen,
+  mergeHistory,
+  warnIfSkipped,
+} from './inspect/wording.js'
 export { LegacyQueue, type RollbackReport } from './queue/legacy/legacy-queue.js'
 export { QueueKeys } from './queue/store/keys.js'
 export type { ItemRecord } from './queue/store/records.js'

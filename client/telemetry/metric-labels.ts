@@ -23,12 +23,16 @@ export class MetricLabels {
       case 'lock.hold':
         return intern(this.#locks, { 'conclave.lock.kind': subject.kind })
       case 'leader.term':
-        return intern(this.#elections, { 'conclave.election.name': subject.name })
+        return this.ofElection(subject.name)
       case 'job.run':
         return this.ofJob(subject.group, subject.handler)
       case 'queue.handler':
         return this.ofQueue(subject.name)
     }
+  }
+
+  ofElection(name: string): Attributes {
+    return intern(this.#elections, { 'conclave.election.name': name })
   }
 
   ofJob(group: string, handler: string): Attributes {

@@ -3,7 +3,7 @@
 import type { Attributes, BatchObservableResult, Meter, ObservableGauge } from '@opentelemetry/api'
 import type { Clock } from '../host/clock.js'
 import { type MetricLabels, NAMES_MAX } from './metric-labels.js'
-import type { QueueReading, StateSource } from './recipe-observer.js'
+import type { JobSuccess, QueueReading, StateSource } from './recipe-observer.js'
 
 /** A lock or a leadership that this process holds. */
 export interface Holding {
@@ -13,8 +13,8 @@ export interface Holding {
   readonly sinceMs: number
 }
 
-/** Upper bound on the sources that are read: cron groups, consumers and producers. */
-const SOURCES_MAX = 3 * NAMES_MAX
+/** Upper bound on the sources that are read: cron groups, elections, consumers and producers. */
+const SOURCES_MAX = 5 * NAMES_MAX
 
 /** The values of one collection, by gauge and attributes. */
 class Readings {
@@ -43,6 +43,7 @@ export class RecipeGauges {
   readonly #labels: MetricLabels
   readonly #gauges: ReturnType<typeof createGauges>
   readonly #sources = new Map<string, StateSource>()
+  readonly #successes = new WeakMap<StateSource, readonly JobSuccess[]>()
   #last = new Readings()
 
   constructor(meter: Meter, labels: MetricLabels) {
@@ -97,6 +98,12 @@ export class RecipeGauges {
         readings.raise(this.#gauges.overdue, this.#labels.ofJob(source.name, handler), ms / 1000)
       return
     }
+    if (source.type === 'successes') return this.#readSuccesses(source, readings)
+    if (source.type === 'election') {
+      const labels = this.#labels.ofElection(source.name)
+      readings.raise(this.#gauges.candidate, labels, 1)
+      return readings.raise(this.#gauges.working, labels, Number((await source.read()).isWorking))
+    }
     // A consumer's reading includes the depth, which must not be added twice.
     if (source.type === 'producer' && this.#sources.has(`consumer ${source.name}`)) return
     const labels = this.#labels.ofQueue(source.name)
@@ -105,6 +112,18 @@ export class RecipeGauges {
       if (reading !== undefined) this.#addQueue(readings, labels, reading)
     } catch {
       readings.unread.add(labels)
+    }
+  }
+
+  async #readSuccesses(source: StateSource & { type: 'successes' }, readings: Readings) {
+    const { successTime, successOverdue } = this.#gauges
+    // An outage must not clear the alerts of a job.
+    const successes = await source.read().catch(() => this.#successes.get(source) ?? [])
+    this.#successes.set(source, successes)
+    for (const { handler, atMs = 0, overdueMs } of successes) {
+      const labels = this.#labels.ofJob(source.name, handler)
+      readings.raise(successTime, labels, atMs / 1000)
+      readings.raise(successOverdue, labels, overdueMs / 1000)
     }
   }
 
@@ -128,6 +147,10 @@ function createGauges(meter: Meter) {
     locksHeld: gauge('lock.held', '{lock}', 'Locks that this process holds.'),
     lockAge: gauge('lock.held.age', 's', 'Age of the oldest lock that this process holds.'),
     leading: gauge('leader.active', '{term}', 'Whether this process leads.'),
+    candidate: gauge('leader.candidate', '{candidate}', 'Whether this process takes part.'),
+    working: gauge('leader.working', '{term}', 'Whether this process leads without failing.'),
+    successTime: gauge('job.success.time', 's', 'Unix time of the last success.'),
+    successOverdue: gauge('job.success.overdue', 's', 'Age of the first tick after that success.'),
     overdue: gauge('job.overdue', 's', 'Time for which a due run has not started.'),
     queueDepth: gauge('queue.depth', '{item}', 'Ready, delayed and claimed items.'),
     queueReady: gauge('queue.ready', '{item}', 'Items that wait for a consumer.'),

@@ -66,6 +66,15 @@ export interface QueueReading {
   readonly dead?: number
 }
 
+/** The last success of a job. */
+export interface JobSuccess {
+  readonly handler: string
+  /** In milliseconds since 1970. Undefined if the history has none. */
+  readonly atMs: number | undefined
+  /** Time since the first tick after it; 0 if none has been due. */
+  readonly overdueMs: number
+}
+
 /** A recipe whose state is read when metrics are collected. */
 export type StateSource = { readonly name: string; isClosed(): boolean } & (
   | {
@@ -73,6 +82,8 @@ export type StateSource = { readonly name: string; isClosed(): boolean } & (
       /** Returns, by handler, how long a due run has been waiting for its start, in milliseconds. */
       read(): Promise<ReadonlyMap<string, number>>
     }
+  | { readonly type: 'successes'; read(): Promise<readonly JobSuccess[]> }
+  | { readonly type: 'election'; read(): Promise<{ readonly isWorking: boolean }> }
   | { readonly type: 'consumer' | 'producer'; read(): Promise<QueueReading | undefined> }
 )
 

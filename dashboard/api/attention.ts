@@ -23,6 +23,8 @@ export const queries = {
   checkJobs: checkPage('jobs'),
   checkQueues: checkPage('queues'),
   checkLocks: checkPage('locks'),
+  checkLeaders: checkPage('leaders'),
+  checkServices: checkPage('services'),
   checkLosses: checkPage('losses'),
 
   /** Leaves out notes. Members have no history, so there is no finding while the visitor looks back. */

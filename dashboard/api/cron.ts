@@ -77,6 +77,14 @@ export const actions = {
     return [`Triggered '${name}'.`, ...notes].join(' ')
   },
 
+  /** The name of the run keeps one that started during the question from being cancelled. */
+  async cancelRun(context: Context, params: Params) {
+    const { cron, job, name } = await openJob(context, params)
+    const count = await cron.cancel(job, { ...context.request, run: params.findText('run') })
+    if (count > 0) return `Cancelled ${countOf(count, 'run')} of '${name}'.`
+    throw new ConclaveError('conflict', `Nothing was cancelled: the run of '${name}' has ended.`)
+  },
+
   async backfillJob(context: Context, params: Params) {
     const [fromMs, toMs] = [params.integer('fromMs'), params.integer('toMs')]
     if (fromMs >= toMs) throw invalidArgument('The start of the period must be before its end.')
@@ -138,6 +146,7 @@ function toJob(summary: JobSummary) {
   return {
     ...{ name, schedule, timeZone, runAtMs, nextMs, overdueMs, waiting },
     words: schedule === undefined ? undefined : describeSchedule(schedule, job.name),
+    ...{ dropped: summary.dropped, aheadUntilMs: summary.aheadUntilMs, retrying: summary.retrying },
     after: job.after,
     paused: paused && cutNote(paused),
     nodes: nodes.slice(0, NAMED_MAX),

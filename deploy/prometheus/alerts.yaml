@@ -149,6 +149,14 @@ groups:
           summary: "Keys and leases on {{ $labels.instance }} use over 85% of its heap quota"
           description: Delete keys, keep less history, or give the members more memory.
 
+      - alert: ConclaveUserNearLimit
+        expr: max by (job, user, limit) (conclave_user_limit_used_ratio{job=~"conclave.*"}) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The user {{ $labels.user }} has used over 80% of its limit on {{ $labels.limit }}"
+          description: At 100%, its writes fail with no-space. Run "conclave doctor", which says what to remove or raise.
+
       - alert: ConclaveFileDescriptorsLow
         expr: process_open_fds{job=~"conclave.*"} / process_max_fds{job=~"conclave.*"} > 0.8
         for: 5m

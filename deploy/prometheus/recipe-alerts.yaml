@@ -55,6 +55,25 @@ groups:
           summary: "The job {{ $labels.conclave_job_handler }} of {{ $labels.conclave_job_group }} has failed, and has not succeeded since"
           description: Read the error with "conclave cron history", fix the cause, and trigger the job again.
 
+      - alert: ConclaveJobNotSucceeding
+        expr: max by (conclave_job_group, conclave_job_handler) (conclave_job_success_overdue_seconds or conclave_job_success_overdue) > 3600
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The job {{ $labels.conclave_job_handler }} of {{ $labels.conclave_job_group }} was due over an hour ago, and has not succeeded since"
+          description: Read "conclave cron history", which also has the missed ticks. Fix the cause, and trigger the job.
+
+      # A leader of version 0.4 reports only that it is active.
+      - alert: ConclaveNoWorkingLeader
+        expr: >-
+          max by (conclave_election_name) (conclave_leader_candidate) > 0
+          unless max by (conclave_election_name) (conclave_leader_working or min_over_time(conclave_leader_active[2m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The election {{ $labels.conclave_election_name }} has candidates, but no working leader"
+          description: Read the last error with "conclave leaders", and fix the cause.
+
       - alert: ConclaveDeadLetters
         expr: max by (conclave_queue_name) (conclave_queue_dead) > 0
         for: 1m

@@ -96,6 +96,7 @@ export class Config<T> extends LastValidValue<T> {
     this.key = key
     this.#codec = codec
     this.#valid = valid
+    if (owner) this.shareProblems(owner.problems, key)
     this.#leaveOwner = owner?.add({
       named: { path: key, recipe: this, options },
       listProblems: () => [this.describeReadRefusal()],

@@ -19,6 +19,7 @@ import {
   logListenerErrors,
 } from '../core/failure-reporter.js'
 import { PendingWork } from '../core/pending/pending-work.js'
+import type { Problems } from '../core/problems.js'
 import { BackOff } from '../core/retry/back-off.js'
 
 /** Events that a configuration emits. */
@@ -97,6 +98,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   #revision = 0
   #isLoaded = false
   #staleSinceMs: number | undefined
+  #onInvalid: ((error: ConclaveError) => void) | undefined
   /** @internal */
   protected readonly pending: PendingWork
 
@@ -175,6 +177,14 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   /** @internal Why the cluster keeps refusing to read the keys. */
   describeReadRefusal(): string | undefined {
     return this.#failureReporter.problem
+  }
+
+  /** @internal Reports invalid values and refused reads to a coordinator. */
+  protected shareProblems(problems: Problems, name: string): void {
+    const isClosed = () => this.#closing.signal.aborted
+    const lasts = () => !isClosed() && this.#validationError !== undefined
+    this.#failureReporter.share(problems, 'config', name, isClosed)
+    this.#onInvalid = (error) => problems.add('config', name, error, lasts)
   }
 
   /** Time since the connection was lost, in milliseconds; 0 while connected. */
@@ -275,6 +285,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     } catch (error) {
       this.#validationError = ConclaveError.from(error)
       this.#invalidValueReporter.reportSingleFailure(this.#validationError)
+      this.#onInvalid?.(this.#validationError)
       this.#events.emit('invalid', { error: this.#validationError, revision })
       return
     }

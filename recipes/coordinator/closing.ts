@@ -22,7 +22,6 @@ import { describeCallback, type Owner } from '../core/owner.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { Registry } from '../registry/registry.js'
 import { ClosingCalls } from './closing-calls.js'
-import type { LossRecorder } from './loss-recorder.js'
 import type { SessionGroups } from './session-groups.js'
 
 /** What a coordinator has besides the parts of its owner. */
@@ -30,7 +29,8 @@ export interface ClosingDependencies {
   readonly prefix: string
   readonly registry: Registry
   readonly sessions: SessionGroups
-  readonly losses: LossRecorder
+  /** They store losses and problems for people to see. */
+  readonly recorders: readonly { close(leftMs: number): Promise<void> }[]
   /** The services to which a `fetch` is pending. */
   readonly fetches: RunningWork<string>
   /** Called last. It may end the process. */
@@ -74,10 +74,10 @@ export class Closing {
   }
 
   async #close(): Promise<void> {
-    const [owner, { prefix, losses, onClosed }] = [this.#owner, this.#deps]
+    const [owner, { prefix, recorders, onClosed }] = [this.#owner, this.#deps]
     const calls = new ClosingCalls(owner.client, prefix)
     await this.#release(calls, await this.#drain(calls))
-    await losses.close(this.#getLeftMs(0))
+    await Promise.all(recorders.map((one) => one.close(this.#getLeftMs(0))))
     calls.end()
     // Node prints warnings in a later tick, and the process is about to exit.
     if (owner.isClosingOnSignal) await nextTurn(owner.client.clock)

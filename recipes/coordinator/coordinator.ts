@@ -1,11 +1,9 @@
 /** One object for a service: the recipes with one identity and one `close()`. */
 
-import { types } from 'node:util'
 import { type Client, ConclaveError, connect, type Holder } from '../../client/index.js'
 import {
   checkOptionNames,
   checkPositiveMs,
-  checkString,
   invalidArgument,
   messageOf,
   recognizeCopies,
@@ -19,7 +17,6 @@ import { DEFAULT_TTL_SECONDS, pickSessionOptions } from '../core/session/options
 import { pickReleaseOptions } from '../core/session/release-options.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { Cron } from '../cron/cron.js'
-import { type CronJob, DEFAULTS } from '../cron/store/job.js'
 import type { JobHandler } from '../cron/worker/run-context.js'
 import { LeaderSelector } from '../leadership/leader-selector.js'
 import type { LeaderWork } from '../leadership/leader-term.js'
@@ -36,6 +33,7 @@ import type { Registration } from '../registry/registration.js'
 import { Registry } from '../registry/registry.js'
 import { Closing, type ClosingDependencies } from './closing.js'
 import { ClusterProbe } from './cluster-probe.js'
+import { createJob } from './declared-job.js'
 import { warnOfDuplicate } from './duplicates.js'
 import { findLocalAddress } from './host/local-address.js'
 import { closeOnSignals, createInstanceName } from './host/process-node.js'
@@ -78,6 +76,7 @@ import {
   readListenAddress,
 } from './own-registration.js'
 import { OwnServers } from './own-servers.js'
+import { ProblemRecorder } from './problem-recorder.js'
 import { SessionGroups } from './session-groups.js'
 import { Startup } from './startup.js'
 
@@ -169,9 +168,13 @@ export class Coordinator implements AsyncDisposable {
     this.#servers = new OwnServers(this.#owner)
     this.#resultLeases = new TtlLeases(this.client)
     this.#owner.add({ leave: () => this.#startup.close(), end: () => this.#fetch.close() })
+    const scope = `${this.#keys.once}/${service}`
     this.#closingDeps = {
       ...{ prefix: this.prefix, registry: this.#registry, sessions: this.#sessions },
-      losses: new LossRecorder(this.client, `${this.#keys.once}/${service}`, this.instance),
+      recorders: [
+        new LossRecorder(this.client, scope, this.instance),
+        new ProblemRecorder(this.#owner, scope, this.instance),
+      ],
       fetches: this.#fetch.pending,
       onClosed: () => {
         if (client === undefined) this.client.close()
@@ -207,6 +210,7 @@ export class Coordinator implements AsyncDisposable {
         ...(weight !== undefined && { weight }),
         ...(metadata !== undefined && { metadata }),
       })
+      registration.shareProblems(this.#owner.problems)
       const checks = health && checkOwn(registration, health, healthOptions)
       if (checks) this.#owner.add({ leave: () => checks.close() })
       const registered = registration.start({}).catch(async (error) => {
@@ -357,10 +361,30 @@ export class Coordinator implements AsyncDisposable {
       if (cron.handles(job.name))
         throw new ConclaveError(
           'already-exists',
-          `This instance already schedules a job '${job.name}'. Give each job its own name.`,
+          `This instance already schedules a job '${job.name}'. Give each job its own name, or call unschedule() first.`,
         )
-      await this.#startup.track(`The job '${job.name}'`, cron.declare(job, handler))
+      const stored = cron.declare(job, handler, options.firstRun === 'now')
+      await this.#startup.track(`The job '${job.name}'`, stored)
       return cron
+    })
+  }
+
+  /**
+   * Stops running a job on this instance. A run that has started continues. Unless another instance
+   * schedules the job, it is removed with its history. {@link schedule} takes the name again at once.
+   *
+   * Resolves when that is stored, or after 3 s with a warning if the cluster is down; it then goes on trying.
+   *
+   * @returns false if this instance does not schedule the job.
+   * @throws {ConclaveError} `invalid-argument`; `permission-denied`, `closed`, ….
+   */
+  unschedule(name: Name, options: ScopeOptions = {}): Promise<boolean> {
+    return this.#start(async () => {
+      checkOptionNames(options, { shared: true })
+      const job = encodeName(name)
+      const withdrawn = this.#getCron(chooseScope(this.service, options)).withdraw(job)
+      if (withdrawn) await this.#startup.track(`The removal of the job '${job}'`, withdrawn)
+      return withdrawn !== undefined
     })
   }
 
@@ -617,12 +641,3 @@ export class Coordinator implements AsyncDisposable {
   }
 }
 recognizeCopies({ Coordinator })
-
-function createJob(name: string, when: string | Date, options: JobOptions): CronJob {
-  const { shared: _, ...rest } = options
-  if (types.isDate(when)) return { name, runAtMs: when.getTime(), ...rest }
-  checkString(when, 'The schedule')
-  const hasRule = (rest.catchUp ?? rest.graceMs ?? rest.windowMs) !== undefined
-  const lateness = !hasRule && ({ catchUp: 'all', windowMs: DEFAULTS.graceMs } as const)
-  return { name, schedule: when, ...rest, ...lateness }
-}

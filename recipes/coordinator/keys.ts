@@ -13,6 +13,7 @@
  *     <prefix>/once/<scope>/<name>              result of `once`
  *     <prefix>/locks/<scope>/<name>@once/…      mutex of `once`
  *     <prefix>/once/<service>/@losses/…         lost work; see loss-record.ts
+ *     <prefix>/once/<service>/@problems/…       work that has stopped; see problem-record.ts
  *
  * `<scope>` is a service or `@shared`. `<name>` is one segment, so no name lies under another.
  */

@@ -79,7 +79,13 @@ export interface JobOptions
     Omit<
       CronJob,
       'name' | 'schedule' | 'runAtMs' | 'runInMs' | 'removeWhenDone' | 'after' | 'handler' | 'tags'
-    > {}
+    > {
+  /**
+   * With `now`, a job that has never run starts at once, on one instance. A restart does not repeat
+   * that, even if the run has failed. It needs a cron expression, and one node. Default: `scheduled`.
+   */
+  readonly firstRun?: 'now' | 'scheduled'
+}
 
 /** Options for `Coordinator.queue`. The lease is that of the coordinator. */
 export type CoordinatorQueueOptions<Out = unknown, In = Out> = Omit<
@@ -122,6 +128,7 @@ export const LEAD_NAMES: Known<keyof LeadOptions> = {
 
 export const JOB_NAMES: Known<keyof JobOptions> = {
   shared: true,
+  firstRun: true,
   dialect: true,
   timeZone: true,
   dst: true,

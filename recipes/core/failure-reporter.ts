@@ -16,6 +16,7 @@ import {
 } from '../../client/internal.js'
 import { isTransient } from './errors.js'
 import { formatFailure, recordFailure } from './failure-record.js'
+import type { Problem, Problems } from './problems.js'
 
 /**
  * How long a transient failure must last before it is logged, in milliseconds. Longer than the
@@ -98,6 +99,21 @@ export class FailureReporter {
       refusal && refusal.untilMs > this.#client.clock.now() ? refusal.error : this.#error
     if (error === undefined || isTransient(error)) return undefined
     return `${this.#label} failed: ${describeReason(error)}`
+  }
+
+  /** Adds each {@link problem} to a coordinator's, until it ends or `isClosed` returns true. */
+  share(
+    problems: Problems | undefined,
+    kind: Problem['kind'],
+    name: string,
+    isClosed: () => boolean,
+  ) {
+    const lasts = () => !isClosed() && this.problem !== undefined
+    const onFailure = (error: Error) => {
+      if (!isTransient(error) && lasts()) problems?.add(kind, name, error, lasts)
+      return false
+    }
+    if (problems) this.addListener({ onFailure })
   }
 
   /** Adds a listener, and reports the current failure to it. Returns a function that removes it. */

@@ -8,6 +8,7 @@ import { exemptCaller, listCallersOf } from './callbacks/context.js'
 import { RunningWork } from './callbacks/running-work.js'
 import { hasCode } from './errors.js'
 import type { OutageBuffer } from './outage/outage-buffer.js'
+import { Problems } from './problems.js'
 import type { Work } from './session/retained-keys.js'
 import type { SessionSource } from './session/source.js'
 
@@ -62,6 +63,7 @@ export function describeCallback({ kind, name, id }: Work): string {
 /** A coordinator, seen from its recipes. */
 export class Owner implements CallbackOwner {
   readonly running = new RunningWork<Callback>()
+  readonly problems: Problems
   phase: Phase = 'open'
   /** When closing has to end, on the client's monotonic clock. */
   closesAtMs = Number.POSITIVE_INFINITY
@@ -77,7 +79,9 @@ export class Owner implements CallbackOwner {
     readonly service: string,
     readonly getSessions: (kind: Work['kind'], path: string) => SessionSource,
     readonly buffer: OutageBuffer | undefined,
-  ) {}
+  ) {
+    this.problems = new Problems(client.clock)
+  }
 
   get parts(): Part[] {
     return [...this.#parts]

@@ -39,7 +39,9 @@ import {
 } from '../core/session/options.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { runInOrder } from '../core/waiting/run-in-order.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { type CancelOptions, cancelRuns } from './store/cancel.js'
 import {
   checkJobName,
   checkJobZone,
@@ -55,7 +57,6 @@ import { CronKeys, WHOLE_GROUP } from './store/keys.js'
 import { backfillRuns, type TriggerOptions, triggerRun } from './store/manual.js'
 import { checkNoteIsNotJobName, type PauseOptions, writePause } from './store/pauses.js'
 import type { RunRecord } from './store/records.js'
-import { runInOrder } from './store/requests.js'
 import { CronReporter } from './worker/cron-reporter.js'
 import { Declarations } from './worker/declarations.js'
 import type { CronEvents } from './worker/events.js'
@@ -89,6 +90,7 @@ const PAUSE_NAMES: Known<keyof PauseOptions> = {
   ...REQUEST_NAMES,
 }
 
+const CANCEL_NAMES: Known<keyof CancelOptions> = { run: true, ...REQUEST_NAMES }
 const HISTORY_NAMES = { limit: true, ...REQUEST_NAMES } as const
 
 /** Options for a {@link Cron}. */
@@ -202,6 +204,7 @@ export class Cron implements AsyncDisposable {
       'pause',
       'resume',
       'trigger',
+      'cancel',
       'backfill',
       'jobs',
       'next',
@@ -247,6 +250,7 @@ export class Cron implements AsyncDisposable {
       this.#pending,
     )
     this.#reporter = new CronReporter(client, group, this.#events)
+    this.#reporter.failures.share(owner?.problems, 'jobs', this.#keys.path, () => !!this.#stopping)
     this.#owner = owner
     owner?.add({
       named: { path: this.#keys.path, recipe: this },
@@ -281,18 +285,27 @@ export class Cron implements AsyncDisposable {
    * @internal Adds a handler, starts the node, and keeps the job stored while the node runs.
    * Resolves when it is stored. Throws at once if the job is not valid.
    */
-  declare(given: CronJob, handler: JobHandler): Promise<unknown> {
+  declare(given: CronJob, handler: JobHandler, wantsFirstRun = false): Promise<unknown> {
     const { job, warnings } = toPlainJob(given)
     checkJobZone(job)
     this.#addHandler(job.name, handler)
     for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
     const isFirst = this.#declarations.digestOf(job.name) === undefined
-    const stored = this.#declarations.add(job)
+    const stored = this.#declarations.add(job, wantsFirstRun)
     // A node of 0.2 that joins does not see the handlers in additions. If a job has several lanes,
     // it would delete the lane of this node.
     if (isFirst && (job.nodes ?? 1) === 1) this.#worker?.publishDeclaration(job.name)
     else this.#worker?.publishRegistration()
     return Promise.all([this.start(), stored])
+  }
+
+  /** @internal Undoes {@link declare}, and removes the job unless another node handles it. */
+  withdraw(name: string): Promise<void> | undefined {
+    if (this.#declarations.digestOf(name) === undefined) return undefined
+    const withdrawn = this.#declarations.withdraw(name)
+    this.#handlers.delete(name)
+    this.#worker?.publishRegistration()
+    return withdrawn
   }
 
   /** @internal Removes a handler, so that other nodes run its jobs. */
@@ -444,6 +457,25 @@ export class Cron implements AsyncDisposable {
     checkOptionNames(options, TRIGGER_NAMES)
     return runInOrder(this.client, this.#keys.job(name), 'shared', withOwnData(options), (left) =>
       backfillRuns(this.client, this.#keys, name, { fromMs, toMs }, left),
+    )
+  }
+
+  /**
+   * Cancels the runs of a job that are active or wait for a retry, on whichever node. Their signals
+   * abort, and they are not retried. A run ends with the outcome `cancelled` when its handler has
+   * returned. Later ticks run as usual.
+   *
+   * A node of a version before 0.5 ignores the call.
+   *
+   * @returns the number of cancelled runs.
+   * @throws {ConclaveError} `not-found`: there is no such job; `outcome-unknown`, ….
+   */
+  async cancel(name: string, options: CancelOptions = {}): Promise<number> {
+    checkJobName(name)
+    checkOptionNames(options, CANCEL_NAMES)
+    if (options.run !== undefined) checkString(options.run, 'run')
+    return runInOrder(this.client, this.#keys.job(name), 'exclusive', options, (left) =>
+      cancelRuns(this.client, this.#keys, name, left),
     )
   }
 

@@ -13,11 +13,11 @@ import { checkName, checkNotEmpty, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import type { Cron } from '../cron/cron.js'
-import type { RunRecord } from '../cron/store/records.js'
 import type { DeadLetter } from '../queue/manage/dead-letters.js'
 import { Queue } from '../queue/queue.js'
 import type { QueueKeys } from '../queue/store/keys.js'
 import type { Listed, Slice } from './catalog.js'
+import { listElections, readElection } from './elections.js'
 import { JobReader } from './jobs.js'
 import { LockReader } from './locks.js'
 import { listDead, listDeadErrors } from './queue/dead.js'
@@ -32,6 +32,7 @@ import type {
   Contender,
   CronGroupSummary,
   DeadLetterError,
+  HistoryPage,
   InspectorPage,
   InstanceSummary,
   ItemDetails,
@@ -147,14 +148,17 @@ export class Inspector {
     return released
   }
 
-  /** Lists the elections. The holder is the leader, and the waiters are the other candidates. */
+  /**
+   * Lists the elections. The holder is the leader, and the waiters are the other candidates. Those whose
+   * leaders keep failing are listed even between two terms.
+   */
   leaders(options: InspectListOptions = {}): Promise<InspectorPage<LockSummary>> {
-    return this.#list(options, (reader, slice) => new LockReader(reader, 'leader').list(slice))
+    return this.#list(options, (reader, slice) => listElections(reader, slice))
   }
 
   /** Returns the leader and the other candidates of an election. */
   async leader(name: string, options: InspectOptions = {}): Promise<LockSummary> {
-    return new LockReader(this.#read(name, options), 'leader').get(name)
+    return readElection(this.#read(name, options), name)
   }
 
   /** Lists the services that have instances. */
@@ -194,8 +198,8 @@ export class Inspector {
     return new JobReader(this.#read(name, options)).get(name)
   }
 
-  /** Lists the finished runs of a job, newest first, with their failures and logs. */
-  async runs(job: string, options: InspectListOptions = {}): Promise<InspectorPage<RunRecord>> {
+  /** Lists the finished runs of a job, newest first, with their failures and logs, and the ticks that did not run. */
+  async runs(job: string, options: InspectListOptions = {}): Promise<HistoryPage> {
     checkNotEmpty(job, 'job')
     return this.#list(options, (reader, slice) => new JobReader(reader).listRuns(job, slice))
   }
@@ -326,19 +330,19 @@ export class Inspector {
     return new Reader(this.client, this.prefix, options)
   }
 
-  async #list<T>(
+  async #list<Page extends Listed<unknown>>(
     options: InspectListOptions,
-    read: (reader: Reader, slice: Slice) => Promise<Listed<T>>,
+    read: (reader: Reader, slice: Slice) => Promise<Page>,
     names: Known<string> = LIST_NAMES,
-  ): Promise<InspectorPage<T>> {
+  ): Promise<Page & Omit<InspectorPage<never>, 'items'>> {
     const reader = this.#createReader(options, names)
     const { limit = LIMIT, after, filter = '' } = options
     if (filter !== '') checkNotEmpty(filter, 'filter')
     checkInteger(limit, 'limit', 1, LIMIT_MAX)
     const slice = { limit, filter, after: after === undefined ? undefined : decodeCursor(after) }
-    const { items, next } = await read(reader, slice)
+    const page = await read(reader, slice)
     const { revision, isPartial } = reader
-    return { items, next: next && encodeCursor(next), revision, isPartial }
+    return { ...page, next: page.next && encodeCursor(page.next), revision, isPartial }
   }
 }
 

@@ -3,19 +3,22 @@
 import type { KeyValue } from '../../client/index.js'
 import { hasCode } from '../core/errors.js'
 import { Cron } from '../cron/cron.js'
+import { DROP_CAUSES, type DroppedTicks, toDroppedTicks } from '../cron/store/dropped-ticks.js'
 import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, parseJobKey, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
-import { type RunRecord, runCodec } from '../cron/store/records.js'
+import type { RunRecord } from '../cron/store/records.js'
 import {
   Catalog,
   countRowsToRead,
   type Listed,
+  passesFilter,
   pickOne,
   type Slice,
   toFiltered,
 } from './catalog.js'
+import { findTroubles, listPausedTicks } from './job-troubles.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
 import { createValueTest, searchPaths } from './search.js'
@@ -32,6 +35,7 @@ interface FoundJob {
 const OVERDUE_MS = 5_000
 /** Upper bound on the keys that are read of a group's nodes, or of a job's lanes or runs. */
 const RECORDS = { limit: 10_000 } as const
+const SERIES_MAX = 1_000
 const NEWEST = { sort: 'key', order: 'descending' } as const
 
 /** The cron groups and their jobs. */
@@ -100,9 +104,10 @@ export class JobReader {
     return (await this.#summarize([await this.#resolve(name)]))[0]!
   }
 
-  async listRuns(name: string, slice: Slice): Promise<Listed<RunRecord>> {
+  async listRuns(name: string, slice: Slice) {
     const { after } = slice
-    const { path, job } = await this.#resolve(name)
+    const found = await this.#resolve(name)
+    const { path, job } = found
     const prefix = toKeys(path).historyPrefix(job)
     const range = after ? { from: prefix, to: prefix + after } : { prefix }
     const { kvs } = await this.#reader.read(range, { ...NEWEST, limit: countRowsToRead(slice) })
@@ -115,7 +120,11 @@ export class JobReader {
           .map(({ outcome, failure }) => `${outcome} ${failure?.message ?? ''}`)
           .join(),
     )
-    return { items: items.flatMap(parseRun), next }
+    const [fromMs, toMs] = [next ?? '0', after].map((run) => Number.parseInt(run ?? '', 10))
+    const dropped = (await this.#readDropped(found))
+      .filter((one) => one.fromMs >= fromMs! && !(one.fromMs >= toMs!))
+      .filter(({ cause }) => passesFilter(slice, DROP_CAUSES[cause].outcome, cause))
+    return { items: items.flatMap(parseRun), next, dropped }
   }
 
   /** Returns a finished run, or undefined if the history does not have it. */
@@ -144,6 +153,23 @@ export class JobReader {
   async openJob(name: string) {
     const found = await this.#resolve(name)
     return { cron: this.#open(found.path), job: found.job, name: this.#toName(found) }
+  }
+
+  async #readDropped({ path, job, kv }: FoundJob): Promise<DroppedTicks[]> {
+    const keys = toKeys(path)
+    const [series, ...pauses] = await this.#reader.readMany([
+      [{ prefix: keys.droppedPrefix(job) }, { ...NEWEST, limit: SERIES_MAX }],
+      [keys.pause(job)],
+      [keys.pause(WHOLE_GROUP)],
+    ])
+    const index = new LiveIndex(keys)
+    for (const one of [kv, ...pauses.flatMap(({ kvs }) => kvs)]) index.put(one)
+    // A version before 0.5 leaves these keys behind when it removes a job.
+    const stored = series!.kvs
+      .filter(({ modRevision }) => modRevision > kv.createRevision)
+      .flatMap((one) => toDroppedTicks(parseValue(one)) ?? [])
+    const paused = listPausedTicks(index, job, (await this.#reader.findNowMs()) ?? 0)
+    return [...stored, ...paused].sort((a, b) => b.fromMs - a.fromMs).slice(0, SERIES_MAX)
   }
 
   #open(path: string): Cron {
@@ -188,7 +214,8 @@ export class JobReader {
       // Against the current time, every job of an old revision would seem late.
       const overdueMs =
         shownMs === undefined ? undefined : findOverdueTick(index, found.job, info, nowMs)
-      return [{ name: this.#toName(found), ...info, last, overdueMs }]
+      const troubles = findTroubles(index, found.job, shownMs)
+      return [{ name: this.#toName(found), ...info, last, overdueMs, ...troubles }]
     })
   }
 }
@@ -232,11 +259,15 @@ function isJobRecord(kv: KeyValue): boolean {
 
 /** Returns the run in a key, or none if its value has another format. */
 function parseRun(kv: KeyValue): RunRecord[] {
+  const run = parseValue(kv) as RunRecord | undefined
+  return typeof run?.outcome === 'string' ? [run] : []
+}
+
+function parseValue(kv: KeyValue): unknown {
   try {
-    const run = kv.decode(runCodec)
-    return typeof run?.outcome === 'string' ? [run] : []
+    return kv.json()
   } catch (error) {
-    if (hasCode(error, 'invalid-value')) return []
+    if (hasCode(error, 'invalid-value')) return undefined
     throw error
   }
 }

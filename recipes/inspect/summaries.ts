@@ -1,5 +1,7 @@
 /** What an `Inspector` returns. Times are milliseconds since 1970. */
 
+import type { Failure } from '../core/failure-record.js'
+import type { DroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { JobInfo } from '../cron/store/job-info.js'
 import type { PauseRecord, RunRecord } from '../cron/store/records.js'
 import type { Participant } from '../locks/mutex.js'
@@ -49,6 +51,21 @@ export interface LockSummary {
   readonly waiters: readonly Contender[]
   /** Number of all waiters. */
   readonly waiting: number
+  /** Set for an election whose Coordinators report that their callbacks throw or do not stop. */
+  readonly failing?: FailingWork
+}
+
+/** Work that keeps failing, according to the instances that run it. */
+export interface FailingWork {
+  /** The last failure, and the instance that had it. */
+  readonly failure: Failure
+  readonly instance: string
+  /** Number of failures in all instances, and of those instances. */
+  readonly count: number
+  readonly instances: number
+  /** Times of the first and the last failure. */
+  readonly sinceMs: number
+  readonly atMs: number
 }
 
 /** A registered service. */
@@ -92,6 +109,18 @@ export interface JobSummary extends JobInfo {
    * Undefined at a past revision whose time is unknown, as on etcd.
    */
   readonly overdueMs: number | undefined
+  /** The latest ticks that were missed or skipped, unless a run has started after them. */
+  readonly dropped?: DroppedTicks
+  /** Set if a clock was ahead: the ticks up to this time count as handled, and will not run. */
+  readonly aheadUntilMs?: number
+  /** The unfinished run with the most failed attempts, and its last error. */
+  readonly retrying?: { readonly failures: number; readonly error: string }
+}
+
+/** A page of a job's history. */
+export interface HistoryPage extends InspectorPage<RunRecord> {
+  /** The ticks in the period of this page that did not run, newest first; at most 1,000 series. */
+  readonly dropped: readonly DroppedTicks[]
 }
 
 /** A work queue. */
@@ -109,6 +138,8 @@ export interface QueueSummary {
   /** Number of processes that consume it. */
   readonly consumers: number
   readonly paused: boolean
+  /** When the pause ends by itself, by the clock of the process that set it. */
+  readonly pausedUntilMs?: number
   /**
    * When the oldest item was enqueued, or became due for its first attempt. Undefined if none has
    * been due, or the time is unknown. Long queues are sampled.

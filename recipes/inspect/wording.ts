@@ -1,5 +1,6 @@
 /** Formats durations, times and counts for people. The commands and the dashboard's page share it. */
 
+import { DROP_CAUSES, type DroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { QueueLimits } from '../queue/store/limits.js'
 import type { JobSummary } from './summaries.js'
 
@@ -30,6 +31,23 @@ export function formatWhen(timeMs: number | undefined, nowMs: number): string {
 /** Formats a number with its noun, such as `1 item` or `2 items`. */
 export function countOf(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Says in a sentence which ticks did not run, and why. */
+export function describeDropped({ cause, fromMs, toMs, count }: DroppedTicks): string {
+  const [first, last] = [fromMs, toMs].map((ms) => new Date(ms).toJSON()?.replace(/\.\d+/, ''))
+  const ticks =
+    count > 1 ? `${count} ticks from ${first} to ${last} were` : `The tick of ${first} was`
+  return `${ticks} ${DROP_CAUSES[cause].outcome}, because ${DROP_CAUSES[cause].reason}.`
+}
+
+/** Puts the series of dropped ticks between the runs of a history, newest first. */
+export function mergeHistory<Run extends { readonly scheduledMs: number }>(
+  runs: readonly Run[],
+  dropped: readonly DroppedTicks[],
+): (Run | DroppedTicks)[] {
+  const toTime = (row: Run | DroppedTicks) => ('fromMs' in row ? row.fromMs : row.scheduledMs)
+  return [...runs, ...dropped].sort((a, b) => toTime(b) - toTime(a))
 }
 
 /** Returns a warning if a trigger of this job would be skipped now, or else no line. */

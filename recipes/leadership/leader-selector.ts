@@ -12,6 +12,7 @@ import {
   invalidArgument,
   type Known,
   readProperty,
+  recipeTelemetry,
   runInCleanContext,
   sleep,
   TypedEvents,
@@ -35,6 +36,7 @@ import type { Session } from '../core/session/session.js'
 import { SessionSource } from '../core/session/source.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { Election, type ElectionValue, type Leadership } from './election.js'
+import { LeaderHealth } from './leader-health.js'
 import {
   isCausedByAbort,
   isStuckError,
@@ -129,6 +131,7 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #backoff: BackoffBounds
   readonly #events: TypedEvents<LeaderSelectorEvents>
   readonly #failureReporter: FailureReporter
+  readonly #health: LeaderHealth
   readonly #closeController = new AbortController()
   #running: Promise<void> | undefined
   #term: LeaderTerm | undefined
@@ -170,6 +173,8 @@ export class LeaderSelector implements AsyncDisposable {
       `The leader selector '${name}'`,
       createEmittingListener(this.#events),
     )
+    this.#failureReporter.share(owner?.problems, 'election', name, () => this.isClosed)
+    this.#health = new LeaderHealth(client.clock, name, owner?.problems)
     this.#options = options
     this.#owner = owner
     this.#stopTimeoutMs = checkPositiveMs(options.stopTimeoutMs ?? STOP_TIMEOUT_MS, 'stopTimeoutMs')
@@ -355,6 +360,12 @@ export class LeaderSelector implements AsyncDisposable {
     while (!stopping.aborted && !this.#isLastTerm) {
       let leadership: Leadership | undefined
       let delayMs: number | undefined
+      recipeTelemetry.observer?.track({
+        type: 'election',
+        name: this.name,
+        isClosed: () => stopping.aborted || this.#running === undefined,
+        read: async () => ({ isWorking: this.#health.isWorking(this.leads) }),
+      })
       try {
         const session = await source.get({ signal: stopping })
         leadership = await this.#campaign(session, stopping)
@@ -362,6 +373,7 @@ export class LeaderSelector implements AsyncDisposable {
           const lost = await this.#lead(session, leadership, work, stopping)
           if (!autoRequeue && lost !== undefined) throw lost
           if (!autoRequeue) return
+          if (lost === undefined) this.#health.recordFinish()
           failures = 0
         }
       } catch (error) {
@@ -369,7 +381,10 @@ export class LeaderSelector implements AsyncDisposable {
         if (isStuckError(error) || this.#client.closed || !autoRequeue) throw error
         delayMs = this.#computeDelayMs(++failures)
         if (leadership === undefined) this.#failureReporter.reportRetry(error, delayMs)
-        else this.#reportFailure(error)
+        else {
+          this.#health.recordFailure(error, delayMs, stopping)
+          this.#reportFailure(error)
+        }
       }
       await sleep(this.#client.clock, delayMs ?? this.#computeDelayMs(failures), stopping)
     }
@@ -413,6 +428,7 @@ export class LeaderSelector implements AsyncDisposable {
     ]
     this.#term = term
     this.#isInTerm = true
+    this.#health.recordStart()
     try {
       this.#events.emit('elected', term)
       await this.#runCallback(callback, () => work(term), lost, stopping)
@@ -451,6 +467,7 @@ export class LeaderSelector implements AsyncDisposable {
     if (callback.state !== 'returned' && !stopping.aborted) {
       const error = new WorkStuckError(stopMs, callback.isSignalTaken ? MOVES_ON : KEEPS_LEADERSHIP)
       this.#stuckProblem = `The leader selector '${this.name}' cannot campaign. ${error.message}`
+      this.#owner?.problems.add('election', this.name, error, () => callback.isRunning)
       this.#reportFailure(error)
     }
     const { thrown } = await ended

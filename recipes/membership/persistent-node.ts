@@ -32,6 +32,7 @@ import {
   logListenerErrors,
 } from '../core/failure-reporter.js'
 import { PendingWork } from '../core/pending/pending-work.js'
+import type { Problems } from '../core/problems.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import { resolveSessionSource } from '../core/session/resolve-session-source.js'
 import type { SessionSource } from '../core/session/source.js'
@@ -92,6 +93,8 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   #running: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #failureReporter: FailureReporter
+  /** @internal Receives the refusals from the next start on. */
+  problems: Problems | undefined
   #removeSessionListener = () => {}
   /**
    * Why the node stopped without `pause()` or `close()`: its client or session source was closed.
@@ -301,6 +304,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   #startRun(): void {
     this.#state = 'started'
     this.#failureReporter = this.#createFailureReporter()
+    this.#failureReporter.share(this.problems, 'registration', this.key, () => !this.problem)
     this.#removeSessionListener = this.#sessions.failureReporter.addListener(
       createEmittingListener(this.#events),
     )

@@ -37,6 +37,7 @@ import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting
 import { Publisher, RETENTION_NAMES, type Retention } from './publisher.js'
 import { Subscription, type TopicMessage } from './subscription.js'
 import { formatRevision, parseRevision, TopicStore } from './topic-store.js'
+import { watchSubscriber } from './watch-subscriber.js'
 
 /** Options for a {@link Topic}. */
 export interface TopicOptions<Out, In = Out> {
@@ -208,7 +209,8 @@ export class Topic<Out, In = Out> {
     const leaveOwner = this.#owner?.add({ end })
     try {
       const first = await this.#findStartRevision(from, signal)
-      yield* new Subscription(this.#store, this.#codec, first, signal).messages()
+      const all = new Subscription(this.#store, this.#codec, first, signal).messages()
+      yield* this.#owner ? watchSubscriber(this, this.#owner.problems, all, signal) : all
     } finally {
       leaveOwner?.()
     }

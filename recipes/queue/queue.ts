@@ -11,6 +11,7 @@ import {
   type Keyspace,
   op,
   type RequestOptions,
+  type Txn,
   type ValueCodec,
 } from '../../client/index.js'
 import {
@@ -35,9 +36,11 @@ import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   pickSessionOptions,
+  REQUEST_NAMES,
 } from '../core/session/options.js'
 import { withBusyLocks } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { runInOrder } from '../core/waiting/run-in-order.js'
 import { startTimeLimit } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
 import { limitWait, WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
@@ -53,6 +56,7 @@ import { ItemEditor } from './manage/item-editor.js'
 import { METRIC_REQUEST, traceEnqueue } from './manage/queue-telemetry.js'
 import { checkRerun, type ItemEnd, readResult, waitForEnd } from './manage/results.js'
 import { storeLimits } from './manage/set-limits.js'
+import { PAUSE_MS_MAX, pauseFor, type QueuePauseOptions } from './manage/timed-pause.js'
 import {
   CLAIM_NAMES,
   type ClaimOptions,
@@ -512,17 +516,38 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
   }
 
   /**
-   * Stops all processes from claiming items, until {@link resume} is called. Running handlers
+   * Stops all processes from claiming items, until {@link resume} or for `durationMs`. Running handlers
    * finish, prefetched items are returned, and producers can still enqueue. Idempotent.
    *
-   * Consumers of versions without this method continue; a warning names them.
+   * Consumers of version 0.1 continue; a warning names them.
    *
-   * Consumers of version 0.1 check nothing but the item itself when they claim it.
+   * @throws {ConclaveError} `invalid-argument`, `unavailable`, ….
+   * @example
+   * const calls = new Queue<string>(client, 'calls')
+   * calls.consume(async (item) => {
+   *   const response = await fetch(item.value)
+   *   if (response.status !== 429) return
+   *   await calls.pause({ durationMs: 1_000 * Number(response.headers.get('retry-after') ?? 10) })
+   *   await item.release()
+   * })
+   * await calls.close()
    */
-  async pause(options: RequestOptions = {}): Promise<void> {
+  async pause(options: QueuePauseOptions = {}): Promise<void> {
     checkRequest(options, 'pause')
-    const txn = this.client.txn().then(op.put(this.#keys.one('live/paused'), ''))
-    await new LegacyQueue(this.#keys).commitPause(this.client, txn, options)
+    checkOptionNames(options, { ...REQUEST_NAMES, durationMs: true })
+    const [{ client }, keys, { durationMs, ...request }] = [this, this.#keys, options]
+    const commit = (txn: Txn) => new LegacyQueue(keys).commitPause(client, txn, request)
+    if (durationMs === undefined)
+      return void (await commit(client.txn().then(op.put(keys.one('live/paused'), ''))))
+    if (!(typeof durationMs === 'number' && durationMs <= PAUSE_MS_MAX))
+      throw invalidArgument(
+        `durationMs must be a number of milliseconds up to a year, not ${describeValue(durationMs)}.`,
+      )
+    if (durationMs <= 0) return
+    // In turn, the handlers of one process do not conflict with each other.
+    await runInOrder(client, keys.one('live/paused'), 'exclusive', request, (left) =>
+      pauseFor(client, keys, durationMs, left, commit),
+    )
   }
 
   /** Ends a pause. Does nothing if the queue is not paused. */

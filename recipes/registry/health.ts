@@ -98,7 +98,7 @@ export function checkOwn(
   const checker = new HealthChecker(registration.client, checkUntilLeaving, rules)
   checker.add(
     () => registration.instance,
-    (healthy) => registration.reportHealth(checker, healthy),
+    (healthy, problem) => registration.reportHealth(checker, healthy, problem),
   )
   checker.onClose = () => registration.removeCheck(checker)
   return checker
@@ -152,7 +152,7 @@ export function checkAll(
 interface CheckedInstance {
   readonly instance: () => Instance
   /** Called after each check, and when the instance is added again. */
-  readonly report: (healthy: boolean) => void
+  readonly report: (healthy: boolean, problem?: string) => void
   healthy: boolean
   /** Number of consecutive results that contradict `healthy`. */
   contradictions: number
@@ -180,7 +180,7 @@ class HealthChecker implements RunningHealthChecks {
     this.#failureReporter = new FailureReporter(client, 'A health check')
   }
 
-  add(instance: () => Instance, report: (healthy: boolean) => void): void {
+  add(instance: () => Instance, report: CheckedInstance['report']): void {
     const { id } = instance()
     const known = this.#instances.get(id)
     if (known !== undefined) report(known.healthy)
@@ -255,7 +255,7 @@ class HealthChecker implements RunningHealthChecks {
           ),
         )
     }
-    checked.report(checked.healthy)
+    checked.report(checked.healthy, problem)
   }
 
   /** Returns why the check failed; undefined if it succeeded. */

@@ -26,6 +26,7 @@ import {
 import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { formatFailure, recordFailure } from '../core/failure-record.js'
+import type { Problems } from '../core/problems.js'
 import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
 import { SessionSource } from '../core/session/source.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
@@ -170,9 +171,25 @@ export class Registration implements AsyncDisposable {
     await this.#change(change, options)
   }
 
-  /** @internal Sets the status `down` while any health check fails, and `up` afterwards. */
-  reportHealth(check: object, isHealthy: boolean): void {
+  /** @internal Reports refusals and failing health checks to a coordinator. */
+  shareProblems(problems: Problems): void {
+    this.#node.problems = problems
+  }
+
+  /**
+   * @internal Sets the status `down` while any health check fails, and `up` afterwards.
+   * @param problem why the check has just failed.
+   */
+  reportHealth(check: object, isHealthy: boolean, problem?: string): void {
     const failing = this.#failingChecks
+    const lasts = () => !this.leaving && failing.has(check)
+    if (!isHealthy && problem !== undefined)
+      this.#node.problems?.add(
+        'health',
+        this.key.slice(0, this.key.lastIndexOf('/')),
+        problem,
+        lasts,
+      )
     if (this.leaving || failing.has(check) !== isHealthy) return
     if (isHealthy) failing.delete(check)
     else failing.add(check)

@@ -267,6 +267,7 @@ export class MemberComponents {
     this.isolation = new UserIsolation({
       isolateUsers: config.isolateUsers,
       clock,
+      log,
       machine: () => this.machine,
       usedBytes: () => booted.state.sizes.usedBytes,
       space: this.space,

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import type { Page } from 'playwright-core'
+import { waitForAbort } from '../../recipes/core/retry/abort.js'
 import { Cron } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
@@ -114,6 +115,19 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await page.getByText(`by dashboard: ${MARKUP}`).waitFor()
       for (const name of ['Trigger', 'Resume', 'Resume group', 'Backfill', 'Remove'])
         expect(await page.getByRole('button', { name, exact: true }).isDisabled()).toBe(true)
+    })
+
+    test('shows the ticks that a run has skipped, and cancels that run', async () => {
+      const cron = createCron('stuck').handle('sync', ({ signal }) => waitForAbort(signal))
+      await cron.put({ name: 'sync', schedule: '* * * * * *' })
+      await cron.start()
+      const page = await open('cron?name=stuck/sync')
+      await findRow(page, 'Runs', 'skipped', 'an earlier run had not ended').waitFor()
+      await cron.pause({ job: 'sync' })
+      await press(page, 'Cancel run')
+      await confirm(page, 'Cancel run')
+      await findRow(page, 'Runs', 'cancelled').waitFor()
+      await cron.remove('sync')
     })
 
     test('backfills a period, pages the history, and removes the job', async () => {

@@ -83,6 +83,7 @@ const INPUTS: Record<string, Input[]> = {
     ['conclave_heap_quota_used_bytes{}', '80x20', '86x20'],
     ['conclave_heap_quota_bytes{}', '100x20', '100x20'],
   ],
+  ConclaveUserNearLimit: [['conclave_user_limit_used_ratio{user="a"}', '0.79x20', '0.81x20']],
   ConclaveFileDescriptorsLow: [
     ['process_open_fds{}', '79x20', '81x20'],
     ['process_max_fds{}', '100x20', '100x20'],
@@ -127,6 +128,14 @@ const RECIPE_INPUTS: Record<string, Input[]> = {
     // A frequent job has one timeout among its successes.
     [runs('a', 'frequent', 'timeout'), '3x10 4x9', '3x20'],
     [runs('a', 'frequent', 'success'), '1+1x20', '1+1x20'],
+  ],
+  ConclaveJobNotSucceeding: [['conclave_job_success_overdue_seconds{}', '0+60x20', '3000+60x20']],
+  ConclaveNoWorkingLeader: [
+    ['conclave_leader_candidate{instance="a"}', '1x20', '1x20'],
+    // In the bad case, terms begin and fail. In the good one, a leader of 0.4 follows that of a.
+    ['conclave_leader_working{instance="a"}', '1x9 0x10', '0x20'],
+    ['conclave_leader_active{instance="a"}', '1x9 0x10', '1x20'],
+    ['conclave_leader_active{instance="b"}', '_x10 1x10', '0x20'],
   ],
   ConclaveDeadLetters: [['conclave_queue_dead{}', '2x10 0x9', '0x10 1x9']],
 }

@@ -1,10 +1,12 @@
 /** The limits of users, and the owners of leases. */
 
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
 import { type Client, compare, op } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { Coordinator, Mutex } from '../../recipes/index.js'
 import { readUsers } from '../../recipes/internal.js'
+import { collectUserMetrics } from '../../server/http/monitoring/user-metrics.js'
 import { Backend } from '../../server/storage/backend.js'
 import { UsersSimulation } from '../support/simulated-cluster/users-simulation.js'
 
@@ -242,4 +244,19 @@ test('keys with many TTLs leave leases for the sessions of their user', async ()
   await fill((i) => client.kv.put(`shop/${i}`, '', { ttlSeconds: 3_600 * (i + 1) }))
   const mutex = new Mutex(sim.logIn('shop'), 'shop/lock')
   expect(await sim.settle(mutex.using(() => 'held'))).toBe('held')
+})
+
+test('a user near its limit has a metric, and its refusals one log line', async () => {
+  sim = await UsersSimulation.startWithRoot()
+  const { client } = await sim.addService('shop', { limits: { bytes: BYTES } })
+  const { member } = await sim.members.leader()
+  const readShares = () => collectUserMetrics(member!)[0]!.values
+  const warn = jest.spyOn(silentLog, 'warn')
+  expect(readShares()).toEqual([])
+  await fillWithPuts(client)
+  await fillWithPuts(client)
+  expect(readShares()).toEqual([
+    { labels: { limit: 'bytes', user: 'shop' }, value: expect.closeTo(1, 1) },
+  ])
+  expect(warn.mock.calls).toEqual([[expect.any(String), expect.objectContaining({ user: 'shop' })]])
 })

@@ -211,6 +211,7 @@ test('the alerts use only metrics and labels that are emitted', async () => {
   await sim.settle(app.schedule('invoices', '@daily', never))
   await sim.settle(app.schedule('tick', '* * * * * *', () => {}))
   app.queue('mails').consume(never)
+  app.lead('outbox', never)
   await sim.run(2_500)
   // How OpenTelemetry's exporters translate names for Prometheus. Some also add the unit.
   const translate = (name: string) => name.replaceAll('.', '_')
@@ -228,8 +229,9 @@ test('the alerts use only metrics and labels that are emitted', async () => {
   expect(rules.length).toBeGreaterThan(0)
   for (const rule of rules) {
     const names = JSON.stringify(rule).match(/conclave_\w+/g)!
-    const metric = names.find((name) => labelsByMetric.has(name))
-    expect([metric, ...(labelsByMetric.get(metric!) ?? [])]).toEqual(expect.arrayContaining(names))
+    const metrics = names.filter((name) => labelsByMetric.has(name))
+    const known = metrics.flatMap((metric) => [metric, ...labelsByMetric.get(metric)!])
+    expect(known).toEqual(expect.arrayContaining(names))
     expect(readFileSync('docs/operations/monitoring.md', 'utf8')).toContain(`| \`${rule.alert}\` |`)
   }
 })
@@ -250,4 +252,41 @@ test('lost work is counted by kind and cause, without the names of locks', async
       { ...silent, 'conclave.work.kind': 'item', 'conclave.queue.name': 'conclave/queues/q' },
     ]),
   )
+})
+
+test('the last success of a job outlasts its process, and is overdue while the job fails', async () => {
+  const old = sim.createInstance('old')
+  let successMs = 0
+  await sim.settle(
+    old.app.schedule('job', '*/10 * * * * *', (run) => (successMs = run.scheduledMs)),
+  )
+  await sim.until('a run', () => successMs > 0, 11_000)
+  await sim.settle(old.app.close())
+  let isBroken = true
+  const work = () => (isBroken ? Promise.reject(new Error('broken')) : undefined)
+  await sim.settle(sim.createInstance('new').app.schedule('job', '*/10 * * * * *', work))
+  await sim.run(45_000)
+  expect(await gauge('job.success.time')).toEqual([successMs / 1_000])
+  expect(await gauge('job.success.overdue')).toEqual([35])
+  isBroken = false
+  await sim.run(10_000)
+  expect(await gauge('job.success.overdue')).toEqual([0])
+})
+
+test('a leader that keeps throwing is a candidate that does not work', async () => {
+  const { app, sleep } = sim.createInstance('a')
+  let isBroken = true
+  const work = () => sleep(20_000).then(() => isBroken && Promise.reject(new Error('broken')))
+  const selector = app.lead('outbox', work)
+  const read = async () => [
+    ...(await gauge('leader.candidate')),
+    ...(await gauge('leader.working')),
+  ]
+  await sim.run(30_000)
+  expect(await read()).toEqual([1, 0])
+  isBroken = false
+  await sim.run(60_000)
+  expect(await read()).toEqual([1, 1])
+  await sim.settle(selector.close())
+  expect(await read()).toEqual([0, 0])
 })

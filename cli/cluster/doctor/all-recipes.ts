@@ -1,4 +1,4 @@
-/** Checks the jobs, queues, locks and lost work of a cluster, page by page. */
+/** Checks the recipes and the lost work of a cluster, page by page. */
 
 import { ClientClock, nodeClock } from '../../../client/host/clock-node.js'
 import {

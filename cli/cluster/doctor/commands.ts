@@ -22,9 +22,12 @@ Checks:
   backups         no member has --backup-dir; a backup failed, or is two intervals and 5 minutes old
   authentication  no users; a URL beyond loopback without TLS
   proxy           a proxy, tunnel or NAT lies between this machine and an endpoint
-  jobs            late, failing, or declared by no instance
+  jobs            late, missed, aborted, failing, hanging, or declared by no instance
   queues          dead letters; items that fail, have no consumer, or wait for 5 minutes
-  locks           held for 5 minutes
+  locks           held for 5 minutes, or ten times as long as usual while others wait
+  leaders         callbacks that keep throwing or do not stop; candidates without a leader
+  services        a failing health check, an invalid configuration, a stalled subscriber;
+                  a consumer, job or registration that the cluster refuses
   losses          work that a service has lost in the last hour
 
 It asks the endpoints, and the other members at their advertised URLs. It changes no data.

@@ -77,14 +77,22 @@ export function addInspectCommands(program: Command, run: Runner): void {
     '--groups',
     'List the groups instead',
   )
-  addList(cron, 'history <job>', 'List the runs of a job, newest first', job('history')).option(
-    '--logs',
-    'Print the failure and log of every run, not only of the last failed one',
-  )
+  addList(
+    cron,
+    'history <job>',
+    'List the runs and missed ticks of a job, newest first',
+    job('history'),
+  ).option('--logs', 'Print the failure and log of every run, not only of the last failed one')
   add(cron, 'trigger <job>', 'Run a job now', job('trigger')).option(
     '--data <json>',
     "Pass this to the handler instead of the job's data",
   )
+  add(
+    cron,
+    'cancel <job>',
+    'Abort the active runs of a job, without retries',
+    job('cancel'),
+  ).option(...YES)
   add(cron, 'pause <job>', 'Stop the ticks of a job', job('pause'))
     .option('--group', 'Pause the group with this name')
     .option('--note <text>', 'Reason, which cron ls shows')

@@ -5,16 +5,19 @@ import { ConclaveError } from '../../../client/index.js'
 import {
   type CronGroupSummary,
   countOf,
+  DROP_CAUSES,
+  type DroppedTicks,
   formatSpan,
   formatWhen,
   type JobSummary,
+  mergeHistory,
   type RunRecord,
   warnIfSkipped,
 } from '../../../recipes/internal.js'
-import { badArguments } from '../../core/cli-error.js'
+import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { parseTime } from '../../core/flags/at-flag.js'
 import type { Columns, Inspection } from './inspection.js'
-import { shorten } from './text.js'
+import { indent, indentStack, shorten } from './text.js'
 
 const UNDECLARED = 'declared by no running instance'
 
@@ -29,20 +32,39 @@ const JOBS: Columns<JobSummary> = {
   JOB: ({ name }) => name,
   SCHEDULE: describeSchedule,
   NEXT: ({ nextMs }, nowMs) => (nextMs === undefined ? undefined : formatWhen(nextMs, nowMs)),
-  LAST: ({ last }, nowMs) => last && `${last.outcome} ${formatWhen(last.endedMs, nowMs)}`,
+  LAST: ({ last, dropped }, nowMs) =>
+    dropped && DROP_CAUSES[dropped.cause].outcome === 'missed'
+      ? `missed ${formatWhen(dropped.toMs, nowMs)}`
+      : last && `${last.outcome} ${formatWhen(last.endedMs, nowMs)}`,
   STATE: describeState,
 }
 
 const RUNS: Columns<RunRecord> = {
   SCHEDULED: ({ scheduledMs }) => formatDate(scheduledMs),
   STARTED: ({ startedMs }, nowMs) => formatWhen(startedMs, nowMs),
-  TOOK: ({ startedMs, endedMs }) => formatSpan(endedMs - startedMs),
+  // Another node records the end of a run without a token, and does not know when that was.
+  TOOK: ({ startedMs, endedMs, fencingToken }) =>
+    fencingToken === 0 ? undefined : formatSpan(endedMs - startedMs),
   OUTCOME: ({ outcome }) => outcome,
   CAUSE: ({ cause }) => cause,
   ATTEMPT: ({ attempt }) => attempt,
   NODE: ({ node }) => node,
   ERROR: ({ error = '' }) => shorten(error),
 }
+
+const DROPPED: Columns<DroppedTicks> = {
+  SCHEDULED: ({ fromMs }) => formatDate(fromMs),
+  OUTCOME: ({ cause }) => DROP_CAUSES[cause].outcome,
+  ERROR: ({ cause, count, toMs }) =>
+    `${count > 1 ? `${count} ticks up to ${formatDate(toMs)}: ` : ''}${DROP_CAUSES[cause].reason}`,
+}
+
+const HISTORY: Columns<RunRecord | DroppedTicks> = Object.fromEntries(
+  Object.entries(RUNS).map(([head, cell]) => [
+    head,
+    (row, nowMs) => ('fromMs' in row ? DROPPED[head]?.(row, nowMs) : cell(row, nowMs)),
+  ]),
+)
 
 /** Lists the jobs or the groups. A name is that of a group, or else of a job. */
 export async function list(inspection: Inspection): Promise<void> {
@@ -61,12 +83,13 @@ export async function list(inspection: Inspection): Promise<void> {
   })
 }
 
-/** Lists the runs of a job, followed by the details of the last one that failed. */
+/** Lists the runs and dropped ticks of a job, followed by the details of the last one that failed. */
 export async function history(inspection: Inspection): Promise<void> {
   const name = inspection.getName('job')
   return inspection.show(async (page) => {
     const runs = await inspection.inspector.runs(name, page)
-    const view = inspection.toView(runs, 'finished runs', RUNS)
+    const items = mergeHistory(runs.items, runs.dropped)
+    const view = { ...inspection.toView({ ...runs, items }, 'finished runs', HISTORY), data: runs }
     const detailed = inspection.flags.logs
       ? runs.items.filter(({ error, log }) => error || log)
       : runs.items.filter(({ outcome }) => outcome !== 'success').slice(0, 1)
@@ -87,6 +110,16 @@ export async function trigger(inspection: Inspection): Promise<void> {
     ...notes,
     ...(await warnIfIdle(inspection)),
   )
+}
+
+/** Cancels the runs of a job that have started. */
+export async function cancel(inspection: Inspection): Promise<void> {
+  const { cron, job, name } = await inspection.inspector.openJob(inspection.getName('job'))
+  await inspection.confirm(`Cancel the runs of '${name}' that are active or wait for a retry?`)
+  const runs = await cron.cancel(job)
+  if (runs === 0) throw new CliError(ExitCode.ERROR, `the job '${name}' has no run to cancel`)
+  const text = `Cancelled ${countOf(runs, 'run')} of '${name}'. A run ends when its handler has returned.`
+  inspection.report({ name, runs }, text)
 }
 
 /** Pauses a job or a group. */
@@ -153,7 +186,7 @@ function describeSchedule({ job: { schedule, timeZone, runAtMs, after } }: JobSu
 }
 
 function describeState(
-  { paused, nodes, running, waiting, overdueMs }: JobSummary,
+  { paused, nodes, running, waiting, overdueMs, dropped, aheadUntilMs, retrying }: JobSummary,
   nowMs: number,
 ): string {
   const [first] = running
@@ -162,8 +195,14 @@ function describeState(
     nodes.length === 0 && UNDECLARED,
     overdueMs !== undefined && `late by ${formatSpan(nowMs - overdueMs)}`,
     first && `running on ${first.node} since ${formatWhen(first.startedMs, nowMs)}`,
+    first?.isCancelled && 'being cancelled',
     running.length > 1 && `${running.length - 1} more running`,
     waiting > 0 && `${waiting} waiting`,
+    retrying &&
+      `retrying after ${countOf(retrying.failures, 'failure')}: ${shorten(retrying.error)}`,
+    aheadUntilMs !== undefined && `a clock was ahead by ${formatSpan(aheadUntilMs - nowMs)}`,
+    dropped &&
+      `${countOf(dropped.count, 'tick')} ${DROP_CAUSES[dropped.cause].outcome}: ${DROP_CAUSES[dropped.cause].reason}`,
   ]
   return states.filter(Boolean).join(', ') || 'idle'
 }
@@ -176,12 +215,10 @@ function describePause(
 }
 
 function describeRun({ scheduledMs, outcome, node, error, failure, log }: RunRecord): string[] {
-  // Indented, a line of a log cannot pass for a row of the table.
-  const indent = (text = '') => text.split(/\r?\n/).flatMap((one) => (one ? `    ${one}` : []))
   return [
     '',
     `Run of ${formatDate(scheduledMs)} on ${node}: ${outcome}`,
-    ...(error ? [`  ${error}`, ...indent(failure?.stack?.replace(/^ +/gm, ''))] : []),
+    ...(error ? [`  ${error}`, ...indentStack(failure?.stack)] : []),
     ...(log ? ['  Log:', ...indent(log)] : []),
   ]
 }

@@ -1,10 +1,18 @@
 /** `conclave locks`, `conclave locks release` and `conclave leaders`. */
 
-import { type Contender, formatWhen, type LockSummary } from '../../../recipes/internal.js'
+import { formatDate } from '../../../client/host/text/format-date.js'
+import {
+  type Contender,
+  countOf,
+  formatFailure,
+  formatWhen,
+  type InspectorPage,
+  type LockSummary,
+} from '../../../recipes/internal.js'
 import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { formatLeaseId } from '../../core/output/output.js'
 import type { Columns, Inspection, View } from './inspection.js'
-import { shorten } from './text.js'
+import { indentStack, shorten } from './text.js'
 
 /** Lists the locks, shows one, or releases one. */
 export async function locks(inspection: Inspection): Promise<void> {
@@ -25,9 +33,25 @@ export async function leaders(inspection: Inspection): Promise<void> {
   const name = inspection.findName()
   return inspection.show(async (page) =>
     name === undefined
-      ? inspection.toView(await inspector.leaders(page), 'leaders', toColumns('LEADER'))
+      ? listLeaders(inspection, await inspector.leaders(page))
       : describe(inspection, await inspector.leader(name, { revision: page.revision })),
   )
+}
+
+function listLeaders(inspection: Inspection, page: InspectorPage<LockSummary>): View {
+  const view = inspection.toView(page, 'leaders', toColumns('LEADER'))
+  return { ...view, lines: [...view.lines, ...page.items.flatMap(describeFailure)] }
+}
+
+function describeFailure({ name, failing }: LockSummary): string[] {
+  if (failing === undefined) return []
+  const { count, instance, atMs, failure } = failing
+  return [
+    '',
+    `'${name}' has failed ${countOf(count, 'time')}, last on ${instance} at ${formatDate(atMs)}:`,
+    `  ${formatFailure(failure)}`,
+    ...indentStack(failure.stack),
+  ]
 }
 
 async function release(inspection: Inspection): Promise<void> {
@@ -74,7 +98,7 @@ function describe(inspection: Inspection, lock: LockSummary): View {
     LEASE: ({ leaseId }) => (leaseId === 0n ? 'none' : formatLeaseId(leaseId)),
   })
   const more = waiting > waiters.length ? [`and ${waiting - waiters.length} more waiting`] : []
-  return { data: lock, lines: [`${name} (${kind})`, ...table, ...more] }
+  return { data: lock, lines: [`${name} (${kind})`, ...table, ...more, ...describeFailure(lock)] }
 }
 
 /** etcd's own clients leave the value empty. */

@@ -3,6 +3,7 @@
 import {
   type DeadLetter,
   type DeadLetterError,
+  formatSpan,
   formatWhen,
   type ItemDetails,
   type ItemGroupSummary,
@@ -21,7 +22,8 @@ export const QUEUES: Columns<QueueSummary> = {
   OLDEST: ({ depth, oldestMs }, nowMs) => (depth === 0 ? undefined : formatWhen(oldestMs, nowMs)),
   DEAD: ({ dead }) => dead,
   CONSUMERS: ({ consumers }) => consumers,
-  STATE: ({ paused, error }) => {
+  STATE: ({ paused, pausedUntilMs, error }, nowMs) => {
+    if (pausedUntilMs !== undefined) return `paused for ${formatSpan(pausedUntilMs - nowMs)}`
     if (paused) return 'paused'
     return error === undefined ? 'active' : `failing: ${shorten(error)}`
   },

@@ -13,3 +13,13 @@ export function formatColumns(rows: readonly (readonly string[])[]): string[] {
     row.map((cell, i) => (i === row.length - 1 ? cell : cell.padEnd(widths[i]!))).join('  '),
   )
 }
+
+/** Splits a text into indented lines, which cannot pass for rows of a table. */
+export function indent(text = ''): string[] {
+  return text.split(/\r?\n/).flatMap((line) => (line ? `    ${line}` : []))
+}
+
+/** Like {@link indent}, for the frames of a stack trace. */
+export function indentStack(stack = ''): string[] {
+  return indent(stack.replace(/^ +/gm, ''))
+}

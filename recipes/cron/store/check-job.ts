@@ -72,6 +72,8 @@ const RETRY_NAMES: Known<keyof RetryPolicy> = {
 
 const AFTER_NAMES: Known<keyof JobAfter> = { job: true, on: true }
 
+const ENDLESS_RETRIES =
+  'It has a backoff but no attemptsMax, so a run that keeps failing is retried without end. Set attemptsMax.'
 const NODES_MAX = 1_000
 const ATTEMPTS_MAX = 1_000
 const CATCH_UP_MAX = 1_000
@@ -101,13 +103,16 @@ export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly s
     ...(overlap && { overlap: toStoredSpelling(overlap) }),
     ...(recover && { recover: toStoredSpelling(recover) }),
   }
-  if (given.schedule === undefined) return { job: rest, warnings: [] }
+  const { retry } = rest
+  const isEndless = retry !== undefined && (retry.attemptsMax ?? retry.attempts) === undefined
+  const ofRetry = isEndless ? [ENDLESS_RETRIES] : []
+  if (given.schedule === undefined) return { job: rest, warnings: ofRetry }
   const { text, timeZone, warnings } = readSchedule(given.schedule, given)
   const job = { ...rest, schedule: text, ...(timeZone !== undefined && { timeZone }) }
   if (timeZone !== undefined && findTimeZone(timeZone) === undefined) checkJobZone(job)
   // Throws if the expression is invalid.
   createTicks({ ...job, sinceMs: 0 })
-  return { job, warnings }
+  return { job, warnings: [...warnings, ...ofRetry] }
 }
 
 /**

@@ -28,7 +28,7 @@ export interface PruneRequest {
 export interface DoneJob {
   /** Revision of the last change to the job or its counters. */
   readonly revision: number
-  /** Whether its tick was missed or skipped, which leaves no history. */
+  /** Whether its tick was missed or skipped, which leaves no run in the history. */
   readonly isMissed: boolean
 }
 
@@ -110,12 +110,25 @@ function planPrune(
     dueMs = Math.min(dueMs, removeAtMs)
   }
   const last = kvs[deleted - 1]
-  const write = last && op.delete({ from: kvs[0]!.key, to: `${last.keyString}\0` })
+  const write = last && createPruning(keys, job.value.name, kvs[0]!, last)
   return { runs: count - deleted, dueMs, write }
 }
 
+/** Deletes runs, and the dropped ticks before them. */
+function createPruning(keys: CronKeys, job: string, first: KeyValue, last: KeyValue): Op {
+  const [run, from] = [
+    last.keyString.slice(keys.historyPrefix(job).length),
+    keys.droppedPrefix(job),
+  ]
+  const runs = op.delete({ from: first.key, to: `${last.keyString}\0` })
+  return op.txn({ success: [runs, op.delete({ from, to: from + run })] })
+}
+
 /** A record that cannot be parsed counts as a failure that ended in 1970. */
-function readRunEnd(kv: KeyValue): { readonly endedMs: number; readonly isSuccess: boolean } {
+export function readRunEnd(kv: KeyValue): {
+  readonly endedMs: number
+  readonly isSuccess: boolean
+} {
   try {
     const { endedMs, outcome } = kv.decode(runCodec)
     return { endedMs, isSuccess: outcome === 'success' }

@@ -14,6 +14,8 @@ export interface RunningRun extends Omit<MarkerRecord, 'by'> {
   readonly scheduledMs: number
   readonly attempt: number
   readonly fencingToken: number
+  /** Set if the run was cancelled, and its handler has not ended yet. */
+  readonly isCancelled?: true
 }
 
 /** A job and its state. */
@@ -51,7 +53,7 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
   let waiting = 0
   for (const { id, state, markers, openRuns } of index.lanesOf(name)) {
     if (state !== undefined) {
-      const { by: _by, ...counter } = state.value
+      const { by: _by, dropped: _dropped, hasStarted: _hasStarted, ...counter } = state.value
       counters[id.lane] = counter
       lastMs = Math.max(lastMs, computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs }))
     }
@@ -60,7 +62,16 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
       const { by: _by, ...mark } = value
       // The run of a removed job has no record, but its name starts with the time.
       const { scheduledMs = Number.parseInt(run, 10), attempt = 1 } = openRuns.get(run)?.value ?? {}
-      running.push({ ...mark, run, lane: id.lane, scheduledMs, attempt, fencingToken })
+      const cancelled = openRuns.get(run)?.value.isCancelled && { isCancelled: true as const }
+      running.push({
+        ...mark,
+        run,
+        lane: id.lane,
+        scheduledMs,
+        attempt,
+        fencingToken,
+        ...cancelled,
+      })
     }
   }
   const { runsMax = Number.POSITIVE_INFINITY } = job.value

@@ -237,7 +237,6 @@ export class JobStore {
  */
 export function createRemoveOps(keys: CronKeys, name: string): Op[] {
   const ranges = [...keys.statesOf(name), ...keys.openRunsOf(name)]
-  return [keys.job(name), keys.pause(name), ...ranges, { prefix: keys.historyPrefix(name) }].map(
-    (range) => op.delete(range),
-  )
+  const history = [keys.historyPrefix(name), keys.droppedPrefix(name)].map((prefix) => ({ prefix }))
+  return [keys.job(name), keys.pause(name), ...ranges, ...history].map((range) => op.delete(range))
 }

@@ -18,6 +18,12 @@ import { createTicks } from './ticks.js'
  */
 const COUNTER_AHEAD_MS_MAX = 60_000
 
+/** The options that {@link hasSameDueTicks} compares. */
+export const TICK_OPTIONS = [
+  ...(['schedule', 'timeZone', 'dst', 'runAtMs', 'startMs', 'endMs', 'runsMax'] as const),
+  ...(['nodes', 'tags', 'handler'] as const),
+]
+
 /** Returns the time at which a job that runs only once is due, or undefined for other jobs. */
 export function computeRunAtMs(
   job: CronJob,

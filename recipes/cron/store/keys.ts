@@ -5,6 +5,7 @@
  * | --- | --- | --- |
  * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
+ * | `history/<job>@dropped/<time>-<cause>` | ticks that did not run | with the runs after them |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node | with its lease |
  * | `members/<node>+<lease>-<n>` | jobs that it has just declared | when its record lists them |
@@ -24,6 +25,7 @@
 
 import type { Range } from '../../../client/index.js'
 import { checkName, checkSegment } from '../../core/checks/names.js'
+import type { DroppedSeries } from './dropped-ticks.js'
 
 /** Kinds of keys that nodes watch: all except the history. */
 export type LiveKind = 'jobs' | 'members' | 'open' | 'paused' | 'runs' | 'states'
@@ -132,6 +134,15 @@ export class CronKeys {
 
   history({ job, lane }: LaneId, run: string): string {
     return `${this.historyPrefix(job)}${run}${lane === '' ? '' : `@${lane}`}`
+  }
+
+  /** Prefix of the ticks of a job that did not run, oldest first. */
+  droppedPrefix(job: string): string {
+    return this.historyPrefix(`${job}@dropped`)
+  }
+
+  dropped({ job, lane }: LaneId, { keyMs, cause }: DroppedSeries): string {
+    return this.history({ job: `${job}@dropped`, lane }, `${runName(keyMs)}-${cause}`)
   }
 
   /** Parses a key in the range {@link live}. Returns undefined if it has any other format. */

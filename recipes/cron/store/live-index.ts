@@ -13,7 +13,6 @@ import { listPeriods } from './pause-record.js'
 import { Placement } from './placement.js'
 import {
   type AdditionRecord,
-  type LaneState,
   type MarkerRecord,
   type MemberRecord,
   markerCodec,
@@ -21,6 +20,7 @@ import {
   type OpenRunRecord,
   openRunCodec,
   pauseCodec,
+  type StoredLaneState,
   type StoredPause,
   stateCodec,
 } from './records.js'
@@ -35,7 +35,7 @@ export interface IndexedJob extends StoredRecord<JobRecord> {
 /** Records of one lane. */
 export interface LaneRecords {
   readonly id: LaneId
-  state: StoredRecord<LaneState> | undefined
+  state: StoredRecord<StoredLaneState> | undefined
   /** Keyed by the run's name. */
   openRuns: ReadonlyMap<string, StoredRecord<OpenRunRecord>>
   /** Keyed by the run's name. */

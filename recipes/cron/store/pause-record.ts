@@ -6,7 +6,7 @@
 import type { PausePeriod, PauseRecord, StoredPause } from './records.js'
 
 /** Number of ended pauses that a record keeps apart. The oldest ones are merged. */
-const PERIODS_MAX = 8
+export const PERIODS_MAX = 8
 
 /** Returns the record that replaces `before`. */
 export function createPauseRecord(

@@ -2,6 +2,7 @@
 
 import { json } from '../../../client/index.js'
 import type { Failure } from '../../core/failure-record.js'
+import type { DroppedSeries } from './dropped-ticks.js'
 import type { NodeTags, OverlapPolicy } from './job.js'
 import type { LaneId } from './keys.js'
 
@@ -60,6 +61,14 @@ export interface LaneState {
   readonly by: string
 }
 
+/** A counter as it is stored. Nodes before 0.5 keep the further fields as they are. */
+export interface StoredLaneState extends LaneState {
+  /** The latest ticks that did not run, until a run starts. */
+  readonly dropped?: DroppedSeries | undefined
+  /** Set if a run has started although `ticks` was 0. */
+  readonly hasStarted?: true
+}
+
 /** Why a run exists. */
 export type RunCause = 'tick' | 'trigger' | 'backfill' | 'chain'
 
@@ -88,6 +97,8 @@ export interface OpenRunRecord extends LaneId {
   readonly startedMs?: number
   /** Error of the previous attempt. */
   readonly error?: string
+  /** Set by `Cron.cancel`. The handler's signal aborts, and no further attempt starts. */
+  readonly isCancelled?: true
 }
 
 /** Marker of an active run. */
@@ -129,7 +140,7 @@ export interface StoredPause extends PauseRecord {
  *
  * - `success`, `failure`: the handler returned, or threw in the last attempt.
  * - `timeout`: the run exceeded `handlerTimeoutMs`.
- * - `cancelled`: a later run replaced it, and it ended after its signal aborted.
+ * - `cancelled`: `Cron.cancel` was called, or a later run replaced it.
  * - `terminated`: a later run replaced it immediately.
  * - `aborted`: its node was stopped, and the run ended after its signal aborted.
  * - `lost`: its node lost its lease. How far the run got is unknown.
@@ -165,7 +176,7 @@ export interface RunRecord extends LaneId {
 }
 
 export const memberCodec = json<MemberRecord | AdditionRecord>()
-export const stateCodec = json<LaneState>()
+export const stateCodec = json<StoredLaneState>()
 export const openRunCodec = json<OpenRunRecord>()
 export const markerCodec = json<MarkerRecord>()
 export const pauseCodec = json<StoredPause>()

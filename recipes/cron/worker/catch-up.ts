@@ -14,6 +14,7 @@
  * All other due ticks are missed, and never run.
  */
 
+import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
 import { DEFAULTS } from '../store/job.js'
 import type { IndexedJob } from '../store/live-index.js'
 import { computeStartMs, type Ticks } from '../store/ticks.js'
@@ -24,12 +25,11 @@ export interface MissedTicks {
   readonly tickMs: number | undefined
   /** This decision handles all ticks up to this time. */
   readonly upToMs: number
-  /** Number of missed ticks, at most {@link MISSED_COUNT_MAX}. */
+  /** Number of missed ticks, at most 1,000. */
   readonly missed: number
+  /** Undefined if none was missed. */
+  readonly dropped: DroppedTicks | undefined
 }
-
-/** Upper bound on missed ticks counted per decision. */
-const MISSED_COUNT_MAX = 1_000
 
 /**
  * Returns what to do with the due ticks. If none is due, returns the time at which the
@@ -58,8 +58,8 @@ export function checkMissedTicks(
     const afterMs = Math.max(fromMs, oldestMs - 1)
     tickMs = findOldestTick(job.ticks, newest, afterMs, catchUpMax ?? DEFAULTS.catchUpMax)
   }
-  const missed = countBetween(job.ticks, fromMs, tickMs ?? newest + 1)
-  return { tickMs, upToMs: tickMs ?? newest, missed }
+  const dropped = summarizeTicks(job.ticks, fromMs, tickMs ?? newest + 1, 'late')
+  return { tickMs, upToMs: tickMs ?? newest, missed: dropped?.count ?? 0, dropped }
 }
 
 /** Returns how late a tick may run. By default, a job that runs only once has no limit. */
@@ -88,13 +88,4 @@ function findOldestTick(ticks: Ticks, newest: number, afterMs: number, count: nu
     oldest = before
   }
   return oldest
-}
-
-function countBetween(ticks: Ticks, afterMs: number, beforeMs: number): number {
-  let count = 0
-  for (let tickMs = ticks.next(afterMs); count < MISSED_COUNT_MAX; tickMs = ticks.next(tickMs)) {
-    if (tickMs === undefined || tickMs >= beforeMs) break
-    count++
-  }
-  return count
 }

@@ -19,7 +19,8 @@ import { randomId, sleep } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
 import type { Session } from '../../core/session/session.js'
-import { WHOLE_GROUP } from '../store/keys.js'
+import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
+import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
@@ -104,7 +105,7 @@ function createStepOps(
   const { keys, node } = context
   const { id } = view
   if (step.kind === 'forget') return [op.delete(keys.state(id))]
-  const ops: Op[] = [op.put(keys.state(id), JSON.stringify({ by, ...step.state }))]
+  const ops = createCounterOps(keys, view, step, by)
   for (const ending of step.ends) ops.push(...createEndedRunOps(context, view, ending))
   const { open } = step
   if (open === undefined) return ops
@@ -122,6 +123,21 @@ function createStepOps(
     ...ops,
     op.put(key, JSON.stringify(running)),
     op.put(keys.marker(id, open.run), JSON.stringify(marker), { lease: session.id }),
+  ]
+}
+
+/** Writes the counter, and the ticks that the step drops. */
+function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string): Op[] {
+  const { ticks } = step.state
+  const open = findOpenSeries(view.state?.value)
+  const series = extendSeries(open, step.drops, ticks)
+  const isStart = step.kind === 'start'
+  const dropped = isStart ? undefined : (series.at(-1) ?? open)
+  const state = { by, ...step.state, dropped, ...(isStart && ticks === 0 && { hasStarted: true }) }
+  const kept = view.job.value.historyMax === 0 ? [] : series
+  return [
+    op.put(keys.state(view.id), JSON.stringify(state)),
+    ...kept.map((one) => op.put(keys.dropped(view.id, one), JSON.stringify(one))),
   ]
 }
 
@@ -164,5 +180,6 @@ function createOrphanRunRecord(
     node: open.node ?? '',
     fencingToken: marker?.createRevision ?? 0,
     ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
+    ...(outcome === 'cancelled' && open.error !== undefined && { error: open.error }),
   }
 }

@@ -3,15 +3,13 @@
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import type { TypedEvents } from '../../../client/internal.js'
 import { type FailureListener, FailureReporter } from '../../core/failure-reporter.js'
+import { LimitedLog } from '../../core/limited-log.js'
+import { DROP_CAUSES, type DroppedTicks } from '../store/dropped-ticks.js'
 import type { LaneId } from '../store/keys.js'
 import type { RunOutcome, RunRecord } from '../store/records.js'
 import type { CronEvents } from './events.js'
 import type { Step } from './step.js'
 
-/** Minimum time between two log lines about the same problem, in milliseconds. */
-const LOG_INTERVAL_MS = 60_000
-/** Upper bound on the problems that are logged within that time. */
-const LOGGED_PROBLEMS_MAX = 20
 /** Upper bound on the warnings that {@link CronReporter.warnOnce} logs. */
 const WARNINGS_MAX = 100
 
@@ -19,7 +17,8 @@ const WARNINGS_MAX = 100
 const OUTCOME_TEXTS: Partial<Record<RunOutcome, string>> = {
   failure: 'failed',
   timeout: 'timed out',
-  aborted: 'was aborted, because its node was closed and drainMs had passed',
+  aborted:
+    "was aborted, because it was still running when its node closed. To have it repeated, set recover: 'rerun'",
   lost: 'was lost with the lease of its node, or its key was deleted',
 }
 
@@ -28,38 +27,34 @@ export class CronReporter {
   readonly events: TypedEvents<CronEvents>
   /** Receives connection failures and recoveries. */
   readonly listener: FailureListener
-  readonly #client: Keyspace
-  readonly #group: string
-  readonly #failureReporter: FailureReporter
-  /** Time of the last log line about each problem, oldest first. */
-  readonly #loggedAtMs = new Map<string, number>()
-  #overflowedAtMs = Number.NEGATIVE_INFINITY
+  readonly failures: FailureReporter
+  readonly #log: LimitedLog
   readonly #warnings = new Set<string>()
 
   constructor(client: Keyspace, group: string, events: TypedEvents<CronEvents>) {
     this.events = events
-    this.#client = client
-    this.#group = group
+    const advice = ' Listen to the events of the Cron to see them all.'
+    this.#log = new LimitedLog(client, `Cron group '${group}': `, advice)
     this.listener = {
       onFailure: (error) => this.#emit('error', error),
       onRecovered: (event) => this.#emit('reconnected', event),
     }
-    this.#failureReporter = new FailureReporter(client, `The cron group '${group}'`, this.listener)
+    this.failures = new FailureReporter(client, `The cron group '${group}'`, this.listener)
   }
 
   /** Why the node cannot run its jobs. */
   get problem(): string | undefined {
-    return this.#failureReporter.problem
+    return this.failures.problem
   }
 
   /** Reports a failure that holds up jobs until a retry after `delayMs`, which may be infinite. */
   reportRetry(error: unknown, delayMs: number): void {
-    this.#failureReporter.reportRetry(error, delayMs)
+    this.failures.reportRetry(error, delayMs)
   }
 
   /** Reports a failure after which the node continues. */
   reportError(error: unknown): void {
-    this.#failureReporter.reportSingleFailure(error)
+    this.failures.reportSingleFailure(error)
   }
 
   /** Reports the end of a run or attempt. */
@@ -76,30 +71,28 @@ export class CronReporter {
     // The line about a retry must not suppress the line about the last attempt.
     const code = retryAtMs === undefined ? 'job-failed' : 'job-retried'
     const line = `Run ${run} of the job '${job}' ${text}${reason.replace(/\.$/, '')}.${next}`
-    this.#logProblem(code, job, line)
+    this.#log.warn(code, job, line)
   }
 
   /** Reports a committed step. `started` is emitted elsewhere, when the handler is called. */
-  reportStep({ job, lane }: LaneId, { kind, missed, skippedMs, open, ends, state }: Step): void {
+  reportStep({ job, lane }: LaneId, { kind, missed, drops, open, ends, state }: Step): void {
     const upToMs = open?.scheduledMs ?? state.lastMs
-    if (missed > 0 && !this.#emit('missed', { job, lane, count: missed, upToMs }))
-      this.#logProblem(
-        'job-missed',
-        job,
-        `The job '${job}' missed ${missed} of its ticks, because it was paused or no node ran it in time. See the option catchUp, and backfill().`,
-      )
-    if (skippedMs !== undefined) this.#reportSkipped({ job, lane, scheduledMs: skippedMs })
-    if (kind === 'requeue') this.#reportRecovered({ job, lane, run: open!.run, rerun: true })
-    for (const { open: ended, outcome } of ends) {
-      const { run, scheduledMs } = ended.value
-      if (outcome === 'lost') this.#reportRecovered({ job, lane, run, rerun: false })
-      if (outcome === undefined) this.#reportSkipped({ job, lane, scheduledMs })
+    for (const [i, drop] of drops.entries()) {
+      const isHeard =
+        i === 0 && missed > 0
+          ? this.#emit('missed', { job, lane, count: missed, upToMs })
+          : this.#emit('skipped', { job, lane, scheduledMs: drop.fromMs })
+      if (!isHeard) this.#logDrop(job, drop)
     }
+    if (kind === 'requeue') this.#reportRecovered({ job, lane, run: open!.run, rerun: true })
+    for (const { open: ended, outcome } of ends)
+      if (outcome === 'lost')
+        this.#reportRecovered({ job, lane, run: ended.value.run, rerun: false })
   }
 
   /** Reports a job that no node can run. */
   reportUnservedJob(job: string, handler: string): void {
-    const text = `No node can run the job '${job}': none has both the handler '${handler}' and the tags that the job requires. Call cron.handle('${handler}', ...) on a node in the group, or remove the job.`
+    const text = `No node can run the job '${job}': none has both the handler '${handler}' and the tags that the job requires. Declare or handle it on a node in the group. If it is obsolete, remove it with 'conclave cron rm'.`
     this.#reportJobProblem('job-unserved', job, text)
   }
 
@@ -120,7 +113,7 @@ export class CronReporter {
   /** Reports that a job was resumed while its group is paused. */
   reportStillPaused(job: string): void {
     const text = `The job '${job}' stays paused, because the whole group is paused. Call resume() without a job to resume the group.`
-    this.#logProblem('job-still-paused', job, text)
+    this.#log.warn('job-still-paused', job, text)
   }
 
   /** Reports by how much this node's clock differs from most others; 0 once they agree again. */
@@ -131,7 +124,7 @@ export class CronReporter {
       byMs === 0
         ? `The wall clock of node '${node}' agrees with the other nodes again.`
         : `The wall clock of node '${node}' is ${by} most nodes. Check time synchronization (NTP) on its machine.`
-    this.#logProblem(byMs === 0 ? 'clock-right' : 'clock-skew', node, text)
+    this.#log.warn(byMs === 0 ? 'clock-right' : 'clock-skew', node, text)
   }
 
   /**
@@ -142,26 +135,29 @@ export class CronReporter {
   warnOnce(warning: string, subject: string): void {
     if (this.#warnings.has(warning) || this.#warnings.size >= WARNINGS_MAX) return
     this.#warnings.add(warning)
-    this.#log('cron-warning', `${subject}: ${warning}`)
+    this.#log.write('cron-warning', `${subject}: ${warning}`)
   }
 
-  #reportSkipped(event: CronEvents['skipped']): void {
-    if (this.#emit('skipped', event)) return
-    const text = `A run of the job '${event.job}' was skipped, because an earlier run had not ended, or the schedule changed while it waited. See the options overlap and handlerTimeoutMs.`
-    this.#logProblem('job-skipped', event.job, text)
+  #logDrop(job: string, { cause, fromMs, toMs, count }: DroppedTicks): void {
+    const { outcome, reason, remedy } = DROP_CAUSES[cause]
+    const [first, last] = [fromMs, toMs].map((ms) => new Date(ms).toJSON())
+    const ticks =
+      count > 1 ? `${count} of its ticks, from ${first} to ${last}` : `its run of ${first}`
+    const text = `The job '${job}' ${outcome} ${ticks}, because ${reason}. ${remedy}`
+    this.#log.warn(`job-${outcome}`, job, text)
   }
 
   #reportRecovered(event: CronEvents['recovered']): void {
     if (this.#emit('recovered', event)) return
     const { job, run, rerun } = event
     const next = rerun ? 'It starts again.' : 'It does not start again; see the option recover.'
-    this.#logProblem('job-lost', job, `Run ${run} of the job '${job}' lost its node. ${next}`)
+    this.#log.warn('job-lost', job, `Run ${run} of the job '${job}' lost its node. ${next}`)
   }
 
   #reportJobProblem(code: string, job: string, text: string): void {
     if (this.events.has('error'))
       this.#emit('error', new ConclaveError('failed-precondition', text))
-    else this.#logProblem(code, job, text)
+    else this.#log.warn(code, job, text)
   }
 
   /** Returns whether the event had a listener. */
@@ -169,26 +165,5 @@ export class CronReporter {
     const isHeard = this.events.has(name)
     this.events.emit(name, event)
     return isHeard
-  }
-
-  #logProblem(code: string, subject: string, text: string): void {
-    const nowMs = this.#client.clock.now()
-    for (const [problem, atMs] of this.#loggedAtMs)
-      if (nowMs - atMs >= LOG_INTERVAL_MS) this.#loggedAtMs.delete(problem)
-    const problem = `${code} ${subject}`
-    if (this.#loggedAtMs.has(problem)) return
-    if (this.#loggedAtMs.size < LOGGED_PROBLEMS_MAX) {
-      this.#loggedAtMs.set(problem, nowMs)
-      this.#log(code, text)
-    } else if (nowMs - this.#overflowedAtMs >= LOG_INTERVAL_MS) {
-      this.#overflowedAtMs = nowMs
-      const limit = `More than ${LOGGED_PROBLEMS_MAX} problems in a minute; the others are not logged.`
-      this.#log('too-many-problems', `${limit} Listen to the events of the Cron to see them all.`)
-    }
-  }
-
-  #log(code: string, text: string): void {
-    if (this.#client.closed) return
-    this.#client.log?.warn(`Cron group '${this.#group}': ${text}`, { code })
   }
 }

@@ -7,22 +7,26 @@
  * 2. Waiting runs that are due start, oldest first: buffered ticks, retries, triggers and chained
  *    runs. Their overlap policy applies.
  * 3. Due ticks (catch-up.ts) run, wait or are skipped (overlap.ts).
+ * 4. A job that asks for a first run starts, if it has never run.
  *
  * The result is a step, which is committed as one transaction. The next decision is based on the
  * records that this transaction wrote.
  */
 
 import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
+import type { DroppedTicks } from '../store/dropped-ticks.js'
 import { DEFAULTS } from '../store/job.js'
 import { computeCountedUpToMs, wasDueDuring } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
 import { listPeriods } from '../store/pause-record.js'
-import type { LaneState, OpenRunRecord } from '../store/records.js'
+import type { OpenRunRecord, RunOutcome, StoredLaneState } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { computeStartMs, excludePeriods } from '../store/ticks.js'
 import { checkMissedTicks, type MissedTicks } from './catch-up.js'
 import { chooseActionWhileFull, chooseOverlapAction, getTickOverlap } from './overlap.js'
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
+
+type OpenRun = StoredRecord<OpenRunRecord>
 
 /** How often a run may lose its node before the run is recorded as lost. */
 export const LOSSES_MAX = 10
@@ -37,7 +41,8 @@ export function decide(view: LaneView, wallMs: number): Decision {
   const waiting = findWaitingStep(view, wallMs)
   if (typeof waiting !== 'number') return waiting
   const tick = findTickStep(view, wallMs)
-  return typeof tick === 'number' ? Math.min(waiting, tick) : tick
+  if (typeof tick !== 'number') return tick
+  return findFirstRunStep(view, wallMs) ?? Math.min(waiting, tick)
 }
 
 /**
@@ -72,7 +77,9 @@ function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
   const { recover = DEFAULTS.recover, windowMs = DEFAULTS.windowMs } = view.job.value
   for (const open of view.openRuns) {
     const { phase, run, attempt, losses, scheduledMs, node: _node, ...rest } = open.value
-    if (phase !== 'running' || view.markers.has(run)) continue
+    if (view.markers.has(run)) continue
+    if (open.value.isCancelled) return createEndStep(view, open, 'cancelled')
+    if (phase !== 'running') continue
     if (recover === 'markLost' || losses >= LOSSES_MAX) return createEndStep(view, open, 'lost')
     if (!view.isAbandoned) {
       const retryFields = { attempt: attempt + 1, losses: losses + 1, dueMs: wallMs } as const
@@ -85,13 +92,18 @@ function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
   return undefined
 }
 
-function createEndStep(
-  view: LaneView,
-  open: StoredRecord<OpenRunRecord>,
-  outcome?: EndedRun['outcome'],
-): Step {
-  const ending = outcome === undefined ? { open } : { open, outcome }
-  return createStep(view, 'end', { ends: [ending] })
+function createEndStep(view: LaneView, open: OpenRun, outcome: RunOutcome): Step {
+  return createStep(view, 'end', { ends: [{ open, outcome }] })
+}
+
+/** Ends a waiting run. */
+function createDropStep(view: LaneView, open: OpenRun, cause: DroppedTicks['cause']): Step {
+  const drops = [toDrop(open.value.scheduledMs, cause)]
+  return createStep(view, 'end', { ends: [{ open }], drops })
+}
+
+function toDrop(scheduledMs: number, cause: DroppedTicks['cause']): DroppedTicks {
+  return { cause, fromMs: scheduledMs, toMs: scheduledMs, count: 1 }
 }
 
 /** Cleans up a lane without nodes, such as that of a removed node. */
@@ -102,7 +114,7 @@ function findAbandonedLaneStep(view: LaneView, wallMs: number): Decision {
     .sort((a, b) => a.value.dueMs - b.value.dueMs)
   if (oldest !== undefined) {
     const dropAtMs = oldest.value.dueMs + windowMs + 1
-    return wallMs < dropAtMs ? dropAtMs : createEndStep(view, oldest)
+    return wallMs < dropAtMs ? dropAtMs : createDropStep(view, oldest, 'late')
   }
   if (view.state === undefined || view.openRuns.length + view.markers.size > 0) return FOREVER
   const forgetAtMs = view.state.value.lastMs + windowMs + 1
@@ -117,14 +129,14 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
   for (const open of waiting) {
     const { dueMs, overlap, attempt, cause, scheduleSetMs } = open.value
     const isOutdated = scheduleSetMs !== undefined && scheduleSetMs !== view.job.value.times?.atMs
-    if (isOutdated && attempt === 1) return createEndStep(view, open)
+    if (isOutdated && attempt === 1) return createDropStep(view, open, 'rescheduled')
     // First attempts are due at once, regardless of the clock of the client that requested them.
     if (attempt > 1 && dueMs > wallMs) return dueMs
     if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
     if (overlap === 'terminateOther')
       return createStartStep(view, open.value, { replaces: open, ends: toTerminatedRuns(view) })
     const isRequired = attempt > 1 || waitsWhileRunning(cause)
-    if (overlap === 'skip' && !isRequired) return createEndStep(view, open)
+    if (overlap === 'skip' && !isRequired) return createDropStep(view, open, 'overlap')
   }
   return FOREVER
 }
@@ -137,8 +149,9 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
   if (typeof due === 'number') return due
   const state = { ...before, lastMs: due.upToMs, missed: before.missed + due.missed }
   const { tickMs, missed } = due
-  if (tickMs === undefined) return createStep(view, 'miss', { state, missed })
-  const change = { state: { ...state, ticks: state.ticks + 1 }, missed }
+  const drops = due.dropped ? [due.dropped] : []
+  if (tickMs === undefined) return createStep(view, 'miss', { state, missed, drops })
+  const change = { state: { ...state, ticks: state.ticks + 1 }, missed, drops }
   const open = createTickRun(view, tickMs, wallMs)
   const action = view.markers.size === 0 ? 'start' : chooseOverlapAction(view, tickMs)
   const isStart = action === 'start' || action === 'terminate'
@@ -150,13 +163,15 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
     case 'buffer':
       return createStep(view, 'buffer', { open, ...change })
     case 'replace': {
-      const isWaiting = ({ value }: StoredRecord<OpenRunRecord>) => value.phase === 'waiting'
+      const isWaiting = ({ value }: OpenRun) => value.phase === 'waiting'
       const ends = view.openRuns.filter((one) => isWaiting(one) && one.value.cause === 'tick')
+      drops.push(...ends.map(({ value }) => toDrop(value.scheduledMs, 'replaced')))
       return createStep(view, 'buffer', { open, ends: ends.map(toEndedRun), ...change })
     }
     case 'skip': {
       const skipped = { ...state, skipped: state.skipped + 1 }
-      return createStep(view, 'skip', { state: skipped, missed, skippedMs: tickMs })
+      drops.push(toDrop(tickMs, 'overlap'))
+      return createStep(view, 'skip', { state: skipped, missed, drops, skippedMs: tickMs })
     }
     case 'later':
       return FOREVER
@@ -176,8 +191,22 @@ function findDueTicks(
     return checkMissedTicks({ ...job, ticks: excludePeriods(job.ticks, periods) }, fromMs, wallMs)
   // No later tick makes up for this one, so it is reported.
   if (job.ticks.next(fromMs) !== undefined && wasDueDuring(job.value, periods))
-    return { tickMs: undefined, upToMs: runAtMs, missed: 1 }
+    return { tickMs: undefined, upToMs: runAtMs, missed: 1, dropped: toDrop(runAtMs, 'paused') }
   return checkMissedTicks(job, fromMs, wallMs)
+}
+
+/** The counter shows that a run has started, and the step changes it, so only one node starts this. */
+function findFirstRunStep(view: LaneView, wallMs: number): Step | undefined {
+  if (!view.wantsFirstRun || view.openRuns.length + view.markers.size > 0 || isPaused(view))
+    return undefined
+  const { startMs = 0, endMs = FOREVER } = view.job.value
+  // A node before 0.5 that starts a requested run writes a counter without any counts.
+  const { ticks = 0, missed = 1, hasStarted } = view.state?.value ?? {}
+  if (ticks > 0 || missed === 0 || hasStarted || wallMs < startMs || wallMs >= endMs)
+    return undefined
+  const tick = createTickRun(view, Math.floor(wallMs), wallMs)
+  const first = { run: `${tick.run}-first`, cause: 'trigger', scheduleSetMs: undefined } as const
+  return createStartStep(view, { ...tick, ...first }, {})
 }
 
 function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunRecord {
@@ -212,16 +241,23 @@ function toTerminatedRuns(view: LaneView): EndedRun[] {
     .map((open) => ({ open, outcome: 'terminated' }))
 }
 
-function toEndedRun(open: StoredRecord<OpenRunRecord>): EndedRun {
+function toEndedRun(open: OpenRun): EndedRun {
   return { open }
 }
 
 /** The spread comes last, because it is slow if other properties follow it. */
 function createStep(view: LaneView, kind: Step['kind'], change: Partial<Step> = {}): Step {
-  return { kind, state: change.state ?? createCounter(view), ends: [], missed: 0, ...change }
+  return {
+    kind,
+    state: change.state ?? createCounter(view),
+    ends: [],
+    missed: 0,
+    drops: [],
+    ...change,
+  }
 }
 
-function createCounter(view: LaneView): Omit<LaneState, 'by'> {
+function createCounter(view: LaneView): Omit<StoredLaneState, 'by'> {
   const lastMs = computeCountedUpToMs(view)
   if (view.state === undefined) return { lastMs, ticks: 0, skipped: 0, missed: 0 }
   const { by: _by, ...counter } = view.state.value
@@ -234,7 +270,7 @@ function isPaused({ pauses }: LaneView): boolean {
 }
 
 /** A requested run starts in a pause, but a pause after the request holds its retries. */
-function isHeldByPause({ pauses }: LaneView, open: StoredRecord<OpenRunRecord>): boolean {
+function isHeldByPause({ pauses }: LaneView, open: OpenRun): boolean {
   const { cause, attempt } = open.value
   return pauses.some(
     (pause) =>

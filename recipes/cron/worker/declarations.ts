@@ -9,26 +9,46 @@
  * A new version therefore takes effect at once, an old one that restarts changes nothing, and a
  * rollback takes effect when the last new node has left. Due ticks of the stored schedule are
  * claimed first, because a new schedule has no ticks before its put.
+ *
+ * A tick that is due at the start uses the new options: the node claims none until they are stored. If
+ * the schedule changes too, and the old version no longer runs, they are stored before the schedule.
  */
 
 import { createHash } from 'node:crypto'
 import { compare, op } from '../../../client/index.js'
-import { isTransient } from '../../core/errors.js'
-import type { CronJob } from '../store/job.js'
+import { isOutcomeUnknown, isTransient } from '../../core/errors.js'
+import type { CronJob, JobRecord } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
-import { computeCountedUpToMs } from '../store/job-times.js'
+import { createRemoveOps } from '../store/job-store.js'
+import { computeCountedUpToMs, hasSameDueTicks, TICK_OPTIONS } from '../store/job-times.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import type { ClaimContext } from './claim-context.js'
 import type { OwnJobs } from './own-jobs.js'
 
-interface Declaration {
+/** A job to store. */
+interface Replacement {
   readonly job: CronJob
   readonly digest: string
+}
+
+interface Declaration extends Replacement {
   /** True until the job has been stored, or has yielded to another declaration. */
   isNew: boolean
   isWriting: boolean
+  /** Set once the cluster has refused to store the job. */
+  isRefused: boolean
+  /** Set if the program has withdrawn the job before, so that an earlier schedule is no rollback. */
+  readonly isAgain: boolean
+  readonly wantsFirstRun: boolean
   /** Monotonic time up to which the replacement waits for due ticks. */
   waitsUntilMs: number | undefined
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+/** A job that this node no longer declares, until it is removed or left to other nodes. */
+interface Withdrawal {
+  readonly declaration: Declaration
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
@@ -39,6 +59,10 @@ type Touch = (name: string, ms: number) => void
 /** Upper bound on the digests of earlier declarations that a job remembers. */
 const REPLACED_MAX = 16
 const DIGEST_LENGTH = 12
+/** Ends the digest of a record with the options of a declaration, and the schedule before it. */
+const INTERIM = '~'
+/** Upper bound on the withdrawn names that a node remembers. */
+const WITHDRAWN_MAX = 10_000
 /** How long a replacement waits for due ticks, not counting jitter, in milliseconds. */
 const DUE_WAIT_MS = 5_000
 /** Delays before a declaration is checked again, in milliseconds. */
@@ -48,14 +72,21 @@ const FAILED_RETRY_MS = 2_000
 /** The jobs that one node declares. */
 export class Declarations {
   readonly #declarations = new Map<string, Declaration>()
+  readonly #withdrawals = new Map<string, Withdrawal>()
+  readonly #withdrawnNames = new Set<string>()
   readonly #ownJobs: OwnJobs
 
   constructor(ownJobs: OwnJobs) {
     this.#ownJobs = ownJobs
   }
 
-  names(): Iterable<string> {
-    return this.#declarations.keys()
+  *names(): Iterable<string> {
+    yield* this.#declarations.keys()
+    yield* this.#withdrawals.keys()
+  }
+
+  wantsFirstRun(name: string): boolean {
+    return this.#declarations.get(name)?.wantsFirstRun === true
   }
 
   /** Undefined if the job is not declared. */
@@ -74,25 +105,50 @@ export class Declarations {
    *
    * @param job a result of `toPlainJob`.
    */
-  add(job: CronJob): Promise<void> {
+  add(job: CronJob, wantsFirstRun = false): Promise<void> {
     const text = JSON.stringify(job, Object.keys(job).sort()) + JSON.stringify(listParts(job))
     const digest = createHash('sha256').update(text).digest('base64url').slice(0, DIGEST_LENGTH)
     const earlier = this.#declarations.get(job.name)
     const stored = new Promise<void>((resolve, reject) => {
-      const state = { isNew: true, isWriting: false, waitsUntilMs: undefined }
-      this.#declarations.set(job.name, { job, digest, resolve, reject, ...state })
+      const state = { isNew: true, isWriting: false, isRefused: false, waitsUntilMs: undefined }
+      const terms = { wantsFirstRun, isAgain: this.#withdrawnNames.delete(job.name) }
+      this.#declarations.set(job.name, { job, digest, resolve, reject, ...terms, ...state })
     })
+    this.#withdrawals.get(job.name)?.resolve()
+    this.#withdrawals.delete(job.name)
     if (earlier !== undefined) stored.then(earlier.resolve, earlier.reject)
     return stored
   }
 
-  /** Rejects the calls to {@link add} that have not resolved. */
-  rejectAll(error: unknown): void {
-    for (const { reject } of this.#declarations.values()) reject(error)
+  /** Withdraws a declaration. Resolves when the job is removed, or left to the nodes that handle it. */
+  withdraw(name: string): Promise<void> {
+    const declaration = this.#declarations.get(name)!
+    this.#declarations.delete(name)
+    this.#ownJobs.forget(name)
+    if (this.#withdrawnNames.size < WITHDRAWN_MAX) this.#withdrawnNames.add(name)
+    declaration.resolve()
+    return new Promise((resolve, reject) =>
+      this.#withdrawals.set(name, { declaration, resolve, reject }),
+    )
   }
 
-  /** Replaces the stored job if necessary. */
+  /** Rejects the calls to {@link add} and {@link withdraw} that have not resolved. */
+  rejectAll(error: unknown): void {
+    for (const { reject } of [...this.#declarations.values(), ...this.#withdrawals.values()])
+      reject(error)
+  }
+
+  /** Whether this node is about to store other options, so that it should claim nothing yet. */
+  isPending(index: LiveIndex, stored: IndexedJob, wallMs: number): boolean {
+    const own = this.#declarations.get(stored.value.name)
+    if (own === undefined || own.isRefused || !mayReplace(index, own, stored, wallMs)) return false
+    return planReplacement(index, own, stored, wallMs) !== undefined
+  }
+
+  /** Replaces or removes the stored job if necessary. */
   check(context: ClaimContext, name: string, wallMs: number, touch: Touch): void {
+    const withdrawal = this.#withdrawals.get(name)
+    if (withdrawal !== undefined) void this.#remove(context, withdrawal, touch)
     const own = this.#declarations.get(name)
     if (own === undefined) return
     const { index, node, client } = context
@@ -104,14 +160,36 @@ export class Declarations {
     if (own.isWriting) return
     // The others would take the job for one that no node declares, and replace it again.
     if (!index.members.get(node)?.value.declared?.includes(own.digest)) return
-    if (stored !== undefined && hasDueTick(index, stored, wallMs)) {
+    const next = stored && planReplacement(index, own, stored, wallMs)
+    if (stored !== undefined && next === undefined) {
       own.waitsUntilMs ??= client.clock.now() + DUE_WAIT_MS + (stored.value.jitterMs ?? 0)
       if (client.clock.now() < own.waitsUntilMs) {
         touch(name, RECHECK_MS)
         return
       }
     }
-    void this.#replace(context, own, stored, wallMs).then((ms) => touch(name, ms))
+    void this.#replace(context, own, next ?? own, stored, wallMs).then((ms) => touch(name, ms))
+  }
+
+  /** Of several nodes that withdraw a job together, the last to register sees no other handler. */
+  async #remove(context: ClaimContext, withdrawal: Withdrawal, touch: Touch): Promise<void> {
+    const { client, keys, index, node } = context
+    const { declaration } = withdrawal
+    const { name } = declaration.job
+    const hasHandler = (member: string) => index.members.get(member)?.value.handlers.includes(name)
+    if (declaration.isWriting || hasHandler(node) !== false) return
+    declaration.isWriting = true
+    try {
+      const removal = client.txn().then(...createRemoveOps(keys, name))
+      if (![...index.members.keys()].some(hasHandler)) await removal.commit()
+      withdrawal.resolve()
+    } catch (error) {
+      if (isTransient(error) || isOutcomeUnknown(error)) return touch(name, RECHECK_MS)
+      withdrawal.reject(error)
+    } finally {
+      declaration.isWriting = false
+    }
+    if (this.#withdrawals.get(name) === withdrawal) this.#withdrawals.delete(name)
   }
 
   #accept(own: Declaration, stored: IndexedJob | undefined): void {
@@ -127,12 +205,13 @@ export class Declarations {
   async #replace(
     { client, keys, reports }: ClaimContext,
     own: Declaration,
+    { job, digest }: Replacement,
     stored: IndexedJob | undefined,
     wallMs: number,
   ): Promise<number> {
-    const { job, digest } = own
     const before = stored?.value.declaration
-    const replaced = before === undefined ? [] : [before.digest, ...before.replaced]
+    const digests = before === undefined ? [] : [before.digest, ...before.replaced]
+    const replaced = digests.filter((one) => !one.endsWith(INTERIM))
     const declaration = { digest, replaced: [...new Set(replaced)].slice(0, REPLACED_MAX) }
     const key = keys.job(job.name)
     own.isWriting = true
@@ -146,6 +225,7 @@ export class Declarations {
       return RECHECK_MS
     } catch (error) {
       if (isTransient(error)) return RECHECK_MS
+      own.isRefused = true
       own.reject(error)
       reports.reportRetry(error, FAILED_RETRY_MS)
       return FAILED_RETRY_MS
@@ -162,7 +242,7 @@ function listParts({ data, retry, tags, after }: CronJob): unknown[] {
 
 function mayReplace(
   index: LiveIndex,
-  { job, digest, isNew }: Declaration,
+  { job, digest, isNew, isAgain }: Declaration,
   stored: IndexedJob | undefined,
   wallMs: number,
 ): boolean {
@@ -170,8 +250,29 @@ function mayReplace(
   if (current?.digest === digest) return false
   // A job that runs once would run again.
   if (!isNew && job.runAtMs !== undefined && job.runAtMs <= wallMs) return false
-  if (current === undefined || (isNew && !current.replaced.includes(digest))) return true
-  return ![...index.members.values()].some(({ value }) => value.declared?.includes(current.digest))
+  if (current === undefined || (isNew && (isAgain || !current.replaced.includes(digest))))
+    return true
+  return !isDeclared(index, current.digest)
+}
+
+function isDeclared({ members }: LiveIndex, digest = ''): boolean {
+  return [...members.values()].some(({ value }) => value.declared?.includes(digest))
+}
+
+/** Returns what to store now. Undefined while the due ticks of the stored schedule come first. */
+function planReplacement(
+  index: LiveIndex,
+  own: Declaration,
+  stored: IndexedJob,
+  wallMs: number,
+): Replacement | undefined {
+  const { value } = stored
+  if (hasSameDueTicks(value, own.job as JobRecord, wallMs) || !hasDueTick(index, stored, wallMs))
+    return own
+  const current = value.declaration?.digest
+  if (current?.endsWith(INTERIM) || isDeclared(index, current)) return undefined
+  const times = Object.fromEntries(TICK_OPTIONS.map((name) => [name, value[name]]))
+  return { job: { ...own.job, ...times }, digest: own.digest + INTERIM }
 }
 
 function hasDueTick(index: LiveIndex, job: IndexedJob, wallMs: number): boolean {

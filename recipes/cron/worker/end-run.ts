@@ -43,7 +43,7 @@ export async function endRun(context: ClaimContext, run: Run, job: JobRecord): P
   const result = await commitEnd(context, run, () =>
     retry === undefined
       ? [op.delete(key), ...createFinalOps(context, job, record)]
-      : [op.put(key, JSON.stringify(retry))],
+      : [createReturnOp(key, run, retry)],
   )
   if (result === 'lost') return { record: { ...record, outcome: 'lost' } }
   return result === 'written' && retry ? { record, retryAtMs: retry.dueMs } : { record }
@@ -52,8 +52,17 @@ export async function endRun(context: ClaimContext, run: Run, job: JobRecord): P
 /** Makes a run whose handler has not been called wait for another node. Never rejects. */
 export async function releaseRun(context: ClaimContext, run: Run): Promise<undefined> {
   const key = context.keys.openRun(run.open, run.open.run)
-  await commitEnd(context, run, () => [op.put(key, JSON.stringify(toWaitingRun(run.open)))])
+  await commitEnd(context, run, () => [createReturnOp(key, run, toWaitingRun(run.open))])
   return undefined
+}
+
+/** Makes a run wait again. Since the claim, only a cancellation can have changed its record. */
+function createReturnOp(key: string, { fencingToken }: Run, waiting: OpenRunRecord): Op {
+  return op.txn({
+    compare: [compare(key).modRevision('>', fencingToken)],
+    success: [op.put(key, JSON.stringify({ ...waiting, isCancelled: true }))],
+    failure: [op.put(key, JSON.stringify(waiting))],
+  })
 }
 
 /** Deletes the marker and applies the operations or, if the job was removed, deletes the run. */

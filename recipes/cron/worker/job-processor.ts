@@ -18,6 +18,7 @@ import { getPendingMax } from '../store/requests.js'
 import { commitStep } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
 import { decide, decideWhileFull } from './decide.js'
+import type { Declarations } from './declarations.js'
 import type { HistoryPruner } from './history-pruner.js'
 import type { JobQueue } from './job-queue.js'
 import { observeStep } from './job-telemetry.js'
@@ -32,6 +33,7 @@ export interface ProcessorOptions {
   readonly standInMs: number
   /** Upper bound on active runs, or `Infinity`. */
   readonly concurrency: number
+  readonly declarations: Declarations
 }
 
 /** The state of the node while it examines jobs. */
@@ -120,7 +122,11 @@ export class JobProcessor {
     const { eligible, lanes } = assignment
     let wakeAtMs = FOREVER
     // During a deploy, the registration may be that of another process with the same name.
-    if (canRun({ tags: this.#options.tags, handlers }, job.value)) {
+    const { tags, declarations } = this.#options
+    if (
+      canRun({ tags, handlers }, job.value) &&
+      !declarations.isPending(index, job, cycle.wallMs)
+    ) {
       const { schedule, timeZone } = job.value
       const risk = schedule && timeZone && describeZoneRisk(timeZone)
       if (risk) reports.warnOnce(risk, `Job '${local.name}'`)
@@ -168,7 +174,8 @@ export class JobProcessor {
       local.forgetLane(name)
       return FOREVER
     }
-    const view = createLaneView(index, job, id, workers.length === 0)
+    const wantsFirstRun = name === '' && this.#options.declarations.wantsFirstRun(local.name)
+    const view = createLaneView(index, job, id, workers.length === 0, wantsFirstRun)
     const delayedMs = before?.delayed?.session === cycle.session ? before.delayed.wallMs : FOREVER
     const wallMs = Math.min(cycle.wallMs, delayedMs)
     const decision = decide(view, wallMs)

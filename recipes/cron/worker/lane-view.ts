@@ -17,6 +17,7 @@ export function createLaneView(
   job: IndexedJob,
   id: LaneId,
   isAbandoned: boolean,
+  wantsFirstRun = false,
 ): LaneView {
   const { state, openRuns = NO_RUNS, markers = NO_RUNS } = index.findLane(id) ?? {}
   // With `nodes: 'all'`, a node does not run ticks from before it joined.
@@ -30,5 +31,6 @@ export function createLaneView(
     pauses: index.pausesFor(id.job),
     floorMs: Math.max(job.value.sinceMs, member?.value.sinceMs ?? 0),
     isAbandoned,
+    wantsFirstRun,
   }
 }

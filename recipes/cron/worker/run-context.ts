@@ -21,7 +21,7 @@ export interface RunContext {
   /** Data passed to `trigger` or, if there is none, the job's data. */
   readonly data: unknown
   /**
-   * Aborts when the run must end: because it is lost, exceeds its time limit or is replaced, or
+   * Aborts when the run must end: because it is lost, exceeds its time limit, is cancelled or replaced, or
    * because its node is stopped.
    *
    * If an operator deletes the key of the run, the signal aborts, and the run is recorded as

@@ -81,7 +81,9 @@ export class RunTracker {
       if (run.phase === 'ended') {
         if (!isHeld) this.#forget(run)
       } else if (!isHeld) run.lose('deleted')
-      else if (!run.isStopped) {
+      else if (!run.isStopped || run.isCancelled) {
+        if (!run.isStopped && lane.openRuns.get(open.run)?.value.isCancelled)
+          run.stop('cancelled', createCancelledError(open))
         if (!replacements.has(lane)) replacements.set(lane, findReplacement(lane, wallMs))
         if (replacements.get(lane)! > fencingToken) run.stop('replaced', createReplacedError(open))
       }
@@ -168,6 +170,10 @@ function findReplacement({ openRuns }: LaneRecords, wallMs: number): number {
     if (isDue && value.overlap === 'cancelOther') revision = Math.max(revision, modRevision)
   }
   return revision
+}
+
+function createCancelledError({ job, run }: OpenRunRecord): ConclaveError {
+  return new ConclaveError('cancelled', `Run ${run} of the job '${job}' was cancelled.`)
 }
 
 function createReplacedError({ job, run }: OpenRunRecord): ConclaveError {

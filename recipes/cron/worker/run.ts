@@ -86,6 +86,11 @@ export class Run {
     return this.#stop !== undefined || !this.session.alive
   }
 
+  /** Whether `Cron.cancel` has stopped it. That gives the handler unlimited time to stop. */
+  get isCancelled(): boolean {
+    return this.#stop?.cause === 'cancelled'
+  }
+
   /** Calls the handler. */
   start(job: JobRecord, handler: JobHandler, activity?: Activity): void {
     this.#activity = activity

@@ -3,13 +3,14 @@
  * if each tick runs on several nodes.
  */
 
+import type { DroppedTicks } from '../store/dropped-ticks.js'
 import type { LaneId } from '../store/keys.js'
 import type { IndexedJob } from '../store/live-index.js'
 import type {
-  LaneState,
   MarkerRecord,
   OpenRunRecord,
   RunOutcome,
+  StoredLaneState,
   StoredPause,
 } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
@@ -18,7 +19,7 @@ import type { StoredRecord } from '../store/stored-record.js'
 export interface LaneView {
   readonly id: LaneId
   readonly job: IndexedJob
-  readonly state: StoredRecord<LaneState> | undefined
+  readonly state: StoredRecord<StoredLaneState> | undefined
   readonly openRuns: readonly StoredRecord<OpenRunRecord>[]
   /** Keyed by the run's name. */
   readonly markers: ReadonlyMap<string, StoredRecord<MarkerRecord>>
@@ -27,12 +28,14 @@ export interface LaneView {
   readonly floorMs: number
   /** Whether no node can start runs in the lane. */
   readonly isAbandoned: boolean
+  /** Whether the job is to run at once if it has never run. */
+  readonly wantsFirstRun?: boolean
 }
 
 /** A run that a step ends. */
 export interface EndedRun {
   readonly open: StoredRecord<OpenRunRecord>
-  /** Undefined if the run never started. Such a run leaves no history. */
+  /** Undefined if the run never started. The step then has it among its `drops`. */
   readonly outcome?: RunOutcome
 }
 
@@ -50,13 +53,15 @@ export interface EndedRun {
 export interface Step {
   readonly kind: 'start' | 'buffer' | 'requeue' | 'skip' | 'miss' | 'end' | 'forget'
   /** Counter after the step, without the nonce. */
-  readonly state: Omit<LaneState, 'by'>
+  readonly state: Omit<StoredLaneState, 'by'>
   readonly open?: OpenRunRecord
   /** The record that `open` replaces. */
   readonly replaces?: StoredRecord<OpenRunRecord>
   readonly ends: readonly EndedRun[]
   /** Number of ticks that the step records as missed. */
   readonly missed: number
+  /** The ticks and waiting runs that will never start, oldest first. */
+  readonly drops: readonly DroppedTicks[]
   /** The tick that is skipped. */
   readonly skippedMs?: number
 }

@@ -25,11 +25,11 @@ import { Slices } from '../../core/slices.js'
 import { type CronKeys, type KeyParts, parseLaneName, WHOLE_GROUP } from '../store/keys.js'
 import type { ClaimContext } from './claim-context.js'
 import type { CronReporter } from './cron-reporter.js'
-import type { Declarations } from './declarations.js'
 import { GroupClock, SKEW_MS_MIN } from './group-clock.js'
 import { HistoryPruner } from './history-pruner.js'
 import { JobProcessor, type ProcessorOptions } from './job-processor.js'
 import { JobQueue } from './job-queue.js'
+import { readSuccesses } from './job-successes.js'
 import { measureOverdue } from './job-telemetry.js'
 import { LiveView } from './live-view.js'
 import { NodeRegistration } from './node-registration.js'
@@ -45,7 +45,6 @@ export interface WorkerOptions extends ProcessorOptions, Pick<ClaimContext, 'cro
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   readonly ownJobs: OwnJobs
-  readonly declarations: Declarations
 }
 
 /** Longest time between two readings of the clock, in milliseconds. */
@@ -340,6 +339,12 @@ export class Worker {
       name: this.#context.keys.group,
       isClosed: () => this.#client.closed || this.#isStopped,
       read: () => measureOverdue(this.#context),
+    })
+    recipeTelemetry.observer?.track({
+      type: 'successes',
+      name: this.#context.keys.group,
+      isClosed: () => this.#client.closed || this.#isStopped,
+      read: () => readSuccesses(this.#context),
     })
     this.#checkClockStep(clock.wall() - clock.now())
     this.#checkClockSkew()

@@ -17,7 +17,7 @@ export const CLUSTER_CHECKS = [
 ] as const
 
 /** The checks of recipes. */
-export const RECIPE_CHECKS = ['jobs', 'queues', 'locks', 'losses'] as const
+export const RECIPE_CHECKS = ['jobs', 'queues', 'locks', 'leaders', 'services', 'losses'] as const
 
 /** The name of a check. */
 export type CheckName = (typeof CLUSTER_CHECKS | typeof RECIPE_CHECKS)[number]
@@ -38,6 +38,9 @@ export interface Finding {
   /** What to do, in sentences. */
   readonly remedy: string
 }
+
+/** A finding, before it has its check and its subject. */
+export type Verdict = Omit<Finding, 'check' | 'subject'>
 
 /** A check that could not run, or only in part. */
 export interface NotChecked {

@@ -2,6 +2,7 @@
 
 import { LegacyQueue } from '../../queue/legacy/legacy-queue.js'
 import { parseAnyItem } from '../../queue/lookup/locate.js'
+import { parsePauseEnd } from '../../queue/manage/timed-pause.js'
 import { QueueKeys } from '../../queue/store/keys.js'
 import type { ItemRecord } from '../../queue/store/records.js'
 import { compareAges, type StoredItem } from '../../queue/store/stored-item.js'
@@ -28,7 +29,7 @@ export async function summarizeQueues(
     const { claims, consumers } = new LegacyQueue(keys).ranges
     const own = (['v2/held', 'status/worker', 'dead', 'done'] as const).map((one) => keys.all(one))
     return [...own, claims, consumers, keys.one('live/paused'), ...listFolders(keys)].map(
-      (range): Read => [range, COUNT],
+      (range): Read => (range === keys.one('live/paused') ? [range] : [range, COUNT]),
     )
   })
   const queues = found.map((counts, i) => {
@@ -42,6 +43,7 @@ export async function summarizeQueues(
       pauses = 0,
       ...sizes
     ] = counts.map(({ count }) => count)
+    const pausedUntilMs = parsePauseEnd(counts.flatMap(({ kvs }) => kvs)[0]?.text())
     const summary = {
       path: paths[i]!,
       depth: sizes.reduce((sum, size) => sum + size),
@@ -51,6 +53,7 @@ export async function summarizeQueues(
       finished,
       consumers: workers + consumers,
       paused: pauses > 0,
+      ...(pausedUntilMs && { pausedUntilMs }),
     }
     return { keys: all[i]!, sizes, summary }
   })

@@ -185,9 +185,11 @@ export class LegacyQueue {
     return op.delete(claim.key)
   }
 
-  /** Commits a pause, and warns of the consumers of version 0.1, which ignore it. */
-  async commitPause(client: Keyspace, pause: Txn, options: RequestOptions): Promise<void> {
-    const { responses } = await pause.then(op.get(this.#legacy.consumers)).commit(options)
+  /** Commits a pause, and warns of the consumers of version 0.1, which ignore it. Returns `succeeded`. */
+  async commitPause(client: Keyspace, pause: Txn, options: RequestOptions): Promise<boolean> {
+    const { responses, succeeded } = await pause
+      .then(op.get(this.#legacy.consumers))
+      .commit(options)
     const owners = getKeyValues(responses.at(-1))
       .map(parseLegacyHolder)
       .flatMap(({ owner, isPausable }) => (isPausable ? [] : [JSON.stringify(owner)]))
@@ -195,6 +197,7 @@ export class LegacyQueue {
       client.log?.warn(
         `The queue '${this.#keys.name}' is paused, but consumers of an older version continue: ${owners.join(', ')}. Upgrade or stop them.`,
       )
+    return succeeded
   }
 
   /** Moves an unchanged item into the legacy keys. @param place order within the transaction. */

@@ -185,6 +185,8 @@ export class InsertBatch {
 
   #readResult(place: number, result: OpResult | undefined): Enqueued {
     const { id = this.#positions[place]! } = this.#items[place]!
-    return { id, duplicate: this.#inserts[place]?.isDuplicate(result) ?? false }
+    const duplicate = this.#inserts[place]?.isDuplicate(result) ?? false
+    if (duplicate) this.#inserts[place]!.warnIfDead(result)
+    return { id, duplicate }
   }
 }

@@ -20,6 +20,7 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
+import { LimitedLog } from '../../core/limited-log.js'
 import { LegacyQueue } from '../legacy/legacy-queue.js'
 import { findAction } from '../lookup/call-table.js'
 import { locateForChange } from '../lookup/cancelled-items.js'
@@ -98,7 +99,9 @@ export class ItemInsert {
         success: [mark, ...createOverwriteOps(client, keys, this.#cancelled, item, lease)],
       })
     const success = [mark, ...additions, ...createOutcomeDeletions(keys, id)]
-    const insertIf = (all: readonly Compare[]) => op.txn({ compare: all, success })
+    // Unlike other duplicates, one of a dead letter is work that never happens.
+    const failure = [op.get(keys.in('dead', id), { countOnly: true })]
+    const insertIf = (all: readonly Compare[]) => op.txn({ compare: all, success, failure })
     const stem = findStem(id)
     const isIdFree = [
       ...(ended
@@ -129,5 +132,13 @@ export class ItemInsert {
     const [first, receipt] = getNested(result)
     const isNew = first?.type === 'put' || hasSucceeded(first) || getCount(receipt) > 0
     return !isNew && getFirstKeyValue(first)?.text() !== this.#nonce
+  }
+
+  /** Logs a warning if a dead letter has the id. @param result of {@link createOp}. */
+  warnIfDead(result: OpResult | undefined): void {
+    const [{ client, keys }, [first]] = [this.#target, getNested(result)]
+    if (hasSucceeded(result) || getCount(getNested(first)[0] ?? first) === 0) return
+    const text = `The item '${this.#id}' was not enqueued, because a dead letter of the queue '${keys.name}' has its id. Requeue or remove that letter, or call upsert() instead.`
+    LimitedLog.of(client).warn('dead-duplicate', keys.name, text)
   }
 }

@@ -22,7 +22,7 @@
  *     tail                      written by each enqueue with `lengthMax`; expires
  *     active/<group>/<id>       an item that has left `v2/group/`, and has not ended
  *     waiting/<group>           exists while `v2/group/<group>/` has items
- *     live/paused               exists while the queue is paused
+ *     live/paused               exists while the queue is paused; on a lease if that ends by itself
  *     rate                      the recent claims that count towards a rate limit
  *
  * The dispatcher watches `later/`, `ready/`, `turn/` and these:

@@ -236,6 +236,7 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     )
     const listener = createEmittingListener(this.#events)
     this.#failureReporter = new FailureReporter(client, `The consumer of '${name}'`, listener)
+    this.#failureReporter.share(owner?.problems, 'consumer', name, () => !!this.#closed)
     const hasListener = () => this.#events.has('failed')
     this.#failures = createFailureReporter(client, `A handler for '${name}'`, hasListener)
     this.#callbackFailures = new FailureReporter(client, `A callback for '${name}'`)

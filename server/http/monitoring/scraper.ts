@@ -10,6 +10,7 @@ import { MachineMetrics } from './machine-metrics.js'
 import { PeerMetrics } from './peer-metrics.js'
 import { collectServerMetrics } from './server-metrics.js'
 import { collectStoreMetrics } from './store-metrics.js'
+import { collectUserMetrics } from './user-metrics.js'
 
 /** Reads the metrics of one member. */
 export class Scraper {
@@ -32,6 +33,7 @@ export class Scraper {
       ...(await this.#machine.collect()),
       ...collectServerMetrics(this.#member),
       ...collectStoreMetrics(this.#member, this.#host),
+      ...collectUserMetrics(this.#member),
       ...collectCallMetrics(this.#member),
       ...this.#peers.collect(),
       ...others,

@@ -26,7 +26,8 @@ export function listUsages(
     .map((account) => describeAccount(machine, room, account))
 }
 
-function describeAccount({ lessor }: StateMachine, room: Room, account: Account): UserUsage {
+/** Describes what the users of one account have. */
+export function describeAccount({ lessor }: StateMachine, room: Room, account: Account): UserUsage {
   const users = Array.from(account.users, ({ name }) => name)
   const size = account.measure()
   const leases = users.length === 1 ? lessor.countGranted(users[0]!) : 0

@@ -6,7 +6,10 @@
  */
 
 import type { Clock } from '../../../client/host/clock.js'
+import type { Log } from '../../../client/host/log.js'
 import type { PutRequest, UserUsage } from '../../../client/wire/generated/rpc.js'
+import { RpcError } from '../../../client/wire/status.js'
+import { readUserRefusal } from '../../../client/wire/user-limits.js'
 import { decodeKey } from '../../mvcc/interval.js'
 import { estimateStoredBytes } from '../../mvcc/key-index.js'
 import type { ClientCall } from '../../state/auth/effects.js'
@@ -19,15 +22,19 @@ import { isForeignAttachment, isForeignLease, refuseForeignLease } from './lease
 import { type AccountWrite, type CheckContext, checkKeys, checkLease } from './limit-check.js'
 import { PageOverhead } from './page-overhead.js'
 import { Room } from './room.js'
-import { listUsages } from './usages.js'
+import { describeAccount, listUsages } from './usages.js'
 import { type Amount, callBoth, subtract } from './write-meter.js'
 import { WriteThrottle } from './write-throttle.js'
+
+/** Minimum time between two log lines about one user, in milliseconds. */
+const LOG_INTERVAL_MS = 60_000
 
 /** Dependencies of {@link UserIsolation}. */
 export interface UserIsolationOptions {
   /** The flag. */
   readonly isolateUsers: boolean
   readonly clock: Clock
+  readonly log: Log
   readonly machine: () => StateMachine
   readonly usedBytes: () => number
   readonly space: SpaceAlarm
@@ -39,6 +46,8 @@ export class UserIsolation {
   readonly #options: UserIsolationOptions
   readonly #throttle: WriteThrottle
   readonly #pageOverhead: PageOverhead
+  /** When the last refusal of a user was logged, oldest first. */
+  readonly #loggedAtMs = new Map<string, number>()
   #accounts: Accounts | undefined
   #room: Room | undefined
 
@@ -74,8 +83,13 @@ export class UserIsolation {
       throw refuseForeignLease(username, leaseRevoke.ID)
     const nowMs = this.#options.clock.now()
     const context = { machine, accounts, room: this.#getRoom(nowMs), user, nowMs }
-    if (leaseGrant === undefined) return this.#admitPuts(context, call)
-    checkLease(context, leaseGrant)
+    try {
+      if (leaseGrant === undefined) return this.#admitPuts(context, call)
+      checkLease(context, leaseGrant)
+    } catch (error) {
+      this.#logRefusal(username, error, nowMs)
+      throw error
+    }
     const sum = user.pendingLeases.at(nowMs).add({ count: 1, bytes: 0 })
     return () => subtract(sum, 1, 0)
   }
@@ -89,6 +103,24 @@ export class UserIsolation {
   /** Returns what the users have, as far as this user may see it. It needs no flag. */
   listUsages(username: string): UserUsage[] {
     return listUsages(this.#options.machine(), this.#getAccounts(), this.#getRoom(), username)
+  }
+
+  /** Returns what all users have, for metrics. Empty while the limits do not apply. */
+  listAllUsages(): UserUsage[] {
+    if (!this.isOn) return []
+    const [machine, room] = [this.#options.machine(), this.#getRoom()]
+    return this.#getAccounts()
+      .list()
+      .map((account) => describeAccount(machine, room, account))
+  }
+
+  #logRefusal(user: string, error: unknown, nowMs: number): void {
+    const reason = error instanceof RpcError ? readUserRefusal(error.details) : undefined
+    for (const [name, atMs] of this.#loggedAtMs)
+      if (nowMs - atMs >= LOG_INTERVAL_MS) this.#loggedAtMs.delete(name)
+    if (reason === undefined || this.#loggedAtMs.has(user)) return
+    this.#loggedAtMs.set(user, nowMs)
+    this.#options.log.warn('refused a write of a user that has no room', { user, reason })
   }
 
   #admitPuts(context: CheckContext, call: ClientCall): (() => void) | undefined {

@@ -86,4 +86,13 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     },
     seedsMax: 50,
   },
+  {
+    name: 'dropped-tick-unrecorded',
+    description: 'A node skips or misses a tick, and the history does not say so.',
+    patches: [
+      { file: 'recipes/cron/worker/claim.js', find: 'open, step.drops,', replace: 'open, [],' },
+    ],
+    focus: { weights: { cron: 10 }, faults: {} },
+    seedsMax: 10,
+  },
 ]

@@ -23,6 +23,7 @@ import { checkPipeline, type PipelineResult } from '../../support/checkers/pipel
 import { checkQueues } from '../../support/checkers/queue-rules.js'
 import { checkSafeHalt, type MemberExit } from '../../support/checkers/safe-halt.js'
 import { checkSwaps } from '../../support/checkers/swap-rules.js'
+import { checkTickFates } from '../../support/checkers/tick-fates.js'
 import { checkWatch } from '../../support/checkers/watch-rules.js'
 import { CRON_GROUP } from '../../support/workloads/cron.js'
 import type { Material } from '../../support/workloads/material.js'
@@ -112,6 +113,7 @@ export function runCheckers(evidence: SimulationMaterial): CheckResult {
         requestOf: (call) => findMoveMs(call, cronPuts),
       }),
     () => checkCronTimes(material.cronCalls, cronPuts),
+    () => checkTickFates(storeHistory.events),
     () =>
       checkHandOvers(material.handOvers, {
         events: storeHistory.events,

@@ -67,6 +67,22 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
   )
 }
 
+/** Cancels one run or, without `run`, all that have started. */
+export function CancelAction({ name, run }: { name: string; run?: string }) {
+  return (
+    <Action
+      label={run ? 'Cancel run' : 'Cancel retries'}
+      action="cancelRun"
+      params={{ name, run }}
+      question={`Cancel the run of '${name}'?`}
+      command={{ words: ['cron', 'cancel'], names: [name] }}
+      isDestructive
+    >
+      <p>Its signal aborts, and it is not retried. Later ticks run as usual.</p>
+    </Action>
+  )
+}
+
 function toUtc(localInput = ''): string {
   return new Date(localInput).toJSON() ?? ''
 }

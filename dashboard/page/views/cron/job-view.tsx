@@ -5,13 +5,15 @@ import { Callout, Card, Empty, Facts, Loaded, View } from '../../components/layo
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { formatNumber, formatTime } from '../../text/format.js'
-import { JobActions } from './job-actions.js'
+import { CancelAction, JobActions } from './job-actions.js'
 import { JobState, Outcome } from './job-state.js'
 import { PauseAction, PauseNotice } from './pauses.js'
 import { linkToRun, RunDetails } from './run-details.js'
 import { Runs } from './runs.js'
 import { Schedule } from './schedule.js'
 import './cron.css'
+import { DROP_CAUSES } from '../../../../recipes/cron/store/dropped-ticks.js'
+import { describeDropped } from '../../../../recipes/inspect/wording.js'
 
 type Job = Data<'job'>
 
@@ -44,7 +46,8 @@ export function JobView({ name }: { name: string }) {
   )
 }
 
-function Notices({ job: { paused, isJobPaused, group, groupPause, last } }: { job: Job }) {
+function Notices({ job }: { job: Job }) {
+  const { paused, isJobPaused, group, groupPause, last, dropped, retrying } = job
   return (
     <>
       {isJobPaused && paused && <PauseNotice subject="The job" pause={paused} />}
@@ -52,6 +55,21 @@ function Notices({ job: { paused, isJobPaused, group, groupPause, last } }: { jo
         <PauseNotice subject={`The group '${group}'`} pause={groupPause}>
           <PauseAction name={group} isPaused isGroup />
         </PauseNotice>
+      )}
+      {dropped?.cause === 'late' && (
+        <Callout tone="warn">
+          {describeDropped(dropped)} {DROP_CAUSES.late.remedy}
+        </Callout>
+      )}
+      {retrying && (
+        <Callout tone="bad">
+          <div class="row">
+            <p>
+              A run is being retried: <Name text={retrying.error} />
+            </p>
+            <CancelAction name={job.name} />
+          </div>
+        </Callout>
       )}
       {last?.error && (
         <Callout tone="bad">

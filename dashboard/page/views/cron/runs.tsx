@@ -1,5 +1,8 @@
 /** The runs of a job, as a timeline by instance and as a table. */
 
+import type { ComponentChildren } from 'preact'
+import { DROP_CAUSES, type DroppedTicks } from '../../../../recipes/cron/store/dropped-ticks.js'
+import { mergeHistory } from '../../../../recipes/inspect/wording.js'
 import { Badge, Muted, Name, When } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
@@ -8,11 +11,14 @@ import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { route } from '../../state/route.js'
 import { abbreviate, formatClock, formatSpan, formatTime } from '../../text/format.js'
-import { Outcome, toTone } from './job-state.js'
+import { CancelAction } from './job-actions.js'
+import { Dropped, Outcome, toTone } from './job-state.js'
 import { linkToRun } from './run-details.js'
 
 type Active = Data<'job'>['running'][number]
 type Run = Data<'runs'>['items'][number] | Active
+
+type Row = Run | DroppedTicks
 
 const DAY_MS = 86_400_000
 
@@ -30,7 +36,7 @@ export function Runs({ name, running }: { name: string; running: readonly Active
           return (
             <>
               <RunTimeline runs={runs} nowMs={after ? 0 : nowMs} />
-              <RunTable runs={runs} nowMs={nowMs} />
+              <RunTable name={name} rows={mergeHistory(runs, page.dropped)} nowMs={nowMs} />
               <Pager page={page} />
             </>
           )
@@ -40,30 +46,53 @@ export function Runs({ name, running }: { name: string; running: readonly Active
   )
 }
 
-function RunTable({ runs, nowMs }: { runs: readonly Run[]; nowMs: number }) {
+function RunTable({ name, rows, nowMs }: { name: string; rows: Row[]; nowMs: number }) {
+  const ofRun = (cell: (run: Run) => ComponentChildren) => (row: Row) =>
+    'fromMs' in row ? null : cell(row)
   return (
     <Table
-      rows={runs}
-      toKey={toKey}
+      rows={rows}
+      toKey={(row) => ('fromMs' in row ? `${rows.indexOf(row)}/${row.cause}` : toKey(row))}
       empty={<Empty text="The history has no run." />}
       columns={{
-        Scheduled: (run) => {
-          const time = <time>{formatTime(run.scheduledMs)}</time>
-          return 'outcome' in run ? <a href={linkToRun(run)}>{time}</a> : time
+        Scheduled: (row) => {
+          const time = <time>{formatTime('fromMs' in row ? row.fromMs : row.scheduledMs)}</time>
+          return 'outcome' in row ? <a href={linkToRun(row)}>{time}</a> : time
         },
-        Outcome: (run) => (
-          <>
-            {'outcome' in run ? <Outcome {...run} /> : <Badge tone="info">running</Badge>}{' '}
-            {'cause' in run && run.cause !== 'tick' && <Badge>{run.cause}</Badge>}{' '}
-            {run.attempt > 1 && <Badge>attempt {run.attempt}</Badge>}
-          </>
+        Outcome: (row) => ('fromMs' in row ? <Dropped {...row} /> : <RunBadges run={row} />),
+        Instance: ofRun(({ node }) => <Name text={node} />),
+        Started: ofRun(({ startedMs }) => <When ms={startedMs} />),
+        Took: ofRun(
+          (run) =>
+            run.fencingToken > 0 &&
+            formatSpan(('endedMs' in run ? run.endedMs : nowMs) - run.startedMs),
         ),
-        Instance: ({ node }) => <Name text={node} />,
-        Started: ({ startedMs }) => <When ms={startedMs} />,
-        Took: (run) => formatSpan(('endedMs' in run ? run.endedMs : nowMs) - run.startedMs),
-        Error: (run) => 'error' in run && <Name text={abbreviate(run.error ?? '')} />,
+        Error: (row) =>
+          'fromMs' in row ? (
+            <Muted>
+              {row.count > 1 && `up to ${formatTime(row.toMs)}: `}
+              {DROP_CAUSES[row.cause].reason}
+            </Muted>
+          ) : (
+            'error' in row && <Name text={abbreviate(row.error ?? '')} />
+          ),
+        _Actions: ofRun(
+          (run) =>
+            !('outcome' in run || run.isCancelled) && <CancelAction name={name} run={run.run} />,
+        ),
       }}
     />
+  )
+}
+
+function RunBadges({ run }: { run: Run }) {
+  const active = 'isCancelled' in run ? 'being cancelled' : 'running'
+  return (
+    <>
+      {'outcome' in run ? <Outcome {...run} /> : <Badge tone="info">{active}</Badge>}{' '}
+      {'cause' in run && run.cause !== 'tick' && <Badge>{run.cause}</Badge>}{' '}
+      {run.attempt > 1 && <Badge>attempt {run.attempt}</Badge>}
+    </>
   )
 }
 

@@ -1,7 +1,8 @@
 /** One lock or election: its holders, its waiters in order, and its earlier holders. */
 
 import { Action } from '../../components/action.js'
-import { Badge, NameLink, When } from '../../components/inline.js'
+import { FailureReport } from '../../components/failure.js'
+import { Badge, Name, NameLink, When } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
@@ -15,7 +16,8 @@ type Lock = NonNullable<Data<'lock'>['held']>
 /** The view. */
 export function LockView({ name, isLeader }: { name: string; isLeader: boolean }) {
   const result = useQuery('lock', { name, isLeader })
-  const held = result.data?.held
+  const { failing } = result.data?.held ?? {}
+  const held = result.data?.held?.holders.length === 0 && failing ? undefined : result.data?.held
   const state = isLeader ? ['no leader', 'has a leader'] : ['free', 'held']
   return (
     <View
@@ -27,6 +29,17 @@ export function LockView({ name, isLeader }: { name: string; isLeader: boolean }
       <Loaded result={result}>
         {({ path }) => (
           <>
+            {failing && (
+              <Card title="Last failure">
+                <div class="padded">
+                  <p>
+                    {countOf(failing.count, 'failure')}, the last on{' '}
+                    <Name text={failing.instance} /> <When ms={failing.atMs} />.
+                  </p>
+                  <FailureReport failure={failing.failure} />
+                </div>
+              </Card>
+            )}
             <Card title={isLeader ? 'Leader and candidates' : 'Holder and waiters'}>
               {held ? (
                 <Contenders lock={held} isLeader={isLeader} />

@@ -61,6 +61,7 @@ export function LockList({ kind }: { kind: keyof typeof LISTS }) {
                   <>
                     <NameLink text={lock.name} view={kind} params={{ name: toExactName(lock) }} />{' '}
                     {`${lock.kind}s` !== kind && <Badge>{lock.kind}</Badge>}
+                    {lock.failing && <Badge tone="bad">failing</Badge>}
                   </>
                 ),
                 [holder]: ({ holders: [first, ...others] }) => (

@@ -17,6 +17,7 @@ const KINDS: Readonly<Record<string, { noun: string; view: string }>> = {
   jobs: { noun: 'Job', view: 'cron' },
   queues: { noun: 'Queue', view: 'queues' },
   locks: { noun: 'Lock', view: 'locks' },
+  leaders: { noun: 'Leader', view: 'leaders' },
   services: { noun: 'Service', view: 'services' },
   losses: { noun: 'Service', view: 'services' },
 }
@@ -62,7 +63,7 @@ export function Attention({ checks, services, lost }: AttentionProps) {
       <Table
         rows={shown}
         toKey={({ check, subject, problem, detail }) =>
-          `${check}/${subject}/${check === 'losses' ? detail : problem.replace(/\d.*/, '')}`
+          `${check}/${subject}/${check === 'losses' ? detail : problem.replace(/\d.*/, '') + /^'.*?'/.exec(detail)}`
         }
         columns={{
           Name: ({ check, subject }) => (

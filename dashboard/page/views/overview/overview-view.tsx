@@ -9,7 +9,8 @@ import { ServiceList } from '../services/services-view.js'
 import { Attention } from './attention.js'
 import { useCheck } from './use-check.js'
 
-const LOSSES_PAUSE_MS = 5_000
+/** For the checks that read what instances have reported. */
+const REPORTS_PAUSE_MS = 5_000
 
 /** The view. */
 export function OverviewView() {
@@ -19,7 +20,9 @@ export function OverviewView() {
     jobs: useCheck('checkJobs'),
     queues: useCheck('checkQueues'),
     locks: useCheck('checkLocks'),
-    services: useCheck('checkLosses', { pauseMs: LOSSES_PAUSE_MS }),
+    leaders: useCheck('checkLeaders', { pauseMs: REPORTS_PAUSE_MS }),
+    problems: useCheck('checkServices', { pauseMs: REPORTS_PAUSE_MS }),
+    services: useCheck('checkLosses', { pauseMs: REPORTS_PAUSE_MS }),
   }
   const { items, next } = services.data ?? {}
   const count = (view: string, value: number | undefined, hasMore: boolean) =>

@@ -1,0 +1,22 @@
+/** Converts the arguments of `Coordinator.schedule` to a job. */
+
+import { types } from 'node:util'
+import { checkString, describeValue, invalidArgument } from '../../client/internal.js'
+import { type CronJob, DEFAULTS } from '../cron/store/job.js'
+import type { JobOptions } from './options.js'
+
+/** The record leaves `firstRun` out, since older versions refuse it. @throws {ConclaveError} */
+export function createJob(name: string, when: string | Date, options: JobOptions): CronJob {
+  const { shared: _, firstRun = 'scheduled', ...rest } = options
+  if (firstRun !== 'now' && firstRun !== 'scheduled')
+    throw invalidArgument(`firstRun must be 'now' or 'scheduled', not ${describeValue(firstRun)}.`)
+  if (firstRun === 'now' && (types.isDate(when) || (rest.nodes ?? 1) !== 1))
+    throw invalidArgument(
+      `firstRun: 'now' needs a cron expression and one node. Remove it from the job '${name}'.`,
+    )
+  if (types.isDate(when)) return { name, runAtMs: when.getTime(), ...rest }
+  checkString(when, 'The schedule')
+  const hasRule = (rest.catchUp ?? rest.graceMs ?? rest.windowMs) !== undefined
+  const lateness = !hasRule && ({ catchUp: 'all', windowMs: DEFAULTS.graceMs } as const)
+  return { name, schedule: when, ...rest, ...lateness }
+}

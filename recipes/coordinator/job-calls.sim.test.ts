@@ -1,0 +1,187 @@
+/** A first run, `unschedule`, and the cancellation of a running tick. */
+
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import type { Client } from '../../client/index.js'
+import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
+import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
+import { Inspector, type JobOptions, type RunContext } from '../index.js'
+
+let sim: CoordinatorSimulation
+let operator: Client
+
+beforeEach(async () => {
+  sim = await CoordinatorSimulation.start()
+  operator = sim.worker('operator').client
+})
+afterEach(() => sim.stop())
+
+const never = () => new Promise<never>(() => {})
+const doctor = () => sim.settle(readFindingLines(operator))
+const YEARLY = '0 0 1 1 *'
+const FIRST = { firstRun: 'now' } as const
+
+describe('firstRun', () => {
+  let count: number
+  beforeEach(() => {
+    count = 0
+  })
+  const work = () => void count++
+
+  /** Starts three instances at once, and closes them later. */
+  async function deploy(
+    when: string,
+    options: JobOptions,
+    handler: () => unknown = work,
+  ): Promise<void> {
+    const apps = [0, 1, 2].map(() => sim.createInstance(`i${sim.workers.length}`).app)
+    await sim.settle(Promise.all(apps.map((app) => app.schedule('job', when, handler, options))))
+    await sim.run(7_000)
+    await sim.settle(Promise.all(apps.map((app) => app.close())))
+  }
+
+  test.each([
+    ['succeeds', {}, work],
+    ['fails', {}, () => Promise.reject(new Error(`${++count}`))],
+    ['leaves no history', { historyMax: 0 }, work],
+  ])('runs once among all instances and restarts, if it %s', async (_, options, handler) => {
+    for (const when of [YEARLY, YEARLY, '0 0 2 1 *']) {
+      await deploy(when, { ...FIRST, ...options }, handler)
+      expect(count).toBe(1)
+    }
+  })
+
+  test('is for a job that has only missed ticks too, but only once', async () => {
+    const now = new Date(operator.clock.wall() + 15_000)
+    const when = `${now.getUTCSeconds()} * * * * *`
+    await deploy(when, { graceMs: 0 })
+    for (const _ of [1, 2, 3]) {
+      await sim.run(10_000)
+      await deploy(when, { ...FIRST, graceMs: 0 })
+      await sim.run(43_000)
+    }
+    expect(count).toBe(1)
+  })
+
+  test('is not for a job that has run, or has not reached its startMs', async () => {
+    await deploy(YEARLY, { ...FIRST, startMs: operator.clock.wall() + 600_000 })
+    expect(count).toBe(0)
+    await deploy('* * * * * *', {})
+    await deploy(YEARLY, {})
+    count = 0
+    await deploy(YEARLY, FIRST)
+    expect(count).toBe(0)
+  })
+
+  test.each<[string | Date, object]>([
+    [YEARLY, { firstRun: true }],
+    [YEARLY, { ...FIRST, nodes: 'all' }],
+    [new Date(4e12), FIRST],
+  ])('is refused with %p and %j', async (when, options) => {
+    const call = sim.createInstance('a').app.schedule('job', when, work, options)
+    expect((await sim.failure(call)).message).toContain('firstRun')
+  })
+})
+
+describe('unschedule', () => {
+  const listJobs = async () => (await sim.settle(new Inspector(operator).jobs())).items
+
+  test('leaves the job to other instances, and the last ones remove it', async () => {
+    const nodes: string[] = []
+    const apps = ['a', 'b', 'c'].map((name) => sim.createInstance(name).app)
+    for (const app of apps)
+      await sim.settle(app.schedule(['job', 1], '* * * * * *', ({ node }) => void nodes.push(node)))
+    const first = apps.find(({ instance }) => instance === 'a')!
+    expect(await sim.settle(first.unschedule(['job', 1]))).toBe(true)
+    expect(await sim.settle(first.unschedule(['job', 1]))).toBe(false)
+    nodes.length = 0
+    await sim.run(5_000)
+    expect([nodes.length, nodes.includes('a')]).toEqual([5, false])
+    await sim.settle(Promise.all(apps.map((app) => app.unschedule(['job', 1]))))
+    await sim.run(10_000)
+    expect([await listJobs(), await doctor(), sim.logged]).toEqual([[], [], []])
+  })
+
+  test('lets schedule take the name at once, also with an earlier time beside others', async () => {
+    const [a, b] = ['a', 'b'].map((name) => sim.createInstance(name).app)
+    await sim.settle(a!.schedule('job', '0 1 1 1 *', never))
+    await sim.settle(b!.schedule('job', '0 2 1 1 *', never))
+    for (const when of ['0 3 1 1 *', '0 1 1 1 *', '0 2 1 1 *', '0 3 1 1 *']) {
+      await sim.settle(Promise.all([a!.unschedule('job'), a!.schedule('job', when, never)]))
+      await sim.run(1_000)
+      expect((await listJobs()).map(({ job }) => job.schedule)).toEqual([when])
+    }
+  })
+
+  test('stops the job at once in an outage, and removes it afterwards', async () => {
+    const { app, worker } = sim.createInstance('a')
+    let count = 0
+    await sim.settle(app.schedule('job', '*/2 * * * * *', () => void count++))
+    sim.cut(worker)
+    expect(await sim.time(app.unschedule('job'))).toBeLessThan(3_500)
+    count = 0
+    await sim.run(20_000)
+    sim.heal()
+    await sim.run(20_000)
+    expect([count, await listJobs(), (await sim.settle(app.health())).ok]).toEqual([0, [], true])
+  })
+})
+
+describe('cancel', () => {
+  /** Starts a run with attempts left, and returns the `Cron` of another process. */
+  async function startRun(work: (run: RunContext) => unknown) {
+    const instance = sim.createInstance('a')
+    const runs: RunContext[] = []
+    const options = { attemptsMax: 3, backoffMinMs: 10, recover: 'rerun' } as const
+    const handler = (run: RunContext) => runs.push(run) && work(run)
+    await sim.settle(instance.app.schedule('job', YEARLY, handler, options))
+    const { cron } = await sim.settle(new Inspector(operator).openJob('job'))
+    const run = await sim.settle(cron.trigger('job'))
+    await sim.until('the start', () => runs.length > 0)
+    const listOutcomes = async () =>
+      (await sim.settle(cron.history('job'))).map((one) => one.outcome)
+    return { ...instance, cron, run, runs, listOutcomes }
+  }
+
+  test('aborts the signal, waits for the handler, and does not retry', async () => {
+    let fail = () => {}
+    const { cron, run, runs, listOutcomes } = await startRun(
+      () => new Promise((_, reject) => (fail = () => reject(new Error('stopped')))),
+    )
+    expect(await sim.settle(cron.cancel('job', { run: 'another' }))).toBe(0)
+    expect(await sim.settle(cron.cancel('job', { run }))).toBe(1)
+    await sim.run(20_000)
+    expect(runs[0]!.signal.reason).toMatchObject({ code: 'cancelled' })
+    expect((await sim.settle(cron.jobs()))[0]!.running).toMatchObject([{ isCancelled: true }])
+    fail()
+    await sim.run(5_000)
+    expect([runs.length, await listOutcomes()]).toEqual([1, ['cancelled']])
+    expect(await sim.settle(cron.cancel('job'))).toBe(0)
+    expect(await sim.failure(cron.cancel('other'))).toMatchObject({ code: 'not-found' })
+  })
+
+  test('holds if the handler fails before its node has heard of it', async () => {
+    let fail = () => {}
+    const { cron, worker, runs, listOutcomes } = await startRun(
+      () => new Promise((_, reject) => (fail = () => reject(new Error('failed')))),
+    )
+    await sim.run(1_000)
+    const held = worker.injectFault('Txn', 'held')
+    fail()
+    const send = await sim.settle(held)
+    await sim.settle(cron.cancel('job'))
+    await sim.settle(send())
+    await sim.run(5_000)
+    expect([runs.length, await listOutcomes()]).toEqual([1, ['cancelled']])
+  })
+
+  test('holds if the node dies', async () => {
+    const { cron, worker, listOutcomes } = await startRun(never)
+    sim.kill(worker)
+    await sim.settle(cron.cancel('job'))
+    await sim.settle(
+      sim.createInstance('b').app.schedule('job', YEARLY, never, { recover: 'rerun' }),
+    )
+    await sim.run(15_000)
+    expect(await listOutcomes()).toEqual(['cancelled'])
+  })
+})

@@ -1,0 +1,36 @@
+/**
+ * The stored problems of an instance: `<prefix>/once/<service>/@problems/<instance>`.
+ *
+ * The role of a service covers that folder in every version, and no name of `once` contains `@`.
+ */
+
+import { PROBLEM_KINDS, type Problem } from '../core/problems.js'
+
+/** Upper bound on the problems of one instance. */
+const PROBLEMS_MAX = 20
+
+/** Returns the prefix of a service's records. @param scope `<prefix>/once/<service>`. */
+export function toProblemFolder(scope: string): string {
+  return `${scope}/@problems/`
+}
+
+/** Returns the value to store; empty without problems. */
+export function encodeProblems(problems: readonly Problem[]): string {
+  return problems.length === 0 ? '' : JSON.stringify(problems.slice(0, PROBLEMS_MAX))
+}
+
+/** Leaves out what this version does not understand. */
+export function parseProblems(text: string): Problem[] {
+  try {
+    return JSON.parse(text).filter(isProblem).slice(0, PROBLEMS_MAX)
+  } catch {
+    return []
+  }
+}
+
+function isProblem({ kind, name, failure, count, sinceMs, atMs }: Problem): boolean {
+  const { message, stack = '', causes = [] } = failure
+  const texts = [name, message, stack, ...causes.map((cause) => cause.message)]
+  const hasTexts = texts.every((one) => typeof one === 'string')
+  return hasTexts && PROBLEM_KINDS.includes(kind) && [count, sinceMs, atMs].every(Number.isFinite)
+}

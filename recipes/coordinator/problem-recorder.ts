@@ -1,0 +1,81 @@
+/** Stores the problems of a coordinator's background work while they last, for people to see. */
+
+import type { Keyspace } from '../../client/index.js'
+import { LeasePool, runInCleanContext } from '../../client/internal.js'
+import { hasCode } from '../core/errors.js'
+import type { Owner } from '../core/owner.js'
+import type { Problems } from '../core/problems.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
+import { encodeProblems, toProblemFolder } from './problem-record.js'
+
+/** The record of a process that has died expires after 30 to 60 s. */
+const LEASE_TERMS = { keepMs: 30_000, openMs: 30_000 }
+/** An unchanged record is written again after this many milliseconds. */
+const REFRESH_MS = 15_000
+/** The time between two looks at the problems doubles from the first to the second. */
+const INTERVAL_MS = { min: 250, max: 4_000 }
+/** Upper bound on the time that closing waits for the deletion, in milliseconds. */
+const CLOSE_MS_MAX = 500
+
+/** Sends nothing while there is no problem. Its timers do not keep the process alive. */
+export class ProblemRecorder {
+  readonly #client: Keyspace
+  readonly #problems: Problems
+  readonly #key: string
+  readonly #leases: LeasePool
+  /** The value in the store: empty if there is none, and undefined if that is unknown. */
+  #stored: string | undefined = ''
+  #writtenAtMs = 0
+  #writing: Promise<void> | undefined
+  #isFollowing = false
+  #isClosed = false
+
+  /** @param scope `<prefix>/once/<service>`. */
+  constructor({ client, problems }: Owner, scope: string, instance: string) {
+    this.#client = client
+    this.#problems = problems
+    this.#key = toProblemFolder(scope) + instance
+    this.#leases = new LeasePool(client, LEASE_TERMS)
+    problems.onAdded = () => this.#isFollowing || runInCleanContext(() => this.#follow())
+  }
+
+  /** Deletes the record, for at most 500 ms and `leftMs` milliseconds. Never rejects. */
+  async close(leftMs: number): Promise<void> {
+    this.#isClosed = true
+    if (this.#writing === undefined || leftMs <= 0 || this.#client.closed) return
+    const deleting = this.#writing.then(() => this.#write(''))
+    await waitAtMost(this.#client, deleting, Math.min(leftMs, CLOSE_MS_MAX))
+  }
+
+  async #follow(): Promise<void> {
+    const { clock } = this.#client
+    this.#isFollowing = true
+    for (let ms = INTERVAL_MS.min; this.#isFollowing; ms = Math.min(2 * ms, INTERVAL_MS.max)) {
+      await new Promise<void>((resolve) => clock.after(ms, resolve).release?.())
+      if (this.#isClosed || this.#client.closed) return
+      this.#writing = this.#write(encodeProblems(this.#problems.list()))
+      await this.#writing
+      const isGone = this.#stored === '' || this.#ageMs > LEASE_TERMS.keepMs + LEASE_TERMS.openMs
+      this.#isFollowing = !isGone || !this.#problems.isEmpty
+    }
+  }
+
+  get #ageMs(): number {
+    return this.#client.clock.now() - this.#writtenAtMs
+  }
+
+  /** A failed write is repeated with the next look. The log has the problems too. */
+  async #write(value: string): Promise<void> {
+    if (value === this.#stored && (value === '' || this.#ageMs < REFRESH_MS)) return
+    const { kv, clock } = this.#client
+    this.#stored = undefined
+    if (value !== '') this.#writtenAtMs = clock.now()
+    try {
+      if (value === '') await kv.delete(this.#key)
+      else await kv.put(this.#key, value, { lease: await this.#leases.get(0) })
+      this.#stored = value
+    } catch (error) {
+      if (hasCode(error, 'lease-not-found')) this.#leases.reset()
+    }
+  }
+}

@@ -1,0 +1,36 @@
+/** Runs the calls of one client that change the same key one after the other. */
+
+import type { Keyspace, RequestOptions } from '../../../client/index.js'
+import { KeyedLock, type KeyedLockMode } from './keyed-lock.js'
+import { noteResponse, runRequests, startTimeLimit } from './run-requests.js'
+
+/**
+ * Runs a call after the earlier ones for the same key, so that the last one wins.
+ *
+ * @param call gets the options with the time that is left.
+ * @throws {ConclaveError} `deadline-exceeded`, `cancelled`, or the error of `call`.
+ */
+export async function runInOrder<Options extends RequestOptions, T>(
+  client: Keyspace,
+  key: string,
+  mode: KeyedLockMode,
+  options: Options,
+  call: (options: Options) => Promise<T>,
+): Promise<T> {
+  const lock = new KeyedLock(client, mode)
+  let left = options
+  try {
+    if (!lock.tryAcquire(key)) {
+      const wait = { signal: options.signal, timeoutMs: options.timeoutMs }
+      const getLeftMs = startTimeLimit(client, wait)
+      const info = { label: `Earlier calls that change '${key}'` }
+      await runRequests(client, info, wait, (waiting) => lock.acquire(key, waiting))
+      left = { ...options, timeoutMs: Math.max(1, Math.ceil(getLeftMs())) }
+    }
+    const result = await call(left)
+    noteResponse(client)
+    return result
+  } finally {
+    lock.release()
+  }
+}

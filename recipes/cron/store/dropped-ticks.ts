@@ -1,0 +1,115 @@
+/**
+ * Ticks that did not run. Consecutive ones with the same cause form a series, which has one key.
+ *
+ * The step that drops ticks writes their series, and keeps it in the lane's counter until a run starts,
+ * so that the next step can extend it without a read. Series are pruned with the runs before them.
+ */
+
+import type { StoredLaneState } from './records.js'
+import type { Ticks } from './ticks.js'
+
+/** Each cause, whether its ticks count as missed or skipped, and its words for people. */
+export const DROP_CAUSES = {
+  late: {
+    outcome: 'missed',
+    reason: 'no instance could start it in time',
+    remedy: "To run a late tick, set catchUp: 'one', or raise windowMs.",
+  },
+  paused: {
+    outcome: 'missed',
+    reason: 'the job was paused',
+    remedy: 'Trigger the job, or use backfill.',
+  },
+  overlap: {
+    outcome: 'skipped',
+    reason: 'an earlier run had not ended',
+    remedy: 'See the options overlap and handlerTimeoutMs.',
+  },
+  replaced: {
+    outcome: 'skipped',
+    reason: 'a later tick replaced it while it waited',
+    remedy: 'See the option overlap.',
+  },
+  rescheduled: {
+    outcome: 'skipped',
+    reason: 'the schedule changed while it waited',
+    remedy: "To keep such a tick, set overlap: 'buffer-one'.",
+  },
+} as const
+
+/** Consecutive ticks or requested runs of a job that did not start, for one cause. */
+export interface DroppedTicks {
+  /**
+   * - `late`: no node could start them in time; see the option `catchUp`.
+   * - `paused`: they came due during a pause.
+   * - `overlap`: an earlier run had not ended; see the option `overlap`.
+   * - `replaced`: a later tick replaced them while they waited.
+   * - `rescheduled`: the schedule changed while they waited.
+   */
+  readonly cause: 'late' | 'paused' | 'overlap' | 'replaced' | 'rescheduled'
+  /** Scheduled times of the first and the last of them, in milliseconds since 1970. */
+  readonly fromMs: number
+  readonly toMs: number
+  /** Their number. One gap counts as at most 1,000. */
+  readonly count: number
+}
+
+/** A series as it is stored. */
+export interface DroppedSeries extends DroppedTicks {
+  /** The scheduled time after which its key is named. */
+  readonly keyMs: number
+  /** `ticks` of the counter. Nodes before 0.5 keep a series there, although they start runs. */
+  readonly ticks: number
+}
+
+const COUNT_MAX = 1_000
+
+/** Describes the ticks between two times, both excluded. Returns undefined if there is none. */
+export function summarizeTicks(
+  ticks: Ticks,
+  afterMs: number,
+  beforeMs: number,
+  cause: DroppedTicks['cause'],
+): DroppedTicks | undefined {
+  const fromMs = ticks.next(afterMs)
+  let count = 0
+  for (let ms = fromMs; ms !== undefined && ms < beforeMs && count < COUNT_MAX; ms = ticks.next(ms))
+    count++
+  return count > 0 ? { cause, fromMs: fromMs!, toMs: ticks.previous(beforeMs)!, count } : undefined
+}
+
+/** Returns the series of a lane that no run has followed. */
+export function findOpenSeries(
+  state: Omit<StoredLaneState, 'by'> | undefined,
+): DroppedSeries | undefined {
+  return state?.dropped?.ticks === state?.ticks ? state?.dropped : undefined
+}
+
+/**
+ * Returns the series to write, oldest first.
+ *
+ * @param ticks of the counter after the step.
+ */
+export function extendSeries(
+  open: DroppedSeries | undefined,
+  drops: readonly DroppedTicks[],
+  ticks: number,
+): DroppedSeries[] {
+  const all: DroppedSeries[] = []
+  for (const drop of drops) {
+    const last = all.at(-1) ?? open
+    if (last?.cause !== drop.cause) all.push({ ...drop, keyMs: drop.fromMs, ticks })
+    else {
+      const [fromMs, toMs] = [Math.min(last.fromMs, drop.fromMs), Math.max(last.toMs, drop.toMs)]
+      all.splice(-1, 1, { ...last, fromMs, toMs, count: last.count + drop.count, ticks })
+    }
+  }
+  return all
+}
+
+/** Returns undefined for a value that this version does not understand. */
+export function toDroppedTicks(stored: unknown): DroppedTicks | undefined {
+  const { cause, fromMs, toMs, count } = Object(stored)
+  const isValid = Object.hasOwn(DROP_CAUSES, cause) && [fromMs, toMs, count].every(Number.isFinite)
+  return isValid ? { cause, fromMs, toMs, count } : undefined
+}

@@ -1,0 +1,122 @@
+/** Says why the work of a job has not happened. */
+
+import { DROP_CAUSES } from '../../cron/store/dropped-ticks.js'
+import type { RunOutcome } from '../../cron/store/records.js'
+import type { JobSummary } from '../summaries.js'
+import { countOf, describeDropped, formatSpan } from '../wording.js'
+import type { Verdict } from './report.js'
+
+/** A run that makes ticks be skipped seems to hang after ten times the last one's duration, and this. */
+const HUNG_MS = { min: 60_000, withoutSuccess: 300_000 }
+const RETRYING_FAILURES_MIN = 2
+const TRIGGER = "Run it now with 'conclave cron trigger <job>'."
+const READ_HISTORY = "Read 'conclave cron history <job>', fix the cause, and trigger the job again."
+const ORPHAN = 'No running instance declares it.'
+const ORPHAN_REMEDY = "Start its service, or remove the job with 'conclave cron rm <job>'."
+
+const REMEDIES: Partial<Record<RunOutcome, string>> = {
+  failure: READ_HISTORY,
+  timeout: `${READ_HISTORY} If it needs more time, raise handlerTimeoutMs.`,
+  lost: `${TRIGGER} To have such a run repeated, set recover: 'rerun'.`,
+  aborted: `${TRIGGER} To have such a run repeated, set recover: 'rerun'. To let it finish, raise closeTimeoutMs.`,
+}
+
+/** Returns the problems of a job. A later success ends those of a past tick. */
+export function findJobProblems(job: JobSummary, nowMs: number): (Verdict | false)[] {
+  return [checkDue, checkLastRun, checkMissed, checkHanging, checkRetries, checkAhead].map(
+    (check) => check(job, nowMs),
+  )
+}
+
+function checkDue(
+  { overdueMs, nodes, nextMs, waiting }: JobSummary,
+  nowMs: number,
+): Verdict | false {
+  const isOrphan = nodes.length === 0
+  if (overdueMs !== undefined)
+    return {
+      severity: 'error',
+      problem: `late by ${formatSpan(nowMs - overdueMs)}`,
+      detail: isOrphan ? ORPHAN : `It should run on ${nodes[0]}.`,
+      remedy: isOrphan
+        ? ORPHAN_REMEDY
+        : 'Check that the instances reach the cluster, and their clocks.',
+    }
+  const isWanted = isOrphan && (nextMs !== undefined || waiting > 0)
+  return (
+    isWanted && {
+      severity: 'warning',
+      problem: 'will not run',
+      detail: ORPHAN,
+      remedy: ORPHAN_REMEDY,
+    }
+  )
+}
+
+function checkLastRun({ last }: JobSummary): Verdict | false {
+  const remedy = last && REMEDIES[last.outcome]
+  if (last === undefined || typeof remedy !== 'string') return false
+  const { outcome, error, node } = last
+  const isAborted = outcome === 'aborted'
+  return {
+    severity: isAborted ? 'warning' : 'error',
+    problem: outcome === 'failure' ? 'failing' : `last run: ${outcome}`,
+    detail: isAborted
+      ? `It was still running when ${node} shut down, as in a deploy.`
+      : (error ?? `It ran on ${node}.`),
+    remedy,
+  }
+}
+
+function checkMissed({ dropped }: JobSummary): Verdict | false {
+  return (
+    dropped?.cause === 'late' && {
+      severity: 'warning',
+      problem: `missed ${countOf(dropped.count, 'tick')}`,
+      detail: describeDropped(dropped),
+      remedy: `${TRIGGER} ${DROP_CAUSES.late.remedy}`,
+    }
+  )
+}
+
+function checkHanging(
+  { dropped, running: [run], last }: JobSummary,
+  nowMs: number,
+): Verdict | false {
+  const usualMs = last?.outcome === 'success' ? last.endedMs - last.startedMs : undefined
+  const limitMs =
+    usualMs === undefined ? HUNG_MS.withoutSuccess : Math.max(HUNG_MS.min, 10 * usualMs)
+  if (dropped?.cause !== 'overlap' || run === undefined || nowMs - run.startedMs <= limitMs)
+    return false
+  const usual = usualMs === undefined ? '' : ` The run before it took ${formatSpan(usualMs)}.`
+  return {
+    severity: 'warning',
+    problem: `running for ${formatSpan(nowMs - run.startedMs)}`,
+    detail: `Its run on ${run.node} has made it skip ${countOf(dropped.count, 'tick')}.${usual}`,
+    remedy:
+      "If it hangs, run 'conclave cron cancel <job>', or restart that instance. Give the job a handlerTimeoutMs.",
+  }
+}
+
+function checkRetries({ retrying }: JobSummary): Verdict | false {
+  if (retrying === undefined || retrying.failures < RETRYING_FAILURES_MIN) return false
+  return {
+    severity: 'error',
+    problem: 'retrying',
+    detail: `A run has failed ${retrying.failures} times: ${retrying.error}`,
+    remedy:
+      "Fix the cause. 'conclave cron cancel <job>' ends the retries, and attemptsMax limits them.",
+  }
+}
+
+function checkAhead({ aheadUntilMs }: JobSummary, nowMs: number): Verdict | false {
+  return (
+    aheadUntilMs !== undefined && {
+      severity: 'error',
+      problem: `will not run for ${formatSpan(aheadUntilMs - nowMs)}`,
+      detail: 'The clock of an instance was ahead, so the ticks of that time count as handled.',
+      remedy:
+        "Correct the clock, then run 'conclave cron rm <job>'. An instance that declares the job stores it again.",
+    }
+  )
+}

@@ -1,0 +1,64 @@
+/** Finds locks that are held for too long, and elections that no candidate can win. */
+
+import { listTerms } from '../lock-history.js'
+import type { Reader } from '../reader.js'
+import type { LockSummary } from '../summaries.js'
+import { countOf, formatSpan } from '../wording.js'
+import type { Verdict } from './report.js'
+
+const OLD_LOCK_MS = 5 * 60_000
+/** With waiters, a hold is too long after this time, and ten times the longest of the earlier ones. */
+const UNUSUAL_MS_MIN = 15_000
+const EARLIER_TERMS_MIN = 3
+/** Upper bound on the locks of one page whose history is read. */
+const HISTORIES_MAX = 10
+
+/** Returns the longest earlier hold of the locks that may be held unusually long, by path. */
+export async function readUsualHolds(
+  reader: Reader,
+  locks: readonly LockSummary[],
+  nowMs: number,
+): Promise<Map<string, number>> {
+  const usual = new Map<string, number>()
+  const suspects = locks.filter(
+    (one) => one.waiting > 0 && measureHeldMs(one, nowMs) > UNUSUAL_MS_MIN,
+  )
+  for (const { path } of suspects.slice(0, HISTORIES_MAX)) {
+    const { items } = await listTerms(reader, path)
+    const spans = items.flatMap(({ fromMs, toMs }) => (fromMs && toMs ? [toMs - fromMs] : []))
+    if (spans.length >= EARLIER_TERMS_MIN) usual.set(path, Math.max(...spans))
+  }
+  return usual
+}
+
+/** @param usualMs the longest earlier hold, if it has been read. */
+export function checkLock(lock: LockSummary, nowMs: number, usualMs?: number): Verdict | false {
+  const heldMs = measureHeldMs(lock, nowMs)
+  if (heldMs <= Math.min(OLD_LOCK_MS, 10 * (usualMs ?? OLD_LOCK_MS))) return false
+  const owner = lock.holders[0]!.owner.slice(0, 200) || 'A client'
+  const usual = usualMs === undefined ? '' : ` Earlier holders took at most ${formatSpan(usualMs)}.`
+  return {
+    severity: 'warning',
+    problem: `held for ${formatSpan(heldMs)}`,
+    detail: `${owner} holds it, with ${countOf(lock.waiting, 'waiter')}.${usual}`,
+    remedy:
+      "Restart the holder if it hangs, and give the call a handlerTimeoutMs. 'conclave locks <lock>' shows it.",
+  }
+}
+
+/** Finds a key without a lease in front of the candidates. */
+export function checkElection({ holders: [first], waiting }: LockSummary): Verdict | false {
+  return (
+    first?.leaseId === 0n && {
+      severity: 'error',
+      problem: 'no leader',
+      detail: `The key '${first.key}' belongs to no process, and blocks ${countOf(waiting, 'candidate')}.`,
+      remedy: "Check its value, and delete it with 'conclave del'.",
+    }
+  )
+}
+
+/** An election is meant to be held for long, and without a Coordinator it looks like a lock. */
+function measureHeldMs({ kind, holders: [first] }: LockSummary, nowMs: number): number {
+  return kind === 'lock-or-leader' ? 0 : nowMs - (first?.sinceMs ?? nowMs)
+}

@@ -1,0 +1,55 @@
+/** Finds what keeps the ticks of a job from running, and which ticks have not run. */
+
+import {
+  type DroppedTicks,
+  findOpenSeries,
+  summarizeTicks,
+  toDroppedTicks,
+} from '../cron/store/dropped-ticks.js'
+import { computeCountedUpToMs } from '../cron/store/job-times.js'
+import type { LiveIndex } from '../cron/store/live-index.js'
+import { listPeriods, PERIODS_MAX } from '../cron/store/pause-record.js'
+import type { JobSummary } from './summaries.js'
+
+/** How far ahead the last handled tick may be, as between clocks that nearly agree. */
+const AHEAD_MS_MAX = 5_000
+
+type Troubles = Pick<JobSummary, 'dropped' | 'aheadUntilMs' | 'retrying'>
+
+/** @param nowMs undefined if the time of the index is unknown. */
+export function findTroubles(index: LiveIndex, name: string, nowMs: number | undefined): Troubles {
+  const job = index.jobs.get(name)!
+  const troubles: { -readonly [K in keyof Troubles]: Troubles[K] } = {}
+  for (const { id, state, openRuns } of index.lanesOf(name)) {
+    if (job.value.nodes === 'all' && !index.members.has(id.lane)) continue
+    const dropped = toDroppedTicks(findOpenSeries(state?.value))
+    if (dropped && dropped.toMs > (troubles.dropped?.toMs ?? 0)) troubles.dropped = dropped
+    const countedMs = computeCountedUpToMs({ job, state, floorMs: 0 })
+    const untilMs = Math.min(countedMs, state?.value.lastMs ?? 0)
+    const isAhead = nowMs !== undefined && untilMs > nowMs + AHEAD_MS_MAX
+    if (isAhead && job.value.schedule !== undefined) troubles.aheadUntilMs = untilMs
+    for (const { value } of openRuns.values()) {
+      const failures = value.attempt - value.losses - 1
+      if (typeof value.error === 'string' && failures > (troubles.retrying?.failures ?? 0))
+        troubles.retrying = { failures, error: value.error }
+    }
+  }
+  return troubles
+}
+
+/** Lists the ticks of the current schedule that came due in pauses. No step stores them. */
+export function listPausedTicks(index: LiveIndex, name: string, nowMs: number): DroppedTicks[] {
+  const { ticks, value: job } = index.jobs.get(name)!
+  if (job.schedule === undefined) return []
+  return index.pausesFor(name).flatMap((stored) => {
+    if (stored === undefined) return []
+    const { paused, atMs, periods = [] } = stored.value
+    const ended = paused ? periods : listPeriods(stored.value)
+    // The oldest period may be several merged ones, and one from 1970 has an unknown start.
+    const exact = ended.slice(1 - PERIODS_MAX).filter(([fromMs]) => fromMs > 0)
+    return [...exact, ...(paused ? [[atMs, nowMs] as const] : [])].flatMap(
+      ([fromMs, toMs]) =>
+        summarizeTicks(ticks, Math.max(fromMs, job.sinceMs), toMs + 1, 'paused') ?? [],
+    )
+  })
+}

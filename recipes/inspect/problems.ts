@@ -1,0 +1,43 @@
+/** Reads the problems that the instances of services report, and combines those of the same work. */
+
+import { parseProblems, toProblemFolder } from '../coordinator/problem-record.js'
+import type { Problem } from '../core/problems.js'
+import { take } from './catalog.js'
+import type { Reader } from './reader.js'
+import { recognizeChild, searchPaths } from './search.js'
+import type { FailingWork } from './summaries.js'
+
+/** Upper bounds on the services that are read, and on the instances of each. */
+const SERVICES_MAX = 1_000
+const INSTANCES_MAX = 100
+
+/** A problem of several instances. `service` is that of the last failure. */
+export interface SharedProblem extends FailingWork, Pick<Problem, 'kind' | 'name'> {
+  readonly service: string
+}
+
+/** Returns the current problems, the one with the latest failure first. */
+export async function readProblems(reader: Reader): Promise<SharedProblem[]> {
+  const root = `${reader.coordinatorKeys.once}/`
+  const scopes = await take(searchPaths(reader, root, recognizeChild(root)), SERVICES_MAX)
+  if (scopes.length === SERVICES_MAX) reader.isPartial = true
+  const folders = scopes.map(toProblemFolder)
+  const found = await reader.readMany(
+    folders.map((prefix) => [{ prefix }, { limit: INSTANCES_MAX }]),
+  )
+  const reports = found.flatMap(({ kvs }, i) =>
+    kvs.flatMap((kv) => {
+      const instance = kv.keyString.slice(folders[i]!.length)
+      const service = scopes[i]!.slice(root.length)
+      return parseProblems(kv.text()).map((one) => ({ ...one, service, instance, instances: 1 }))
+    }),
+  )
+  const combined = new Map<string, SharedProblem>()
+  for (const report of reports.sort((a, b) => b.atMs - a.atMs)) {
+    const id = `${report.kind} ${report.name}`
+    const later = combined.get(id) ?? { ...report, count: 0, instances: 0 }
+    const [count, sinceMs] = [later.count + report.count, Math.min(later.sinceMs, report.sinceMs)]
+    combined.set(id, { ...later, count, sinceMs, instances: later.instances + 1 })
+  }
+  return [...combined.values()]
+}

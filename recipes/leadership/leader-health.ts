@@ -1,0 +1,55 @@
+/** Tells whether a candidate's terms do their work, for metrics and for a coordinator's problems. */
+
+import type { Clock } from '../../client/index.js'
+import type { Problems } from '../core/problems.js'
+
+/** After a failure, a term counts as working once it has lasted this long, in milliseconds. */
+const PROVEN_MS = 60_000
+/** Bounds on how long a failure stays a problem beyond its backoff, in milliseconds. */
+const PROBLEM_MS = { min: 20_000, max: 600_000 }
+
+/** The terms of one leader selector. */
+export class LeaderHealth {
+  readonly #clock: Clock
+  readonly #name: string
+  readonly #problems: Problems | undefined
+  #startedAtMs = 0
+  #finishedAtMs = Number.NEGATIVE_INFINITY
+  #hasFailed = false
+
+  constructor(clock: Clock, name: string, problems: Problems | undefined) {
+    this.#clock = clock
+    this.#name = name
+    this.#problems = problems
+  }
+
+  /** A selector whose callbacks return also works between its terms. */
+  isWorking(leads: boolean): boolean {
+    const nowMs = this.#clock.now()
+    if (!leads) return nowMs - this.#finishedAtMs < PROVEN_MS
+    return !this.#hasFailed || nowMs - this.#startedAtMs >= PROVEN_MS
+  }
+
+  recordStart(): void {
+    this.#startedAtMs = this.#clock.now()
+  }
+
+  recordFinish(): void {
+    this.#hasFailed = false
+    this.#finishedAtMs = this.#clock.now()
+  }
+
+  /**
+   * The problem lasts until the next term has had the time to fail in the same way.
+   *
+   * @param delayMs time until the next campaign.
+   */
+  recordFailure(error: unknown, delayMs: number, stopping: AbortSignal): void {
+    const nowMs = this.#clock.now()
+    const termMs = nowMs - this.#startedAtMs
+    const untilMs = nowMs + delayMs + Math.min(PROBLEM_MS.min + 2 * termMs, PROBLEM_MS.max)
+    const lasts = () => !stopping.aborted && this.#clock.now() < untilMs
+    this.#hasFailed = true
+    this.#problems?.add('leader', this.#name, error, lasts)
+  }
+}
