@@ -19,11 +19,13 @@ export type {
   CoordinatorOptions,
   CoordinatorQueueOptions,
   CoordinatorSemaphoreOptions,
+  DiscoveryOptions,
   JobOptions,
   LeadOptions,
   ScopeOptions,
 } from './coordinator/options.js'
 export type { ClosableServer, RegisterOptions } from './coordinator/own-registration.js'
+export type { ResolvedInstance, ResolveOptions } from './coordinator/service-lookup.js'
 export {
   LimitError,
   type LossReason,
@@ -197,6 +199,7 @@ export {
   type RateLimitResult,
 } from './rate-limiter/rate-limiter.js'
 export type { BalancerOptions, PickOptions } from './registry/balancer.js'
+export type { DrainOptions } from './registry/drain.js'
 export type { EjectionOptions } from './registry/ejection.js'
 export {
   checkAll,
@@ -215,7 +218,7 @@ export type {
 } from './registry/instance.js'
 export { PickedInstance } from './registry/picked.js'
 export type { PickPolicy } from './registry/policies.js'
-export { type DrainOptions, Registration } from './registry/registration.js'
+export { Registration } from './registry/registration.js'
 export { Registry, type RegistryOptions } from './registry/registry.js'
 export { Service } from './registry/service.js'
 export type { ServiceEvents, ServiceOptions } from './registry/service-options.js'

@@ -44,7 +44,6 @@ export { readUsers } from './inspect/checks/users.js'
 export { findRevisionAt } from './inspect/kept-history.js'
 export {
   countOf,
-  describeDropped,
   formatLimits,
   formatSpan,
   formatWhen,
@@ -58,4 +57,6 @@ export { findAddressProblem } from './registry/address.js'
 export { sidecarHttpCheck } from './registry/host/probes.js'
 export { createInstance, hostPort } from './registry/instance.js'
 export { readInstance } from './registry/instance-format.js'
-export { KnownInstances } from './registry/known-instances.js'
+export { KnownInstances, resolveProtection } from './registry/known-instances.js'
+export { InstanceChecks } from './registry/presence/instance-checks.js'
+export { SharedChecks } from './registry/presence/shared-checks.js'

@@ -59,6 +59,10 @@ export class AuthorizedChannel implements Channel {
     this.#deps = deps
   }
 
+  get isConnecting(): boolean | undefined {
+    return this.#inner.isConnecting
+  }
+
   async call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: Init<Request>,

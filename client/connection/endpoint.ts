@@ -25,6 +25,10 @@ export const STATUS_TIMEOUT_MS = 1_000
  * milliseconds.
  */
 const UNRESPONSIVE_AVOID_MS = 2_000
+/** Time for an election, after which a member that still has no leader is left, in milliseconds. */
+const ELECTION_MS = 300
+/** The same for the connections after that one, while none of them has found a leader. */
+const RECONNECT: BackoffBounds = { minMs: 50, maxMs: 4_000 }
 /** Time after which an endpoint in another cluster is tried again, in milliseconds. */
 const EXCLUDED_MS = 30_000
 
@@ -49,6 +53,10 @@ interface CountedChannel {
   openCalls: number
   /** Whether the channel has been replaced. It gets no new calls, and is closed after the last. */
   isRetired: boolean
+  /** Aborts to end its shared streams, although calls are pending. */
+  readonly streams: AbortController
+  /** Set from the time that a check for a leader is scheduled to its end. */
+  leaderCheck: Timer | undefined
 }
 
 /** Pending call. */
@@ -72,7 +80,7 @@ export interface OutgoingCall {
  * | status | consequence |
  * | --- | --- |
  * | has a leader | none; the next check follows after twice the interval |
- * | has no leader | the endpoint has failed: new calls and pending reads go to another endpoint |
+ * | has no leader | the endpoint has failed: new calls and pending reads go to another endpoint; if that lasts, the connection is replaced, since the address may also lead to other members |
  * | no response | the same, and the connection is replaced, since it may be half-open |
  *
  * Pending writes are not moved, since the member may have received them.
@@ -87,6 +95,8 @@ export class Endpoint {
   #avoidedUntilMs = Number.NEGATIVE_INFINITY
   #hasTlsFailure = false
   #lacksLeader = false
+  /** Number of consecutive channels that were replaced because their member had no leader. */
+  #leaderlessChannels = 0
   /**
    * The cluster that the member belonged to when it last responded; 0 before its first response.
    */
@@ -111,6 +121,11 @@ export class Endpoint {
   /** The channel, opened on first use. */
   get channel(): Channel {
     return this.#openChannel().channel
+  }
+
+  /** Aborts when the streams on {@link channel} should be opened again on a new one. */
+  get streamSignal(): AbortSignal {
+    return this.#openChannel().streams.signal
   }
 
   /** Milliseconds until the endpoint may be used; 0 if it may be used now. */
@@ -164,6 +179,7 @@ export class Endpoint {
     // leaderless. If connecting to it fails, the report is out of date.
     if (isNoLeaderRefusal(error)) this.#lacksLeader = true
     else if (error.neverSent) this.#lacksLeader = false
+    if (isNoLeaderRefusal(error)) this.#scheduleLeaderCheck(ELECTION_MS)
     if (this.waitMs > 0) return
     const { clock, random, telemetry, backoff = RETRY_DEFAULT } = this.#options
     telemetry.recordEndpointFailure(this.address, error.details)
@@ -233,17 +249,40 @@ export class Endpoint {
   close(): void {
     this.#isClosed = true
     this.#cancelCheck()
+    this.#countedChannel?.leaderCheck?.cancel()
     this.#countedChannel?.channel.close()
   }
 
+  /** The address may be that of a load balancer, which leaves open connections where they are. */
+  #scheduleLeaderCheck(delayMs: number): void {
+    const counted = this.#countedChannel
+    if (counted === undefined || this.#isClosed) return
+    counted.leaderCheck ??= this.#options.clock.after(delayMs, async () => {
+      const error = await findStatusError(counted.channel)
+      counted.leaderCheck = undefined
+      if (this.#isClosed || counted.isRetired) return
+      if (error === undefined) this.#leaderlessChannels = 0
+      if (error === undefined || !isNoLeaderRefusal(error)) return
+      this.#leaderlessChannels++
+      this.#lacksLeader = true
+      this.#replaceChannel()
+      counted.streams.abort()
+    })
+  }
+
   #openChannel(): CountedChannel {
-    const { transport, channel, clock } = this.#options
-    this.#countedChannel ??= {
+    if (this.#countedChannel !== undefined) return this.#countedChannel
+    const { transport, channel, clock, random } = this.#options
+    this.#countedChannel = {
       channel: transport.connect(this.address, channel),
       connectsUntilMs: clock.now() + (channel.connectTimeoutMs ?? 0),
       openCalls: 0,
       isRetired: false,
+      streams: new AbortController(),
+      leaderCheck: undefined,
     }
+    const count = this.#leaderlessChannels
+    if (count > 0) this.#scheduleLeaderCheck(computeBackoffMs(RECONNECT, count - 1, 'half', random))
     return this.#countedChannel
   }
 
@@ -252,6 +291,7 @@ export class Endpoint {
     if (counted === undefined) return
     this.#countedChannel = undefined
     counted.isRetired = true
+    counted.leaderCheck?.cancel()
     if (counted.openCalls === 0) counted.channel.close()
   }
 
@@ -288,9 +328,10 @@ export class Endpoint {
       return
     }
     this.recordFailure(error)
-    // A new channel would start a slow handshake all over again.
+    // A new channel would start a slow lookup or handshake all over again.
     const isConnecting =
-      !isSuspect && error.neverSent && this.#options.clock.now() < counted.connectsUntilMs
+      counted.channel.isConnecting ||
+      (!isSuspect && error.neverSent && this.#options.clock.now() < counted.connectsUntilMs)
     if (
       error.code === Status.DEADLINE_EXCEEDED &&
       this.#countedChannel === counted &&

@@ -14,7 +14,7 @@ export interface EndpointsOptions extends EndpointOptions {
  * A client's endpoints; never empty.
  *
  * A client uses the same endpoint as long as it responds, so that a read does not return older data
- * than the previous one. After a failure, it uses the next healthy endpoint, or else the one whose
+ * than the previous one. After a failure, it uses a random healthy endpoint, so that clients spread, or else the one whose
  * back-off ends first. The pipeline may also switch to the leader, which has the newest data.
  */
 export class Endpoints {
@@ -53,13 +53,14 @@ export class Endpoints {
 
   /** Returns the endpoint to use now, or after its `waitMs`. */
   choose(): Endpoint {
-    const count = this.#all.length
-    const from = this.#all.indexOf(this.#current)
     let best = this.#current
-    for (let step = 0; step < count; step++) {
-      const one = this.#all[(from + step) % count]!
-      if (isBetter(one, best)) best = one
-      if (best.avoidMs === 0 && best.failureCount === 0) break
+    if (best.avoidMs > 0 || best.failureCount > 0) {
+      const all = this.#all
+      const from = all.indexOf(all.length > 2 ? this.#chooseRandom(best) : best)
+      for (let step = 0; step < all.length; step++) {
+        const one = all[(from + step) % all.length]!
+        if (isBetter(one, best)) best = one
+      }
     }
     if (best !== this.#current)
       this.#options.telemetry.recordFailover(this.#current.address, best.address)
@@ -94,8 +95,8 @@ export class Endpoints {
     for (const endpoint of this.#all) endpoint.close()
   }
 
-  #chooseRandom(): Endpoint {
-    const all = this.#all
+  #chooseRandom(except?: Endpoint): Endpoint {
+    const all = this.#all.filter((one) => one !== except)
     return all[Math.floor(this.#options.random.next() * all.length)]!
   }
 }

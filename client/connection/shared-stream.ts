@@ -219,7 +219,7 @@ export class SharedStream<Out, In> {
   #createStream(endpoint: Endpoint): MessageStream<In, Init<Out>> {
     const metadata = this.#connection.createMetadata(this.#options)
     const options = { ...this.#options, ...(metadata !== undefined && { metadata }) }
-    return endpoint.channel.stream(this.#method, options)
+    return endpoint.channel.stream(this.#method, { ...options, signal: endpoint.streamSignal })
   }
 
   #use(endpoint: Endpoint, stream: MessageStream<In, Init<Out>>): void {

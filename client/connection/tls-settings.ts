@@ -88,6 +88,11 @@ export function acceptCommonNames(tls: ClientTls | undefined, log: Log): ClientT
 }
 
 function readVariableFile(setting: EnvironmentVariable): Uint8Array {
+  if (setting.value.includes('-----BEGIN'))
+    throw invalidVariable(
+      { ...setting, value: '-----BEGIN …' },
+      'set it to the path of a file, not to its text',
+    )
   return attempt(
     () => readFile(setting.value),
     (error) => invalidVariable(setting, `could not read the file: ${error.message}`, error),

@@ -1,5 +1,6 @@
 /** The process clock: performance.now, Date and Node's timers. */
 
+import { recognizeCopies } from '../copies.js'
 import type { Clock, Timer } from './clock.js'
 import { type Link, LinkedList } from './collections/linked-list.js'
 import { nodeLoop } from './event-loop-node.js'
@@ -104,3 +105,4 @@ export class ClientClock implements Clock {
     for (const timer of this.#pending.drain()) timer.release()
   }
 }
+recognizeCopies({ ClientClock })

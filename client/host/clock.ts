@@ -63,6 +63,11 @@ export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
   })
 }
 
+/** Resolves after `ms` milliseconds, and lets the process exit before. */
+export function sleepInBackground(clock: Clock, ms: number): Promise<void> {
+  return new Promise((resolve) => clock.after(ms, resolve).release?.())
+}
+
 /** Resolves after pending I/O has been handled. Long work awaits this between its slices. */
 export function nextTurn(clock: Clock): Promise<void> {
   return new Promise((resolve) => clock.soon(resolve))

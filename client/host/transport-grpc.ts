@@ -7,7 +7,7 @@
 
 import './bundled-require.js'
 
-import type { Socket } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import {
   connectivityState,
   Channel as GrpcJsChannel,
@@ -50,6 +50,11 @@ const TIMER_MS_MAX = 2_147_483_647
 /** Largest response that is accepted, in bytes: 2^31 - 1, as in etcd's clients. */
 const RECEIVE_BYTES_MAX = 2_147_483_647
 
+/** Makes each new channel try the addresses of its host in another order. */
+const RANDOM_ADDRESS = JSON.stringify({
+  loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }],
+})
+
 /** Transport over gRPC. */
 export class GrpcTransport implements Transport {
   /** Opens a channel. @throws {TypeError} if the address is not valid. */
@@ -62,18 +67,25 @@ export class GrpcTransport implements Transport {
       if (IS_NODE && intervalMs !== undefined && timeoutMs !== undefined)
         destroyWhenSilent(secured, intervalMs + timeoutMs, () => opened.hasCalls)
     }
+    const isName = host !== 'localhost' && isIP(host) === 0
     const credentials = secure
       ? new TlsCredentials(options.tls ?? {}, host, port, onSocket)
       : new PlainCredentials(port, onSocket)
-    const channel = new GrpcJsChannel(target, credentials, toGrpcOptions(options))
+    const channel = new GrpcJsChannel(target, credentials, toGrpcOptions(options, isName))
     const mutualTls = credentials instanceof TlsCredentials ? credentials.mutualTls : undefined
     const tlsMismatch = new TlsMismatch(channel.getTarget(), secure, mutualTls)
-    const opened: GrpcChannel = new GrpcChannel(channel, tlsMismatch, options.connectTimeoutMs)
+    const opened: GrpcChannel = new GrpcChannel(
+      channel,
+      tlsMismatch,
+      options.connectTimeoutMs,
+      isName ? credentials : undefined,
+    )
     return opened
   }
 }
 
-function toGrpcOptions(options: ChannelOptions): GrpcJsOptions {
+/** @param isName whether the host may have the addresses of several members. */
+function toGrpcOptions(options: ChannelOptions, isName: boolean): GrpcJsOptions {
   const chosen: GrpcJsOptions = {
     'grpc.enable_retries': 0,
     'grpc.per_rpc_retry_buffer_size': 0,
@@ -88,6 +100,7 @@ function toGrpcOptions(options: ChannelOptions): GrpcJsOptions {
     'grpc.max_send_message_length': -1,
     'grpc-node.flow_control_window': WINDOW_BYTES,
   }
+  if (isName) chosen['grpc.service_config'] = RANDOM_ADDRESS
   if (options.keepAliveIntervalMs !== undefined) {
     chosen['grpc.keepalive_time_ms'] = Math.min(options.keepAliveIntervalMs, TIMER_MS_MAX)
     // On Node, `destroyWhenSilent` applies the time limit.
@@ -99,21 +112,38 @@ function toGrpcOptions(options: ChannelOptions): GrpcJsOptions {
   return chosen
 }
 
+/** When the first lookup of a host name has ended; undefined before. */
+interface Lookup {
+  readonly lookedUpAtMs: number | undefined
+}
+
 class GrpcChannel implements Channel {
   readonly #channel: GrpcJsChannel
   readonly #connectTimeoutMs: number | undefined
   readonly #openCalls = new Set<CancellableCall>()
   readonly #tlsMismatch: TlsMismatch
+  readonly #lookup: Lookup | undefined
   #isClosed = false
 
   constructor(
     channel: GrpcJsChannel,
     tlsMismatch: TlsMismatch,
     connectTimeoutMs: number | undefined,
+    lookup: Lookup | undefined,
   ) {
+    this.#lookup = lookup
     this.#channel = channel
     this.#tlsMismatch = tlsMismatch
     this.#connectTimeoutMs = connectTimeoutMs
+  }
+
+  get isConnecting(): boolean {
+    if (this.#lookup === undefined) return false
+    const { lookedUpAtMs = Number.POSITIVE_INFINITY } = this.#lookup
+    return (
+      this.#channel.getConnectivityState(false) === connectivityState.CONNECTING &&
+      performance.now() < lookedUpAtMs + (this.#connectTimeoutMs ?? 0)
+    )
   }
 
   get hasCalls(): boolean {

@@ -62,6 +62,8 @@ export interface ChannelOptions {
  * Every failure is an `RpcError`. `neverSent` is set only if the request was provably not sent.
  */
 export interface Channel {
+  /** @internal Whether its connection is on its way, which takes long if a name server is down. */
+  readonly isConnecting?: boolean | undefined
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: Init<Request>,

@@ -5,6 +5,7 @@
 
 import { type ConclaveError, invalidArgument } from '../errors.js'
 import type { Environment } from '../host/environment-node.js'
+import { hidePasswords } from '../host/text/hide-passwords.js'
 import { goDurationMs, NO_LIMIT_MS, readGoBoolean } from './go-values.js'
 
 const PREFIXES = ['CONCLAVE_', 'ETCDCTL_']
@@ -65,5 +66,8 @@ export function invalidVariable(
   cause?: unknown,
 ): ConclaveError {
   const sentence = advice.replace(/\.$/, '')
-  return invalidArgument(`The environment variable ${name} is '${value}': ${sentence}.`, cause)
+  return invalidArgument(
+    `The environment variable ${name} is '${hidePasswords(value)}': ${sentence}.`,
+    cause,
+  )
 }

@@ -169,6 +169,9 @@ export function parseEndpoints(
   const distinct = [...new Set(trimmed)]
   if (isLiteral) return distinct
   try {
+    // A comma in a password would leave a part of it in an entry of its own.
+    if (distinct.some((one) => /^(?!unixs?:).*@/s.test(one)))
+      parseAddress(`${distinct.filter((one) => !/^unixs?:/.test(one))}`)
     for (const endpoint of distinct) parseAddress(endpoint)
   } catch (error) {
     throw invalidArgument((error as Error).message, error)

@@ -28,9 +28,9 @@ import type { Topic, TopicOptions } from '../pubsub/pubsub.js'
 import { checkQueueOptionNames } from '../queue/cron-names.js'
 import type { Queue } from '../queue/queue.js'
 import type { RateLimiter } from '../rate-limiter/rate-limiter.js'
-import { checkOwn } from '../registry/health.js'
 import type { Registration } from '../registry/registration.js'
 import { Registry } from '../registry/registry.js'
+import type { Service } from '../registry/service.js'
 import { Closing, type ClosingDependencies } from './closing.js'
 import { ClusterProbe } from './cluster-probe.js'
 import { createJob } from './declared-job.js'
@@ -74,9 +74,11 @@ import {
   checkRegisterOptions,
   type RegisterOptions,
   readListenAddress,
+  startHealthCheck,
 } from './own-registration.js'
 import { OwnServers } from './own-servers.js'
 import { ProblemRecorder } from './problem-recorder.js'
+import { type ResolvedInstance, type ResolveOptions, ServiceLookup } from './service-lookup.js'
 import { SessionGroups } from './session-groups.js'
 import { Startup } from './startup.js'
 
@@ -128,6 +130,7 @@ export class Coordinator implements AsyncDisposable {
   readonly #owner: Owner
   readonly #registry: Registry
   readonly #fetch: ServiceFetch
+  readonly #lookup: ServiceLookup
   readonly #startup: Startup
   readonly #probe: ClusterProbe
   readonly #named: NamedRecipes
@@ -155,9 +158,11 @@ export class Coordinator implements AsyncDisposable {
     this.#sessions = new SessionGroups(this.client, this.prefix, session, outageMsMax)
     const buffer = outageMsMax ? new OutageBuffer(this.client, outageMsMax) : undefined
     this.#owner = new Owner(this.client, service, this.#sessions.get, buffer)
+    const discovery = { ...options.discovery }
     const release = pickReleaseOptions(options)
     this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
-    this.#fetch = new ServiceFetch(this.#registry)
+    this.#fetch = new ServiceFetch(this.#registry, discovery)
+    this.#lookup = new ServiceLookup(this.#registry, discovery)
     // Libraries take a `fetch` as an option, and call it without its object.
     this.fetch = this.fetch.bind(this)
     this.#startup = new Startup(this.client)
@@ -168,6 +173,7 @@ export class Coordinator implements AsyncDisposable {
     this.#servers = new OwnServers(this.#owner)
     this.#resultLeases = new TtlLeases(this.client)
     this.#owner.add({ leave: () => this.#startup.close(), end: () => this.#fetch.close() })
+    this.#owner.add({ end: () => this.#lookup.close() })
     const scope = `${this.#keys.once}/${service}`
     this.#closingDeps = {
       ...{ prefix: this.prefix, registry: this.#registry, sessions: this.#sessions },
@@ -193,31 +199,33 @@ export class Coordinator implements AsyncDisposable {
    * Registers this instance, and keeps it registered. Resolves when it is in the registry, or after
    * 3 s with a warning if the cluster is down; it then goes on trying.
    *
-   * @throws {ConclaveError} `invalid-argument`; `already-exists`: it is registered already;
+   * @throws {ConclaveError} `invalid-argument`; `already-exists`: it is registered under that name;
    *   `permission-denied`, `closed`, ….
    */
   register(options: RegisterOptions): Promise<Registration> {
     return this.#start(async () => {
       checkRegisterOptions(options)
-      const { health, healthOptions, weight, metadata } = options
+      const { name = this.service, weight, metadata } = options
       this.#servers.add(options)
       const listening = await readListenAddress(this.client, options)
       const address = listening.address ?? (await findLocalAddress(this.client.endpoints))
       this.#owner.checkBefore('draining')
       const registration = this.#registry.add({
-        ...{ name: this.service, id: this.instance, version: this.version },
+        ...{ name, id: this.instance, version: this.version },
         ...{ ...listening, address },
         ...(weight !== undefined && { weight }),
         ...(metadata !== undefined && { metadata }),
       })
       registration.shareProblems(this.#owner.problems)
-      const checks = health && checkOwn(registration, health, healthOptions)
-      if (checks) this.#owner.add({ leave: () => checks.close() })
-      const registered = registration.start({}).catch(async (error) => {
+      const start = () => registration.start({})
+      const started = options.health
+        ? startHealthCheck(this.#owner, registration, options).then(start)
+        : start()
+      const registered = started.catch(async (error) => {
         if (!this.closed) await registration.close()
         throw error
       })
-      await this.#startup.track(`The registration of '${this.service}'`, registered)
+      await this.#startup.track(`The registration of '${name}'`, registered)
       return registration
     })
   }
@@ -225,7 +233,7 @@ export class Coordinator implements AsyncDisposable {
   /**
    * Like the global `fetch`, for a URL whose host is a service, as in `http://billing/invoices/7`.
    * If an instance refuses the connection, it tries the others, and waits for new ones. GET, HEAD
-   * and OPTIONS are also repeated if the connection breaks or the instance's lease ends. Other
+   * and OPTIONS are also repeated if the connection breaks or the instance's host dies. Other
    * methods follow redirects only if `redirect` or a `Request` says so. `close()` waits for pending
    * requests.
    *
@@ -242,6 +250,33 @@ export class Coordinator implements AsyncDisposable {
     const owner = this.#owner
     if (owner.hasReached('finishing')) return owner.rethrow(owner.createClosedError())
     return this.#fetch.fetch(input, options).catch(owner.rethrow)
+  }
+
+  /**
+   * Picks an instance of a service as {@link fetch} does, whatever its protocol. Call it for each request or
+   * connection: after the first call, it reads from memory.
+   *
+   * @throws {ConclaveError} `unavailable`: no instance is `up` within `waitMs`; `invalid-argument`,
+   *   `cancelled`, `permission-denied`, `closed`.
+   * @example
+   * const app = new Coordinator({ service: 'shop' })
+   * const { url } = await app.resolve('billing')
+   */
+  async resolve(service: string, options: ResolveOptions = {}): Promise<ResolvedInstance> {
+    const owner = this.#owner
+    if (owner.hasReached('finishing')) return owner.rethrow(owner.createClosedError())
+    return this.#lookup.resolve(service, options).catch(owner.rethrow)
+  }
+
+  /**
+   * Returns a live view of a service's instances, with the events `up`, `change` and `down`. Later calls
+   * return the same view, until it or the coordinator is closed.
+   *
+   * @throws {ConclaveError} `invalid-argument`; `closed`.
+   */
+  instances(service: string): Service {
+    this.#owner.checkBefore('closed')
+    return this.#lookup.getView(service)
   }
 
   /**

@@ -23,6 +23,9 @@ import type { SemaphoreOptions } from '../locks/semaphore.js'
 import type { TopicOptions } from '../pubsub/pubsub.js'
 import type { QueueOptions } from '../queue/options.js'
 import type { RateLimiterOptions } from '../rate-limiter/rate-limiter.js'
+import { resolveProtection } from '../registry/known-instances.js'
+import { createPolicy } from '../registry/policies.js'
+import type { ServiceOptions } from '../registry/service-options.js'
 import { SHARED_SCOPE } from './keys.js'
 
 /** Options for a `Coordinator`. `releaseOn` applies to all that it holds. */
@@ -51,6 +54,8 @@ export interface CoordinatorOptions extends ReleaseOptions {
   readonly outageMsMax?: number
   /** Time limit for `close()`, in milliseconds. Default: 25,000. */
   readonly closeTimeoutMs?: number
+  /** How `fetch`, `resolve` and `instances` choose among the instances of every service. */
+  readonly discovery?: DiscoveryOptions
   /** Client to use, which `close()` leaves open. Default: the coordinator opens its own. */
   readonly client?: Client
   /** Endpoints for its own client. Default: `CONCLAVE_ENDPOINTS`, or `http://127.0.0.1:2379`. */
@@ -58,6 +63,12 @@ export interface CoordinatorOptions extends ReleaseOptions {
   /** Other options for its own client, such as `tls`, `auth` and `log`. */
   readonly clientOptions?: ConnectOptions
 }
+
+/** The option `discovery` of a `Coordinator`. */
+export type DiscoveryOptions = Pick<
+  ServiceOptions,
+  'policy' | 'protectThreshold' | 'protectMs' | 'blockedMsMax'
+>
 
 /** Whom a name belongs to. */
 export interface ScopeOptions {
@@ -114,9 +125,17 @@ const COORDINATOR_NAMES: Known<keyof CoordinatorOptions> = {
   outageMsMax: true,
   ...RELEASE_NAMES,
   closeTimeoutMs: true,
+  discovery: true,
   client: true,
   endpoints: true,
   clientOptions: true,
+}
+
+const DISCOVERY_NAMES: Known<keyof DiscoveryOptions> = {
+  policy: true,
+  protectThreshold: true,
+  protectMs: true,
+  blockedMsMax: true,
 }
 
 export const LEAD_NAMES: Known<keyof LeadOptions> = {
@@ -203,11 +222,21 @@ export function checkCoordinatorOptions(options: CoordinatorOptions): void {
   if (options.outageMsMax !== undefined) checkNotNegative(options.outageMsMax, 'outageMsMax')
   if (clientOptions !== undefined) checkObject(clientOptions, 'clientOptions', '{ tls }')
   checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
+  if (options.discovery !== undefined) checkDiscoveryOptions(options.discovery)
   if (client === undefined) return
   if (typeof client?.ready !== 'function')
     throw invalidArgument(`client must be what connect() returns, not ${describeValue(client)}.`)
   if (options.endpoints !== undefined || clientOptions !== undefined)
     throw invalidArgument('Pass either client, or endpoints and clientOptions for a new one.')
+}
+
+function checkDiscoveryOptions(options: DiscoveryOptions): void {
+  checkObject(options, 'discovery', "{ policy: 'least-pending' }")
+  checkOptionNames(options, DISCOVERY_NAMES)
+  resolveProtection(options, true)
+  if (options.policy !== undefined) createPolicy(options.policy)
+  if (options.blockedMsMax !== undefined)
+    checkNotNegative(options.blockedMsMax, 'discovery.blockedMsMax')
 }
 
 /** Returns the scope of a name. @throws {ConclaveError} `invalid-argument`. */

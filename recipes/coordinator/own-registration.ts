@@ -8,9 +8,12 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
+import { checkSegment } from '../core/checks/names.js'
+import type { Owner } from '../core/owner.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
-import { checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
+import { checkFromStart, checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
 import type { Instance, NewInstance } from '../registry/instance.js'
+import type { Registration } from '../registry/registration.js'
 import { detectProtocol } from './host/server-connections.js'
 
 /** The parts of a server from `node:http`, `node:https`, `node:http2` or `node:net` that a coordinator uses. */
@@ -24,6 +27,8 @@ export interface ClosableServer {
 
 /** Options for `Coordinator.register`. Pass `port` or `server`. */
 export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'> {
+  /** The service that clients ask for. Call `register` once for each name. Default: the coordinator's `service`. */
+  readonly name?: string | undefined
   /** Port that clients connect to. Default: that of `server`. */
   readonly port?: number
   /**
@@ -45,7 +50,10 @@ export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'
   readonly address?: string | undefined
   /** Default: `https` if `server` uses TLS, or else `http`. */
   readonly protocol?: string
-  /** Sets the status of the instance to `down` while it throws or returns false; see `checkOwn`. */
+  /**
+   * The instance is `up` once this has passed, and `down` while it throws or returns false. It runs at
+   * once, and then as in `checkOwn`.
+   */
   readonly health?: (instance: Instance, signal: AbortSignal) => unknown
   /** Interval and limits for `health`. */
   readonly healthOptions?: HealthCheckOptions
@@ -57,6 +65,7 @@ export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'
 }
 
 const REGISTER_NAMES: Known<keyof RegisterOptions> = {
+  name: true,
   port: true,
   server: true,
   address: true,
@@ -69,11 +78,14 @@ const REGISTER_NAMES: Known<keyof RegisterOptions> = {
 }
 
 const LISTEN_TIMEOUT_MS = 5_000
+/** How long the first write waits for the first health check, so that it can be `up`, in milliseconds. */
+const FIRST_CHECK_MS = 250
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkRegisterOptions(options: RegisterOptions): void {
   checkOptionNames(options, REGISTER_NAMES)
   const { port, server, health, healthOptions = {}, idle } = options
+  if (options.name !== undefined) checkSegment(options.name, 'name')
   checkOptionalFunction(health, 'health')
   checkHealthOptions(healthOptions)
   checkOptionalFunction(idle, 'idle')
@@ -106,4 +118,18 @@ export async function readListenAddress(
     address: address ?? (isWildcard ? undefined : bound.address),
     protocol,
   }
+}
+
+/** Starts the option `health`, and waits briefly for its first result. */
+export async function startHealthCheck(
+  owner: Owner,
+  registration: Registration,
+  { health, healthOptions }: RegisterOptions,
+): Promise<void> {
+  if (health === undefined) return
+  const checked = new Promise<void>((resolve) => {
+    const checks = checkFromStart(registration, health, healthOptions, resolve)
+    owner.add({ leave: () => checks.close() })
+  })
+  await waitAtMost(owner.client, checked, FIRST_CHECK_MS)
 }

@@ -14,8 +14,10 @@ export class OwnServers {
   readonly #owner: Owner
   readonly #client: Keyspace
   readonly #connections = new Map<unknown, ServerConnections | undefined>()
-  /** Whether the option `idle` has settled. Undefined without that option. */
-  #isIdle: boolean | undefined
+  /** A server can be registered under several names. */
+  readonly #registered = new Set<ClosableServer>()
+  /** How many of the options `idle` have not settled. Undefined without that option. */
+  #busyCount: number | undefined
 
   constructor(owner: Owner) {
     this.#owner = owner
@@ -31,17 +33,18 @@ export class OwnServers {
 
   /** Takes care of a registered server. */
   add({ server, idle }: RegisterOptions): void {
-    if (server !== undefined) {
+    if (server !== undefined && !this.#registered.has(server)) {
+      this.#registered.add(server)
       this.track(server)
       this.#owner.add({ drain: (drainMs) => this.#drain(server, drainMs) })
     }
     if (idle === undefined) return
-    this.#isIdle = false
+    this.#busyCount = (this.#busyCount ?? 0) + 1
     const drain = async () => {
       try {
         await idle()
       } finally {
-        this.#isIdle = true
+        this.#busyCount!--
       }
     }
     this.#owner.add({ drain })
@@ -49,7 +52,8 @@ export class OwnServers {
 
   /** Asks clients to leave. The servers still take requests. */
   #startClosing(): void {
-    for (const one of this.#connections.values()) void one?.close(() => this.#isIdle)
+    const isIdle = () => (this.#busyCount === undefined ? undefined : this.#busyCount === 0)
+    for (const one of this.#connections.values()) void one?.close(isIdle)
   }
 
   /** Destroys the connections that stopped servers still have. */

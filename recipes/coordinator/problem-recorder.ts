@@ -1,7 +1,12 @@
 /** Stores the problems of a coordinator's background work while they last, for people to see. */
 
 import type { Keyspace } from '../../client/index.js'
-import { LeasePool, runInCleanContext } from '../../client/internal.js'
+import {
+  computeBackoffMs,
+  LeasePool,
+  runInCleanContext,
+  sleepInBackground,
+} from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
 import type { Problems } from '../core/problems.js'
@@ -13,7 +18,7 @@ const LEASE_TERMS = { keepMs: 30_000, openMs: 30_000 }
 /** An unchanged record is written again after this many milliseconds. */
 const REFRESH_MS = 15_000
 /** The time between two looks at the problems doubles from the first to the second. */
-const INTERVAL_MS = { min: 250, max: 4_000 }
+const INTERVAL_MS = { minMs: 250, maxMs: 4_000 }
 /** Upper bound on the time that closing waits for the deletion, in milliseconds. */
 const CLOSE_MS_MAX = 500
 
@@ -48,10 +53,9 @@ export class ProblemRecorder {
   }
 
   async #follow(): Promise<void> {
-    const { clock } = this.#client
     this.#isFollowing = true
-    for (let ms = INTERVAL_MS.min; this.#isFollowing; ms = Math.min(2 * ms, INTERVAL_MS.max)) {
-      await new Promise<void>((resolve) => clock.after(ms, resolve).release?.())
+    for (let looks = 0; this.#isFollowing; looks++) {
+      await sleepInBackground(this.#client.clock, computeBackoffMs(INTERVAL_MS, looks))
       if (this.#isClosed || this.#client.closed) return
       this.#writing = this.#write(encodeProblems(this.#problems.list()))
       await this.#writing

@@ -34,8 +34,11 @@ export function countOf(count: number, noun: string): string {
 }
 
 /** Says in a sentence which ticks did not run, and why. */
-export function describeDropped({ cause, fromMs, toMs, count }: DroppedTicks): string {
-  const [first, last] = [fromMs, toMs].map((ms) => new Date(ms).toJSON()?.replace(/\.\d+/, ''))
+export function describeDropped(
+  { cause, fromMs, toMs, count }: DroppedTicks,
+  formatTime: (timeMs: number) => string,
+): string {
+  const [first, last] = [fromMs, toMs].map((ms) => formatTime(ms))
   const ticks =
     count > 1 ? `${count} ticks from ${first} to ${last} were` : `The tick of ${first} was`
   return `${ticks} ${DROP_CAUSES[cause].outcome}, because ${DROP_CAUSES[cause].reason}.`

@@ -8,6 +8,8 @@
  * `failures` consecutive failures make an instance unhealthy, and `successes` consecutive successes
  * make it healthy again. A check that takes longer than `timeoutMs` counts as failed, and its
  * signal is aborted. The reason why an instance became unhealthy is logged.
+ *
+ * A process checks its own instance at once, and often until the first pass, which alone makes it healthy.
  */
 
 import { Readable } from 'node:stream'
@@ -18,6 +20,7 @@ import {
   checkFunction,
   checkOptionNames,
   checkPositive,
+  computeBackoffMs,
   describeValue,
   invalidArgument,
   isError,
@@ -29,7 +32,7 @@ import {
 import { formatFailure, recordFailure } from '../core/failure-record.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { hasSameAddress, type Instance } from './instance.js'
-import type { Registration } from './registration.js'
+import type { HealthStatus, Registration } from './registration.js'
 import type { Service } from './service.js'
 
 /**
@@ -64,6 +67,9 @@ const OPTION_NAMES: Known<keyof HealthCheckOptions> = {
   concurrency: true,
 }
 
+/** Pause between the checks of a process's own instance before the first pass, in milliseconds. */
+const EARLY_PAUSE = { minMs: 50, maxMs: 500 }
+
 type CheckRules = Required<HealthCheckOptions>
 
 /** Running health checks. */
@@ -74,7 +80,7 @@ export interface RunningHealthChecks extends Disposable {
 
 /**
  * Checks an instance that this process registered, and sets its status to `down` or `up`. Stops
- * when the registration drains or closes.
+ * when the registration drains or closes. The first check runs at once, and sets `down` if it fails.
  *
  * @throws {ConclaveError} `invalid-argument`.
  * @example
@@ -92,14 +98,56 @@ export function checkOwn(
       `registration must be what register() returns, not ${describeValue(registration)}.`,
     )
   checkFunction(check, 'check')
+  return startOwnChecks(
+    registration,
+    check,
+    resolveCheckRules(options),
+    () => 'down',
+    () => {},
+  )
+}
+
+/**
+ * Like {@link checkOwn}, for a registration that has not started. It is `starting` until the check passes,
+ * and `down` if that takes longer than `failures` intervals.
+ *
+ * @param onResult called after each check.
+ */
+export function checkFromStart(
+  registration: Registration,
+  check: AnyCheck,
+  options: HealthCheckOptions = {},
+  onResult: () => void,
+): RunningHealthChecks {
+  const { clock } = registration.client
+  const rules = resolveCheckRules(options)
+  const downAtMs = clock.now() + rules.failures * rules.everyMs
+  const getStatus = () => (clock.now() < downAtMs ? 'starting' : 'down')
+  const checker = startOwnChecks(registration, check, rules, getStatus, onResult)
+  registration.reportHealth(checker, 'starting')
+  return checker
+}
+
+/** @param getEarlyStatus returns the status after a failure, while the check has never passed. */
+function startOwnChecks(
+  registration: Registration,
+  check: AnyCheck,
+  rules: CheckRules,
+  getEarlyStatus: () => HealthStatus,
+  onResult: () => void,
+): HealthChecker {
   const checkUntilLeaving: AnyCheck = (instance, signal) =>
     registration.leaving ? checker.close() : check(instance, signal)
-  const rules = resolveCheckRules(options)
   const checker = new HealthChecker(registration.client, checkUntilLeaving, rules)
-  checker.add(
-    () => registration.instance,
-    (healthy, problem) => registration.reportHealth(checker, healthy, problem),
-  )
+  let hasPassed = false
+  const report = (healthy: boolean, problem?: string) => {
+    hasPassed ||= healthy
+    registration.reportHealth(checker, healthy ? 'up' : hasPassed ? 'down' : getEarlyStatus())
+    if (!healthy && problem !== undefined)
+      registration.reportProblem(checker, hasPassed ? 'health' : 'starting', problem)
+    onResult()
+  }
+  checker.add(() => registration.instance, report, true)
   checker.onClose = () => registration.removeCheck(checker)
   return checker
 }
@@ -156,6 +204,8 @@ interface CheckedInstance {
   healthy: boolean
   /** Number of consecutive results that contradict `healthy`. */
   contradictions: number
+  /** Number of failures of a process's own check before its first pass; undefined after that. */
+  earlyFailures: number | undefined
   timer: Timer | undefined
 }
 
@@ -180,16 +230,18 @@ class HealthChecker implements RunningHealthChecks {
     this.#failureReporter = new FailureReporter(client, 'A health check')
   }
 
-  add(instance: () => Instance, report: CheckedInstance['report']): void {
+  add(instance: () => Instance, report: CheckedInstance['report'], isOwn = false): void {
     const { id } = instance()
     const known = this.#instances.get(id)
     if (known !== undefined) report(known.healthy)
     if (known !== undefined || this.#isClosed) return
-    const checked = { instance, report, healthy: true, contradictions: 0, timer: undefined }
+    const state = { healthy: true, contradictions: 0, earlyFailures: isOwn ? 0 : undefined }
+    const checked = { instance, report, ...state, timer: undefined }
     this.#instances.set(id, checked)
     // The first check starts after a random delay, so that many instances are not checked at the
     // same time.
-    this.#scheduleCheck(id, checked, applyJitter(this.#rules.everyMs, 'full', this.#client.random))
+    const delayMs = isOwn ? 0 : applyJitter(this.#rules.everyMs, 'full', this.#client.random)
+    this.#scheduleCheck(id, checked, delayMs)
   }
 
   remove(id: string): void {
@@ -234,7 +286,10 @@ class HealthChecker implements RunningHealthChecks {
     this.#running.delete(controller)
     if (this.#instances.get(id) === checked) {
       this.#recordResult(checked, problem)
-      if (this.#instances.get(id) === checked) this.#scheduleCheck(id, checked, this.#rules.everyMs)
+      const { earlyFailures } = checked
+      const earlyMs = earlyFailures ? computeBackoffMs(EARLY_PAUSE, earlyFailures - 1) : Infinity
+      if (this.#instances.get(id) === checked)
+        this.#scheduleCheck(id, checked, Math.min(earlyMs, this.#rules.everyMs))
     }
     this.#startDueChecks()
   }
@@ -243,7 +298,11 @@ class HealthChecker implements RunningHealthChecks {
     const isHealthy = problem === undefined
     checked.contradictions = isHealthy === checked.healthy ? 0 : checked.contradictions + 1
     const { failures, successes } = this.#rules
-    if (checked.contradictions >= (isHealthy ? successes : failures)) {
+    const { earlyFailures } = checked
+    if (earlyFailures !== undefined)
+      checked.earlyFailures = isHealthy ? undefined : earlyFailures + 1
+    const needed = earlyFailures !== undefined ? 1 : isHealthy ? successes : failures
+    if (checked.contradictions >= needed) {
       checked.healthy = isHealthy
       checked.contradictions = 0
       const { name, id } = checked.instance()

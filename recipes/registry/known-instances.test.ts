@@ -10,7 +10,7 @@ const instance = (id: string, status: 'up' | 'draining' | 'down' = 'up', port = 
 
 function known(threshold: number | undefined, doubtMs = 1_000) {
   const events: string[] = []
-  const all = new KnownInstances({ threshold, doubtMs }, (event, { id }) =>
+  const all = new KnownInstances({ threshold, doubtMs, silentMsMax: doubtMs }, (event, { id }) =>
     events.push(`${event} ${id}`),
   )
   return { all, events, ids: () => [...all.shown.keys()].sort().join('') }
@@ -89,11 +89,14 @@ test('events match the instances that are shown, which include all stored ones',
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(0, 0.3, 1), (steps, share) => {
       const view = new Set<string>()
-      const all = new KnownInstances({ threshold: share, doubtMs: 1_000 }, (event, { id }) => {
-        expect(view.has(id)).toBe(event !== 'up')
-        if (event === 'down') view.delete(id)
-        else view.add(id)
-      })
+      const all = new KnownInstances(
+        { threshold: share, doubtMs: 1_000, silentMsMax: 1_000 },
+        (event, { id }) => {
+          expect(view.has(id)).toBe(event !== 'up')
+          if (event === 'down') view.delete(id)
+          else view.add(id)
+        },
+      )
       const stored = new Set<string>()
       let nowMs = 0
       for (const one of steps) {

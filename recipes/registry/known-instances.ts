@@ -1,59 +1,81 @@
 /**
- * The instances of a service that a client uses, with protection against losing all of them at
- * once.
+ * The instances of a service that a client uses, according to instance-rule.ts.
  *
- * An instance that leaves properly writes `draining` or `down` first. If many instances that were
- * `up` vanish at once, the likely cause is the store or the network, for example because leases
- * could not be renewed. A vanished instance therefore stays in doubt for a while, and continues to
- * be shown as long as
- *
- *     up <= threshold * (up + in doubt)
- *
- * where `up` and `in doubt` are the numbers of instances. With threshold 0, this is the case only
- * when no instance is `up`. Showing instances that may be dead is the lesser evil: a request to a
- * dead address costs one retry, but with an empty list all requests fail.
+ * An instance that the rule withholds is hidden if it has vanished, and shown as `down` if it is
+ * registered. Each change costs the same, unless it starts or ends the use of a whole group.
  */
 
+import { checkNotNegative, describeValue, invalidArgument } from '../../client/internal.js'
 import { type Instance, isSameInstance } from './instance.js'
+import { INSTANCE_RULE, type Listing, type Presence, type Use } from './instance-rule.js'
+import type { ServiceOptions } from './service-options.js'
 
 /** How the set of shown instances changed: an instance appeared, changed or disappeared. */
 export type InstanceEvent = 'up' | 'change' | 'down'
 
 /** When to show instances that have vanished from the store. */
 export interface Protection {
-  /**
-   * Vanished instances are shown while at most this share of the instances is left; undefined
-   * disables the protection.
-   */
+  /** See {@link Use}. Undefined forgets vanished instances at once. */
   readonly threshold: number | undefined
-  /** How long a vanished instance may be shown, in milliseconds. */
+  /** How long a vanished instance is kept, in milliseconds. */
   readonly doubtMs: number
+  /** The same, counted from its last answer. */
+  readonly silentMsMax: number
 }
 
-interface VanishedInstance {
+/**
+ * @param canProbe whether the client can tell live instances from dead ones.
+ * @throws {ConclaveError} `invalid-argument`.
+ */
+export function resolveProtection(
+  { protectThreshold, protectMs }: Pick<ServiceOptions, 'protectThreshold' | 'protectMs'>,
+  canProbe: boolean,
+): Protection {
+  const threshold = protectThreshold === undefined ? (canProbe ? 0.5 : 0) : protectThreshold
+  if (threshold !== false && !(threshold >= 0 && threshold <= 1))
+    throw invalidArgument(
+      `protectThreshold must be false or a number from 0 to 1, not ${describeValue(threshold)}.`,
+    )
+  if (protectMs !== undefined) checkNotNegative(protectMs, 'protectMs')
+  return {
+    threshold: threshold === false ? undefined : threshold,
+    doubtMs: protectMs ?? (canProbe ? 3_600_000 : 60_000),
+    silentMsMax: protectMs ?? 60_000,
+  }
+}
+
+/** What the store and the caller know about an instance. */
+export interface KnownInstance {
   readonly instance: Instance
-  readonly untilMs: number
+  /** The lease of its key; 0 if it has none. */
+  readonly lease: bigint
+  readonly listing: Listing
+  readonly presence: Presence
 }
 
 /** Instances of one service. */
 export class KnownInstances {
-  readonly #protection: Protection
+  /** Called when the state of an instance, or whether it is shown, may have changed. */
+  onChange: (id: string) => void = () => {}
+  readonly protection: Protection
   readonly #emit: (event: InstanceEvent, instance: Instance) => void
-  readonly #stored = new Map<string, Instance>()
-  readonly #vanished = new Map<string, VanishedInstance>()
+  readonly #all = new Map<string, KnownInstance>()
+  /** When each vanished instance expires. All are kept for the same time, so this is in order. */
+  readonly #expiries = new Map<string, number>()
   readonly #shown = new Map<string, Instance>()
-  /** Number of stored instances that are `up`. */
-  #upCount = 0
-  #isProtecting = false
+  #alwaysCount = 0
+  readonly #groups = { protected: new Set<string>(), 'last-resort': new Set<string>() }
+  /** The group that gets requests although its instances are in doubt. */
+  #usedGroup: 'protected' | 'last-resort' | undefined
 
   constructor(protection: Protection, emit: (event: InstanceEvent, instance: Instance) => void) {
-    this.#protection = protection
+    this.protection = protection
     this.#emit = emit
   }
 
-  /** Whether vanished instances are shown. */
+  /** Whether instances get requests although they are in doubt. */
   get isProtecting(): boolean {
-    return this.#isProtecting
+    return this.#usedGroup !== undefined
   }
 
   /** All instances that are shown, by id. */
@@ -61,95 +83,119 @@ export class KnownInstances {
     return this.#shown
   }
 
-  /** Returns an instance if it is in the store. */
-  findStored(id: string): Instance | undefined {
-    return this.#stored.get(id)
-  }
-
   /** Ids of the stored instances. */
   get storedIds(): readonly string[] {
-    return [...this.#stored.keys()]
+    return [...this.#all.keys()].filter((id) => !this.#expiries.has(id))
   }
 
   /** When the next vanished instance expires; undefined if there is none. */
   get nextExpiryMs(): number | undefined {
-    // All vanished instances are kept for the same time, so the first one in the map expires first.
-    return this.#vanished.values().next().value?.untilMs
+    return this.#expiries.values().next().value
   }
 
-  /** Adds or updates a stored instance. */
-  put(instance: Instance): void {
-    this.#removeStored(instance.id)
-    this.#vanished.delete(instance.id)
-    this.#stored.set(instance.id, instance)
-    if (instance.status === 'up') this.#upCount++
-    this.#show(instance)
-    this.#updateProtection()
+  find(id: string): KnownInstance | undefined {
+    return this.#all.get(id)
   }
 
-  /** Removes an instance that is no longer stored. */
+  /** Returns an instance if it is in the store. */
+  findStored(id: string): Instance | undefined {
+    return this.#expiries.has(id) ? undefined : this.#all.get(id)?.instance
+  }
+
+  /** Whether an instance gets requests although it is in doubt. */
+  isProtected(id: string): boolean {
+    return this.#usedGroup !== undefined && this.#groups[this.#usedGroup].has(id)
+  }
+
+  /** Adds or updates a stored instance. A change of its key shows that its process is alive. */
+  put(instance: Instance, lease = 0n): void {
+    const stored = this.findStored(instance.id)
+    if (stored && this.find(instance.id)!.lease === lease && isSameInstance(stored, instance))
+      return
+    this.#set(instance.id, { instance, lease, listing: 'registered', presence: 'unknown' })
+  }
+
+  /** Records that an instance is no longer stored. */
   remove(id: string, nowMs: number): void {
-    const removed = this.#removeStored(id)
-    if (removed === undefined) return
-    const { threshold, doubtMs } = this.#protection
-    const hasVanished = removed.status === 'up' && threshold !== undefined
-    if (hasVanished) this.#vanished.set(id, { instance: removed, untilMs: nowMs + doubtMs })
-    this.#updateProtection(hasVanished)
-    if (!(this.#isProtecting && this.#vanished.has(id))) this.#hide(id)
+    const known = this.find(id)
+    if (known?.listing !== 'registered') return
+    const { threshold, doubtMs } = this.protection
+    const hasVanished = known.instance.status === 'up' && threshold !== undefined
+    if (hasVanished) this.#expiries.set(id, nowMs + doubtMs)
+    this.#set(id, hasVanished ? { ...known, listing: 'vanished' } : undefined, hasVanished)
   }
 
-  /** Removes an instance that is still stored but no longer belongs to the view. */
+  /** Records what the caller has found out about an instance. */
+  observe(id: string, presence: Presence): void {
+    const known = this.find(id)
+    if (known !== undefined) this.#set(id, { ...known, presence }, true)
+  }
+
+  /** Forgets an instance, even if it is still stored. */
   withdraw(id: string): void {
-    if (this.#removeStored(id) === undefined && !this.#vanished.delete(id)) return
-    this.#hide(id)
-    this.#updateProtection()
+    if (this.#all.has(id)) this.#set(id, undefined)
   }
 
-  /** Drops vanished instances that have expired. */
+  /** Forgets the vanished instances that have expired. */
   expire(nowMs: number): void {
-    for (const [id, { untilMs }] of this.#vanished) {
+    for (const [id, untilMs] of this.#expiries) {
       if (untilMs > nowMs) break
-      this.#vanished.delete(id)
-      this.#hide(id)
+      this.withdraw(id)
     }
-    this.#updateProtection()
-  }
-
-  #removeStored(id: string): Instance | undefined {
-    const stored = this.#stored.get(id)
-    if (stored === undefined) return undefined
-    this.#stored.delete(id)
-    if (stored.status === 'up') this.#upCount--
-    return stored
   }
 
   /**
-   * @param mayStart whether an instance has just vanished. One that leaves properly shows that the
-   *   store works, so it does not bring back those that crashed earlier.
+   * @param mayStart whether the change may start the protection. An instance that leaves properly
+   *   shows that the store works, so it does not bring back those that crashed earlier.
    */
-  #updateProtection(mayStart = false): void {
-    if (!mayStart && !this.#isProtecting) return
-    const inDoubt = this.#vanished.size
-    const { threshold = 0 } = this.#protection
-    const protecting = inDoubt > 0 && this.#upCount <= threshold * (this.#upCount + inDoubt)
-    if (protecting === this.#isProtecting) return
-    this.#isProtecting = protecting
-    for (const [id, { instance }] of this.#vanished)
-      if (protecting) this.#show(instance)
-      else this.#hide(id)
+  #set(id: string, known: KnownInstance | undefined, mayStart = false): void {
+    const [before, use] = [findUse(this.find(id)), findUse(known)]
+    const isVanished = known?.listing === 'vanished'
+    if (known === undefined || (isVanished && use === 'never')) this.#all.delete(id)
+    else this.#all.set(id, known)
+    if (!isVanished || use === 'never') this.#expiries.delete(id)
+    this.#alwaysCount += Number(use === 'always') - Number(before === 'always')
+    if (before === 'protected' || before === 'last-resort') this.#groups[before].delete(id)
+    if (use === 'protected' || use === 'last-resort') this.#groups[use].add(id)
+    const previous = this.#usedGroup
+    if (mayStart || previous !== undefined) this.#usedGroup = this.#chooseGroup()
+    // Instances appear before others disappear, so that listeners see no empty service in between.
+    const isShown = use === 'always' || this.isProtected(id)
+    if (isShown) this.#update(id)
+    if (previous !== this.#usedGroup)
+      for (const group of [this.#usedGroup, previous])
+        for (const other of group ? this.#groups[group] : []) this.#update(other)
+    if (!isShown) this.#update(id)
   }
 
-  #show(instance: Instance): void {
-    const before = this.#shown.get(instance.id)
-    if (before !== undefined && isSameInstance(before, instance)) return
-    this.#shown.set(instance.id, instance)
-    this.#emit(before === undefined ? 'up' : 'change', instance)
+  #chooseGroup(): 'protected' | 'last-resort' | undefined {
+    const [sure, answering] = [this.#alwaysCount, this.#groups.protected.size]
+    const { threshold = 0 } = this.protection
+    if (answering > 0) return sure <= threshold * (sure + answering) ? 'protected' : undefined
+    return sure === 0 && this.#groups['last-resort'].size > 0 ? 'last-resort' : undefined
   }
 
-  #hide(id: string): void {
-    const before = this.#shown.get(id)
-    if (before === undefined) return
-    this.#shown.delete(id)
-    this.#emit('down', before)
+  #update(id: string): void {
+    const [before, after] = [this.#shown.get(id), this.#chooseShown(id)]
+    if (after === undefined) {
+      if (this.#shown.delete(id)) this.#emit('down', before!)
+    } else if (before === undefined || !isSameInstance(before, after)) {
+      this.#shown.set(id, after)
+      this.#emit(before === undefined ? 'up' : 'change', after)
+    }
+    this.onChange(id)
   }
+
+  #chooseShown(id: string): Instance | undefined {
+    const known = this.find(id)
+    if (known === undefined) return undefined
+    const isUsed = (findUse(known) ?? 'always') === 'always' || this.isProtected(id)
+    if (isUsed) return known.instance
+    return known.listing === 'registered' ? { ...known.instance, status: 'down' } : undefined
+  }
+}
+
+/** Returns undefined for an instance that is not `up`. */
+function findUse(known: KnownInstance | undefined): Use | undefined {
+  return known?.instance.status === 'up' ? INSTANCE_RULE[known.presence][known.listing] : undefined
 }

@@ -14,6 +14,8 @@ export interface PickListener {
   readonly responses: ResponseHistory
   /** Called when the target may have been ejected or readmitted. */
   onTargetChange(target: BalancerTarget): void
+  /** Called when an instance that has responded before no longer accepts connections. */
+  onRefusal(instance: Instance): void
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
@@ -84,6 +86,9 @@ export class PickedInstance implements Disposable {
     if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
     else ejection.recordSuccess(this.#epoch, nowMs)
     this.#listener.onTargetChange(this.#target)
+    // An instance that has never responded may have registered before it listens.
+    if (hasFailed && this.#target.lastResponseNumber > 0 && isRefusal(error))
+      this.#listener.onRefusal(this.instance)
   }
 
   /**
@@ -110,6 +115,13 @@ export function isTimeout(reason: unknown): boolean {
     (one) =>
       readProperty(one, 'name') === 'TimeoutError' ||
       /timed? ?out|deadline/i.test(messageOf(one ?? '')),
+  )
+}
+
+/** Whether an error says that nothing listens at an address. */
+function isRefusal(error: unknown): boolean {
+  return [error, readProperty(error, 'cause')].some((one) =>
+    ['ECONNREFUSED', 'EHOSTUNREACH'].includes(readProperty(one, 'code') as string),
   )
 }
 

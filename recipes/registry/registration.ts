@@ -13,19 +13,15 @@
 
 import type { Keyspace } from '../../client/index.js'
 import {
-  checkNotNegative,
-  checkOptionalFunction,
   checkOptionNames,
   checkPositive,
   checkSignal,
-  type Known,
   type Listener,
   randomId,
   sleep,
 } from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
-import { formatFailure, recordFailure } from '../core/failure-record.js'
 import type { Problems } from '../core/problems.js'
 import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
 import { SessionSource } from '../core/session/source.js'
@@ -38,6 +34,7 @@ import {
   type RegistrationEffect,
   type RegistrationState,
 } from './call-table.js'
+import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
 import {
   checkChange,
   createInstance,
@@ -47,37 +44,11 @@ import {
 } from './instance.js'
 import { writeInstance } from './instance-format.js'
 
-/** Options for {@link Registration.drain}. */
-export interface DrainOptions {
-  /** How long clients have to stop sending requests, in milliseconds. Default: 2000. */
-  readonly waitMs?: number
-  /** Waits for pending requests, for example by shutting the server down gracefully. */
-  readonly idle?: () => Promise<unknown>
-  /** Time limit for `idle`, in milliseconds. Default: 30,000. */
-  readonly timeoutMs?: number
-  /** Aborting skips the waits. */
-  readonly signal?: AbortSignal | undefined
-}
-
-const DRAIN_NAMES: Known<keyof DrainOptions> = {
-  waitMs: true,
-  idle: true,
-  timeoutMs: true,
-  signal: true,
-}
-
-/** @throws {ConclaveError} `invalid-argument`. */
-export function checkDrainOptions(options: DrainOptions): void {
-  checkOptionNames(options, DRAIN_NAMES)
-  const { waitMs, timeoutMs, idle, signal } = options
-  if (waitMs !== undefined) checkNotNegative(waitMs, 'waitMs')
-  if (timeoutMs !== undefined) checkPositive(timeoutMs, 'timeoutMs')
-  checkOptionalFunction(idle, 'idle')
-  checkSignal(signal)
-}
-
 /** Time limit for writing the status `down` before the key is deleted, in milliseconds. */
 const FINAL_UPDATE_TIMEOUT_MS = 1_000
+
+/** `starting`: the check has never passed, but has not failed for long. */
+export type HealthStatus = 'up' | 'starting' | 'down'
 
 /** A registered instance, created by `Registry.register`. */
 export class Registration implements AsyncDisposable {
@@ -87,8 +58,8 @@ export class Registration implements AsyncDisposable {
   #instance: Instance
   /** Set from `pause()` to `resume()`. The stored status is then `down`. */
   #pausing: Promise<void> | undefined
-  /** The health checks that are failing. */
-  readonly #failingChecks = new Set<object>()
+  /** The health checks that have not passed, with the status that each asks for. */
+  readonly #failingChecks = new Map<object, HealthStatus>()
   /** Whether `update` has set the status `down`, which a recovery must not undo. */
   #isSetDown = false
   #leavingStatus: 'draining' | 'closed' | undefined
@@ -177,25 +148,24 @@ export class Registration implements AsyncDisposable {
   }
 
   /**
-   * @internal Sets the status `down` while any health check fails, and `up` afterwards.
-   * @param problem why the check has just failed.
+   * @internal Keeps the status from being `up` while any health check has not passed, and sets it afterwards.
+   * @param status what the check asks for.
    */
-  reportHealth(check: object, isHealthy: boolean, problem?: string): void {
+  reportHealth(check: object, status: HealthStatus): void {
     const failing = this.#failingChecks
-    const lasts = () => !this.leaving && failing.has(check)
-    if (!isHealthy && problem !== undefined)
-      this.#node.problems?.add(
-        'health',
-        this.key.slice(0, this.key.lastIndexOf('/')),
-        problem,
-        lasts,
-      )
-    if (this.leaving || failing.has(check) !== isHealthy) return
-    if (isHealthy) failing.delete(check)
-    else failing.add(check)
-    const isRecovery = isHealthy && this.#instance.status === 'down' && !this.#isSetDown
+    if (this.leaving || (failing.get(check) ?? 'up') === status) return
+    const isRecovery = failing.get(check) === 'starting' || this.#instance.status === 'down'
+    if (status === 'up') failing.delete(check)
+    else failing.set(check, status)
+    const change = status === 'up' && isRecovery && !this.#isSetDown ? { status } : {}
     // The write is retried in the background.
-    this.#change(isRecovery ? { status: 'up' } : {}, {}).catch(() => {})
+    this.#change(change, {}).catch(() => {})
+  }
+
+  /** @internal Tells a coordinator why a health check keeps the instance from being `up`. */
+  reportProblem(check: object, kind: 'starting' | 'health', problem: string): void {
+    const lasts = () => !this.leaving && this.#failingChecks.has(check)
+    this.#node.problems?.add(kind, this.key.slice(0, this.key.lastIndexOf('/')), problem, lasts)
   }
 
   /** @internal Forgets a health check that has stopped. The status stays as it is. */
@@ -273,7 +243,7 @@ export class Registration implements AsyncDisposable {
   }
 
   async #drain(options: DrainOptions): Promise<void> {
-    const { waitMs = 2_000, idle, timeoutMs = 30_000, signal } = options
+    const { waitMs = 2_000, timeoutMs = CLOSE_TIMEOUT_MS, signal } = options
     if (this.#decide('drain') !== 'none') {
       this.#leavingStatus = 'draining'
       // Clients with `pickDraining` would start to pick an instance that is `down` or `starting`.
@@ -286,31 +256,9 @@ export class Registration implements AsyncDisposable {
       )
       // If the write failed, waiting is pointless: clients notice when requests fail.
       if (isWritten) await sleep(this.client.clock, waitMs, signal)
-      if (idle !== undefined) await this.#waitUntilIdle(idle, timeoutMs, signal)
+      await waitUntilIdle(this.client, this.key, options)
     }
     await this.close()
-  }
-
-  async #waitUntilIdle(
-    idle: () => Promise<unknown>,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    const done = new AbortController()
-    const isOver = signal === undefined ? done.signal : AbortSignal.any([done.signal, signal])
-    const requests = Promise.resolve()
-      .then(idle)
-      .then(
-        () => undefined,
-        (error) => `failed: ${formatFailure(recordFailure(error))}`,
-      )
-    const timeout = sleep(this.client.clock, timeoutMs, isOver).then(() =>
-      signal?.aborted ? undefined : `did not finish within ${timeoutMs} ms`,
-    )
-    const problem = await Promise.race([requests, timeout])
-    done.abort()
-    if (problem !== undefined)
-      this.client.log?.warn(`While '${this.key}' was draining, idle() ${problem}.`)
   }
 
   async #close(): Promise<void> {
@@ -334,7 +282,8 @@ export class Registration implements AsyncDisposable {
 
   async #change(change: InstanceChange, options: WaitOptions): Promise<void> {
     const changed = { ...this.#instance, ...omitUndefined(change) }
-    if (this.#failingChecks.size > 0 && changed.status !== 'draining') changed.status = 'down'
+    if (this.#failingChecks.size > 0 && changed.status !== 'draining')
+      changed.status = this.#isSetDown || this.#isUnhealthy ? 'down' : 'starting'
     this.#instance = { ...changed, metadata: { ...changed.metadata } }
     if (this.#pausing === undefined) await this.#node.update(this.#instance, options)
   }
@@ -347,10 +296,14 @@ export class Registration implements AsyncDisposable {
     return decideCall(call, this.#state, this.key)
   }
 
+  get #isUnhealthy(): boolean {
+    return [...this.#failingChecks.values()].includes('down')
+  }
+
   get #state(): RegistrationState {
     if (this.#leavingStatus !== undefined) return this.#leavingStatus
     if (this.#pausing !== undefined) return 'paused'
-    if (this.#failingChecks.size > 0) return 'unhealthy'
+    if (this.#isUnhealthy) return 'unhealthy'
     return this.registered ? 'registered' : 'lost'
   }
 }

@@ -23,8 +23,10 @@ import { runOperation } from '../core/waiting/operation.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { findAddressProblem } from './address.js'
+import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
 import type { Instance, NewInstance } from './instance.js'
-import { checkDrainOptions, type DrainOptions, Registration } from './registration.js'
+import { SharedChecks } from './presence/shared-checks.js'
+import { Registration } from './registration.js'
 import { Service } from './service.js'
 import type { ServiceOptions } from './service-options.js'
 import { ServiceView } from './service-view.js'
@@ -71,12 +73,16 @@ const WITHDRAW_TIMEOUT_MS = 1_000
 export class Registry implements AsyncDisposable {
   readonly client: Keyspace
   readonly prefix: string
+  /** @internal */
+  readonly checks: SharedChecks
   readonly #sessions: SessionSource
   readonly #registrations = new Map<string, Registration>()
   readonly #views = new Set<ServiceView>()
   /** The address that was checked last. The instances of a process usually share one. */
   #checkedAddress: string | undefined
   #isDraining = false
+  /** The result of the option `idle` of {@link drain}. */
+  #idling: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
   /**
@@ -90,6 +96,7 @@ export class Registry implements AsyncDisposable {
     const { ttlSeconds = TTL_SECONDS } = options
     this.client = client
     this.prefix = prefix
+    this.checks = new SharedChecks(client, prefix)
     // A registration shows that the process serves, which a blocked one does not.
     this.#sessions = new SessionSource(client, {
       ttlSeconds,
@@ -154,7 +161,7 @@ export class Registry implements AsyncDisposable {
   service(name: string, options: ServiceOptions = {}): Service {
     this.#checkOpen()
     checkSegment(name, 'name')
-    const view = new ServiceView(this.client, `${this.prefix}/${name}/`, name, options)
+    const view = new ServiceView(this.checks, `${this.prefix}/${name}/`, name, options)
     this.#views.add(view)
     view.closeListeners.add(() => this.#views.delete(view))
     return new Service(view)
@@ -166,7 +173,8 @@ export class Registry implements AsyncDisposable {
   }
 
   /**
-   * Drains all registrations at the same time, then closes the registry. Calls `idle` once.
+   * Drains all registrations at the same time, then closes the registry. Calls `idle` once, also
+   * if there is no registration.
    *
    * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link close}.
    */
@@ -174,9 +182,12 @@ export class Registry implements AsyncDisposable {
     checkDrainOptions(options)
     this.#isDraining = true
     const { idle } = options
-    let idling: Promise<unknown> | undefined
-    const shared = { ...options, ...(idle && { idle: () => (idling ??= idle()) }) }
+    const shared = {
+      ...options,
+      ...(idle && { idle: () => (this.#idling ??= (async () => idle())()) }),
+    }
     await Promise.allSettled(this.registrations.map((one) => one.drain(shared)))
+    if (this.#idling === undefined) await waitUntilIdle(this.client, this.prefix, shared)
     await this.close()
   }
 

@@ -13,13 +13,20 @@ export interface ServiceOptions extends BalancerOptions {
    */
   readonly accepts?: (instance: Instance) => boolean
   /**
-   * Instances whose keys vanish while they are `up` continue to be shown as long as at most this
-   * share of the instances is left, from 0 to 1. Default: 0, which applies only if none is left.
-   * False disables this protection.
+   * Instances whose keys vanish while they are `up`, and that still answer, get requests as long as at
+   * most this share of the instances is left, from 0 to 1. False forgets them at once. Default: 0.5.
    */
   readonly protectThreshold?: number | false
-  /** How long vanished instances are shown, in milliseconds. Default: 60,000. */
+  /**
+   * How long vanished instances are kept, in milliseconds. Default: an hour, but at most a minute
+   * without an answer.
+   */
   readonly protectMs?: number
+  /**
+   * How long requests wait for an instance that has lost its registration and whose event loop is
+   * blocked, in milliseconds. Default: 60,000.
+   */
+  readonly blockedMsMax?: number
   /** Upper bound on the service's keys; with more, the view emits `error`. Default: 100,000. */
   readonly instancesMax?: number
 }
@@ -29,6 +36,7 @@ export const SERVICE_NAMES: Known<keyof ServiceOptions> = {
   accepts: true,
   protectThreshold: true,
   protectMs: true,
+  blockedMsMax: true,
   instancesMax: true,
   policy: true,
   ejection: true,

@@ -20,8 +20,6 @@ import {
   checkOptionalFunction,
   checkOptionNames,
   computeBackoffMs,
-  describeValue,
-  invalidArgument,
   TypedEvents,
   toError,
 } from '../../client/internal.js'
@@ -36,7 +34,14 @@ import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
 import { readInstance } from './instance-format.js'
-import { type InstanceEvent, KnownInstances } from './known-instances.js'
+import {
+  type InstanceEvent,
+  type KnownInstance,
+  KnownInstances,
+  resolveProtection,
+} from './known-instances.js'
+import { InstanceChecks } from './presence/instance-checks.js'
+import type { SharedChecks } from './presence/shared-checks.js'
 import {
   SERVICE_EVENTS,
   SERVICE_NAMES,
@@ -47,7 +52,10 @@ import {
 const BACKOFF = { minMs: 500, maxMs: 30_000 }
 
 /** Value of a key: an instance, why the value is invalid, or `rejected` by `accepts`. */
-type ServiceEntry = Instance | { readonly error: Error } | 'rejected'
+type ServiceEntry =
+  | Pick<KnownInstance, 'instance' | 'lease'>
+  | { readonly error: Error }
+  | 'rejected'
 
 /** The state behind a `Service`. */
 export class ServiceView {
@@ -55,9 +63,11 @@ export class ServiceView {
   readonly name: string
   readonly knownInstances: KnownInstances
   readonly balancer: Balancer
+  readonly blockedMsMax: number
   readonly events: TypedEvents<ServiceEvents>
   /** Called when the view closes. */
   readonly closeListeners = new Set<() => void>()
+  readonly #checks: InstanceChecks
   readonly #prefix: string
   readonly #keysMax: number
   readonly #accepts: (instance: Instance) => boolean
@@ -76,14 +86,12 @@ export class ServiceView {
   #expiryTimer: Timer | undefined
 
   /** @throws {ConclaveError} `invalid-argument`. */
-  constructor(client: Keyspace, prefix: string, name: string, options: ServiceOptions) {
+  constructor(shared: SharedChecks, prefix: string, name: string, options: ServiceOptions) {
     checkOptionNames(options, SERVICE_NAMES)
-    const { protectThreshold = 0, protectMs = 60_000, instancesMax = 100_000 } = options
-    if (protectThreshold !== false && !(protectThreshold >= 0 && protectThreshold <= 1))
-      throw invalidArgument(
-        `protectThreshold must be false or a number from 0 to 1, not ${describeValue(protectThreshold)}.`,
-      )
-    checkNotNegative(protectMs, 'protectMs')
+    const { client } = shared
+    const { instancesMax = 100_000, blockedMsMax = 60_000 } = options
+    const protection = resolveProtection(options, shared.dial !== undefined)
+    checkNotNegative(blockedMsMax, 'blockedMsMax')
     checkOptionalFunction(options.accepts, 'accepts')
     checkInteger(instancesMax, 'instancesMax', 1)
     this.name = name
@@ -95,10 +103,14 @@ export class ServiceView {
     this.#prefix = prefix
     this.#keysMax = instancesMax
     this.#accepts = options.accepts ?? (() => true)
-    const threshold = protectThreshold === false ? undefined : protectThreshold
-    this.knownInstances = new KnownInstances({ threshold, doubtMs: protectMs }, (event, instance) =>
+    this.blockedMsMax = blockedMsMax
+    this.knownInstances = new KnownInstances(protection, (event, instance) =>
       this.#pendingEvents.push([event, instance]),
     )
+    this.#checks = new InstanceChecks(shared, this.knownInstances, {
+      onResult: () => this.#emitPendingEvents(),
+      isConnected: () => this.#isConnected,
+    })
     const hasListener = () => this.events.has('disconnected') || this.events.has('error')
     this.#failureReporter = createFailureReporter(
       client,
@@ -108,6 +120,7 @@ export class ServiceView {
     const hasInvalidListener = () => this.events.has('invalid')
     this.#invalid = createFailureReporter(client, `An instance of '${name}'`, hasInvalidListener)
     this.balancer = new Balancer(client, `the service '${name}'`, options)
+    this.balancer.onRefusal = (instance) => this.reportRefusal(instance)
     this.#cache = this.#openCache()
   }
 
@@ -133,6 +146,11 @@ export class ServiceView {
     await this.#cache.ready({ ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) })
   }
 
+  /** Records that an instance which has responded before no longer accepts connections. */
+  reportRefusal(instance: Instance): void {
+    if (!this.#isClosed) this.#checks.reportRefusal(instance)
+  }
+
   /** Closes the view. Idempotent. */
   close(): void {
     if (this.#isClosed) return
@@ -140,6 +158,7 @@ export class ServiceView {
     this.#failureReporter.close()
     this.#restartTimer?.cancel()
     this.#expiryTimer?.cancel()
+    this.#checks.close()
     this.#cache.close()
     for (const listener of this.closeListeners) listener()
   }
@@ -169,7 +188,7 @@ export class ServiceView {
       const instance = readInstance(this.name, this.#parseId(kv.keyString), kv.text())
       const isAccepted = this.#accepts(instance)
       if (discardPromise(isAccepted)) this.#reportPromise()
-      return isAccepted ? instance : 'rejected'
+      return isAccepted ? { instance, lease: kv.lease } : 'rejected'
     } catch (error) {
       return { error: toError(error) }
     }
@@ -208,7 +227,8 @@ export class ServiceView {
   #applyEntry(key: string, entry: ServiceEntry | undefined): void {
     const id = this.#parseId(key)
     if (entry === 'rejected') this.knownInstances.withdraw(id)
-    else if (entry !== undefined && !('error' in entry)) this.knownInstances.put(entry)
+    else if (entry !== undefined && !('error' in entry))
+      this.knownInstances.put(entry.instance, entry.lease)
     else {
       if (entry !== undefined) this.#reportInvalid(key, entry.error)
       this.knownInstances.remove(id, this.client.clock.now())
@@ -246,6 +266,7 @@ export class ServiceView {
   #handleDisconnect(error: ConclaveError): void {
     if (!this.#isConnected) return
     this.#isConnected = false
+    this.#checks.followConnection()
     this.#disconnectedAtMs = this.client.clock.now()
     this.#expiryTimer?.cancel()
     this.#expiryTimer = undefined
@@ -256,6 +277,7 @@ export class ServiceView {
   #handleReconnect(): void {
     if (this.#isConnected) return
     this.#isConnected = true
+    this.#checks.followConnection()
     this.#failureReporter.reportRecovery()
     this.#scheduleExpiry()
     this.events.emit('reconnected', { afterMs: this.client.clock.now() - this.#disconnectedAtMs })

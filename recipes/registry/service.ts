@@ -54,7 +54,7 @@ export class Service implements AsyncDisposable {
     return this.#view.connected
   }
 
-  /** Whether the view shows instances that are no longer in the store. See `protectThreshold`. */
+  /** Whether instances get requests although they have vanished or ended. See `protectThreshold`. */
   get protecting(): boolean {
     return this.#view.knownInstances.isProtecting
   }
@@ -79,6 +79,16 @@ export class Service implements AsyncDisposable {
   /** @internal Returns an instance if it is in the store, and not only shown for protection. */
   findStored(id: string): Instance | undefined {
     return this.#view.knownInstances.findStored(id)
+  }
+
+  /** @internal The option of that name. */
+  get blockedMsMax(): number {
+    return this.#view.blockedMsMax
+  }
+
+  /** @internal Records that an instance which has responded before no longer accepts connections. */
+  reportRefusal(instance: Instance): void {
+    this.#view.reportRefusal(instance)
   }
 
   /** All instances, whatever their status, sorted by id; none before {@link ready}. */

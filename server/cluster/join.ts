@@ -73,11 +73,15 @@ async function describePeer(
   url: string,
   timeoutMs = PEER_CALL_TIMEOUT_MS,
 ): Promise<DescribeResponse | string> {
-  const channel = transport.connect(url)
+  const channel = transport.connect(url, { connectTimeoutMs: timeoutMs })
   try {
-    return await channel.call(Peer.describe, {}, { timeoutMs })
-  } catch (error) {
-    return messageOf(error)
+    for (;;)
+      try {
+        return await channel.call(Peer.describe, {}, { timeoutMs })
+      } catch (error) {
+        // The time limit does not cover lookups.
+        if (!channel.isConnecting) return messageOf(error)
+      }
   } finally {
     channel.close()
   }

@@ -1,5 +1,7 @@
 /** The members of a cluster at its first start, and their form in `--initial-cluster`. */
 
+import { withoutPasswords } from './urls.js'
+
 /** The peer URLs of all members, by name. */
 export type InitialCluster = Readonly<Record<string, readonly string[]>>
 
@@ -21,7 +23,7 @@ export interface DiscoveringMember {
  */
 export function parseInitialCluster(text: string): Record<string, string[]> {
   const cluster: Record<string, string[]> = Object.create(null)
-  for (const part of text.split(',')) {
+  for (const part of withoutPasswords(text).split(',')) {
     const trimmed = part.trim()
     if (trimmed === '') continue
     const separator = trimmed.indexOf('=')

@@ -140,7 +140,7 @@ export const PEER_RETRY_MS_MAX = 2_000
 export const PEER_KEEP_ALIVE_INTERVAL_MS = 1_000
 export const PEER_KEEP_ALIVE_TIMEOUT_MS = 4_000
 
-/** Timeout in milliseconds for connecting to a peer. */
+/** Timeout in milliseconds for connecting to a peer, once its address is known. */
 export const PEER_CONNECT_TIMEOUT_MS = 2_000
 
 /** Interval in milliseconds at which members announce themselves to each other. */

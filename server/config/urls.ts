@@ -61,3 +61,8 @@ export type ListenUrls = Readonly<
 export function listClientSideUrls(urls: ListenUrls): string[] {
   return [...urls.listenClientUrls, ...urls.listenClientHttpUrls, ...urls.listenMetricsUrls]
 }
+
+/** Removes users and passwords from a list of URLs. Members never use them, and print their URLs. */
+export function withoutPasswords(urls: string): string {
+  return urls.replace(/(https?:\/\/)(?:(?!:\/\/).)*@/gis, '$1')
+}

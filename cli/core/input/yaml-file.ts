@@ -1,6 +1,6 @@
 /** Reads a YAML or JSON file in UTF-8 or UTF-16. */
 
-import { LineCounter, parseDocument } from 'yaml'
+import { LineCounter, parseDocument, visit } from 'yaml'
 import { readTextFile } from './text-file.js'
 
 /**
@@ -18,11 +18,16 @@ export async function readYamlFile(path: string): Promise<unknown> {
     uniqueKeys: false,
     lineCounter,
   })
-  const [error] = document.errors
+  let [error]: { readonly code: string; readonly pos: readonly number[] }[] = document.errors
+  visit(document, {
+    Alias(_, alias) {
+      if (!alias.resolve(document)) error ??= { code: 'UNKNOWN_ALIAS', pos: alias.range! }
+    },
+  })
   if (error === undefined) return document.toJS({ mapAsMap: true })
   // The parser's message quotes the file, which may contain a password.
   const reason = error.code.toLowerCase().replaceAll('_', ' ')
-  const { line, col } = lineCounter.linePos(error.pos[0])
+  const { line, col } = lineCounter.linePos(error.pos[0]!)
   throw new Error(`invalid YAML at line ${line}, column ${col} (${reason})`)
 }
 

@@ -8,7 +8,7 @@ import {
   toSafeInteger,
 } from '../../../server/config/go-values.js'
 import type { FlagKind } from '../../../server/config/option-kinds.js'
-import { parseMemberUrl } from '../../../server/config/urls.js'
+import { parseMemberUrl, withoutPasswords } from '../../../server/config/urls.js'
 
 /**
  * A parsed value: a number for `int`, `uint` and `duration` (in milliseconds), a list for `list`
@@ -72,5 +72,9 @@ function parseUrls(text: string): readonly string[] {
 }
 
 function splitList(text: string): readonly string[] {
-  return text === '' ? [] : text.split(',').map((item) => item.trim())
+  return text === ''
+    ? []
+    : withoutPasswords(text)
+        .split(',')
+        .map((item) => item.trim())
 }

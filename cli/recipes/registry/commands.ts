@@ -19,7 +19,7 @@ export interface ExportFlags {
   readonly traefik?: boolean
   readonly traefikRootKey: string
   readonly prometheus?: string
-  readonly protect: number
+  readonly protect?: number | undefined
 }
 
 const DAY_SECONDS = 86_400
@@ -73,7 +73,12 @@ export function addExportFlags(services: Command): void {
     .option('--traefik', "Write services for Traefik's etcd provider, as <service>@etcd")
     .addOption(valueFlag('traefik-root-key', 'prefix', "The provider's rootKey", 'traefik'))
     .option('--prometheus <file>', "Write a .json file for Prometheus's file_sd_configs")
-    .addOption(durationFlag('protect', 'Time to keep a service whose instances all vanish', '1m'))
+    .addOption(
+      durationFlag(
+        'protect',
+        'Time to keep vanished instances (default: 1h, or 1m without an answer)',
+      ).default(undefined),
+    )
 }
 
 /** Whether a flag names a format to export. */

@@ -7,9 +7,12 @@ import {
   FailureReporter,
   findAddressProblem,
   type Instance,
+  InstanceChecks,
   isRefusal,
   KnownInstances,
   readInstance,
+  resolveProtection,
+  SharedChecks,
 } from '../../../recipes/internal.js'
 import { keepRunning, visitInSlices } from './background.js'
 import { toLabel } from './names.js'
@@ -34,6 +37,7 @@ export interface ViewListener {
 interface ViewedService {
   readonly label: string
   readonly known: KnownInstances
+  readonly checks: InstanceChecks
 }
 
 /** Resolution of the protection's time limit, in milliseconds. */
@@ -45,6 +49,8 @@ export class RegistryView {
   readonly client: Keyspace
   /** Prefix of the registry, with a final slash. */
   readonly prefix: string
+  readonly #shared: SharedChecks
+  readonly #protection: ReturnType<typeof resolveProtection>
   readonly #protectMs: number
   readonly #services = new Map<string, ViewedService>()
   /** Names of the services that have vanished instances. */
@@ -58,11 +64,14 @@ export class RegistryView {
   /** Time for which the view has been connected. Instances cannot register in an outage. */
   #connectedMs = 0
 
-  /** @param protectMs how long a service keeps its instances after all of them have vanished. */
-  constructor(client: Keyspace, prefix: string, protectMs: number) {
+  /** @param protectMs the option of a `Service`. */
+  constructor(client: Keyspace, prefix: string, protectMs: number | undefined) {
     this.client = client
     this.prefix = `${prefix}/`
-    this.#protectMs = protectMs
+    this.#shared = new SharedChecks(client, prefix)
+    const options = protectMs === undefined ? {} : { protectMs }
+    this.#protection = resolveProtection(options, this.#shared.dial !== undefined)
+    this.#protectMs = this.#protection.silentMsMax
   }
 
   /** Follows the registry until the signal aborts. @throws {CliError} if the user is refused. */
@@ -74,7 +83,11 @@ export class RegistryView {
       explain: (error) =>
         isRefusal(error) ? explainRefusal(error, 'read the registry', permission) : undefined,
     })
-    await Promise.all([following, this.#expireInstances(signal)])
+    try {
+      await Promise.all([following, this.#expireInstances(signal)])
+    } finally {
+      for (const { checks } of this.#services.values()) checks.close()
+    }
   }
 
   /**
@@ -154,7 +167,7 @@ export class RegistryView {
     if (name === undefined || id === undefined) return
     const instance = kv && this.#parse(name, id, kv)
     const known = this.#services.get(name)?.known
-    if (instance !== undefined) (known ?? this.#addService(name)).put(instance)
+    if (instance !== undefined) (known ?? this.#addService(name)).put(instance, kv!.lease)
     else if (kv !== undefined || this.#protectMs === 0) known?.withdraw(id)
     else known?.remove(id, this.#connectedMs)
     this.#tidy(name)
@@ -176,12 +189,13 @@ export class RegistryView {
 
   #addService(name: string): KnownInstances {
     const label = toLabel(name)
-    const protection = { threshold: 0, doubtMs: this.#protectMs }
-    const known = new KnownInstances(protection, (event, instance) => {
+    const known = new KnownInstances(this.#protection, (event, instance) => {
       const state = { label, instance, isUp: event !== 'down' && instance.status === 'up' }
       for (const listener of this.#listeners) listener.onInstance(state)
     })
-    this.#services.set(name, { label, known })
+    const options = { onResult: () => this.#tidy(name), isConnected: () => this.#isConnected }
+    const checks = new InstanceChecks(this.#shared, known, { ...options, mayLackRoute: true })
+    this.#services.set(name, { label, known, checks })
     this.#seenLabels?.add(label)
     return known
   }

@@ -1,6 +1,7 @@
 /** Parses endpoint addresses. */
 
 import { asBuiltIn, invalidArgument } from '../../errors.js'
+import { hidePasswords } from '../text/hide-passwords.js'
 
 /** Parsed address. */
 export interface GrpcAddress {
@@ -17,6 +18,8 @@ export interface GrpcAddress {
 
 /** Port of etcd's client service, which is the default. */
 export const DEFAULT_PORT = 2379
+
+const USER_ADVICE = ' Pass a user and password as the option auth, in CONCLAVE_USER or with --user.'
 
 const PORT_MAX = 65_535
 
@@ -55,7 +58,7 @@ export function parseAddress(address: string): GrpcAddress {
     throw asBuiltIn(
       TypeError,
       invalidArgument(
-        `'${withoutUser(address)}' is not a valid address. Use http://host:port, https://host:port, host:port or unix:///path, with IPv6 addresses in brackets.`,
+        `'${hidePasswords(address)}' is not a valid address. Use http://host:port, https://host:port, host:port or unix:///path, with IPv6 addresses in brackets.${address.includes('@') ? USER_ADVICE : ''}`,
       ),
     )
   const host = name.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
@@ -70,11 +73,6 @@ export function parseAddress(address: string): GrpcAddress {
 
 function readPort(name: string): number {
   return Number(/\d+$/.exec(name)![0])
-}
-
-/** Removes a user name and password, which must not appear in messages. */
-function withoutUser(address: string): string {
-  return address.replace(/[^/]*@/, '…@')
 }
 
 /** Adds the default port if there is none. */

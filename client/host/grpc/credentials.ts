@@ -20,6 +20,8 @@ type OnSocket = (socket: Socket, secured?: TLSSocket) => void
 
 /** Credentials for a channel without TLS. */
 export class PlainCredentials extends ChannelCredentials {
+  /** When grpc-js first had an address to connect to. */
+  lookedUpAtMs: number | undefined
   readonly #port: number
   readonly #onSocket: OnSocket
 
@@ -43,6 +45,7 @@ export class PlainCredentials extends ChannelCredentials {
     _options: unknown,
     callCredentials: CallCredentials = CallCredentials.createEmpty(),
   ): experimental.SecureConnector {
+    this.lookedUpAtMs ??= performance.now()
     const connecting = new ConnectingSockets(this.#port)
     return {
       connect: async (socket) => {
@@ -60,6 +63,8 @@ export class PlainCredentials extends ChannelCredentials {
 
 /** Credentials for a channel with TLS. */
 export class TlsCredentials extends ChannelCredentials {
+  /** When grpc-js first had an address to connect to. */
+  lookedUpAtMs: number | undefined
   /** Settings of the connections, if they have a client certificate. */
   readonly mutualTls: TlsTarget | undefined
   readonly #target: TlsTarget
@@ -93,6 +98,7 @@ export class TlsCredentials extends ChannelCredentials {
     callCredentials: CallCredentials = CallCredentials.createEmpty(),
   ): experimental.SecureConnector {
     const handshakes = new Set<TLSSocket>()
+    this.lookedUpAtMs ??= performance.now()
     const connecting = new ConnectingSockets(this.#port)
     let isDestroyed = false
     return {

@@ -63,6 +63,7 @@ export function grpcCheck(options: GrpcCheckOptions = {}): HealthCheck {
       // connections.
       const client = new Client(hostPort(instance), credentials, {
         'grpc.use_local_subchannel_pool': 1,
+        'grpc.enable_http_proxy': 0,
         ...channelOptions,
       })
       const bytes = (message: Buffer) => message

@@ -177,11 +177,15 @@ class Connections {
   #connect(instance: Instance): void {
     const address = { host: instance.address, port: instance.port }
     const subchannel = this.#helper.createSubchannel(address, this.#channelOptions)
-    const listener: Connection['listener'] = (_subchannel, _before, _state, _keepalive, error) => {
+    let wasReady = subchannel.getConnectivityState() === connectivityState.READY
+    const listener: Connection['listener'] = (_subchannel, _before, state, _keepalive, error) => {
       if (this.#byId.get(instance.id) !== connection) return
       this.#lastError = error || this.#lastError
       this.#follow(connection)
       this.#reportState()
+      wasReady ||= state === connectivityState.READY
+      if (wasReady && /ECONNREFUSED|EHOSTUNREACH/.test(error ?? ''))
+        this.#service.reportRefusal(instance)
     }
     const monitored = monitorCalls(subchannel, this.#service, instance)
     const connection: Connection = { instance, subchannel, monitored, listener }

@@ -58,6 +58,7 @@ const OPTION_NAMES: Known<keyof ConclaveResolverOptions> = {
   accepts: true,
   protectThreshold: true,
   protectMs: true,
+  blockedMsMax: true,
   instancesMax: true,
   ejection: true,
   pickDraining: true,

@@ -1,10 +1,10 @@
 /** Makes the global `fetch` send the requests of a call to instances. */
 
-import { runInThisContext } from 'node:vm'
 import { ConclaveError } from '../../../client/index.js'
 import { readProperty } from '../../../client/internal.js'
 import { createOrigin, type DispatchOptions } from '../../registry/host/http-addressing.js'
 import { type HttpAgent, HttpAttempt, isSafeMethod } from '../../registry/host/http-attempt.js'
+import { getDirectAgent, getGlobalAgent } from './global-agent.js'
 import type { ServiceCall } from './service-call.js'
 
 /** The handler that `fetch` passes to a dispatcher. It has `onError` up to Node 24. */
@@ -17,7 +17,6 @@ interface FetchHandler {
 const NEXTJS_MARK = Symbol.for('next-patch')
 
 let hasDispatchers: boolean | undefined
-let mainGlobal: Record<symbol, HttpAgent> | undefined
 
 /**
  * Sends the call's request.
@@ -69,9 +68,11 @@ async function route(
   request: DispatchOptions,
   handler: FetchHandler,
 ): Promise<unknown> {
-  const agent = given ?? getGlobalAgent(handler.onError ? 1 : 2)
+  const version = handler.onError ? 1 : 2
   const url = new URL(request.origin!)
-  if (!(await call.isService(url))) return agent.dispatch(request, handler)
+  if (!(await call.isService(url)))
+    return (given ?? getGlobalAgent(version)).dispatch(request, handler)
+  const agent = given ?? getDirectAgent(version)
   return call.send(
     url.host,
     (target) =>
@@ -90,13 +91,6 @@ async function route(
 function reportError(handler: FetchHandler, error: unknown): void {
   if (handler.onError) handler.onError(error)
   else handler.onResponseError?.(null, error)
-}
-
-/** Returns the dispatcher that `fetch` uses by default, for a version of the handler's interface. */
-function getGlobalAgent(version: 1 | 2): HttpAgent {
-  // Under Jest, `globalThis` is not the object on which Node keeps it.
-  mainGlobal ??= runInThisContext('globalThis')
-  return mainGlobal![Symbol.for(`undici.globalDispatcher.${version}`)]!
 }
 
 function readsDispatcher(): boolean {

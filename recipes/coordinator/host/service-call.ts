@@ -1,8 +1,8 @@
 /** Chooses the instances for one call to `Coordinator.fetch`, and decides what may be repeated. */
 
-import { type Clock, ConclaveError } from '../../../client/index.js'
+import type { Clock, ConclaveError } from '../../../client/index.js'
 import { getRunningClock, readProperty, sleep } from '../../../client/internal.js'
-import { hasCode, isTransient } from '../../core/errors.js'
+import { isTransient } from '../../core/errors.js'
 import {
   type AttemptFailure,
   type AttemptOptions,
@@ -14,9 +14,8 @@ import type { HttpServices } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
 import type { Service } from '../../registry/service.js'
+import { createUnreachableError, RETRY_MS } from '../service-lookup.js'
 
-/** Delay before the instances are tried again, in milliseconds. */
-const RETRY_MS = 100
 /** Upper bound on the times that a request is repeated after its connection broke. */
 const REPEATS_MAX = 2
 /** The same after its instance became silent. Many can do so at once, with their machine. */
@@ -41,14 +40,22 @@ export class ServiceCall {
   readonly #services: HttpServices
   readonly #clock: Clock
   readonly #waitMs: number
+  readonly #getKey: (service: Service) => string | undefined
   /** The instance of each service that has responded. Only it may have what it redirects to. */
   readonly #responders = new Map<string, Target>()
 
-  constructor(services: HttpServices, clock: Clock, request: Request, waitMs: number) {
+  constructor(
+    services: HttpServices,
+    clock: Clock,
+    request: Request,
+    waitMs: number,
+    getKey: (service: Service) => string | undefined,
+  ) {
     this.request = request
     this.#services = services
     this.#clock = clock
     this.#waitMs = waitMs
+    this.#getKey = getKey
   }
 
   /** Whether the URL of a request names a service. After a redirect, it may name any host. */
@@ -105,7 +112,10 @@ export class ServiceCall {
 
   #pick(name: string, tried: readonly Instance[]): Promise<Target> {
     return this.#useService(name, (service) => {
-      const picked = service.pick({ exclude: listExcluded(service, tried) })
+      const picked = service.pick({
+        key: this.#getKey(service),
+        exclude: listExcluded(service, tried),
+      })
       return { service, instance: picked.instance, picked }
     })
   }
@@ -117,13 +127,10 @@ export class ServiceCall {
   }
 
   #createUnavailableError(name: string, cause: unknown): ConclaveError {
-    const reason = hasCode(cause, 'deadline-exceeded')
-      ? 'the cluster did not respond. Check the endpoints and the cluster.'
-      : 'no instance accepted a connection. List the instances with `conclave services`.'
-    const message = `Could not reach the service '${name}' within ${this.#waitMs} ms: ${reason}`
     // A redirect shows that the first request was carried out.
     const outcomeUnknown = this.#responders.size > 0 && !isSafeMethod(this.request.method)
-    return new ConclaveError('unavailable', message, { cause, outcomeUnknown })
+    const lack = 'no instance accepted a connection'
+    return createUnreachableError(name, this.#waitMs, lack, cause, outcomeUnknown)
   }
 }
 

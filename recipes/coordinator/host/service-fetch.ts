@@ -13,30 +13,33 @@ import { RunningWork } from '../../core/callbacks/running-work.js'
 import { isSafeMethod } from '../../registry/host/http-attempt.js'
 import { HttpServices } from '../../registry/http-services.js'
 import type { Registry } from '../../registry/registry.js'
+import type { Service } from '../../registry/service.js'
 import { withProtocols } from '../../registry/service-options.js'
+import type { DiscoveryOptions } from '../options.js'
+import { chooseKey, LOAD_MS, WAIT_MS } from '../service-lookup.js'
 import { fetchFromService } from './fetch-transports.js'
 import { ServiceCall } from './service-call.js'
 
-/** Options for `Coordinator.fetch`: those of the global `fetch`, and one more. */
+/** Options for `Coordinator.fetch`: those of the global `fetch`, and two more. */
 export interface FetchOptions extends RequestInit {
   /** How long to wait for an instance that accepts the connection, in milliseconds. Default: 10,000. */
   readonly waitMs?: number
+  /** With the policy `consistent-hash`, requests with one key go to the same instance. Default: any instance. */
+  readonly key?: string | undefined
 }
-
-const WAIT_MS = 10_000
-/** Time limit for one attempt to load the instances, in milliseconds. */
-const LOAD_MS = 2_000
 
 /** The `fetch` of one coordinator. */
 export class ServiceFetch {
   /** The services of the requests that `close()` waits for. */
   readonly pending = new RunningWork<string>()
   readonly #client: Keyspace
+  readonly #options: DiscoveryOptions
   readonly #services: HttpServices
 
-  constructor(registry: Registry) {
+  constructor(registry: Registry, options: DiscoveryOptions) {
+    this.#options = options
     this.#client = registry.client
-    this.#services = new HttpServices(registry, withProtocols({}, ['http', 'https']), LOAD_MS)
+    this.#services = new HttpServices(registry, withProtocols(options, ['http', 'https']), LOAD_MS)
   }
 
   /** See `Coordinator.fetch`. */
@@ -64,7 +67,7 @@ export class ServiceFetch {
   #request(input: string | URL | Request, options: FetchOptions): Promise<Response> {
     checkObject(options, 'The options of fetch()', "{ method: 'POST' }")
     // `rest` has the options of other runtimes, and of frameworks that wrap `fetch`.
-    const { waitMs = WAIT_MS, dispatcher, body, headers: _, signal: __, ...rest } = options
+    const { waitMs = WAIT_MS, key, dispatcher, body, headers: _, signal: __, ...rest } = options
     checkNotNegative(waitMs, 'waitMs')
     const request = new Request(input, options)
     const { method, referrer, referrerPolicy } = request
@@ -72,7 +75,8 @@ export class ServiceFetch {
     const redirect = mayFollow ? request.redirect : 'manual'
     // `fetch` resets the referrer of a request that comes with options.
     const init = { ...rest, redirect, referrer, referrerPolicy, ...(dispatcher && { dispatcher }) }
-    const call = new ServiceCall(this.#services, this.#client.clock, request, waitMs)
+    const getKey = (service: Service) => chooseKey(service, this.#options, key)
+    const call = new ServiceCall(this.#services, this.#client.clock, request, waitMs, getKey)
     return fetchFromService(call, init, Symbol.asyncIterator in Object(body))
   }
 }

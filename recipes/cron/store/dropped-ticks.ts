@@ -5,7 +5,6 @@
  * so that the next step can extend it without a read. Series are pruned with the runs before them.
  */
 
-import type { StoredLaneState } from './records.js'
 import type { Ticks } from './ticks.js'
 
 /** Each cause, whether its ticks count as missed or skipped, and its words for people. */
@@ -80,7 +79,7 @@ export function summarizeTicks(
 
 /** Returns the series of a lane that no run has followed. */
 export function findOpenSeries(
-  state: Omit<StoredLaneState, 'by'> | undefined,
+  state: { readonly dropped?: DroppedSeries | undefined; readonly ticks: number } | undefined,
 ): DroppedSeries | undefined {
   return state?.dropped?.ticks === state?.ticks ? state?.dropped : undefined
 }

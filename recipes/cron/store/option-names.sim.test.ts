@@ -46,6 +46,7 @@ const CASES: [string, string, (options: Wrong) => unknown][] = [
   ['jobs', 'job', (o) => cron.pause(o)],
   ['jobs', 'job', (o) => cron.resume(o)],
   ['overlaps', 'overlap', (o) => cron.trigger('a', o)],
+  ['timeout', 'timeoutMs', (o) => cron.cancel('a', o)],
   ['overlaps', 'overlap', (o) => cron.backfill('a', 1, 2, o)],
   ['timeout', 'timeoutMs', (o) => cron.jobs(o)],
   ['timeout', 'timeoutMs', (o) => cron.next('a', 1, o)],

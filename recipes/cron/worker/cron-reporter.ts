@@ -1,7 +1,7 @@
 /** Reports what a node does, and its problems, as events. Logs problems that have no listener. */
 
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
-import type { TypedEvents } from '../../../client/internal.js'
+import { formatDate, type TypedEvents } from '../../../client/internal.js'
 import { type FailureListener, FailureReporter } from '../../core/failure-reporter.js'
 import { LimitedLog } from '../../core/limited-log.js'
 import { DROP_CAUSES, type DroppedTicks } from '../store/dropped-ticks.js'
@@ -140,7 +140,7 @@ export class CronReporter {
 
   #logDrop(job: string, { cause, fromMs, toMs, count }: DroppedTicks): void {
     const { outcome, reason, remedy } = DROP_CAUSES[cause]
-    const [first, last] = [fromMs, toMs].map((ms) => new Date(ms).toJSON())
+    const [first, last] = [fromMs, toMs].map(formatDate)
     const ticks =
       count > 1 ? `${count} of its ticks, from ${first} to ${last}` : `its run of ${first}`
     const text = `The job '${job}' ${outcome} ${ticks}, because ${reason}. ${remedy}`

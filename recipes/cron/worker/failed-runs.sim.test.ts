@@ -74,7 +74,7 @@ describe('a handler', () => {
   test('that hangs leaves the reason of its timeout', async () => {
     const [record] = await runJob(() => new Promise(() => {}), { timeoutMs: 100 })
     expect(record).toMatchObject({ outcome: 'timeout', failure: { code: 'deadline-exceeded' } })
-    expect(sim.logged.join('\n')).toMatch(/was skipped.*timed out.*100 ms/s)
+    expect(sim.logged.join('\n')).toMatch(/skipped its run.*timed out.*100 ms/s)
   })
 
   test('that returns an object whose `then` throws fails', async () => {
@@ -139,7 +139,7 @@ describe('without a listener', () => {
     await sim.settle((await startHangingRun()).close({ drainMs: 0 }))
     expect(sim.logged).toEqual([
       expect.stringMatching(/lost a tick.*'work'.*still running/),
-      expect.stringMatching(/'work' was aborted.*drainMs/),
+      expect.stringMatching(/'work' was aborted.*recover: 'rerun'/),
     ])
   })
 

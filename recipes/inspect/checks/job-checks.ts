@@ -1,5 +1,6 @@
 /** Says why the work of a job has not happened. */
 
+import { formatDate } from '../../../client/internal.js'
 import { DROP_CAUSES } from '../../cron/store/dropped-ticks.js'
 import type { RunOutcome } from '../../cron/store/records.js'
 import type { JobSummary } from '../summaries.js'
@@ -73,7 +74,7 @@ function checkMissed({ dropped }: JobSummary): Verdict | false {
     dropped?.cause === 'late' && {
       severity: 'warning',
       problem: `missed ${countOf(dropped.count, 'tick')}`,
-      detail: describeDropped(dropped),
+      detail: describeDropped(dropped, formatDate),
       remedy: `${TRIGGER} ${DROP_CAUSES.late.remedy}`,
     }
   )

@@ -47,7 +47,7 @@ export function listAddressings(
 }
 
 /** Whether the address looks like that of an ingress or a hosting platform, which routes by `Host`. */
-function mayBeVirtualHost({ address, port }: Instance): boolean {
+export function mayBeVirtualHost({ address, port }: Instance): boolean {
   return (port === 80 || port === 443) && isIP(address) === 0
 }
 

@@ -3,10 +3,12 @@
  *
  * A missing registration does not prove that: the instance may be closing, or be cut off from the
  * store only. So the monitor connects to it and hangs up. A running server of any protocol then
- * closes its end, and a closing one refuses the connection.
+ * closes its end, and a closing one refuses the connection. If the connection only stays open, the host
+ * is alive and the process is blocked, and its requests wait for `blockedMsMax`. TCP keepalives show if the
+ * host dies meanwhile.
  */
 
-import { connect, type Socket } from 'node:net'
+import { connect, isIP, type Socket } from 'node:net'
 import type { Timer } from '../../../client/index.js'
 import { hasSameAddress, hostPort, type Instance } from '../instance.js'
 import type { Service } from '../service.js'
@@ -17,9 +19,13 @@ const VANISHED_SILENCE_MS = 2_000
 /** The same if it has left on purpose, or if the store cannot be reached. */
 const SILENCE_MS = 10_000
 
+/** Silence after which the requests to a vanished instance move. It allows for one lost packet. */
+const MOVE_MS = 1_750
+const KEEP_ALIVE_MS = 1_000
+
 /** A request that waits for an instance. */
 export interface PendingRequest {
-  /** Called repeatedly while the instance is gone from the view without having announced it. */
+  /** Called repeatedly while the instance has vanished, and its host accepts no connection. */
   onVanished?(): void
   /** Must end the request. */
   onSilent(): void
@@ -38,6 +44,9 @@ export class SilenceMonitor {
   #silentMs = 0
   #silentMsMax = 0
   #probe: Socket | undefined
+  #isHostAlive = false
+  #hasRefused = false
+  #isLookingUp = false
   #timer: Timer
 
   private constructor(service: Service, instance: Instance) {
@@ -77,6 +86,7 @@ export class SilenceMonitor {
   /** Starts to measure the silence again. Call it when the instance has sent something. */
   reset(): void {
     this.#silentMs = 0
+    this.#isHostAlive = false
     this.#probe?.destroy()
     this.#probe = undefined
   }
@@ -97,18 +107,32 @@ export class SilenceMonitor {
     this.#silentMsMax = silentMsMax
     this.#silentMs += CHECK_INTERVAL_MS
     if (this.#silentMs >= silentMsMax / 4) this.#probe ??= this.#startProbe(hasVanished)
+    // The lookup of a host name has its own time limit.
+    if (this.#isLookingUp && this.#probe !== undefined) this.#silentMs -= CHECK_INTERVAL_MS
+    if (this.#isHostAlive && this.#silentMs < this.#service.blockedMsMax) return
     if (this.#silentMs >= silentMsMax) {
       this.reset()
       for (const request of [...this.#requests]) request.onSilent()
-    } else if (hasVanished && !this.#service.protecting)
+    } else if (hasVanished && (this.#hasRefused || this.#silentMs >= MOVE_MS))
       for (const request of [...this.#requests]) request.onVanished?.()
   }
 
   #startProbe(hasVanished: boolean): Socket {
-    return connect(this.#instance.port, this.#instance.address)
+    const { address: host, port } = this.#instance
+    this.#isLookingUp = isIP(host) === 0
+    return connect({ host, port, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS })
+      .on('lookup', () => {
+        this.#isLookingUp = false
+      })
+      .on('connect', () => {
+        this.#isHostAlive = true
+        this.#hasRefused = false
+      })
       .on('data', () => this.reset())
       .on('end', () => this.reset())
       .on('error', ({ code = '' }: NodeJS.ErrnoException) => {
+        this.#isHostAlive = false
+        this.#hasRefused = code === 'ECONNREFUSED'
         // An instance can lose its DNS name while it is still closing.
         const isUnreachable = /UNREACH|TIMEDOUT/.test(code) || (hasVanished && code === 'ENOTFOUND')
         if (!isUnreachable) this.reset()

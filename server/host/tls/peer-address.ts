@@ -19,9 +19,11 @@ export interface PeerResolver {
 }
 
 const systemResolver: PeerResolver = {
-  addressesOf: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
+  addressesOf: keepSlowResults(async (name) =>
+    (await lookup(name, { all: true })).map(({ address }) => address),
+  ),
   // The system's reverse lookup returns only the first of several names.
-  async namesOf(address) {
+  namesOf: keepSlowResults(async (address) => {
     const listed = findHostNames(await readFile(HOSTS_FILE, 'utf8').catch(() => ''), address)
     if (listed.length > 0) return listed
     const results = await Promise.allSettled([
@@ -29,7 +31,27 @@ const systemResolver: PeerResolver = {
       new Resolver({ timeout: REVERSE_TIMEOUT_MS, tries: 1 }).reverse(address),
     ])
     return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
-  },
+  }),
+}
+
+/**
+ * Shares a lookup while it runs, and for a minute afterwards if it took over a second. While a name server
+ * is down, the lookups for one peer can outlast its handshake, and its next one then finds the results.
+ */
+function keepSlowResults(find: (name: string) => Promise<string[]>): typeof find {
+  const results = new Map<string, Promise<string[]>>()
+  return (name) => {
+    let result = results.get(name)
+    if (result === undefined) {
+      const startedMs = performance.now()
+      result = find(name).finally(() => {
+        if (performance.now() - startedMs < 1_000) results.delete(name)
+        else setTimeout(() => results.delete(name), 60_000).unref()
+      })
+      results.set(name, result)
+    }
+    return result
+  }
 }
 
 /** Returns all names that the text of a hosts file gives to an address. */

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { type GrpcAddress, parseAddress } from '../../../client/host/grpc/address.js'
 import type { Log } from '../../../client/host/log.js'
+import { afterLookup } from '../../../client/host/runtime/after-lookup.js'
 import { connectTls } from '../../../client/host/tls/connect.js'
 import type { TlsContext } from '../../../client/host/tls/context.js'
 import { describeSocketError } from '../../host/http2/client/socket.js'
@@ -96,7 +97,7 @@ export class TcpGateway {
         socket.destroy(new Error(`${ip} is the proxy's own address`))
     })
     try {
-      await this.#waitFor(socket, 'connect')
+      await this.#waitFor(socket, 'connect', toSocketAddress(address).host)
       await this.#verify(address, socket.remoteAddress ?? address.host)
       return socket
     } catch (error) {
@@ -116,12 +117,14 @@ export class TcpGateway {
     probe.resume().destroySoon()
   }
 
-  async #waitFor(socket: Socket, event: string): Promise<void> {
+  /** @param host a name that the socket looks up first, which the time limit does not cover. */
+  async #waitFor(socket: Socket, event: string, host?: string): Promise<void> {
     const { connectTimeoutMs } = this.#options
-    const timer = setTimeout(
-      () => socket.destroy(new Error(`no connection within ${connectTimeoutMs} ms`)),
-      connectTimeoutMs,
-    ).unref()
+    const giveUp = () => socket.destroy(new Error(`no connection within ${connectTimeoutMs} ms`))
+    let timer: NodeJS.Timeout | undefined
+    afterLookup(socket, host, () => {
+      timer = setTimeout(giveUp, connectTimeoutMs).unref()
+    })
     await once(socket, event).finally(() => clearTimeout(timer))
   }
 

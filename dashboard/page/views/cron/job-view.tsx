@@ -58,7 +58,7 @@ function Notices({ job }: { job: Job }) {
       )}
       {dropped?.cause === 'late' && (
         <Callout tone="warn">
-          {describeDropped(dropped)} {DROP_CAUSES.late.remedy}
+          {describeDropped(dropped, formatTime)} {DROP_CAUSES.late.remedy}
         </Callout>
       )}
       {retrying && (

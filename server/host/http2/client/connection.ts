@@ -51,7 +51,7 @@ export interface ClientConnectionOptions {
   readonly commonHeaders: Buffer
   /** Maximum size of a response message in bytes. */
   readonly receiveBytesMax: number
-  /** Time limit for connecting, in milliseconds. Default: none. */
+  /** Time limit for connecting after the lookup, in milliseconds. Default: none. */
   readonly connectTimeoutMs: number | undefined
   /** Default: no pings. */
   readonly keepAliveIntervalMs: number | undefined
@@ -71,6 +71,8 @@ export interface ClientConnectionEvents {
 const STREAM_ID_MAX = 2 ** 31 - 1
 /** Time that a closed connection has to write its last frames. */
 const CLOSE_TIMEOUT_MS = 1_000
+/** Time that a server has to look up the names in the client's certificate. */
+const VERIFICATION_MS = 15_000
 /** Longest delay that a timer supports, in milliseconds. */
 const TIMER_MS_MAX = 2_147_483_647
 /** Default size of the server's HPACK table in bytes. */
@@ -128,15 +130,26 @@ export class ClientConnection implements CallOpener {
     })
     socket.on('end', () => socket.destroy())
     socket.on('close', () => this.#onSocketClose())
-    const { connectTimeoutMs } = options
-    if (connectTimeoutMs !== undefined)
-      this.#connectTimer = setTimeout(
-        () => this.destroy(`no connection within ${connectTimeoutMs} ms`),
-        Math.min(connectTimeoutMs, TIMER_MS_MAX),
-      )
+    socket.once('secureConnect', () => this.limitConnecting(VERIFICATION_MS))
     socket.write(PREFACE)
     this.#writer.writeFrame(FrameType.SETTINGS, 0, 0, CLIENT_SETTINGS)
     this.#windows = new ReceiveWindows(this.#writer)
+  }
+
+  /** Whether the server has not spoken yet. */
+  get isConnecting(): boolean {
+    return !this.#hasSettings
+  }
+
+  /** Starts the time limit for connecting, or starts it again with at least `minMs` milliseconds. */
+  limitConnecting(minMs = 0): void {
+    if (this.#options.connectTimeoutMs === undefined || this.#hasSettings) return
+    const limitMs = Math.max(this.#options.connectTimeoutMs, minMs)
+    clearTimeout(this.#connectTimer)
+    this.#connectTimer = setTimeout(
+      () => this.destroy(`no connection within ${limitMs} ms`),
+      Math.min(limitMs, TIMER_MS_MAX),
+    )
   }
 
   /** Whether a call can start now. */

@@ -2,6 +2,7 @@
 
 import { connect as connectTcp, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { GrpcAddress } from '../../../../client/host/grpc/address.js'
+import { afterLookup } from '../../../../client/host/runtime/after-lookup.js'
 import { connectTls, createTlsTarget, type TlsTarget } from '../../../../client/host/tls/connect.js'
 import type { TlsOptions } from '../../../../client/host/transport.js'
 import type { TlsConnector } from '../../tls/member-tls.js'
@@ -27,9 +28,15 @@ export class ClientSockets {
     this.#getTarget = () => tlsTarget
   }
 
-  /** Starts to connect. Data that is written in the meantime is sent afterwards. */
-  open(): Socket {
-    const socket = connectTcp(this.#address)
+  /**
+   * Starts to connect. Data that is written in the meantime is sent afterwards.
+   *
+   * @param onAddress called when the lookup has ended, never synchronously.
+   */
+  open(onAddress: () => void): Socket {
+    const address = this.#address
+    const socket = connectTcp(address)
+    afterLookup(socket, 'path' in address ? undefined : address.host, onAddress)
     return this.#getTarget === undefined ? socket : connectTls(socket, this.#getTarget())
   }
 }

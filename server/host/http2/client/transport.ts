@@ -137,6 +137,10 @@ class Http2Channel implements Channel {
     return call.stream as MessageStream<never, unknown> as MessageStream<Response, Init<Request>>
   }
 
+  get isConnecting(): boolean {
+    return this.#connection?.isConnecting === true
+  }
+
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -162,7 +166,8 @@ class Http2Channel implements Channel {
   }
 
   #connect(): ClientConnection {
-    const connection = new ClientConnection(this.#sockets.open(), this.#options, {
+    const socket = this.#sockets.open(() => connection.limitConnecting())
+    const connection: ClientConnection = new ClientConnection(socket, this.#options, {
       onReady: () => this.#startWaiting(),
       onDraining: () => {
         if (this.#connection !== connection) return

@@ -1,0 +1,33 @@
+/** Opens the connections with which a client probes instances. */
+
+import { connect } from 'node:net'
+import { afterLookup } from '../../../client/internal.js'
+import type { Dial, LinkEvents } from '../presence/probe.js'
+
+/** Idle time before TCP keepalives begin. Ten more seconds without a reply end the connection. */
+const KEEP_ALIVE_MS = 1_000
+
+/** A {@link Dial} whose connections do not keep the process alive. */
+export const dialTcp: Dial = ({ address: host, port }, events) => {
+  const socket = connect({ host, port, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS })
+  const end = (cause: Parameters<LinkEvents['onEnd']>[0]) => {
+    if (isOver) return
+    destroy()
+    events.onEnd(cause)
+  }
+  const destroy = () => {
+    isOver = true
+    socket.destroy()
+  }
+  let isOver = false
+  afterLookup(socket, host, events.onDial)
+  socket
+    .on('connect', events.onConnect)
+    .on('end', () => end('closed'))
+    .on('error', ({ code = '' }: NodeJS.ErrnoException) =>
+      end(/^E(CONNREFUSED|CONNRESET|PIPE|NOTCONN)$/.test(code) ? 'reset' : 'unreachable'),
+    )
+    .resume()
+    .unref()
+  return { hangUp: () => void socket.end(), destroy }
+}
