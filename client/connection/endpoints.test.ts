@@ -1,9 +1,16 @@
-/** Tests arguments that name an endpoint, in all forms that `connect` accepts. */
+/** Tests the forms of an endpoint's address, and the choice after a failure. */
 
+import { inspect } from 'node:util'
 import { describe, expect, test } from '@jest/globals'
 import { createFakeMembers } from '../../test/support/client/fake-members.js'
+import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { expectFailure } from '../../test/support/outcome.js'
+import { SeededRandom } from '../../test/support/random.js'
+import { Telemetry } from '../calls/telemetry.js'
+import { GrpcTransport } from '../host/transport-grpc.js'
 import { connect } from '../index.js'
+import { RpcError, Status } from '../wire/status.js'
+import { Endpoints } from './endpoints.js'
 
 describe('an endpoint argument', () => {
   const client = connect({ endpoints: '127.0.0.1:1, https://db.example', env: {} })
@@ -42,4 +49,39 @@ describe('an endpoint argument', () => {
       /\(a, b\), not the string 'x'/,
     )
   })
+})
+
+test.each([
+  'https://orders:hunter2@db:2379',
+  'http://a:2379,https://orders:hun,ter2@db',
+  'orders:1,hun/ter2@db',
+  'redis://:hunter2@db',
+  'http://db?password=hunter2',
+])('the error for %s has no part of the password', (endpoints) => {
+  for (const options of [{ endpoints }, { env: { CONCLAVE_ENDPOINTS: endpoints } }]) {
+    let printed = 'accepted: hunter2'
+    try {
+      connect(options).close()
+    } catch (error) {
+      printed = inspect(error, { depth: 9 })
+    }
+    expect(printed).not.toMatch(/hun|ter2/)
+  }
+})
+
+test('clients that lose a member spread over the others', () => {
+  const random = new SeededRandom(1)
+  const deps = { random, clock: new VirtualClock(), telemetry: new Telemetry(), channel: {} }
+  const chosen = Array.from({ length: 200 }, () => {
+    const endpoints = new Endpoints({
+      ...deps,
+      addresses: ['a', 'b', 'c'],
+      transport: new GrpcTransport(),
+    })
+    endpoints.prefer(endpoints.findByAddress('a'))
+    endpoints.choose().recordFailure(new RpcError(Status.UNAVAILABLE, 'refused', true))
+    return endpoints.choose().address
+  })
+  for (const address of ['b', 'c'])
+    expect(chosen.filter((one) => one === address).length).toBeGreaterThan(70)
 })

@@ -45,7 +45,7 @@ export interface ConnectOptions {
    * `unix:///path`. An address without a scheme uses TLS if `tls` is set. For failover, list
    * several members of the same cluster. Default `http://127.0.0.1:2379`. (`ENDPOINTS`)
    *
-   * The client switches to the next healthy endpoint when the one in use
+   * The client switches to a random healthy endpoint when the one in use
    * - refuses connections, or does not accept one within `connectTimeoutMs`
    * - reports that it is unavailable, that it has no leader, or that it is a learner
    * - has sent no response to pending calls for a second, or within a call's shorter time limit,

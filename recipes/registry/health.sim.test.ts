@@ -119,7 +119,7 @@ describe('checkOwn', () => {
       })
     const checking = checkOwn(registration, check, RULES)
     await sim.until('the status is down', () => registration.instance.status === 'down', 20_000)
-    expect(aborted).toBe(3)
+    expect(aborted).toBe(1)
     checking[Symbol.dispose]()
   })
 

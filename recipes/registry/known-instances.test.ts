@@ -1,9 +1,13 @@
 /** The instances that a client sees, and the protection against losing all of them at once. */
 
+import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import fc from '../../test/support/fast-check.js'
 import { createInstance } from './instance.js'
+import { INSTANCE_RULE, type Presence } from './instance-rule.js'
 import { KnownInstances } from './known-instances.js'
+
+const PRESENCES = Object.keys(INSTANCE_RULE) as Presence[]
 
 const instance = (id: string, status: 'up' | 'draining' | 'down' = 'up', port = 1) =>
   createInstance({ name: 's', id, address: 'a', port, status }, () => 'x')
@@ -67,9 +71,27 @@ describe('instances', () => {
     const { all, ids } = known(0.5)
     for (const id of ['a', 'b', 'c', 'd']) all.put(instance(id))
     all.remove('a', 0)
+    all.observe('a', 'answering')
     expect(ids()).toBe('bcd')
     all.remove('b', 0)
+    expect(ids()).toBe('cd')
+    all.observe('b', 'answering')
     expect(ids()).toBe('abcd')
+  })
+
+  test('that are registered but have ended count as down while others are left', () => {
+    const { all } = known(0.5)
+    const statuses = () => [...all.shown.values()].map(({ status }) => status).join()
+    for (const id of ['a', 'b']) all.put(instance(id))
+    all.observe('a', 'ended')
+    expect(statuses()).toBe('down,up')
+    all.observe('b', 'ended')
+    expect(statuses()).toBe('up,up')
+    all.observe('b', 'taken')
+    all.put(instance('b'))
+    expect(statuses()).toBe('up,down')
+    all.put(instance('b'), 7n)
+    expect(statuses()).toBe('down,up')
   })
 
   test('are not kept without a threshold', () => {
@@ -84,6 +106,7 @@ test('events match the instances that are shown, which include all stored ones',
   const step = fc.oneof(
     fc.record({ put: fc.nat(5), status: fc.constantFrom('up', 'draining', 'down') }),
     fc.record({ remove: fc.nat(5) }),
+    fc.record({ observe: fc.nat(5), presence: fc.constantFrom(...PRESENCES) }),
     fc.record({ wait: fc.nat(800) }),
   )
   fc.assert(
@@ -106,7 +129,8 @@ test('events match the instances that are shown, which include all stored ones',
         } else if ('remove' in one) {
           stored.delete(String(one.remove))
           all.remove(String(one.remove), nowMs)
-        } else {
+        } else if ('observe' in one) all.observe(String(one.observe), one.presence)
+        else {
           nowMs += one.wait
           all.expire(nowMs)
         }
@@ -118,4 +142,21 @@ test('events match the instances that are shown, which include all stored ones',
       expect(view.size).toBe(stored.size)
     }),
   )
+})
+
+test('the manual has the same rule', () => {
+  const page = readFileSync('docs/reference/recipes/registry.md', 'utf8')
+  const words = {
+    always: 'yes',
+    protected: 'if protected',
+    'last-resort': 'as a last resort',
+    never: 'no',
+  }
+  for (const [presence, { registered, vanished }] of Object.entries(INSTANCE_RULE))
+    expect(page).toMatch(
+      new RegExp(
+        `^\\| \\*${presence}\\*.*\\| ${words[registered]} \\| ${words[vanished]} \\|$`,
+        'm',
+      ),
+    )
 })

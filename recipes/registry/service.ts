@@ -13,7 +13,7 @@ import { checkNotEmpty } from '../core/checks/names.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
-import type { Instance } from './instance.js'
+import { hasSameAddress, type Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
@@ -79,6 +79,12 @@ export class Service implements AsyncDisposable {
   /** @internal Returns an instance if it is in the store, and not only shown for protection. */
   findStored(id: string): Instance | undefined {
     return this.#view.knownInstances.findStored(id)
+  }
+
+  /** @internal Whether an instance may still get requests at this address. */
+  mayUse(instance: Instance): boolean {
+    const shown = this.#view.knownInstances.shown.get(instance.id)
+    return shown !== undefined && shown.status !== 'down' && hasSameAddress(shown, instance)
   }
 
   /** @internal The option of that name. */

@@ -17,10 +17,11 @@ import { basename, dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { Packed, runProgram } from '../support/packed.js'
 import { getRegistryEnvironment } from '../support/processes/environment.js'
+import type { Background, Host } from '../support/processes/host.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY } from '../support/skip.js'
 import { findPostgres } from '../support/tools/find-tool.js'
-import { type Background, createHosts, HOST_TOOLS, type Host } from './hosts.js'
+import { createHosts, HOST_TOOLS } from './hosts.js'
 
 jest.setTimeout(300_000)
 

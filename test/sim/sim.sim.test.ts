@@ -50,6 +50,21 @@ test(
   LIMIT_MS,
 )
 
+test(
+  'callers pick instances by the rule of the manual',
+  async () => {
+    const { output, code } = await sim(
+      '--workload=discovery',
+      FROM,
+      `--seeds=${byDepth(3, 30)}`,
+      '--jobs=1',
+    )
+    if (code !== 0) throw new Error(output)
+    expect(output).toMatch(/checks of a view +[1-9]/)
+  },
+  LIMIT_MS,
+)
+
 if (IS_FULL)
   test(
     'a seed has the same event log in two processes',

@@ -131,7 +131,10 @@ describe.each(['grpc-js-oldest', 'grpc-js-1.10', '@grpc/grpc-js'])('a channel of
     await untilServedBy(client, 'b')
   })
 
-  test('fails a call when the lease of its frozen instance has ended', async () => {
+  test('fails a call when its instance has been blocked for blockedMsMax', async () => {
+    resolver.close()
+    resolver = registerConclaveResolver(registry, { grpc, blockedMsMax: 2_500 })
+    cleanups.push(() => resolver.close())
     const frozen = createServer({ allowHalfOpen: true }, (socket) =>
       cleanups.push(() => socket.destroy()),
     )

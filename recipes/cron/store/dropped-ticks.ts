@@ -5,8 +5,6 @@
  * so that the next step can extend it without a read. Series are pruned with the runs before them.
  */
 
-import type { Ticks } from './ticks.js'
-
 /** Each cause, whether its ticks count as missed or skipped, and its words for people. */
 export const DROP_CAUSES = {
   late: {
@@ -65,7 +63,7 @@ const COUNT_MAX = 1_000
 
 /** Describes the ticks between two times, both excluded. Returns undefined if there is none. */
 export function summarizeTicks(
-  ticks: Ticks,
+  ticks: Record<'next' | 'previous', (ms: number) => number | undefined>,
   afterMs: number,
   beforeMs: number,
   cause: DroppedTicks['cause'],

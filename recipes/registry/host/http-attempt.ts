@@ -68,6 +68,8 @@ export class HttpAttempt implements PendingRequest {
   readonly #addressings: readonly DispatchOptions[]
   readonly #monitor: SilenceMonitor
   readonly #handshakeErrors: Error[] = []
+  /** False for a redirect to an instance that is leaving. */
+  readonly #wasUsable: boolean
   #addressing: number
   #stage: AttemptFailure['stage'] = 'connecting'
   #abort: Abort | undefined
@@ -76,6 +78,7 @@ export class HttpAttempt implements PendingRequest {
   constructor(options: AttemptOptions) {
     const { service, instance, request, host, agent, isGlobalAgent } = options
     this.#options = options
+    this.#wasUsable = service.mayUse(instance)
     this.#addressings = listAddressings(request, instance, host)
     // After a wrong name, early agents of undici never free the connection's slot, and never close.
     // Those that have `stats` are recent enough.
@@ -134,11 +137,15 @@ export class HttpAttempt implements PendingRequest {
   }
 
   #handleStart(control: Abort | { abort: Abort }): void {
+    const { service, instance } = this.#options
+    // While the attempt was connecting, the address may have passed to another program.
+    if (this.#stage === 'connecting' && this.#wasUsable && !service.mayUse(instance))
+      this.onSilent()
     this.#abort = typeof control === 'function' ? control : (reason) => control.abort(reason)
     // An attempt that was given up while it connected must send nothing.
     if (this.#error !== undefined) this.#abort(this.#error)
     if (this.#stage === 'connecting') this.#stage = 'sent'
-    if (this.#addressings.length > 1) lastAddressings.set(this.#options.instance, this.#addressing)
+    if (this.#addressings.length > 1) lastAddressings.set(instance, this.#addressing)
   }
 
   #handleStatus(status: number): void {

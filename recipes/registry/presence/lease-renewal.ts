@@ -20,7 +20,8 @@ export async function waitForRenewal(
     try {
       const sentMs = clock.now()
       const { ttlSeconds } = await client.lease.timeToLive(lease, { signal, timeoutMs: POLL_MS })
-      if (sentMs + 1_000 * ttlSeconds > latestExpiryMs) return
+      // An expired lease reports 0 until it is revoked.
+      if (ttlSeconds > 0 && sentMs + 1_000 * ttlSeconds > latestExpiryMs) return
       // The store rounds down.
       latestExpiryMs = Math.min(latestExpiryMs, clock.now() + 1_000 * (ttlSeconds + 1))
     } catch (error) {

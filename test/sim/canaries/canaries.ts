@@ -3,6 +3,7 @@
 import { AUTH_CANARIES } from './auth-canaries.js'
 import type { Canary } from './canary.js'
 import { CLIENT_CANARIES } from './client-canaries.js'
+import { DISCOVERY_CANARIES } from './discovery-canaries.js'
 import { LEASE_CANARIES } from './lease-canaries.js'
 import { PIPELINE_CANARIES } from './pipeline-canaries.js'
 import { QUEUE_CANARIES } from './queue-canaries.js'
@@ -26,6 +27,7 @@ export const CANARIES: readonly Canary[] = [
   ...AUTH_CANARIES,
   ...QUEUE_CANARIES,
   ...STALL_CANARIES,
+  ...DISCOVERY_CANARIES,
 ]
 
 /** @throws {Error} if no canary has this name. */

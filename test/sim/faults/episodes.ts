@@ -25,6 +25,7 @@ export interface EpisodeContext {
     | 'invalidCertificate'
     | 'queueService'
     | 'stallService'
+    | 'discovery'
     | 'outage'
   readonly settings: FaultSettings
   /** Random source for this kind of fault. */

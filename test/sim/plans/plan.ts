@@ -141,4 +141,17 @@ export interface Plan {
   readonly queue?: QueuePlan
   /** Services with slow callbacks. Only the plans of `--workload stalls` have them. */
   readonly stalls?: StallPlan
+  /** Services and their callers. Only the plans of `--workload discovery` have them. */
+  readonly discovery?: DiscoveryPlan
+}
+
+/** Services, their callers, and their faults. */
+export interface DiscoveryPlan {
+  /** Number of instances of each service. */
+  readonly instances: readonly number[]
+  readonly callers: number
+  readonly callEveryMs: number
+  /** Share of the instances that have `releaseOn: 'exit'`. */
+  readonly exitShare: number
+  readonly faults: FaultSettings
 }

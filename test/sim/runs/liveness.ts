@@ -127,7 +127,8 @@ export class LivenessCheck {
     await this.#waitForWatchers()
     const boundMs = this.#leaseBoundMs(Math.max(leases, this.#leaseCount))
     // The services of a workload still renew their leases.
-    if (!this.#plan.queue && !this.#plan.stalls) await this.#waitForLeaseEnd(boundMs)
+    if (!this.#plan.queue && !this.#plan.stalls && !this.#plan.discovery)
+      await this.#waitForLeaseEnd(boundMs)
     return { fromMs, toMs: simulation.clock.now(), boundMs, graceMs: LEASE_GRACE_MS_MAX }
   }
 

@@ -18,6 +18,7 @@ import { checkSafeHalt } from '../../support/checkers/safe-halt.js'
 import { takeFirstBannedCall } from '../../support/simulator/banned.js'
 import { Simulation } from '../../support/simulator/simulation.js'
 import { startWorkloads, type Workloads } from '../../support/workloads/workloads.js'
+import { DiscoveryServices } from '../discovery/discovery-services.js'
 import { ClockSetup } from '../faults/clocks.js'
 import { startFaults } from '../faults/driver.js'
 import type { Episodes } from '../faults/episodes.js'
@@ -204,7 +205,7 @@ export class SimulationRun {
       },
     }
     this.#workloads = startWorkloads(workloadEnvironment, this.#plan.work)
-    const { auth, hangUps, queue, stalls, work } = this.#plan
+    const { auth, discovery, hangUps, queue, stalls, work } = this.#plan
     const shared = {
       simulation,
       work,
@@ -215,6 +216,8 @@ export class SimulationRun {
     }
     if (queue) this.#services = new QueueServices(this.#fleet, { ...shared, plan: queue })
     else if (stalls) this.#services = new StallServices(this.#fleet, { ...shared, plan: stalls })
+    else if (discovery)
+      this.#services = new DiscoveryServices(this.#fleet, { ...shared, plan: discovery })
     if (hangUps)
       runHangUps(hangUps, {
         simulation,

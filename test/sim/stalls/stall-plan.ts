@@ -7,15 +7,13 @@ import { drawBasePlan } from '../plans/draw-plan.js'
 import { FAULT_KINDS, type Faults } from '../plans/fault-kinds.js'
 import type { Plan } from '../plans/plan.js'
 
-/** Draws the plan for a seed. It has none of the ordinary faults, which would excuse any hand-over. */
-export function drawStallPlan(seed: number): Plan {
+/** Draws a plan with none of the ordinary faults, which would excuse any result of a workload. */
+export function drawCalmPlan(seed: number, members: number, safetyMs: number): Plan {
   const { member, links, disks, work } = drawBasePlan(seed)
-  const random = forkRandom(seed, 'stall plan')
-  const first = random.pick(WORK_KINDS)
   return {
     seed,
-    members: random.pick([1, 1, 1, 3]),
-    safetyMs: random.between(40_000, 55_000),
+    members,
+    safetyMs,
     member: {
       ...member,
       // Frequent heartbeats and snapshots would take most of the CPU time.
@@ -36,6 +34,15 @@ export function drawStallPlan(seed: number): Plan {
       valueBytes: 0,
       weights: { ...NO_WORK, registers: 1 },
     },
+  }
+}
+
+/** Draws the plan for a seed. */
+export function drawStallPlan(seed: number): Plan {
+  const random = forkRandom(seed, 'stall plan')
+  const first = random.pick(WORK_KINDS)
+  return {
+    ...drawCalmPlan(seed, random.pick([1, 1, 1, 3]), random.between(40_000, 55_000)),
     stalls: {
       services: random.pick([2, 2, 3]),
       kinds: WORK_KINDS.filter((kind) => kind === first || random.chance(0.5)),

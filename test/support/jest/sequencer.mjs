@@ -11,6 +11,7 @@ const FIRST = [
   'test/sim/canaries/found.sim.test.ts',
   'test/sim/sim.sim.test.ts',
   'test/bench/stalls/matrix.slow.test.ts',
+  'test/process/networks/networks.slow.test.ts',
   'test/deploy/docker.slow.test.ts',
   'recipes/adapters/peer-versions.slow.test.ts',
 ].map((path) => resolve(import.meta.dirname, '../../..', path))

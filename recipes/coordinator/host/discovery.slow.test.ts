@@ -1,0 +1,161 @@
+/** Whom `fetch` sends requests to, with real sockets. */
+
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net'
+import { runInThisContext } from 'node:vm'
+import { expect, test } from '@jest/globals'
+import { EnvHttpProxyAgent, getGlobalDispatcher, ProxyAgent, setGlobalDispatcher } from 'undici'
+import type { Client } from '../../../client/index.js'
+import { cleanups } from '../../../test/support/cleanups.js'
+import { useSingleMember } from '../../../test/support/client/use-single-member.js'
+import { waitFor } from '../../../test/support/processes/process-cluster.js'
+import { Coordinator } from '../coordinator.js'
+import type { DiscoveryOptions } from '../options.js'
+
+let client: Client
+useSingleMember((one) => {
+  client = one
+})
+
+let prefix = ''
+function createCaller(discovery: DiscoveryOptions = {}): Coordinator {
+  prefix = `${prefix}p`
+  const app = new Coordinator({ service: 'web', client, prefix, discovery, closeTimeoutMs: 400 })
+  cleanups.push(() => app.close())
+  return app
+}
+
+async function listen(text: string, port = 0): Promise<Server> {
+  const server = createServer((_, response) => response.setHeader('connection', 'close').end(text))
+  cleanups.push(() => server.close().closeAllConnections())
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  return server
+}
+
+const portOf = (server: Pick<Server, 'address'>) => (server.address() as AddressInfo).port
+
+/** Registers an address on a lease that nobody renews. Returns the lease. */
+async function register(path: string, port: number) {
+  const lease = await client.lease.grant(600)
+  await client.kv.put(`${prefix}/services/${path}`, JSON.stringify({ Addr: `127.0.0.1:${port}` }), {
+    lease,
+  })
+  return lease
+}
+
+const vanish = (path: string) => client.kv.delete({ prefix: `${prefix}/services/${path}` })
+const call = async (app: Coordinator) =>
+  (await app.fetch('http://orders', { method: 'DELETE', waitMs: 0 })).text()
+const untilPickable = (app: Coordinator, ids: string) =>
+  waitFor(
+    `the instances '${ids}'`,
+    () =>
+      `${app
+        .instances('orders')
+        .pickable()
+        .map(({ id }) => id)}` === ids,
+  )
+
+test('instances that have lost the store keep their shares until they end', async () => {
+  const app = createCaller()
+  const servers = await Promise.all(['a', 'b', 'c'].map((id) => listen(id)))
+  for (const [i, id] of ['a', 'b', 'c'].entries())
+    await register(`orders/${id}`, portOf(servers[i]!))
+  await untilPickable(app, 'a,b,c')
+  await Promise.all([vanish('orders/a'), vanish('orders/b')])
+  await waitFor('the protection', () => app.instances('orders').protecting)
+  await untilPickable(app, 'a,b,c')
+  servers[0]!.close().closeAllConnections()
+  await untilPickable(app, 'b,c')
+})
+
+test('a vanished instance gets no requests once another process registers its address', async () => {
+  const app = createCaller()
+  const port = portOf(await listen('users'))
+  await register('orders/a', port)
+  await untilPickable(app, 'a')
+  await register('users/b', port)
+  await vanish('orders/a')
+  await untilPickable(app, '')
+})
+
+test('an instance that has refused a connection gets no requests until it renews its lease', async () => {
+  const app = createCaller()
+  const [a, b] = await Promise.all([listen('a'), listen('b')])
+  const [port, lease] = [portOf(a), await register('orders/a', portOf(a))]
+  await register('orders/b', portOf(b))
+  const callTwice = async () => `${[await call(app), await call(app)].sort()}`
+  expect(await callTwice()).toBe('a,b')
+  await once(a.close(), 'close')
+  expect(await callTwice()).toBe('b,b')
+  await listen('successor', port)
+  expect(await callTwice()).toBe('b,b')
+  // The store counts whole seconds, so only a renewal after a pause is visible.
+  await waitFor(
+    'the lease to age',
+    async () => (await client.lease.timeToLive(lease)).ttlSeconds < 597,
+  )
+  await client.lease.keepAliveOnce(lease)
+  await waitFor('the instance to return', async () => (await callTwice()) === 'b,successor')
+})
+
+/** Starts a request to a listener that reads nothing, and lets it vanish. Returns its connections. */
+async function callBlocked(app: Coordinator) {
+  const sockets: Socket[] = []
+  const blocked = createTcpServer({ allowHalfOpen: true }, (socket) => sockets.push(socket))
+  cleanups.push(() => {
+    blocked.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  await once(blocked.listen(0, '127.0.0.1'), 'listening')
+  await register('orders/a', portOf(blocked))
+  const text = app.fetch('http://orders').then((response) => response.text())
+  await once(blocked, 'connection')
+  await register('orders/b', portOf(await listen('b')))
+  await vanish('orders/a')
+  return { sockets, text }
+}
+
+test('a blocked instance keeps its request for blockedMsMax, and gets no new ones', async () => {
+  const patient = createCaller()
+  const { sockets, text } = await callBlocked(patient)
+  expect(await (await callBlocked(createCaller({ blockedMsMax: 3_000 }))).text).toBe('b')
+  expect([await call(patient), await call(patient)]).toEqual(['b', 'b'])
+  sockets[0]!.end('HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\na')
+  expect(await text).toBe('a')
+})
+
+test.each([
+  ['HTTP_PROXY', (uri: string) => new EnvHttpProxyAgent({ httpProxy: uri, noProxy: '' })],
+  ['a ProxyAgent', (uri: string) => new ProxyAgent(uri)],
+])('requests bypass %s, unless the call passes it', async (_, create) => {
+  const app = createCaller()
+  const proxy = (await listen('proxy')).on('connect', (_, socket) =>
+    socket.end('HTTP/1.1 403 No\r\n\r\n'),
+  )
+  await register('orders/a', portOf(await listen('a')))
+  const agent = create(`http://127.0.0.1:${portOf(proxy)}`)
+  new Request('http://localhost')
+  // Jest gives each test file a global object of its own, and Node's `fetch` reads the real one.
+  const main = runInThisContext('globalThis')
+  const [keys, own] = [
+    [1, 2].map((n) => Symbol.for(`undici.globalDispatcher.${n}`)),
+    getGlobalDispatcher(),
+  ]
+  const before = keys.map((key) => main[key])
+  setGlobalDispatcher(agent)
+  for (const key of keys) main[key] = Reflect.get(globalThis, key)
+  cleanups.push(() => {
+    setGlobalDispatcher(own)
+    for (const [i, key] of keys.entries()) main[key] = before[i]
+  })
+  expect(await call(app)).toBe('a')
+  const passed = app.fetch('http://orders', { dispatcher: main[keys[0]!], waitMs: 0 })
+  expect(
+    await passed.then(
+      (response) => response.text(),
+      () => 'proxy',
+    ),
+  ).toBe('proxy')
+})

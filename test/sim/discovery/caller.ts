@@ -1,0 +1,109 @@
+/** A process that keeps calling all services, and compares its views with the facts. */
+
+import { sleep } from '../../../client/internal.js'
+import { Registry, type Service } from '../../../recipes/index.js'
+import type { ClientProcess } from '../../support/simulator/simulation.js'
+import type { DiscoveryPlan } from '../plans/plan.js'
+import type { ServiceEnvironment } from '../runs/services.js'
+import { type Facts, findBrokenRule } from './discovery-rules.js'
+import { KEEP_ALIVE_MS, type Listener, type ServiceNetwork } from './service-network.js'
+
+/** Time without a change after which a view must be right: two probes, or one renewal. */
+const STABLE_MS = 5_000
+/** The same after the link to the store has been restored. */
+const RECONNECT_MS = 10_000
+
+/** What the store has, by instance. */
+export type Listings = ReadonlyMap<Listener, Facts['listing']>
+
+/** One caller. */
+export class Caller {
+  readonly process: ClientProcess
+  /** Number of faults that cut it off from the store. */
+  storeCuts = 0
+  readonly #network: ServiceNetwork
+  readonly #views: readonly Service[]
+  readonly #responded = new Set<string>()
+  readonly #refused = new Set<string>()
+  readonly #followed = new Set<Listener>()
+  readonly #linkCutMs = new Map<string, number>()
+  #storeCutMs = Number.NEGATIVE_INFINITY
+  /** For each service, its last facts and since when they hold. */
+  readonly #stable = new Map<string, { readonly text: string; readonly sinceMs: number }>()
+
+  constructor(
+    name: string,
+    { createProcess, endpoints, plan }: ServiceEnvironment<DiscoveryPlan>,
+    network: ServiceNetwork,
+  ) {
+    this.process = createProcess(name)
+    this.#network = network
+    const registry = new Registry(this.process.connect(endpoints), 'conclave/services')
+    registry.checks.dial = network.createDial(name, this.process.clock)
+    this.#views = plan.instances.map((_, i) => registry.service(`service${i}`))
+    for (const view of this.#views) void this.#keepCalling(view, plan.callEveryMs)
+  }
+
+  /** Call it often. Returns a broken rule, and counts the cases that the rules were given. */
+  check(listings: Listings, nowMs: number, count: (name: string) => void): string | undefined {
+    if (this.storeCuts > 0) this.#storeCutMs = nowMs
+    for (const view of this.#views) {
+      const pickable = new Set(view.pickable().map(({ id }) => id))
+      const all = [...listings.keys()]
+        .filter(({ service }) => service === view.name)
+        .map((listener) => this.#collectFacts(listener, listings, pickable, nowMs))
+      const text = JSON.stringify(all)
+      if (this.#stable.get(view.name)?.text !== text)
+        this.#stable.set(view.name, { text, sinceMs: nowMs })
+      const isStable =
+        nowMs - this.#stable.get(view.name)!.sinceMs > STABLE_MS &&
+        nowMs - this.#storeCutMs > RECONNECT_MS
+      if (isStable) count(view.protecting ? 'checks of a protecting view' : 'checks of a view')
+      const broken = findBrokenRule(all, pickable, isStable)
+      if (broken !== undefined)
+        return `${this.process.name} picks from [${[...pickable]}]: ${broken}`
+    }
+    return undefined
+  }
+
+  #collectFacts(
+    listener: Listener,
+    listings: Listings,
+    pickable: Set<string>,
+    nowMs: number,
+  ): Facts {
+    const { id, address } = listener
+    const listing = listings.get(listener)!
+    const host = this.#network.hosts.get(address)
+    const isCut = this.#network.isCut(this.process.name, address)
+    if (isCut) this.#linkCutMs.set(address, nowMs)
+    // A probe of a dead host ends like one over a link that is cut.
+    if (host === 'lost' && listing === 'vanished' && this.#followed.has(listener))
+      this.#linkCutMs.set(address, nowMs)
+    if (isCut || listener.state !== 'serving' || this.storeCuts > 0) this.#followed.delete(listener)
+    else if (listing === 'up' && pickable.has(id) && nowMs - this.#storeCutMs > RECONNECT_MS)
+      this.#followed.add(listener)
+    const next = typeof host === 'object' && host !== listener ? host : undefined
+    return {
+      ...{ listener, listing, isFollowed: this.#followed.has(listener) },
+      isReachable: nowMs - (this.#linkCutMs.get(address) ?? -KEEP_ALIVE_MS) >= KEEP_ALIVE_MS,
+      hasRefused: this.#refused.has(id),
+      successor: next ? (listings.get(next) === 'up' ? 'registered' : 'unregistered') : 'none',
+    }
+  }
+
+  async #keepCalling(view: Service, everyMs: number): Promise<void> {
+    for (;;) {
+      await sleep(this.process.clock, everyMs)
+      if (view.pickable().length === 0) continue
+      const picked = view.pick()
+      const { id, address } = picked.instance
+      const found = this.#network.reach(this.process.name, address)
+      if (found === 'refused' && this.#responded.has(id)) this.#refused.add(id)
+      const isAnswered = typeof found === 'object' && found.state === 'serving'
+      if (isAnswered) this.#responded.add(id)
+      const code = found === 'refused' ? 'ECONNREFUSED' : 'ETIMEDOUT'
+      picked.done(isAnswered ? undefined : { code })
+    }
+  }
+}

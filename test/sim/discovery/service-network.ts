@@ -1,0 +1,78 @@
+/** The addresses at which simulated instances listen, and the callers' connections to them. */
+
+import type { Clock } from '../../../client/index.js'
+import type { Dial } from '../../../recipes/registry/presence/probe.js'
+
+/** A process that listens, or has listened, at an address. */
+export interface Listener {
+  readonly service: string
+  readonly id: string
+  readonly address: string
+  state: 'serving' | 'blocked' | 'ended'
+  isReady: boolean
+}
+
+/** What a packet to an address meets. `lost`: the host is dead, or the link is cut. */
+export type Destination = Listener | 'refused' | 'lost'
+
+/** How often a connection looks at its peer, in milliseconds. */
+const STEP_MS = 100
+/** Time after which TCP keepalives give up, in milliseconds. */
+export const KEEP_ALIVE_MS = 11_000
+
+/** The network between callers and instances. The links to the store are separate. */
+export class ServiceNetwork {
+  readonly hosts = new Map<string, Destination>()
+  /** Number of faults that cut each `<caller> <address>`. */
+  readonly #cuts = new Map<string, number>()
+
+  cut(caller: string, address: string, change: 1 | -1): void {
+    const link = `${caller} ${address}`
+    this.#cuts.set(link, (this.#cuts.get(link) ?? 0) + change)
+  }
+
+  isCut(caller: string, address: string): boolean {
+    return (this.#cuts.get(`${caller} ${address}`) ?? 0) > 0
+  }
+
+  reach(caller: string, address: string): Destination {
+    return this.isCut(caller, address) ? 'lost' : (this.hosts.get(address) ?? 'lost')
+  }
+
+  /** Returns a caller's way to open connections, which behave like those of TCP. */
+  createDial(caller: string, clock: Clock): Dial {
+    return ({ address }, events) => {
+      let peer: Listener | undefined
+      let [isHungUp, isOver, heardMs] = [false, false, clock.now()]
+      const end: typeof events.onEnd = (cause) => {
+        isOver = true
+        events.onEnd(cause)
+      }
+      const step = () => {
+        if (isOver) return
+        const found = this.reach(caller, address)
+        if (found === 'lost') {
+          if (peer && clock.now() - heardMs > KEEP_ALIVE_MS) end('unreachable')
+        } else if (found === 'refused' || found !== (peer ?? found)) end('reset')
+        else if (peer === undefined) {
+          peer = found
+          events.onConnect()
+        } else if (isHungUp && peer.state === 'serving') end('closed')
+        if (found !== 'lost') heardMs = clock.now()
+        clock.after(STEP_MS, step)
+      }
+      clock.after(0, () => {
+        if (!isOver) events.onDial()
+        step()
+      })
+      return {
+        hangUp: () => {
+          isHungUp = true
+        },
+        destroy: () => {
+          isOver = true
+        },
+      }
+    }
+  }
+}
