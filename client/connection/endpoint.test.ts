@@ -322,3 +322,54 @@ describe('endpoints that are synced with the members', () => {
     client.close()
   })
 })
+
+describe('one address for several members', () => {
+  /** The first two connections lead to `a`, and later ones to `b`. */
+  function connectThroughBalancer() {
+    const [clock, a, b] = [new VirtualClock(), new StatusMember(), new StatusMember()]
+    const inner = new InProcessTransport({
+      clock,
+      services: (name) => (name === 'a' ? a : b).services,
+    })
+    const connected: string[] = []
+    const transport = { connect: () => inner.connect(connected.push('') > 2 ? 'b' : 'a') }
+    const client = connect({
+      endpoints: 'balancer',
+      transport,
+      clock,
+      pipeline: 'off',
+      timeoutMs: 600_000,
+    })
+    return { client, clock, a, b, connected }
+  }
+
+  test('is left with its streams when its member has no leader, also while a write is pending', async () => {
+    const { client, clock, a, b } = connectThroughBalancer()
+    client.watch('k').on('error', () => {})
+    await clock.run(100)
+    Object.assign(a, { silent: true, leader: 0n })
+    client.kv.put('k', '1', { requireLeader: false }).catch(() => {})
+    await clock.run(3_000)
+    expect(b.watches).toBe(1)
+    await client.kv.put('k', '2')
+    client.close()
+    expect(clock.timerCount).toBe(0)
+  })
+
+  test('is kept during a short election, and opened less and less often during a long one', async () => {
+    const { client, clock, a, b, connected } = connectThroughBalancer()
+    const readDuringElection = async (ms: number) => {
+      a.leader = b.leader = 0n
+      const got = client.kv.get('k', { requireLeader: true })
+      await clock.run(ms)
+      a.leader = b.leader = 1n
+      await clock.run(5_000)
+      await got
+    }
+    await readDuringElection(200)
+    expect(connected).toHaveLength(1)
+    await readDuringElection(60_000)
+    expect(connected.length).toBeLessThan(30)
+    client.close()
+  })
+})

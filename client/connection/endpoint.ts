@@ -51,8 +51,6 @@ interface CountedChannel {
   /** Until this time, its first connection may still be on its way. */
   readonly connectsUntilMs: number
   openCalls: number
-  /** Whether the channel has been replaced. It gets no new calls, and is closed after the last. */
-  isRetired: boolean
   /** Aborts to end its shared streams, although calls are pending. */
   readonly streams: AbortController
   /** Set from the time that a check for a leader is scheduled to its end. */
@@ -88,7 +86,10 @@ export interface OutgoingCall {
 export class Endpoint {
   readonly address: string
   readonly #options: EndpointOptions
+  readonly #isOnly: () => boolean
   #countedChannel: CountedChannel | undefined
+  /** Replaced channels that still have calls. */
+  readonly #retired = new Set<CountedChannel>()
   #failureCount = 0
   #blockedUntilMs = Number.NEGATIVE_INFINITY
   /** Until this time, other endpoints are preferred, because this one does not respond. */
@@ -113,7 +114,9 @@ export class Endpoint {
   readonly #waitingReads = new Set<(error: RpcError) => void>()
   #isClosed = false
 
-  constructor(address: string, options: EndpointOptions) {
+  /** @param isOnly says whether the client has no other endpoint to turn to. */
+  constructor(address: string, options: EndpointOptions, isOnly: () => boolean) {
+    this.#isOnly = isOnly
     this.address = address
     this.#options = options
   }
@@ -230,7 +233,7 @@ export class Endpoint {
       if (leave !== undefined) this.#waitingReads.delete(leave)
       if (hasResponse) this.#responseCount++
       if (--this.#pendingCalls === 0) this.#cancelCheck()
-      if (--counted.openCalls === 0 && counted.isRetired) counted.channel.close()
+      if (--counted.openCalls === 0 && this.#retired.delete(counted)) counted.channel.close()
     }
     return { channel: counted.channel, end }
   }
@@ -251,6 +254,7 @@ export class Endpoint {
     this.#cancelCheck()
     this.#countedChannel?.leaderCheck?.cancel()
     this.#countedChannel?.channel.close()
+    for (const { channel } of this.#retired) channel.close()
   }
 
   /** The address may be that of a load balancer, which leaves open connections where they are. */
@@ -260,7 +264,7 @@ export class Endpoint {
     counted.leaderCheck ??= this.#options.clock.after(delayMs, async () => {
       const error = await findStatusError(counted.channel)
       counted.leaderCheck = undefined
-      if (this.#isClosed || counted.isRetired) return
+      if (this.#isClosed || this.#countedChannel !== counted) return
       if (error === undefined) this.#leaderlessChannels = 0
       if (error === undefined || !isNoLeaderRefusal(error)) return
       this.#leaderlessChannels++
@@ -277,12 +281,12 @@ export class Endpoint {
       channel: transport.connect(this.address, channel),
       connectsUntilMs: clock.now() + (channel.connectTimeoutMs ?? 0),
       openCalls: 0,
-      isRetired: false,
       streams: new AbortController(),
       leaderCheck: undefined,
     }
     const count = this.#leaderlessChannels
-    if (count > 0) this.#scheduleLeaderCheck(computeBackoffMs(RECONNECT, count - 1, 'half', random))
+    if (count > 0 && this.#isOnly())
+      this.#scheduleLeaderCheck(computeBackoffMs(RECONNECT, count - 1, 'half', random))
     return this.#countedChannel
   }
 
@@ -290,9 +294,9 @@ export class Endpoint {
     const counted = this.#countedChannel
     if (counted === undefined) return
     this.#countedChannel = undefined
-    counted.isRetired = true
     counted.leaderCheck?.cancel()
     if (counted.openCalls === 0) counted.channel.close()
+    else this.#retired.add(counted)
   }
 
   #scheduleCheck(silenceMs: number): void {

@@ -26,7 +26,7 @@ export class Endpoints {
 
   constructor(options: EndpointsOptions) {
     this.#options = options
-    this.#all = options.addresses.map((address) => new Endpoint(address, options))
+    this.#all = options.addresses.map((address) => this.#create(address))
     this.#current = this.#chooseRandom()
   }
 
@@ -83,7 +83,7 @@ export class Endpoints {
     if (this.#isClosed || addresses.length === 0) return
     const before = new Map(this.#all.map((one) => [one.address, one]))
     this.#all = [...new Set(addresses)].map(
-      (address) => before.get(address) ?? new Endpoint(address, this.#options),
+      (address) => before.get(address) ?? this.#create(address),
     )
     const stays = new Set(this.#all)
     if (!stays.has(this.#current)) this.#current = this.#chooseRandom()
@@ -93,6 +93,10 @@ export class Endpoints {
   close(): void {
     this.#isClosed = true
     for (const endpoint of this.#all) endpoint.close()
+  }
+
+  #create(address: string): Endpoint {
+    return new Endpoint(address, this.#options, () => this.#all.length === 1)
   }
 
   #chooseRandom(except?: Endpoint): Endpoint {

@@ -97,6 +97,7 @@ test.each<[string, string | Buffer]>([
     'client-transport-security: {ca-file: a}',
   ],
   ['the file is not in UTF-8 or UTF-16: save it as UTF-8', Buffer.from(FILE, 'latin1')],
+  ['invalid YAML at line 1, column 21 (unknown alias)', 'discovery-password: *secret'],
   ['the file is larger than 1 MiB', '#'.repeat(2 ** 20 + 1)],
 ])('fails with: %s', async (message, contents) => {
   await expect(load(contents)).rejects.toMatchObject({
@@ -120,4 +121,11 @@ test('a damaged file is read, or rejected with a message of one line', async () 
       expect((error as Error).message).not.toMatch(/\n|undefined|is not a function/)
     }
   }
+})
+
+test('drops the passwords in URLs, which a member would print', async () => {
+  const url = 'http://root:hun,ter/2@127.0.0.1:1'
+  const loaded = await load(`initial-cluster: a=${url},b=${url}0\nadvertise-client-urls: ${url}`)
+  expect(JSON.stringify(loaded)).toContain('"b":["http://127.0.0.1:10"]')
+  expect(JSON.stringify(loaded)).not.toMatch(/hun|ter\/2/)
 })

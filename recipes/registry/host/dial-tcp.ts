@@ -2,7 +2,7 @@
 
 import { connect } from 'node:net'
 import { afterLookup } from '../../../client/internal.js'
-import type { Dial, LinkEvents } from '../presence/probe.js'
+import type { Dial, LinkListener } from '../presence/probe.js'
 
 /** Idle time before TCP keepalives begin. Ten more seconds without a reply end the connection. */
 const KEEP_ALIVE_MS = 1_000
@@ -10,7 +10,7 @@ const KEEP_ALIVE_MS = 1_000
 /** A {@link Dial} whose connections do not keep the process alive. */
 export const dialTcp: Dial = ({ address: host, port }, events) => {
   const socket = connect({ host, port, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS })
-  const end = (cause: Parameters<LinkEvents['onEnd']>[0]) => {
+  const end = (cause: Parameters<LinkListener['onEnd']>[0]) => {
     if (isOver) return
     destroy()
     events.onEnd(cause)

@@ -12,7 +12,7 @@ import type { Instance } from '../instance.js'
 import type { Presence } from '../instance-rule.js'
 
 /** Receives the events of a connection, never synchronously, and none after `destroy`. */
-export interface LinkEvents {
+export interface LinkListener {
   /** The address is known, and connecting begins. */
   onDial(): void
   onConnect(): void
@@ -28,7 +28,7 @@ export interface Link {
 }
 
 /** Opens a connection. */
-export type Dial = (instance: Instance, events: LinkEvents) => Link
+export type Dial = (instance: Instance, events: LinkListener) => Link
 
 /** Time between an answer and the next connection. Servers keep an idle connection for longer. */
 const INTERVAL_MS = 2_000
@@ -39,7 +39,7 @@ const CONNECT_MS = 2_500
 
 /** Reports the presence at an address until it is `unreachable` or `ended`, or the probe is stopped. */
 export class Probe {
-  readonly #dial: (events: LinkEvents) => Link
+  readonly #dial: (events: LinkListener) => Link
   readonly #clock: Clock
   readonly #report: (presence: Presence) => void
   /** The older connection comes first. */
