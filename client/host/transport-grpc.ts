@@ -213,7 +213,7 @@ class GrpcChannel implements Channel {
     const timeoutMs = this.#connectTimeoutMs
     backgroundRunningClock.after(timeoutMs, () => {
       if (this.#channel.getConnectivityState(false) === connectivityState.READY) return
-      open.onConnectTimeout(timeoutMs)
+      open.onConnectTimeout(timeoutMs, this.isConnecting && !this.#lookup?.lookedUpAtMs)
     })
   }
 

@@ -27,7 +27,7 @@ export function lockAll<T>(
   const distinct = [...new Set(paths)]
   if (distinct.length === 0 || distinct.length > NAMES_MAX)
     throw invalidArgument(
-      `names must be a list of 1 to ${NAMES_MAX} different names, such as ['a', ['order', 7]], not ${describeValue(names)}.`,
+      `names must be a list of 1 to ${NAMES_MAX} different names, such as ['a', ['order', 7]], not ${Array.isArray(names) ? `of ${distinct.length}` : describeValue(names)}.`,
     )
   const locks = new MultiLock(owner.getSessions('lock', distinct[0]!), distinct)
   const call = (all: MultiLockHeld) =>

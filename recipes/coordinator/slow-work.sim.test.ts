@@ -429,3 +429,12 @@ test.each(['items', 'ticks'])('a request gets through between %s that compute', 
   await sim.run(5_000)
   expect(events).toEqual(Array(3).fill(['handler', 'response']).flat())
 })
+
+test('an error that a callback throws after its time limit is the cause of the failure', async () => {
+  const { app, sleep } = sim.createInstance('a')
+  const work = () => sleep(200).then(() => Promise.reject(new Error('rollback failed')))
+  await expect(sim.settle(app.lock('a', work, { handlerTimeoutMs: 100 }))).rejects.toMatchObject({
+    code: 'deadline-exceeded',
+    cause: { message: 'rollback failed' },
+  })
+})

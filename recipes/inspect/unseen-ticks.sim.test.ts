@@ -47,7 +47,7 @@ test('ticks that were missed are one entry, and a finding until a run succeeds',
   const series = { cause: 'late', fromMs: lastMs + 30_000, toMs: lastMs + 60_000, count: 2 }
   expect((await readHistory()).dropped).toEqual([series])
   expect(await doctor()).toEqual([expect.stringMatching(/^orders.job: missed 2 ticks.*catchUp/)])
-  expect(sim.logged).toEqual([expect.stringContaining(new Date(series.toMs).toJSON())])
+  expect(sim.logged).toEqual([expect.stringContaining(new Date(series.toMs).toJSON().slice(0, 19))])
   await sim.settle(cron.trigger('job'))
   await sim.run(1_000)
   expect([await doctor(), (await readHistory()).dropped]).toEqual([[], [series]])
@@ -108,6 +108,15 @@ test('a run that hangs has one entry for all ticks that it skips, and can be can
   await sim.settle(cron.cancel('job'))
   await sim.run(11_000)
   expect([await doctor(), ticks.length]).toEqual([[], 2])
+})
+
+test('a run that ignores its cancellation shows after a minute', async () => {
+  const { app } = sim.createInstance('a')
+  const cron = await sim.settle(app.schedule('job', '*/10 * * * * *', () => new Promise(() => {})))
+  await sim.run(15_000)
+  await sim.settle(cron.cancel('job'))
+  await sim.run(60_000)
+  expect(await doctor()).toEqual([expect.stringMatching(/has not stopped. Restart/)])
 })
 
 test('series are pruned with the runs, paged with them, and removed with the job', async () => {

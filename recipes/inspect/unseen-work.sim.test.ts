@@ -190,3 +190,14 @@ test.each(listSeeds(2, 20))('a healthy fleet has no finding in a deploy, seed %i
   for (; !isDone; await sim.run(400)) expect(await doctor()).toEqual([])
   await deployed
 })
+
+test('a pause that ends by itself shows only if it is long', async () => {
+  const queue = sim.createInstance('a').app.queue('calls')
+  queue.consume(() => {})
+  await sim.settle(queue.pause({ durationMs: 60_000 }))
+  await sim.settle(queue.enqueue(1))
+  await sim.run(5_000)
+  expect(await doctor()).toEqual([])
+  await sim.settle(queue.pause({ durationMs: 7_200_000 }))
+  expect(await doctor()).toEqual([expect.stringMatching(/paused for .* more.*ends by itself/)])
+})

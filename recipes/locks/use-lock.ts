@@ -10,7 +10,7 @@ export interface HandlerTimeoutOptions {
   /**
    * Time limit for the callback, in milliseconds, without the wait before it. After that, its signal
    * aborts, and it has 5 s to stop. The lock is then released, and the call fails with
-   * `deadline-exceeded`, whatever the callback returns. Default: no limit.
+   * `deadline-exceeded`, whatever the callback returns. An error that it throws is the `cause`. Default: no limit.
    */
   readonly handlerTimeoutMs?: number | undefined
 }

@@ -107,10 +107,6 @@ export class ServiceView {
     this.knownInstances = new KnownInstances(protection, (event, instance) =>
       this.#pendingEvents.push([event, instance]),
     )
-    this.#checks = new InstanceChecks(shared, this.knownInstances, {
-      onResult: () => this.#emitPendingEvents(),
-      isConnected: () => this.#isConnected,
-    })
     const hasListener = () => this.events.has('disconnected') || this.events.has('error')
     this.#failureReporter = createFailureReporter(
       client,
@@ -122,6 +118,11 @@ export class ServiceView {
     this.balancer = new Balancer(client, `the service '${name}'`, options)
     this.balancer.onRefusal = (instance) => this.reportRefusal(instance)
     this.#cache = this.#openCache()
+    this.#checks = new InstanceChecks(shared, this.knownInstances, {
+      name,
+      onResult: () => this.#emitPendingEvents(),
+      isConnected: () => this.#isConnected,
+    })
   }
 
   /** Whether the instances are loaded. Stays true while the store cannot be reached. */

@@ -22,7 +22,9 @@ Checks:
   backups         no member has --backup-dir; a backup failed, or is two intervals and 5 minutes old
   authentication  no users; a URL beyond loopback without TLS
   proxy           a proxy, tunnel or NAT lies between this machine and an endpoint
-  jobs            late, missed, aborted, failing, hanging, or declared by no instance
+  jobs            late, missed, aborted, failing, hanging, or declared by no instance; a run
+                  hangs if it makes ticks be skipped, and takes a minute and ten times as
+                  long as the last one, or 5 minutes if that one has not succeeded
   queues          dead letters; items that fail, have no consumer, or wait for 5 minutes
   locks           held for 5 minutes, or ten times as long as usual while others wait
   leaders         callbacks that keep throwing or do not stop; candidates without a leader

@@ -76,6 +76,7 @@ export function readTlsOptions(options: GlobalOptions): TlsSettings | undefined 
 function readPem(option: 'ca' | 'cert' | 'key', flag: string, path: string): TlsSettings {
   if (path === '') throw badArguments(`empty string is passed to --${flag} option`)
   try {
+    if (path.includes('-----BEGIN')) throw new Error('give the path of a file, not its text')
     const pem = readFileSync(path)
     return isRegularFile(path) ? { [`${option}File`]: path } : { [option]: pem }
   } catch (error) {

@@ -1,6 +1,7 @@
 /** `conclave locks`, `conclave locks release` and `conclave leaders`. */
 
 import { formatDate } from '../../../client/host/text/format-date.js'
+import { ConclaveError } from '../../../client/index.js'
 import {
   type Contender,
   countOf,
@@ -27,15 +28,22 @@ export async function locks(inspection: Inspection): Promise<void> {
   )
 }
 
-/** Lists the leaders, or shows one with the other candidates. */
+/** Lists all leaders or those of a service, or shows one with the other candidates. */
 export async function leaders(inspection: Inspection): Promise<void> {
   const { inspector } = inspection
   const name = inspection.findName()
-  return inspection.show(async (page) =>
-    name === undefined
-      ? listLeaders(inspection, await inspector.leaders(page))
-      : describe(inspection, await inspector.leader(name, { revision: page.revision })),
-  )
+  return inspection.show(async (page) => {
+    if (name === undefined) return listLeaders(inspection, await inspector.leaders(page))
+    try {
+      return describe(inspection, await inspector.leader(name, { revision: page.revision }))
+    } catch (error) {
+      if (!(error instanceof ConclaveError && error.code === 'not-found')) throw error
+      const all = await inspector.leaders(page)
+      const items = all.items.filter((one) => one.name.startsWith(`${name}/`))
+      if (items.length === 0) throw error
+      return listLeaders(inspection, { ...all, items })
+    }
+  })
 }
 
 function listLeaders(inspection: Inspection, page: InspectorPage<LockSummary>): View {

@@ -194,7 +194,7 @@ export class RegistryView {
       for (const listener of this.#listeners) listener.onInstance(state)
     })
     const options = { onResult: () => this.#tidy(name), isConnected: () => this.#isConnected }
-    const checks = new InstanceChecks(this.#shared, known, { ...options, mayLackRoute: true })
+    const checks = new InstanceChecks(this.#shared, known, { ...options, name, mayLackRoute: true })
     this.#services.set(name, { label, known, checks })
     this.#seenLabels?.add(label)
     return known
@@ -206,7 +206,9 @@ export class RegistryView {
     if (known?.nextExpiryMs !== undefined) this.#expiring.add(name)
     else {
       this.#expiring.delete(name)
-      if (known?.shown.size === 0) this.#services.delete(name)
+      if (known?.shown.size !== 0) return
+      this.#services.get(name)!.checks.close()
+      this.#services.delete(name)
     }
   }
 

@@ -29,7 +29,7 @@ export interface CancellableCall {
    */
   cancel(error: RpcError): void
   /** Called when the time limit for connecting has passed. */
-  onConnectTimeout(timeoutMs: number): void
+  onConnectTimeout(timeoutMs: number, isLookingUp: boolean): void
 }
 
 /** Message that waits until the previous one has been sent. */
@@ -96,9 +96,9 @@ export class GrpcClientCall<Response> implements CancellableCall, InterceptingLi
     setImmediate(() => this.#call.cancelWithStatus(error.code, error.details))
   }
 
-  onConnectTimeout(timeoutMs: number): void {
+  onConnectTimeout(timeoutMs: number, isLookingUp: boolean): void {
     if (this.#call.getPeer() === this.#target)
-      this.cancel(createConnectTimeoutError(this.#target, timeoutMs))
+      this.cancel(createConnectTimeoutError(this.#target, timeoutMs, isLookingUp))
   }
 
   onReceiveMetadata(): void {}
@@ -182,8 +182,9 @@ export class GrpcClientStream<In, Out>
     this.fail(error)
   }
 
-  onConnectTimeout(timeoutMs: number): void {
-    if (!this.#mayHaveBeenSent) this.cancel(createConnectTimeoutError(this.#target, timeoutMs))
+  onConnectTimeout(timeoutMs: number, isLookingUp: boolean): void {
+    if (!this.#mayHaveBeenSent)
+      this.cancel(createConnectTimeoutError(this.#target, timeoutMs, isLookingUp))
   }
 
   /**
@@ -328,9 +329,17 @@ const NO_STATUS_EXPLANATION =
  */
 const RESET_DETAILS = 'Call cancelled'
 
-function createConnectTimeoutError(target: string, timeoutMs: number): RpcError {
+function createConnectTimeoutError(
+  target: string,
+  timeoutMs: number,
+  isLookingUp: boolean,
+): RpcError {
   const place = target.replace(/^(dns|unix):/, '')
-  return new RpcError(Status.UNAVAILABLE, `no connection to ${place} within ${timeoutMs} ms`)
+  const reason = isLookingUp ? ': the name servers have not responded yet' : ''
+  return new RpcError(
+    Status.UNAVAILABLE,
+    `no connection to ${place} within ${timeoutMs} ms${reason}`,
+  )
 }
 
 function createDecodeError(error: unknown): RpcError {

@@ -6,7 +6,7 @@ import { type AddressInfo, createServer as createTcpServer, type Socket } from '
 import { runInThisContext } from 'node:vm'
 import { expect, test } from '@jest/globals'
 import { EnvHttpProxyAgent, getGlobalDispatcher, ProxyAgent, setGlobalDispatcher } from 'undici'
-import type { Client } from '../../../client/index.js'
+import type { Client, Lease } from '../../../client/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
 import { useSingleMember } from '../../../test/support/client/use-single-member.js'
 import { waitFor } from '../../../test/support/processes/process-cluster.js'
@@ -57,6 +57,14 @@ const untilPickable = (app: Coordinator, ids: string) =>
         .map(({ id }) => id)}` === ids,
   )
 
+/** The store counts whole seconds, so only a renewal after a pause is visible. */
+async function renewLater(lease: Lease): Promise<void> {
+  const read = async () => (await client.lease.timeToLive(lease)).ttlSeconds
+  const first = await read()
+  await waitFor('the lease to age', async () => (await read()) < first - 2)
+  await client.lease.keepAliveOnce(lease)
+}
+
 test('instances that have lost the store keep their shares until they end', async () => {
   const app = createCaller()
   const servers = await Promise.all(['a', 'b', 'c'].map((id) => listen(id)))
@@ -80,6 +88,21 @@ test('a vanished instance gets no requests once another process registers its ad
   await untilPickable(app, '')
 })
 
+test('a crashed instance gets no requests once another service registers its address', async () => {
+  const app = createCaller()
+  const port = portOf(await listen('users'))
+  const lease = await register('orders/a', port)
+  await untilPickable(app, 'a')
+  // The caller lists all addresses in the background.
+  for (let i = 0; i < 5; i++) await client.kv.put('round trip', '')
+  await register('users/c', port)
+  await untilPickable(app, '')
+  await expect(call(app)).rejects.toMatchObject({ code: 'unavailable' })
+  // A renewal shows that the two share the address on purpose.
+  await renewLater(lease)
+  await untilPickable(app, 'a')
+})
+
 test('an instance that has refused a connection gets no requests until it renews its lease', async () => {
   const app = createCaller()
   const [a, b] = await Promise.all([listen('a'), listen('b')])
@@ -91,12 +114,7 @@ test('an instance that has refused a connection gets no requests until it renews
   expect(await callTwice()).toBe('b,b')
   await listen('successor', port)
   expect(await callTwice()).toBe('b,b')
-  // The store counts whole seconds, so only a renewal after a pause is visible.
-  await waitFor(
-    'the lease to age',
-    async () => (await client.lease.timeToLive(lease)).ttlSeconds < 597,
-  )
-  await client.lease.keepAliveOnce(lease)
+  await renewLater(lease)
   await waitFor('the instance to return', async () => (await callTwice()) === 'b,successor')
 })
 

@@ -20,7 +20,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { ConclaveError, type Timer } from '../../../client/index.js'
-import { type Activity, runInCleanContext } from '../../../client/internal.js'
+import { type Activity, readProperty, runInCleanContext } from '../../../client/internal.js'
 import { reportLoss } from '../losses/loss-reports.js'
 import type { RetainingSession, Retention, Work } from '../session/retained-keys.js'
 import { type Caller, enterCaller, leaveCaller } from './context.js'
@@ -146,7 +146,14 @@ export class Callback implements Retention, Caller {
   /** Like {@link start}, for a caller that awaits the result. It fails after the time limit. */
   run<T>(call: () => T | PromiseLike<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const onEnd = () => this.#hasTimedOut && reject(this.stop!.error)
+      const onEnd = ({ thrown }: Outcome) => {
+        if (!this.#hasTimedOut) return
+        const { error } = this.stop!
+        const isOwn =
+          thrown && thrown.error !== error && readProperty(thrown.error, 'cause') !== error
+        if (isOwn) error.cause ??= thrown.error
+        reject(error)
+      }
       this.start(call, onEnd).then(resolve, reject)
     })
   }

@@ -73,7 +73,7 @@ export const LOSS_CAUSES = {
     remedy: "To outlast a broken connection, set releaseOn to 'exit' or 'expiry'.",
   }),
   closing: (span, kind, isStandalone) => ({
-    reason: `Its callback was still running ${span} after closing had aborted its signal.`,
+    reason: `Its callback was still running ${span} after its signal had aborted, and closing could wait no longer.`,
     remedy: `Make it return when its signal aborts, or raise ${kind === 'leader' ? 'stopTimeoutMs' : isStandalone ? 'drainMs' : 'closeTimeoutMs'}.`,
   }),
   timeout: (span) => ({

@@ -85,8 +85,8 @@ function checkHanging(
   nowMs: number,
 ): Verdict | false {
   const usualMs = last?.outcome === 'success' ? last.endedMs - last.startedMs : undefined
-  const limitMs =
-    usualMs === undefined ? HUNG_MS.withoutSuccess : Math.max(HUNG_MS.min, 10 * usualMs)
+  const expectedMs = usualMs === undefined ? HUNG_MS.withoutSuccess : 10 * usualMs
+  const limitMs = Math.max(HUNG_MS.min, run?.isCancelled ? 0 : expectedMs)
   if (dropped?.cause !== 'overlap' || run === undefined || nowMs - run.startedMs <= limitMs)
     return false
   const usual = usualMs === undefined ? '' : ` The run before it took ${formatSpan(usualMs)}.`
@@ -94,8 +94,9 @@ function checkHanging(
     severity: 'warning',
     problem: `running for ${formatSpan(nowMs - run.startedMs)}`,
     detail: `Its run on ${run.node} has made it skip ${countOf(dropped.count, 'tick')}.${usual}`,
-    remedy:
-      "If it hangs, run 'conclave cron cancel <job>', or restart that instance. Give the job a handlerTimeoutMs.",
+    remedy: run.isCancelled
+      ? 'It has been cancelled, and has not stopped. Restart that instance, and make the handler return when its signal aborts.'
+      : "If it hangs, run 'conclave cron cancel <job>', or restart that instance. Give the job a handlerTimeoutMs.",
   }
 }
 

@@ -57,7 +57,9 @@ function findQueueProblems(
   const waiting = `It has ${countOf(depth, 'item')}`
   const ageMs = nowMs - (oldestMs ?? nowMs)
   // A pause that ends by itself is part of the work, unless items get old.
-  const paused = isPaused && (pausedUntilMs === undefined || ageMs > OLD_ITEM_MS)
+  const paused = isPaused && pausedUntilMs === undefined
+  const isHeldBack =
+    pausedUntilMs !== undefined && Math.max(ageMs, pausedUntilMs - nowMs) > OLD_ITEM_MS
   const isStopped = depth > 0 && (paused || consumers === 0)
   return [
     dead > 0 && {
@@ -82,6 +84,16 @@ function findQueueProblems(
         : 'Start the service that consumes it.',
     },
     !isStopped &&
+      isHeldBack &&
+      depth > 0 && {
+        severity: 'warning',
+        problem: `paused for ${formatSpan(pausedUntilMs - nowMs)} more`,
+        detail: `${waiting}, and the oldest has waited for ${formatSpan(ageMs)}.`,
+        remedy:
+          "The pause ends by itself. If a handler keeps setting it, as after HTTP 429, find out why. 'conclave queue resume <queue>' ends it now.",
+      },
+    !isStopped &&
+      !isHeldBack &&
       ageMs > OLD_ITEM_MS && {
         severity: 'warning',
         problem: `behind by ${formatSpan(ageMs)}`,

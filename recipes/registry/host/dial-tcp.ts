@@ -22,7 +22,7 @@ export const dialTcp: Dial = ({ address: host, port }, events) => {
   let isOver = false
   afterLookup(socket, host, events.onDial)
   socket
-    .on('connect', events.onConnect)
+    .on('connect', () => events.onConnect(socket.remoteAddress))
     .on('end', () => end('closed'))
     .on('error', ({ code = '' }: NodeJS.ErrnoException) =>
       end(/^E(CONNREFUSED|CONNRESET|PIPE|NOTCONN)$/.test(code) ? 'reset' : 'unreachable'),

@@ -1,17 +1,17 @@
 /**
- * Finds the presence of the instances that the store does not vouch for. Others cost nothing.
+ * Finds the presence of the instances that the store does not vouch for.
  *
  * | instance | check |
  * | --- | --- |
  * | has vanished | a probe, until it has not answered for `silentMsMax` |
  * | is registered, but the store cannot be reached | a probe, which can only find that it has ended |
  * | is registered, but has ended | its lease: a renewal shows that its process is alive after all |
+ * | is registered, but another service has registered its address | the same |
  * | gets requests although it is in doubt | also the addresses that others have registered |
  */
 
 import type { Timer } from '../../../client/index.js'
 import { runInCleanContext } from '../../../client/internal.js'
-import { mayBeVirtualHost } from '../host/http-addressing.js'
 import { hasSameAddress, type Instance } from '../instance.js'
 import type { Presence } from '../instance-rule.js'
 import type { KnownInstance, KnownInstances } from '../known-instances.js'
@@ -25,6 +25,8 @@ const OUTAGE_PROBES_MAX = 64
 
 /** Options for {@link InstanceChecks}. */
 export interface InstanceChecksOptions {
+  /** Name of the service. */
+  readonly name: string
   /** Called after a check has changed the known instances. */
   onResult(): void
   /** Whether the store can be reached. */
@@ -42,6 +44,7 @@ export class InstanceChecks {
   readonly #options: InstanceChecksOptions
   readonly #checks = new Map<string, { readonly start: unknown; readonly stop: Stop }>()
   readonly #claims = new Map<string, Stop>()
+  readonly #stopFollowing: Stop | undefined
   #outageIds: ReadonlySet<string> | undefined
   #outageTimer: Timer | undefined
 
@@ -50,6 +53,8 @@ export class InstanceChecks {
     this.#known = known
     this.#options = options
     known.onChange = (id) => this.#follow(id)
+    const onTaken = (id: string) => this.#observe(id, 'taken')
+    this.#stopFollowing = shared.dial && shared.claims.followService(options.name, onTaken)
   }
 
   /** Records that an instance which has responded before no longer accepts connections. */
@@ -72,6 +77,7 @@ export class InstanceChecks {
 
   close(): void {
     this.#known.onChange = () => {}
+    this.#stopFollowing?.()
     this.#outageTimer?.cancel()
     for (const { stop } of this.#checks.values()) stop()
     for (const stop of this.#claims.values()) stop()
@@ -92,12 +98,12 @@ export class InstanceChecks {
       if (start === undefined) this.#checks.delete(id)
       else this.#checks.set(id, { start, stop: runInCleanContext(() => start.call(this, known!)) })
     }
-    if (!this.#known.isProtected(id) || mayBeVirtualHost(known!.instance)) {
+    if (!this.#known.isProtected(id)) {
       this.#claims.get(id)?.()
       this.#claims.delete(id)
     } else if (!this.#claims.has(id)) {
-      const follow = () => this.#shared.claims.follow(known!, () => this.#observe(id, 'taken'))
-      this.#claims.set(id, runInCleanContext(follow))
+      const onTaken = () => this.#observe(id, 'taken')
+      this.#claims.set(id, this.#shared.claims.followInstance(known!, onTaken))
     }
   }
 

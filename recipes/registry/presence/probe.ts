@@ -15,7 +15,7 @@ import type { Presence } from '../instance-rule.js'
 export interface LinkListener {
   /** The address is known, and connecting begins. */
   onDial(): void
-  onConnect(): void
+  onConnect(ip: string | undefined): void
   /** `closed`: by the server; `reset`: refused or reset; `unreachable`: by the network. */
   onEnd(cause: 'closed' | 'reset' | 'unreachable'): void
 }
@@ -39,7 +39,9 @@ const CONNECT_MS = 2_500
 
 /** Reports the presence at an address until it is `unreachable` or `ended`, or the probe is stopped. */
 export class Probe {
-  readonly #dial: (events: LinkListener) => Link
+  readonly #dial: Dial
+  /** Has the IP address after the first connection, so that later ones need no lookup. */
+  #instance: Instance
   readonly #clock: Clock
   readonly #report: (presence: Presence) => void
   /** The older connection comes first. */
@@ -49,7 +51,8 @@ export class Probe {
   #timer: Timer | undefined
 
   constructor(dial: Dial, instance: Instance, clock: Clock, report: (presence: Presence) => void) {
-    this.#dial = (events) => dial(instance, events)
+    this.#dial = dial
+    this.#instance = instance
     this.#clock = getRunningClock(clock)
     this.#report = report
     this.#open()
@@ -61,12 +64,13 @@ export class Probe {
   }
 
   #open(): void {
-    const link: Link = this.#dial({
+    const link: Link = this.#dial(this.#instance, {
       onDial: () => {
         if (this.#hasConnected) this.#after(ANSWER_MS, () => this.#report('silent'))
         else this.#after(CONNECT_MS, () => this.#end('unreachable'))
       },
-      onConnect: () => {
+      onConnect: (address = this.#instance.address) => {
+        this.#instance = { ...this.#instance, address }
         this.#hasHungUp = this.#hasConnected
         this.#hasConnected = true
         if (this.#hasHungUp) this.#links[0]!.hangUp()

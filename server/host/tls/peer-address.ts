@@ -79,11 +79,17 @@ export async function checkPeerAddress(
   const { hosts = [], addresses = [] } = names ?? {}
   if (address === undefined || hosts.length + addresses.length === 0) return
   if (coversHost(names, address)) return
+  const exact = hosts.filter((each) => !isWildcard(each))
+  // If a name server is down, the two kinds of lookup would together outlast the handshake.
+  const early = setTimeout(() => {
+    for (const name of exact.slice(0, 2)) resolver.addressesOf(name).catch(() => {})
+  }, REVERSE_TIMEOUT_MS / 4)
   const found = hosts.length > 0 ? await resolver.namesOf(address).catch(() => []) : []
+  clearTimeout(early)
   for (const host of found.map((each) => each.toLowerCase().replace(/\.$/, '')))
     if (hosts.some((name) => (isWildcard(name) ? host.endsWith(name.slice(1)) : name === host)))
       return
-  for (const name of hosts.filter((each) => !isWildcard(each))) {
+  for (const name of exact) {
     if (socket.destroyed) break
     if ((await resolver.addressesOf(name).catch((): string[] => [])).includes(address)) return
   }

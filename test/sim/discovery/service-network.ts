@@ -56,7 +56,7 @@ export class ServiceNetwork {
         } else if (found === 'refused' || found !== (peer ?? found)) end('reset')
         else if (peer === undefined) {
           peer = found
-          events.onConnect()
+          events.onConnect(address)
         } else if (isHungUp && peer.state === 'serving') end('closed')
         if (found !== 'lost') heardMs = clock.now()
         clock.after(STEP_MS, step)
