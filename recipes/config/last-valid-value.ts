@@ -9,7 +9,13 @@ import {
   type Range,
   type Reconnected,
 } from '../../client/index.js'
-import { type Known, type Listener, messageOf, TypedEvents } from '../../client/internal.js'
+import {
+  invalidArgument,
+  type Known,
+  type Listener,
+  messageOf,
+  TypedEvents,
+} from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
 import { exemptCaller } from '../core/callbacks/context.js'
 import { isPromise } from '../core/checks/promises.js'
@@ -19,7 +25,7 @@ import {
   logListenerErrors,
 } from '../core/failure-reporter.js'
 import { PendingWork } from '../core/pending/pending-work.js'
-import type { Problems } from '../core/problems.js'
+import { Problems } from '../core/problems.js'
 import { BackOff } from '../core/retry/back-off.js'
 
 /** Events that a configuration emits. */
@@ -181,6 +187,8 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** @internal Reports invalid values and refused reads to a coordinator. */
   protected shareProblems(problems: Problems, name: string): void {
+    if (!(problems instanceof Problems))
+      throw invalidArgument('Only a coordinator shares problems.')
     const isClosed = () => this.#closing.signal.aborted
     const lasts = () => !isClosed() && this.#validationError !== undefined
     this.#failureReporter.share(problems, 'config', name, isClosed)

@@ -1,11 +1,12 @@
 /** Runs every action in a browser, while the Raft leader and a worker are killed. */
 
+import { once } from 'node:events'
 import { expect, test } from '@jest/globals'
 import type { Locator } from 'playwright-core'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { ACTIONS } from '../../dashboard/api/table.js'
-import { Queue } from '../../recipes/index.js'
+import { Cron, Queue } from '../../recipes/index.js'
 import { confirm, findRow } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { describeShop } from './use-shop.js'
@@ -44,6 +45,12 @@ describeShop('under faults', { members: 3 }, ({ shop, open }) => {
     await visit('cron')
     for (const label of ['Pause group', 'Resume group'])
       await act(label, findRow(page, 'Groups', 'billing'))
+
+    await using slow = new Cron(client, 'slow', { prefix: 'conclave/cron' })
+    await slow.handle('export', ({ signal }) => once(signal, 'abort')).start()
+    await slow.put({ name: 'export', runInMs: 0 })
+    await visit('cron?name=slow/export')
+    await act('Cancel run')
 
     await visit('queues?name=mails')
     await act('Requeue')

@@ -15,12 +15,13 @@ import { LOCK_SCENARIOS } from './lock-scenarios.js'
 import { SERVICE_SCENARIOS } from './service-scenarios.js'
 
 const SCENARIOS = { ...LOCK_SCENARIOS, ...DATA_SCENARIOS, ...SERVICE_SCENARIOS }
-/** These uses try a marker key or a line for turns, and continue without it. */
+/** These uses try a marker key, a line for turns or the addresses of all services, and continue without it. */
 const WITH_OPTIONAL_KEYS = new Set([
   'barrier: hold and release',
   'stm: change a key',
   'rate-limiter: acquire permits',
   'sequence: take numbers',
+  'registry: find instances',
 ])
 const uses = readDocumentedUses()
 
