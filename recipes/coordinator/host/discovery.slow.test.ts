@@ -93,6 +93,7 @@ test('a crashed instance gets no requests once another service registers its add
   const port = portOf(await listen('users'))
   const lease = await register('orders/a', port)
   await untilPickable(app, 'a')
+  await call(app)
   // The caller lists all addresses in the background.
   for (let i = 0; i < 5; i++) await client.kv.put('round trip', '')
   await register('users/c', port)
