@@ -100,6 +100,8 @@ function callsOn(
     'Coordinator.lockAll': (o) => app.lockAll(['l', 'm'], nothing, o),
     'Coordinator.lockHolder': (o) => app.lockHolder('l', o),
     'Coordinator.lead': (o) => app.lead('l', nothing, o),
+    'Coordinator.resolve': (o) => app.resolve('a', o),
+    'Coordinator.unschedule': (o) => app.unschedule('a', o),
     'Coordinator.schedule': (o) => app.schedule('j', '@daily', nothing, o),
     'Coordinator.queue': (o) => app.queue('q', o),
     'Coordinator.once': (o) => app.once('o', nothing, o),

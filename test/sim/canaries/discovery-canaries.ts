@@ -2,7 +2,7 @@
 
 import type { Canary } from './canary.js'
 
-const SEARCH = { workload: 'discovery', seedsMax: 100 } as const
+const SEARCH = { workload: 'discovery', seedsMax: 400 } as const
 
 /** In this order, they break D2, D5 and D7 of `discovery-rules.ts`. */
 export const DISCOVERY_CANARIES: readonly Canary[] = [
