@@ -10,7 +10,10 @@ import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
 export class LockHandle implements AsyncDisposable {
-  /** Fencing token, higher than that of any earlier holder. Pass it to the protected resource. */
+  /**
+   * Fencing token, higher than that of any earlier holder. Pass it to the protected resource. The
+   * tokens of permits have no such order.
+   */
   readonly fencingToken: number
   /** The key in the store. */
   readonly key: string

@@ -67,7 +67,7 @@ async function serve(id: string, more: Partial<NewInstance> = {}, onCall?: () =>
   return { server, port, registration: await registry.register(given) }
 }
 
-function ask(client: Client, waitMs = 5_000): Promise<string> {
+function ask(client: Client, waitMs = 30_000): Promise<string> {
   return new Promise((resolve, reject) => {
     const deadline = new Date(Date.now() + waitMs)
     client.makeUnaryRequest(

@@ -3,7 +3,8 @@
  * been lost.
  *
  * Terms are recorded like those of an election and checked by the lock checker. This workload
- * itself checks that a process never does the work of two terms at once.
+ * itself checks that a process never does the work of two terms at once, unless the earlier work has
+ * taken its signal, and has had its time to stop.
  */
 
 import { LeaderSelector, type LeaderTerm, WorkStuckError } from '../../../recipes/index.js'
@@ -21,8 +22,8 @@ class LeaderSelectors implements Workload {
   readonly #worker: Worker
   readonly #random: SeededRandom
   #isRunning = false
-  /** Number of terms whose work is in progress in this process. */
-  #runningCount = 0
+  /** The terms whose work is in progress in this process, and from when each may run beside the next. */
+  readonly #running = new Set<{ overdueAtMs: number }>()
 
   constructor(worker: Worker, random: SeededRandom) {
     this.#worker = worker
@@ -49,21 +50,31 @@ class LeaderSelectors implements Workload {
     let lost = new AbortController()
     selector.on('lost', (error) => lost.abort(error))
     const work = async (term: LeaderTerm) => {
-      lost = new AbortController()
+      const ownLoss = new AbortController()
+      lost = ownLoss
       const request = { recipe: 'election' as const, name, leaseId: leaseOf(term), asked }
       const { fencingToken, key } = term
       const holding = new HoldRecorder(this.#worker, request, {
         fencingToken,
         key,
-        signal: lost.signal,
+        signal: ownLoss.signal,
       })
-      if (++this.#runningCount > 1) this.#reportConcurrentWork(name)
+      const isOverdue = ({ overdueAtMs }: { overdueAtMs: number }) =>
+        client.clock.now() >= overdueAtMs
+      if (![...this.#running].every(isOverdue)) this.#reportConcurrentWork(name)
+      const running = { overdueAtMs: Number.POSITIVE_INFINITY }
+      this.#running.add(running)
+      const signal = this.#random.chance(0.8) ? term.signal : undefined
+      signal?.addEventListener('abort', () => {
+        running.overdueAtMs = client.clock.now() + STOP_TIMEOUT_MS - 1
+      })
       try {
-        await this.#lead(name, term)
+        await this.#lead(name, fencingToken, signal)
       } finally {
-        this.#runningCount--
-        if (!lost.signal.aborted) await holding.release(async () => {})
-        asked = recorder.nextMoment()
+        this.#running.delete(running)
+        if (!ownLoss.signal.aborted) await holding.release(async () => {})
+        // After that time, the selector may have campaigned again.
+        if (!isOverdue(running)) asked = recorder.nextMoment()
       }
     }
     selector.start(work)
@@ -76,16 +87,15 @@ class LeaderSelectors implements Workload {
       if (!(error instanceof WorkStuckError)) throw error
       // The selector has given up waiting for work that ignores its signal. Wait until the work is
       // done, because a process must not do the work of two terms at once.
-      while (this.#runningCount > 0)
+      while (this.#running.size > 0)
         await this.#worker.sleep(STOP_TIMEOUT_MS, new AbortController().signal)
     }
   }
 
   /** Does the leader's work: writes at intervals. It may ignore the signal, and it may fail. */
-  async #lead(name: string, { signal, fencingToken }: LeaderTerm): Promise<void> {
-    const checks = this.#random.chance(0.8)
+  async #lead(name: string, fencingToken: number, signal: AbortSignal | undefined): Promise<void> {
     const writes = this.#random.between(0, WRITES_MAX)
-    for (let i = 0; i < writes && !(checks && signal.aborted); i++) {
+    for (let i = 0; i < writes && !signal?.aborted; i++) {
       await this.#worker.sleep(this.#random.between(0, TERM_MS_MAX / WRITES_MAX))
       await writeFenced(this.#worker, `guarded/${name}`, fencingToken)
     }

@@ -5,7 +5,7 @@
  * - *R2*: a resumed key stays while its session lives, even if the earlier release arrives late.
  */
 
-import { type Compare, ConclaveError, type Keyspace } from '../../../client/index.js'
+import { type Compare, ConclaveError, type Keyspace, op } from '../../../client/index.js'
 import {
   Election,
   Mutex,
@@ -98,6 +98,8 @@ class ResumedSessions implements Workload {
       const { succeeded } = await client
         .txn()
         .if(...held.guard())
+        // As in etcd, a transaction with only conditions may see a member's outdated state.
+        .then(op.get(held.key))
         .commit(options)
       // This throws if the key has gone with its lease.
       if (!succeeded) await client.kv.put('resumed/probe', '', { ...options, lease: session.id })
