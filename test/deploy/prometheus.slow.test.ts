@@ -161,8 +161,9 @@ describeWithTools(tools, 'a cluster that Prometheus scrapes', () => {
     },
   )
 
-  // The series of an alarm exists only while the alarm is active; see below.
-  test.each(RULES.filter(({ alert }) => alert !== 'ConclaveAlarm'))(
+  // The series of an alarm exists only while the alarm is active; see below. That of a user's limit
+  // needs --isolate-users, whose tests check it.
+  test.each(RULES.filter(({ alert }) => !/^Conclave(Alarm|UserNearLimit)$/.test(alert)))(
     'has the series for $alert',
     async ({ expr, annotations }) => {
       const withoutCondition = expr.replace(/^absent|\s([<>]|==) [\d.]+$|\sunless .*$/, '')
