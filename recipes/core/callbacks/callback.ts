@@ -129,7 +129,8 @@ export class Callback implements Retention, Caller {
     this.isSignalTaken = false
     if (Number.isFinite(timeoutMs)) this.#limitTimer = this.#after(timeoutMs, () => this.#timeOut())
     const enter = () => enterCaller(this, activity ? () => activity.run(call) : call)
-    const isBackground = this.work.kind === 'tick' || this.work.kind === 'item'
+    const { kind } = this.work
+    const isBackground = kind === 'tick' || kind === 'item' || kind === 'leader'
     let result: Promise<T>
     try {
       result = Promise.resolve(isBackground ? runInCleanContext(enter) : enter())
