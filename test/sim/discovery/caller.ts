@@ -25,6 +25,7 @@ export class Caller {
   readonly #views: readonly Service[]
   readonly #responded = new Set<string>()
   readonly #refused = new Set<string>()
+  readonly #lost = new Set<Listener>()
   readonly #followed = new Set<Listener>()
   readonly #linkCutMs = new Map<string, number>()
   #storeCutMs = Number.NEGATIVE_INFINITY
@@ -77,9 +78,12 @@ export class Caller {
     const host = this.#network.hosts.get(address)
     const isCut = this.#network.isCut(this.process.name, address)
     if (isCut) this.#linkCutMs.set(address, nowMs)
-    // A probe of a dead host ends like one over a link that is cut.
-    if (host === 'lost' && listing === 'vanished' && this.#followed.has(listener))
-      this.#linkCutMs.set(address, nowMs)
+    // A probe that is open when the host dies ends like one over a link that is cut.
+    if (host === 'lost' && !this.#lost.has(listener)) {
+      this.#lost.add(listener)
+      if (listing === 'vanished') this.#linkCutMs.set(address, nowMs)
+    }
+    if (!pickable.has(id)) this.#responded.delete(id)
     if (isCut || listener.state !== 'serving' || this.storeCuts > 0) this.#followed.delete(listener)
     else if (listing === 'up' && pickable.has(id) && nowMs - this.#storeCutMs > RECONNECT_MS)
       this.#followed.add(listener)
