@@ -62,8 +62,8 @@ export interface BalancerDependencies {
 
 /** Balances the requests that are sent through one view of a service. */
 export class Balancer {
-  /** Called when an instance that has responded before no longer accepts connections. */
-  onRefusal: (instance: Instance) => void = () => {}
+  /** Called when an instance accepts no connection. */
+  onRefusal: PickListener['onRefusal'] = () => {}
   readonly #deps: BalancerDependencies
   readonly #description: string
   readonly #policy: Policy
@@ -101,7 +101,7 @@ export class Balancer {
       onTargetChange: (target) => {
         if (target.ejection.isEjected || this.#ejected.has(target)) this.#regroup(target)
       },
-      onRefusal: (instance) => this.onRefusal(instance),
+      onRefusal: (instance, hasResponded) => this.onRefusal(instance, hasResponded),
       canEject: () => this.#ejected.size + 1 <= this.#all.size * this.#rules.shareMax,
     }
   }

@@ -14,8 +14,8 @@ export interface PickListener {
   readonly responses: ResponseHistory
   /** Called when the target may have been ejected or readmitted. */
   onTargetChange(target: BalancerTarget): void
-  /** Called when an instance that has responded before no longer accepts connections. */
-  onRefusal(instance: Instance): void
+  /** Called when an instance accepts no connection. */
+  onRefusal(instance: Instance, hasResponded: boolean): void
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
@@ -86,9 +86,8 @@ export class PickedInstance implements Disposable {
     if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
     else ejection.recordSuccess(this.#epoch, nowMs)
     this.#listener.onTargetChange(this.#target)
-    // An instance that has never responded may have registered before it listens.
-    if (hasFailed && this.#target.lastResponseNumber > 0 && isRefusal(error))
-      this.#listener.onRefusal(this.instance)
+    if (hasFailed && isRefusal(error))
+      this.#listener.onRefusal(this.instance, this.#target.lastResponseNumber > 0)
   }
 
   /**

@@ -116,7 +116,7 @@ export class ServiceView {
     const hasInvalidListener = () => this.events.has('invalid')
     this.#invalid = createFailureReporter(client, `An instance of '${name}'`, hasInvalidListener)
     this.balancer = new Balancer(client, `the service '${name}'`, options)
-    this.balancer.onRefusal = (instance) => this.reportRefusal(instance)
+    this.balancer.onRefusal = this.reportRefusal.bind(this)
     this.#cache = this.#openCache()
     this.#checks = new InstanceChecks(shared, this.knownInstances, {
       name,
@@ -147,9 +147,9 @@ export class ServiceView {
     await this.#cache.ready({ ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) })
   }
 
-  /** Records that an instance which has responded before no longer accepts connections. */
-  reportRefusal(instance: Instance): void {
-    if (!this.#isClosed) this.#checks.reportRefusal(instance)
+  /** Records that an instance accepts no connection. */
+  reportRefusal(instance: Instance, hasResponded = true): void {
+    if (!this.#isClosed) this.#checks.reportRefusal(instance, hasResponded)
   }
 
   /** Closes the view. Idempotent. */

@@ -45,6 +45,8 @@ export class InstanceChecks {
   readonly #checks = new Map<string, { readonly start: unknown; readonly stop: Stop }>()
   readonly #claims = new Map<string, Stop>()
   readonly #stopFollowing: Stop | undefined
+  /** A late renewal can bring back a dead instance, whose next refusal must count too. */
+  readonly #haveListened = new WeakSet<Instance>()
   #outageIds: ReadonlySet<string> | undefined
   #outageTimer: Timer | undefined
 
@@ -57,10 +59,13 @@ export class InstanceChecks {
     this.#stopFollowing = shared.dial && shared.claims.followService(options.name, onTaken)
   }
 
-  /** Records that an instance which has responded before no longer accepts connections. */
-  reportRefusal(instance: Instance): void {
+  /** Records that an instance accepts no connection. */
+  reportRefusal(instance: Instance, hasResponded = true): void {
     const known = this.#known.find(instance.id)
     if (known === undefined || !hasSameAddress(known.instance, instance)) return
+    // An instance that has never responded may have registered before it listens.
+    if (hasResponded) this.#haveListened.add(known.instance)
+    if (!this.#haveListened.has(known.instance)) return
     // Without a lease, nothing could show that the instance is back.
     if (known.presence !== 'taken' && known.lease !== 0n) this.#observe(instance.id, 'ended')
   }
