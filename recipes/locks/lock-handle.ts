@@ -10,10 +10,7 @@ import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
 export class LockHandle implements AsyncDisposable {
-  /**
-   * Fencing token, higher than that of any earlier holder. Pass it to the protected resource. The
-   * tokens of permits have no such order.
-   */
+  /** Fencing token, higher than that of any earlier holder. Pass it to the protected resource. */
   readonly fencingToken: number
   /** The key in the store. */
   readonly key: string

@@ -83,7 +83,6 @@ export class Caller {
       this.#lost.add(listener)
       if (listing === 'vanished') this.#linkCutMs.set(address, nowMs)
     }
-    if (!pickable.has(id)) this.#responded.delete(id)
     if (isCut || listener.state !== 'serving' || this.storeCuts > 0) this.#followed.delete(listener)
     else if (listing === 'up' && pickable.has(id) && nowMs - this.#storeCutMs > RECONNECT_MS)
       this.#followed.add(listener)

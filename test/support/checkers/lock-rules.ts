@@ -2,8 +2,7 @@
  * Checks locks, elections and semaphores: compares their holders with the queues in the store.
  *
  * - *M1*: fencing tokens increase: a lock requested after another grant has a higher token, and no
- *   two grants share one, except when a process that holds a lock gets it a second time. The
- *   tokens of a semaphore only differ, since its manual promises no order;
+ *   two grants share one, except when a process that holds a lock gets it a second time;
  * - *M2*: a register that rejects lower tokens accepts writes in the order of their tokens;
  * - *M3*: at some moment between the call and its return, the caller held the lock and its lease
  *   existed (etcd #11456): its key was the oldest in the queue, or held a read-write lock or
@@ -93,10 +92,7 @@ class LockChecker {
       for (; granted[next]!.granted.at < grant.asked.at; next++)
         if ((best?.fencingToken ?? 0) <= granted[next]!.fencingToken) best = granted[next]
       if (best === undefined || best.fencingToken < grant.fencingToken) continue
-      // After a lost response, a call can take the key of an earlier one, behind which others got permits.
-      const isEarlierPlace =
-        grant.recipe === 'semaphore' && best.fencingToken !== grant.fencingToken
-      if (!isEarlierPlace && !isSharedGrant(best, grant))
+      if (!isSharedGrant(best, grant))
         this.#addViolation('M1', `${describeGrant(grant)} after ${describeGrant(best)}`)
     }
   }
