@@ -1,12 +1,12 @@
 /** `conclave locks`, `conclave locks release` and `conclave leaders`. */
 
 import { formatDate } from '../../../client/host/text/format-date.js'
-import { ConclaveError } from '../../../client/index.js'
 import {
   type Contender,
   countOf,
   formatFailure,
   formatWhen,
+  hasCode,
   type InspectorPage,
   type LockSummary,
 } from '../../../recipes/internal.js'
@@ -37,7 +37,7 @@ export async function leaders(inspection: Inspection): Promise<void> {
     try {
       return describe(inspection, await inspector.leader(name, { revision: page.revision }))
     } catch (error) {
-      if (!(error instanceof ConclaveError && error.code === 'not-found')) throw error
+      if (!hasCode(error, 'not-found')) throw error
       const all = await inspector.leaders(page)
       const items = all.items.filter((one) => one.name.startsWith(`${name}/`))
       if (items.length === 0) throw error

@@ -35,7 +35,7 @@ async function listen(text: string, port = 0): Promise<Server> {
 
 const portOf = (server: Pick<Server, 'address'>) => (server.address() as AddressInfo).port
 
-/** Registers an address on a lease that nobody renews. Returns the lease. */
+/** Registers an address on a lease that is not renewed. Returns the lease. */
 async function register(path: string, port: number) {
   const lease = await client.lease.grant(600)
   await client.kv.put(`${prefix}/services/${path}`, JSON.stringify({ Addr: `127.0.0.1:${port}` }), {

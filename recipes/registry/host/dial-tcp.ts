@@ -5,7 +5,7 @@ import { afterLookup } from '../../../client/internal.js'
 import type { Dial, LinkListener } from '../presence/probe.js'
 
 /** Idle time before TCP keepalives begin. Ten more seconds without a reply end the connection. */
-const KEEP_ALIVE_MS = 1_000
+export const KEEP_ALIVE_MS = 1_000
 
 /** A {@link Dial} whose connections do not keep the process alive. */
 export const dialTcp: Dial = ({ address: host, port }, events) => {

@@ -12,6 +12,7 @@ import { connect, isIP, type Socket } from 'node:net'
 import type { Timer } from '../../../client/index.js'
 import { hasSameAddress, hostPort, type Instance } from '../instance.js'
 import type { Service } from '../service.js'
+import { KEEP_ALIVE_MS } from './dial-tcp.js'
 
 const CHECK_INTERVAL_MS = 250
 /** How long an instance may be silent once its key has vanished, in milliseconds. */
@@ -21,7 +22,6 @@ const SILENCE_MS = 10_000
 
 /** Silence after which the requests to a vanished instance move. It allows for one lost packet. */
 const MOVE_MS = 1_750
-const KEEP_ALIVE_MS = 1_000
 
 /** A request that waits for an instance. */
 export interface PendingRequest {

@@ -17,7 +17,7 @@ const CONCLAVE = `${NODE} '${resolve('dist/server/cli/main.js')}'`
 const HAPROXY = findTool('haproxy', 'HAPROXY_BIN')
 const SERVICES = ['orders', 'users', 'billing'] as const
 /** Numbers of machines. The instances have 10 and up. */
-const [PROXY, CALLER, MEMBERS, NOBODY] = [2, 3, [4, 5, 6], 9] as const
+const [PROXY, CALLER, MEMBERS, DEAD_NAME_SERVER] = [2, 3, [4, 5, 6], 9] as const
 const STORE = `env CONCLAVE_ENDPOINTS=http://host-${PROXY}.test:2379`
 /** Calls to a service in which no instance may have three quarters. They take about 5 s. */
 const WINDOW = 100
@@ -136,8 +136,8 @@ testWithTools(
     // The first name server is down, so each lookup takes 5 s.
     for (const n of [...MEMBERS, 40]) {
       await lan.get(n)
-      await lan.cut(n, NOBODY)
-      await lan.setNameServers(n, [NOBODY, 1])
+      await lan.cut(n, DEAD_NAME_SERVER)
+      await lan.setNameServers(n, [DEAD_NAME_SERVER, 1])
     }
     await startMember(follower)
     await untilServing(await startInstance('users', 40))
