@@ -10,7 +10,10 @@ import { KeyOwnership } from './lock-protocol.js'
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
 export class LockHandle implements AsyncDisposable {
-  /** Fencing token, higher than that of any earlier holder. Pass it to the protected resource. */
+  /**
+   * Fencing token, higher than that of any earlier holder. Pass it to the protected resource.
+   * Permits and read locks can be held together, and may then be granted out of their tokens' order.
+   */
   readonly fencingToken: number
   /** The key in the store. */
   readonly key: string

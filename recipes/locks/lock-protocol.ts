@@ -57,6 +57,7 @@ import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-chang
 import { commitJoin, type JoinResult } from './commit-join.js'
 import type { Blockers, GrantPolicy } from './grant-policy.js'
 import { HandOver } from './lock-queue.js'
+import { type PlaceReads, recordGrant } from './shared-places.js'
 
 interface LeftKey {
   readonly from: 'earlier-process'
@@ -75,16 +76,6 @@ export interface AcquireRequest {
    * in an empty queue. `token` is its create revision.
    */
   readonly existing?: { readonly from: 'multi-lock'; readonly token: number } | LeftKey
-}
-
-/** For an attempt whose caller may change; see shared-places.ts. */
-export interface PlaceReads {
-  /** Called before the attempt reads its position. */
-  onRead(): void
-  /** Whether the present caller has called after the last read began. */
-  isOutdated(): boolean
-  /** Called when the attempt has lost its place because the event loop was blocked. */
-  onWithdrawn(): void
 }
 
 /** Delay before a failed request is retried, in milliseconds. */
@@ -145,6 +136,7 @@ export class LockAttempt {
       this.#waiting.throwIfEnded()
       if (this.#token === undefined) return undefined
       held = new KeyOwnership(this.#localLock, this.#label, this.#token, modRevision)
+      recordGrant(this.#session, this.#label, this.#token)
       const { shareAs } = this.#request
       if (shareAs !== undefined) this.#localLock.startSharing(held, shareAs)
       return held
@@ -158,13 +150,14 @@ export class LockAttempt {
     }
   }
 
-  /** Like {@link #queue}, but starts again whenever the renewal thread has withdrawn the key. */
+  /** Like {@link #queue}, but starts again if the key has been withdrawn or is too old for its caller. */
   async #queueUntilCertain(reads: PlaceReads | undefined): Promise<boolean> {
     for (;;) {
       const waitingKey = markWaiting(this.#localLock)
       try {
         const isGranted = await this.#queue(reads)
-        if (waitingKey?.end() ?? true) return isGranted
+        const isCertain = waitingKey?.end() ?? true
+        if (isCertain && !reads?.isOvertaken(this.#token ?? Infinity)) return isGranted
       } catch (error) {
         if (!waitingKey?.isWithdrawn) throw error
       }
