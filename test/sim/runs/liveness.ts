@@ -10,9 +10,10 @@
  * This applies to the core: the members that still have their data. If the core does not include a
  * majority of the voters, nothing has to recover.
  *
- * Reduced limits can keep a member behind for as long as the load lasts. Such a member is exempt from
- * the deadlines for reads and watchers while it keeps applying entries: the load stops, and the
- * deadline starts once the member has caught up or is stuck.
+ * Reduced limits can keep a member behind for as long as the load lasts. Such a member is exempt
+ * from the deadlines while it keeps applying entries: the load stops, and the deadline starts once
+ * the member has caught up or is stuck. A leader that is behind cannot serve renewals, and stops
+ * the time of leases. Their deadline therefore starts once it has caught up.
  */
 
 import { PutRequest, RangeRequest } from '../../../client/wire/generated/rpc.js'
@@ -58,6 +59,8 @@ export class LivenessCheck {
   readonly #progress = new ApplyProgress()
   #writes = 0
   #wasExempt = false
+  /** When reduced limits last kept the leader behind, in milliseconds. */
+  #slowLeaderMs = 0
 
   /** @param hasViolation whether another rule is violated, which ends the check early. */
   constructor(fleet: Fleet, plan: Plan, workloads: Workloads, hasViolation: () => boolean) {
@@ -101,16 +104,11 @@ export class LivenessCheck {
     const endMs = fromMs + settlingMs
     await this.#requireCondition('a leader that all members follow', () => this.#isLed(), endMs)
     const revision = await this.#write(endMs)
-    await this.#requireCondition(
-      'the write on every member',
-      () => this.#allHaveRevision(revision),
-      endMs,
-    )
+    const readsEndMs = await this.#waitForWrite(revision, endMs, settlingMs)
     const slow: ManagedMachine[] = []
     for (const managed of this.#voters())
-      await this.#read(managed, endMs).catch((error: unknown) => {
-        const isSlow = this.#hasReducedLimits && this.#progress.isSlow(managed.name)
-        if (!(error instanceof LivenessError && isSlow)) throw error
+      await this.#read(managed, readsEndMs).catch((error: unknown) => {
+        if (!(error instanceof LivenessError && this.#isSlow(managed))) throw error
         slow.push(managed)
       })
     this.#workloads.stop()
@@ -129,7 +127,12 @@ export class LivenessCheck {
     // The services of a workload still renew their leases.
     if (!this.#plan.queue && !this.#plan.stalls && !this.#plan.discovery)
       await this.#waitForLeaseEnd(boundMs)
-    return { fromMs, toMs: simulation.clock.now(), boundMs, graceMs: LEASE_GRACE_MS_MAX }
+    return {
+      fromMs: Math.max(fromMs, this.#slowLeaderMs),
+      toMs: simulation.clock.now(),
+      boundMs,
+      graceMs: LEASE_GRACE_MS_MAX,
+    }
   }
 
   /** Members that still have their data. */
@@ -179,10 +182,27 @@ export class LivenessCheck {
     return leaders.size === 1 && leads
   }
 
-  #allHaveRevision(revision: number): boolean {
-    return this.#core.every(({ machine: { member } }) => {
-      return member !== undefined && isReadable(member) && member.machine.store.revision >= revision
-    })
+  /** Waits until every member has applied `revision`. @returns the deadline of the next step. */
+  async #waitForWrite(revision: number, endMs: number, settlingMs: number): Promise<number> {
+    const findLacking = () =>
+      this.#core.filter(({ machine: { member } }) => {
+        return !member || !isReadable(member) || member.machine.store.revision < revision
+      })
+    const isEverywhere = () => findLacking().length === 0
+    if (await this.#runUntil(isEverywhere, endMs)) return endMs
+    if (findLacking().every((managed) => this.#isSlow(managed))) {
+      this.#wasExempt = true
+      this.#workloads.stop()
+      await this.#waitForCatchUp()
+      endMs = this.#fleet.simulation.clock.now() + settlingMs
+    }
+    await this.#requireCondition('the write on every member', isEverywhere, endMs)
+    return endMs
+  }
+
+  /** Whether reduced limits keep a member behind. */
+  #isSlow({ name }: ManagedMachine): boolean {
+    return this.#hasReducedLimits && this.#progress.isSlow(name)
   }
 
   /** Retries a write until it is acknowledged. @returns its revision. */
@@ -333,6 +353,8 @@ export class LivenessCheck {
       member ? [{ name, commit: member.raft.commit, applied: member.raft.applied }] : [],
     )
     this.#progress.observe(simulation.clock.now(), positions)
+    const leader = this.#core.find(({ machine }) => machine.member?.isLeader)
+    if (leader !== undefined && this.#isSlow(leader)) this.#slowLeaderMs = simulation.clock.now()
   }
 
   #shouldStop(untilMs: number): boolean {
