@@ -9,6 +9,10 @@ on:
   schedule:
     - cron: '17 3 * * 0'
   workflow_dispatch:
+    inputs:
+      full:
+        description: Run `.ci/run full`
+        type: boolean
 
 permissions:
   contents: read
@@ -48,7 +52,7 @@ jobs:
       # Some tests create network namespaces and mount file systems.
       options: --privileged
     env:
-      DEPTH: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag') && 'full' || '' }}
+      DEPTH: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag' || inputs.full) && 'full' || '' }}
     steps:
       - uses: actions/checkout@v6
         with:

@@ -80,6 +80,6 @@ function copyInto(source: string, directory: string): void {
 async function runStep(script: string, cwd: string): Promise<void> {
   if (/[\s='">]\//.test(script))
     throw new Error(`RUN ${script} could change this machine: use relative paths`)
-  const env = { ...getRegistryEnvironment(), npm_config_prefer_offline: 'true' }
+  const env = getRegistryEnvironment()
   await promisify(execFile)('sh', ['-c', `exec >&2; ${script}`], { cwd, env, timeout: STEP_MS_MAX })
 }

@@ -83,7 +83,7 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
     const packed = await Packed.make()
     await packed.remove()
     const run = async (command: string) => {
-      const env = { ...getRegistryEnvironment(), npm_config_prefer_offline: 'true' }
+      const env = getRegistryEnvironment()
       const output = await runProgram('sh', ['-ec', command], {
         cwd: project,
         env,

@@ -127,7 +127,7 @@ describeWithTools(REGISTRY, 'installing', () => {
     const variables = Object.entries(getRegistryEnvironment()).filter(
       ([name]) => !/^npm_(?!config)/.test(name),
     )
-    env = { ...Object.fromEntries(variables), npm_config_prefer_offline: 'true' }
+    env = Object.fromEntries(variables)
     delete env['npm_config_local_prefix']
     delete env['CI']
     env['npm_config_audit'] = 'false'
