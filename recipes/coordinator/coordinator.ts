@@ -160,7 +160,12 @@ export class Coordinator implements AsyncDisposable {
     this.#owner = new Owner(this.client, service, this.#sessions.get, buffer)
     const discovery = { ...options.discovery }
     const release = pickReleaseOptions(options)
-    this.#registry = new Registry(this.client, this.#keys.services, { ttlSeconds, ...release })
+    this.#registry = new Registry(
+      this.client,
+      this.#keys.services,
+      { ttlSeconds, ...release },
+      this.#owner,
+    )
     this.#fetch = new ServiceFetch(this.#registry, discovery)
     this.#lookup = new ServiceLookup(this.#registry, discovery)
     // Libraries take a `fetch` as an option, and call it without its object.

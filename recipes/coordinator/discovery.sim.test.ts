@@ -135,3 +135,51 @@ test.each([
   await sim.settle(Promise.all([registry.drain(options), registry.drain(options)]))
   expect(calls).toBe(1)
 })
+
+describe.each(['resolve', 'instances'] as const)('after only %s was used', (first) => {
+  const findPorts = {
+    resolve: async (web: Coordinator) => {
+      const all = await Promise.all([1, 2, 3, 4].map(() => web.resolve('orders')))
+      return all.map(({ port }) => port).sort()
+    },
+    instances: async (web: Coordinator) => {
+      await web.instances('orders').ready({ timeoutMs: 5_000 })
+      return web
+        .instances('orders')
+        .pickable()
+        .map(({ port }) => port)
+        .sort()
+    },
+  }
+  const findLater = findPorts[first === 'resolve' ? 'instances' : 'resolve']
+
+  async function start() {
+    const servers = [1, 2, 3, 4].map((port) => ({ port, worker: sim.worker(`server-${port}`) }))
+    for (const { worker, port } of servers)
+      await sim.settle(create('orders', { client: worker.client }).register({ ...AT, port }))
+    const worker = sim.worker('web')
+    const web = create('web', { client: worker.client, discovery: { protectThreshold: 0.5 } })
+    await sim.settle(findPorts[first](web))
+    return { web, worker, servers }
+  }
+
+  test.each([0, 30_000])('the other works %d ms into an outage, and recovers', async (ms) => {
+    const { web, worker } = await start()
+    sim.cut(worker)
+    await sim.run(ms)
+    expect(await sim.settle(findLater(web))).toEqual([1, 2, 3, 4])
+    sim.heal()
+    await sim.settle(create('orders').register({ ...AT, port: 5 }))
+    await sim.run(30_000)
+    expect(web.instances('orders').connected).toBe(true)
+    expect(web.instances('orders').pickable()).toHaveLength(5)
+  })
+
+  test('the other keeps the instances that have lost the store', async () => {
+    const { web, servers } = await start()
+    for (const server of servers.slice(1)) sim.cut(server.worker)
+    await sim.run(30_000)
+    expect(await sim.keys()).toHaveLength(1)
+    expect(await sim.settle(findLater(web))).toEqual([1, 2, 3, 4])
+  })
+})

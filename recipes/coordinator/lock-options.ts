@@ -39,6 +39,10 @@ export function checkLockOptions(options: LockOptions): void {
     throw invalidArgument(
       "Unknown option 'mode': this lock is always exclusive. shared: true is no read lock either, but shares the name with other services. For readers and writers, use new RWLock(app.client, name).",
     )
+  if (readProperty(options, 'timeout') !== undefined)
+    throw invalidArgument(
+      "Unknown option 'timeout'. Use waitMs to limit the wait, or handlerTimeoutMs to limit the callback.",
+    )
   checkOptionNames(options, LOCK_NAMES)
   if (options.handlerTimeoutMs !== undefined)
     checkPositive(options.handlerTimeoutMs, 'handlerTimeoutMs')

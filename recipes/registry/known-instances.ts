@@ -131,6 +131,26 @@ export class KnownInstances {
     if (known !== undefined) this.#set(id, { ...known, presence }, true)
   }
 
+  /**
+   * Takes over what another view of the service has found out. Call it before any instance vanishes.
+   *
+   * @param includesStored whether to take over stored instances that this view has not read.
+   */
+  adopt(other: KnownInstances, accepts: (instance: Instance) => boolean, includesStored: boolean) {
+    for (const id of other.storedIds) {
+      const [own, known] = [this.find(id), other.find(id)!]
+      const isSame = own?.lease === known.lease && isSameInstance(own.instance, known.instance)
+      if (isSame || (includesStored && accepts(known.instance)))
+        this.#set(id, known, other.isProtecting)
+    }
+    for (const [id, untilMs] of other.#expiries) {
+      const known = other.find(id)!
+      if (this.#all.has(id) || !accepts(known.instance)) continue
+      this.#expiries.set(id, untilMs)
+      this.#set(id, known, other.isProtecting)
+    }
+  }
+
   /** Forgets an instance, even if it is still stored. */
   withdraw(id: string): void {
     if (this.#all.has(id)) this.#set(id, undefined)

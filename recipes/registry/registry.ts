@@ -12,6 +12,7 @@ import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { checkObject, checkOptionNames, type Known } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
+import type { Owner } from '../core/owner.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import {
   defaultToExit,
@@ -78,6 +79,7 @@ export class Registry implements AsyncDisposable {
   readonly #sessions: SessionSource
   readonly #registrations = new Map<string, Registration>()
   readonly #views = new Set<ServiceView>()
+  readonly #coordinator: Owner | undefined
   /** The address that was checked last. The instances of a process usually share one. */
   #checkedAddress: string | undefined
   #isDraining = false
@@ -89,13 +91,19 @@ export class Registry implements AsyncDisposable {
    * @param prefix must not be empty or end in `/`. The registry owns all keys under `<prefix>/`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  constructor(client: Keyspace, prefix: string, options: RegistryOptions = {}) {
+  constructor(
+    client: Keyspace,
+    prefix: string,
+    options: RegistryOptions = {},
+    /** @internal */ coordinator?: Owner,
+  ) {
     checkClient(client)
     checkName(prefix, 'prefix')
     checkOptionNames(options, OPTION_NAMES)
     const { ttlSeconds = TTL_SECONDS } = options
     this.client = client
     this.prefix = prefix
+    this.#coordinator = coordinator
     this.checks = new SharedChecks(client, prefix)
     // A registration shows that the process serves, which a blocked one does not.
     this.#sessions = new SessionSource(client, {
@@ -146,7 +154,7 @@ export class Registry implements AsyncDisposable {
     if (this.#registrations.has(key))
       throw new ConclaveError(
         'already-exists',
-        `This registry has already registered '${key}'. Await the close() of that registration first, or choose another id.`,
+        `This registry has already registered '${key}'. Await the close() of that registration first, or choose another ${this.#coordinator ? 'name' : 'id'}.`,
       )
     this.#registrations.set(key, registration)
     this.#warnIfUnreachable(registration.instance)
@@ -161,7 +169,9 @@ export class Registry implements AsyncDisposable {
   service(name: string, options: ServiceOptions = {}): Service {
     this.#checkOpen()
     checkSegment(name, 'name')
-    const view = new ServiceView(this.checks, `${this.prefix}/${name}/`, name, options)
+    const isSibling = (one: ServiceView) => one.name === name && one.knownInstances.shown.size > 0
+    const sibling = this.#coordinator && [...this.#views].find(isSibling)
+    const view = new ServiceView(this.checks, `${this.prefix}/${name}/`, name, options, sibling)
     this.#views.add(view)
     view.closeListeners.add(() => this.#views.delete(view))
     return new Service(view)

@@ -4,6 +4,9 @@
  * A client cache lists the keys of the service and watches them. If the cache fails, for example
  * because permissions have changed, the view keeps its instances and opens a new cache after a
  * growing delay.
+ *
+ * A coordinator can have several views of a service. A new one takes over what a sibling knows: the
+ * vanished instances, and all others if the store does not respond.
  */
 
 import {
@@ -50,6 +53,8 @@ import {
 } from './service-options.js'
 
 const BACKOFF = { minMs: 500, maxMs: 30_000 }
+/** How long a new view waits for the store before it starts from its sibling, in milliseconds. */
+const SIBLING_AFTER_MS = 1_000
 
 /** Value of a key: an instance, why the value is invalid, or `rejected` by `accepts`. */
 type ServiceEntry =
@@ -77,6 +82,10 @@ export class ServiceView {
   /** Reports keys whose value is not an instance. */
   readonly #invalid: FailureReporter
   #cache: Cache<ServiceEntry>
+  /** Set until this view is loaded. */
+  #sibling: { readonly view: ServiceView; readonly timer: Timer } | undefined
+  /** Resolves when the view has started from its sibling. */
+  readonly #siblingStart: Promise<void> | undefined
   #restartCount = 0
   #isReady = false
   #isConnected = true
@@ -85,8 +94,17 @@ export class ServiceView {
   #restartTimer: Timer | undefined
   #expiryTimer: Timer | undefined
 
-  /** @throws {ConclaveError} `invalid-argument`. */
-  constructor(shared: SharedChecks, prefix: string, name: string, options: ServiceOptions) {
+  /**
+   * @param sibling a loaded view of the same service, with the same protection.
+   * @throws {ConclaveError} `invalid-argument`.
+   */
+  constructor(
+    shared: SharedChecks,
+    prefix: string,
+    name: string,
+    options: ServiceOptions,
+    sibling?: ServiceView,
+  ) {
     checkOptionNames(options, SERVICE_NAMES)
     const { client } = shared
     const { instancesMax = 100_000, blockedMsMax = 60_000 } = options
@@ -123,6 +141,12 @@ export class ServiceView {
       onResult: () => this.#emitPendingEvents(),
       isConnected: () => this.#isConnected,
     })
+    if (sibling !== undefined)
+      this.#siblingStart = new Promise((resolve) => {
+        const start = () => this.#startFromSibling(resolve)
+        const timer = client.clock.after(sibling.connected ? SIBLING_AFTER_MS : 0, start)
+        this.#sibling = { view: sibling, timer }
+      })
   }
 
   /** Whether the instances are loaded. Stays true while the store cannot be reached. */
@@ -144,7 +168,11 @@ export class ServiceView {
   async ready({ signal, timeoutMs }: WaitOptions): Promise<void> {
     this.checkOpen()
     if (this.#isReady) return
-    await this.#cache.ready({ ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) })
+    const loading = this.#cache.ready({
+      ...(signal && { signal }),
+      ...(timeoutMs && { timeoutMs }),
+    })
+    await (this.#sibling ? Promise.race([loading, this.#siblingStart]) : loading)
   }
 
   /** Records that an instance accepts no connection. */
@@ -157,6 +185,7 @@ export class ServiceView {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#failureReporter.close()
+    this.#sibling?.timer.cancel()
     this.#restartTimer?.cancel()
     this.#expiryTimer?.cancel()
     this.#checks.close()
@@ -215,8 +244,27 @@ export class ServiceView {
       this.#applyEntry(key, entry)
     }
     for (const id of removedIds) this.knownInstances.remove(id, this.client.clock.now())
+    this.#adoptSibling(false)
     this.#handleReconnect()
     this.#emitPendingEvents()
+  }
+
+  #adoptSibling(includesStored: boolean): void {
+    if (this.#sibling === undefined) return
+    const { view, timer } = this.#sibling
+    this.#sibling = undefined
+    timer.cancel()
+    if (!view.#isClosed)
+      this.knownInstances.adopt(view.knownInstances, this.#accepts, includesStored)
+  }
+
+  #startFromSibling(onReady: () => void): void {
+    this.#adoptSibling(true)
+    if (this.knownInstances.shown.size === 0) return
+    this.#isReady = true
+    this.#handleDisconnect(new ConclaveError('unavailable', 'The cluster did not respond.'))
+    this.#emitPendingEvents()
+    onReady()
   }
 
   #handleChange(change: CacheChange<ServiceEntry>): void {

@@ -164,6 +164,7 @@ test('leaders and services take another prefix, and print JSON', async () => {
   await app.register({ address: '127.0.0.1', port: 80 })
   await new Promise((resolve) => app.lead('sync', resolve as () => void))
   expect(await print('leaders --prefix shop')).toMatch(/orders\/sync +leader +web-1/)
+  expect(await print('leaders orders --prefix shop')).toMatch(/orders\/sync +leader +web-1/)
   expect(await print('services --prefix shop/')).toMatch(/\norders +1\/1 +1\.4 \(1\)/)
   expect(await print('services orders --prefix shop')).toMatch(/web-1 +up +1\.4 +http:\/\/127/)
   expect(JSON.parse(await print('leaders sync --prefix shop -w json'))).toMatchObject({

@@ -267,7 +267,8 @@ class Connections {
 
   #describeFailure(): string {
     const { name } = this.#service
-    if (this.#byId.size === 0) return `The registry has no instance of the service '${name}'.`
+    if (this.#byId.size === 0)
+      return `The registry has no instance of the service '${name}' that is up and has the protocol 'grpc' or none.`
     return `Could not connect to any instance of the service '${name}'. Last error: ${this.#lastError}`
   }
 }
