@@ -78,6 +78,15 @@ describe('every error class in the package', () => {
 
 describe('the property transient', () => {
   test.each([
+    'memberNotLearner',
+    'tooManyLearners',
+    'downgradeInProcess',
+    'noInflightDowngrade',
+  ] as const)('is false for %s, which no wait resolves', (name) => {
+    expect(ConclaveError.from(etcdErrors[name].error(), 'write').transient).toBe(false)
+  })
+
+  test.each([
     'unavailable',
     'no-leader',
     'not-leader',

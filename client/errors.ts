@@ -16,6 +16,7 @@ import {
   answerTooLarge,
   type EtcdErrorName,
   findEtcdErrorName,
+  removalUnconfirmed,
   resolveStatus,
 } from './wire/etcd-errors.js'
 import { RpcError, Status } from './wire/status.js'
@@ -175,12 +176,17 @@ function fromRpcError(error: RpcError, intent: Intent): ConclaveError {
     known === 'answer-too-large' || (intent === 'write' && !isKnownNotApplied(error))
   const code = outcomeUnknown && OUTCOME_UNKNOWN_CODES.has(known) ? 'outcome-unknown' : known
   const text = error.details === '' ? '' : ` (${error.details})`
-  const message = readUserRefusal(error.details) ?? ADVICE[code] + text
+  const message = readOwnAdvice(error.details) ?? ADVICE[code] + text
   return new ConclaveError(code, message, {
     cause: error,
     etcd: { status: error.code, text: error.details },
     outcomeUnknown,
   })
+}
+
+/** Returns the advice that a conclave server has put into an error's text. */
+function readOwnAdvice(text: string): string | undefined {
+  return text === removalUnconfirmed.text ? text.replace('conclave: ', '') : readUserRefusal(text)
 }
 
 /** Codes that are replaced by `outcome-unknown` if the write may have been applied. */

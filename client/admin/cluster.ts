@@ -99,8 +99,8 @@ export class ClusterClient {
    * Adds a member without a vote. It receives the log but does not count toward majorities.
    *
    * @param peerUrls URLs at which other members reach it, such as `http://host:2380`.
-   * @throws {ConclaveError} `member-exists` (a URL is in use), `member-not-ready` (also if the
-   *   cluster already has a learner), `invalid-argument`.
+   * @throws {ConclaveError} `member-exists` (a URL is in use), `member-not-ready`,
+   *   `failed-precondition` (the cluster has as many learners as it allows), `invalid-argument`.
    */
   async addLearner(
     peerUrls: string | readonly string[],
@@ -113,7 +113,8 @@ export class ClusterClient {
    * Removes a member permanently. Its process exits, and its data directory cannot be reused.
    *
    * @returns the remaining members.
-   * @throws {ConclaveError} `member-not-found`, `member-not-ready`.
+   * @throws {ConclaveError} `member-not-found`, `member-not-ready`; `outcome-unknown` also if no
+   *   remaining member has confirmed the removal.
    */
   async remove(id: bigint, options: RequestOptions = {}): Promise<Member[]> {
     const request = { ID: toMemberId(id) }
@@ -151,8 +152,8 @@ export class ClusterClient {
    * Promotes a learner to a voting member.
    *
    * @returns all members.
-   * @throws {ConclaveError} `member-not-ready` (it has not caught up, or is not a learner),
-   *   `member-not-found`.
+   * @throws {ConclaveError} `member-not-ready` (it has not caught up), `failed-precondition` (it is
+   *   not a learner), `member-not-found`.
    */
   async promote(id: bigint, options: RequestOptions = {}): Promise<Member[]> {
     const request = { ID: toMemberId(id) }

@@ -388,7 +388,7 @@ export class MaintenanceClient {
    * @param version such as `3.5`.
    * @returns the current cluster version.
    * @throws {ConclaveError} `invalid-argument` (the cluster cannot be downgraded to this version),
-   *   `member-not-ready` (a downgrade is in progress), `unimplemented` (servers older than etcd
+   *   `failed-precondition` (a downgrade is in progress), `unimplemented` (servers older than etcd
    *   3.6, and conclave servers).
    */
   async validateDowngrade(version: string, options: RequestOptions = {}): Promise<string> {
@@ -420,7 +420,7 @@ export class MaintenanceClient {
    * Cancels a downgrade that was enabled with {@link enableDowngrade}.
    *
    * @returns the current cluster version.
-   * @throws {ConclaveError} `member-not-ready` (no downgrade is in progress), `unimplemented`,
+   * @throws {ConclaveError} `failed-precondition` (no downgrade is in progress), `unimplemented`,
    *   `outcome-unknown`.
    */
   async cancelDowngrade(options: RequestOptions = {}): Promise<string> {

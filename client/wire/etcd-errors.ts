@@ -214,6 +214,12 @@ export const answerTooLarge = new EtcdStatus(
   'conclave: the write was carried out, but its answer is too large to be kept',
 )
 
+/** An error of conclave: a removal is committed, but the remaining members may still forget it. */
+export const removalUnconfirmed = new EtcdStatus(
+  Status.UNAVAILABLE,
+  'conclave: No remaining member has confirmed that the removal is on its disk. Keep the data of the removed member, check the disks of the others, and repeat the removal until the member is not found.',
+)
+
 /**
  * Errors for a missing or outdated token. `userEmpty` is the response to a call without a token.
  */

@@ -29,7 +29,7 @@ subject('cluster', (server) => {
       ['member-not-found', () => members.remove(77n)],
       ['member-not-found', () => members.update(77n, url)],
       ['member-not-found', () => members.promote(77n)],
-      ['member-not-ready', () => members.promote(first!.id)],
+      ['failed-precondition', () => members.promote(first!.id)],
       ['invalid-argument', () => maintenance.moveLeader(77n)],
     ] as const) {
       expect(await expectFailure(act())).toMatchObject({ code, outcomeUnknown: false })

@@ -1,6 +1,7 @@
 /** Membership requests: validation, order of the steps, and retries. */
 
 import { beforeEach, describe, expect, test } from '@jest/globals'
+import { ConclaveError } from '../../../client/errors.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { MemberRecord } from '../../../client/wire/generated/command.js'
 import { type ConfigChange, Kind } from '../../../client/wire/generated/raft.js'
@@ -31,7 +32,7 @@ class Harness {
   removed = new Set<bigint>()
   /** Handles requests that are forwarded to the leader. */
   callLeader: () => Promise<unknown> = async () => ({ members: [] })
-  finishRemoval: () => void = () => {}
+  finishRemoval: (isDurable: boolean) => void = () => {}
   readonly membership = new MembershipService({
     clock: this.clock,
     selfId: SELF,
@@ -122,9 +123,22 @@ describe('remove', () => {
     await harness.clock.run(0)
     expect(harness.steps).toEqual([`propose ${Kind.REMOVE}`, 'wait for removal of 2'])
     expect(hasReturned).toBe(false)
-    harness.finishRemoval()
+    harness.finishRemoval(true)
     await harness.clock.run(0)
     expect(hasReturned).toBe(true)
+  })
+
+  test.each(['first', 'repeated'])('a %s request fails without a confirmation', async (kind) => {
+    if (kind === 'repeated') harness.removed.add(2n)
+    const outcome = harness.membership
+      .remove(2n)
+      .catch((error) => ConclaveError.from(error, 'write'))
+    await harness.clock.run(0)
+    harness.finishRemoval(false)
+    expect(await outcome).toMatchObject({
+      code: 'outcome-unknown',
+      message: expect.stringMatching(/^No remaining member has confirmed.*Keep the data/),
+    })
   })
 
   test('transfers leadership first if the member is the leader', async () => {

@@ -8,7 +8,11 @@
  */
 
 import type { Init } from '../../../client/wire/codec.js'
-import { etcdErrors, findEtcdErrorName } from '../../../client/wire/etcd-errors.js'
+import {
+  etcdErrors,
+  findEtcdErrorName,
+  removalUnconfirmed,
+} from '../../../client/wire/etcd-errors.js'
 import type { ConfigChange } from '../../../client/wire/generated/raft.js'
 import type { MemberAddRequest, MemberUpdateRequest } from '../../../client/wire/generated/rpc.js'
 import { Peer } from '../../../client/wire/methods.js'
@@ -45,8 +49,8 @@ export interface MembershipServiceOptions extends Omit<LeaderForwarderOptions, '
   readonly members: () => Members
   readonly peers: Pick<Peers, 'activeSinceMs' | 'channel'>
   readonly transfer: LeaderTransfer
-  /** Resolves when a removal is durable on a remaining member, or after a timeout. */
-  readonly waitForDurableRemoval: (id: bigint) => Promise<void>
+  /** Returns whether a removal becomes durable on a remaining member in time. */
+  readonly waitForDurableRemoval: (id: bigint) => Promise<boolean>
   /** Proposes a change. Resolves when this member has applied it. */
   readonly submit: (
     change: (origin: ChangeOrigin) => ConfigChange,
@@ -95,17 +99,24 @@ export class MembershipService {
   /**
    * Removes a member forever.
    *
-   * @throws {RpcError} `memberNotEnoughStarted`, `unhealthy`, `memberNotFound`
+   * @throws {RpcError} `memberNotEnoughStarted`, `unhealthy`, `memberNotFound`; `UNAVAILABLE` if no
+   *   remaining member confirms the removal.
    */
   async remove(id: bigint): Promise<Init<MembershipResponse>> {
-    const { members, isStrict, submit, waitForDurableRemoval } = this.#options
+    const { members, isStrict, submit } = this.#options
+    // A caller that repeats its request takes `memberNotFound` for a success.
+    if (members().isRemoved(id)) await this.#confirmRemoval(id)
     if (isStrict) assertMayRemove(this.#readClusterHealth(), id)
     members().checkRemove(id)
     await this.#transferLeadershipFrom(id)
     const response = await submit((origin) => createRemoveMemberChange(origin, id))
-    // The removed machine may be destroyed as soon as the caller gets the response.
-    await waitForDurableRemoval(id)
+    await this.#confirmRemoval(id)
     return response
+  }
+
+  /** The removed machine may be destroyed as soon as the caller gets the response. */
+  async #confirmRemoval(id: bigint): Promise<void> {
+    if (!(await this.#options.waitForDurableRemoval(id))) throw removalUnconfirmed.error()
   }
 
   /**

@@ -93,14 +93,14 @@ describe('the removal of another member', () => {
     expect(await harness.hasSettled(request)).toBe(true)
   })
 
-  test('completes its request anyway after the timeout, or if the member stops', async () => {
+  test('is not confirmed after the timeout, or if the member stops', async () => {
     harness.apply(3n)
     const bounded = harness.removals.waitForDurableRemoval(3n, 7_000)
     await harness.clock.run(7_000)
-    expect(await harness.hasSettled(bounded)).toBe(true)
+    expect(await bounded).toBe(false)
     const stopped = harness.removals.waitForDurableRemoval(3n, 7_000)
     harness.removals.stop()
-    expect(await harness.hasSettled(stopped)).toBe(true)
+    expect(await stopped).toBe(false)
   })
 })
 

@@ -77,14 +77,15 @@ export class Removals {
     return this.#durableRemovals.has(id)
   }
 
-  /** Resolves when the removal is durable on a remaining member, or after `maxMs` milliseconds. */
-  waitForDurableRemoval(id: bigint, maxMs: number): Promise<void> {
-    if (this.#isKnownDurably(id) || this.#isStopped) return Promise.resolve()
+  /** Returns whether the removal becomes durable on a remaining member within `maxMs` milliseconds. */
+  waitForDurableRemoval(id: bigint, maxMs: number): Promise<boolean> {
+    if (this.#isKnownDurably(id) || this.#isStopped)
+      return Promise.resolve(this.#isKnownDurably(id))
     return new Promise((resolve) => {
       const wake = (): void => {
         timer.cancel()
         this.#waiters.delete(wake)
-        resolve()
+        resolve(this.#isKnownDurably(id))
       }
       const timer = this.#options.clock.after(maxMs, wake)
       this.#waiters.set(wake, id)
