@@ -31,6 +31,12 @@ export class EndpointProbe {
     return (await this.#connection.call(Cluster.memberList, {}, 'read', options)).members
   }
 
+  /** Returns the member's status, with what each user has. */
+  readUsers() {
+    const options = { ...this.#options, endpoint: this.#endpoint }
+    return this.#connection.call(Maintenance.status, { asksAboutUsers: true }, 'read', options)
+  }
+
   /**
    * Returns the active alarms, with names such as `NOSPACE`. The request goes through the log, so a
    * response proves a quorum.

@@ -27,10 +27,10 @@ export class FolderCluster {
   }
 
   /** Restarts the member. The wait for it uses the administrator's first certificate. */
-  async restart(version: Version): Promise<void> {
+  async restart(version: Version, flags: readonly string[] = []): Promise<void> {
     const { member } = this
     await member.end('SIGTERM')
-    member.start({ server: await getServer(version) })
+    member.start({ server: await getServer(version), flags })
     await waitFor('a leader', async () => !member.isUp || Boolean((await member.status())?.leader))
     member.assertUp()
   }

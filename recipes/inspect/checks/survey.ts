@@ -1,6 +1,6 @@
 /**
- * Collects what the checks of a cluster need, in two rounds of concurrent requests: first to the given
- * endpoints, then to the other members and the cluster as a whole. Metrics need neither a login nor a
+ * Collects what the checks of a cluster need, in rounds of concurrent requests: first to the given
+ * endpoints, then to the other members and the cluster as a whole, and last about users. Metrics need neither a login nor a
  * quorum, so they stand in for every response that is missing.
  */
 
@@ -14,7 +14,7 @@ import {
   parseMemberId,
   readEndpoint,
 } from './endpoint-reading.js'
-import { readUsers, type UsersReading } from './users.js'
+import { surveyUsers, type UsersSurvey } from './users.js'
 
 /** Upper bound on the members that are asked besides the given endpoints. */
 const DISCOVERED_MAX = 32
@@ -58,7 +58,7 @@ export interface Survey {
   /** The response to a request through the log. Undefined if no member could take it. */
   readonly alarms: PromiseSettledResult<Result<'listAlarms'>> | undefined
   readonly isAuthEnabled: boolean | undefined
-  readonly users?: UsersReading | undefined
+  readonly users?: UsersSurvey | undefined
 }
 
 /** Asks the cluster. Never rejects. With endpoints of several clusters, takes the most frequent one. */
@@ -86,7 +86,7 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
       ? status.header.clusterId === clusterId
       : !ids || metrics?.memberId === undefined || ids.includes(metrics.memberId)
   const own = given.filter(isOwn)
-  const [endpoints, discovered, [alarms], isAuthEnabled, users] = await Promise.all([
+  const [endpoints, discovered, [alarms], isAuthEnabled] = await Promise.all([
     Promise.all(
       own.map(async (one) => ({
         ...one,
@@ -96,7 +96,6 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
     readEndpoints(listOtherUrls(list ?? [], own), options),
     Promise.allSettled(led[0] ? [probe(led[0]).listAlarms()] : []),
     led[0] && readAuthEnabled(led[0].client, request).catch(() => undefined),
-    led[0] && readUsers(led[0].client, request).catch(() => undefined),
   ])
   const readings = [...own, ...discovered.filter(isOwn)]
   const members = [...new Set([...(ids ?? []), ...own.flatMap(listIds)])].map((id) =>
@@ -112,7 +111,7 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
     members: members.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     knowsAllMembers: ids !== undefined,
     alarms,
-    users,
+    users: isAuthEnabled === false ? undefined : await surveyUsers(members, request),
     isAuthEnabled: isAuthEnabled ?? (own.some(({ error }) => isRefusal(error)) || undefined),
   }
 }

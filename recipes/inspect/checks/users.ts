@@ -3,6 +3,7 @@
 import type { Client, RequestOptions } from '../../../client/index.js'
 import { LIMIT_NAMES, Maintenance, type UserUsage } from '../../../client/internal.js'
 import type { Outcome } from './report.js'
+import type { Survey, SurveyedMember } from './survey.js'
 
 /** Use of a limit, in percent, from which a check warns, and from which writes no longer fit. */
 const PERCENT = { warning: 80, error: 99 }
@@ -18,22 +19,64 @@ export interface UsersReading {
 /** Asks the member in use. Rejects with the client's errors. */
 export async function readUsers(client: Client, request?: RequestOptions): Promise<UsersReading> {
   const options = { ...request, intent: 'read' } as const
-  const status = await client.rpc(Maintenance.status, { asksAboutUsers: true }, options)
+  return toReading(await client.rpc(Maintenance.status, { asksAboutUsers: true }, options))
+}
+
+function toReading(status: { userUsages: UserUsage[]; isolatesUsers: boolean }): UsersReading {
   const usages = status.userUsages.sort((a, b) => b.bytes - a.bytes)
   return { isIsolated: status.isolatesUsers, usages }
 }
 
+/** What is known about users and their limits. */
+export interface UsersSurvey {
+  readonly readings: ReadonlyMap<bigint, UsersReading>
+  /** Known only to root. */
+  readonly roles: readonly string[] | undefined
+}
+
+/** Asks each of the members, which apply limits by their own flags and versions. Never rejects. */
+export async function surveyUsers(
+  members: readonly SurveyedMember[],
+  request: RequestOptions,
+): Promise<UsersSurvey> {
+  const asked = members.filter(({ status }) => status?.leader && !status.isLearner)
+  const readings = new Map<bigint, UsersReading>()
+  const read = async ({ id, reading }: SurveyedMember) => {
+    const { client, endpoint } = reading!
+    const status = await client.maintenance.probe(endpoint, request).readUsers()
+    // An address can stand for several members.
+    readings.set(status.header?.memberId ?? id, toReading(status))
+  }
+  const [roles] = await Promise.all([
+    asked[0]?.reading?.client.auth.roles.list(request).catch(() => undefined),
+    Promise.allSettled(asked.map(read)),
+  ])
+  return { readings, roles }
+}
+
 /** Checks that users have limits, and room below them. */
-export function* checkUsers({ users }: { users?: UsersReading | undefined }): Iterable<Outcome> {
-  if (users?.isIsolated) for (const usage of users.usages) yield* checkUsage(usage)
-  else if (users !== undefined && users.usages.length > 1)
+export function* checkUsers({ members, users, isAuthEnabled }: Survey): Iterable<Outcome> {
+  const all = members.flatMap(({ id }) => users?.readings.get(id) ?? [])
+  const isolated = all.find(({ isIsolated }) => isIsolated)
+  for (const usage of isolated?.usages ?? []) yield* checkUsage(usage)
+  const open = members.filter(({ id }) => users?.readings.get(id)?.isIsolated === false)
+  if (open.length === 0 || isAuthEnabled === false) return
+  const roles = users?.roles ?? []
+  const expectsLimits = isolated !== undefined || roles.some((role) => role.startsWith('limits:'))
+  // Members of 0.3 report no users, and etcd has no limits to turn on.
+  const hasSeveralUsers =
+    all.some(({ usages }) => usages.length > 1) ||
+    (open.some(({ metrics }) => metrics?.find('conclave_version')) &&
+      roles.some((role) => role.startsWith('service:')))
+  if (expectsLimits || hasSeveralUsers)
     yield {
       check: 'space',
-      severity: 'note',
-      subject: 'cluster',
+      severity: expectsLimits ? 'warning' : 'note',
+      subject: isolated ? open.map(({ name }) => name).join(', ') : 'cluster',
       problem: 'users have no limits',
-      detail: 'One user can fill the store, or revoke the leases of another.',
-      remedy: "See who uses what with 'conclave du', and start all members with --isolate-users.",
+      detail: `${expectsLimits ? 'The limits that you have set are off. ' : ''}One user can fill the store, or revoke the leases of another.`,
+      remedy:
+        "See who uses what with 'conclave du', and run all members with conclave 0.4 or newer and --isolate-users.",
     }
 }
 
